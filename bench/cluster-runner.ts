@@ -26,7 +26,7 @@ const SETTLE_MS = 2_000;
 const WARMUP_FACTOR = 5;
 /** Puts a second beside which members come and go; a gap is known to a millisecond. */
 const FAILOVER_RATE = 1_000;
-/** Between two faults, so that etcd's health of a member that came back is not in doubt. */
+/** Between two faults, so that etcd considers a restarted member healthy again. */
 const BETWEEN_MS = 1_500;
 const ACKNOWLEDGED_AFTER = 200;
 const CATCH_UP_RATE = 500;

@@ -201,8 +201,11 @@ async function contradicted(seed: number, size: 3 | 5 = 3) {
   }
   wrong.misapply("wrongValue");
   await writes(cluster, workload, { count: 1, prefix: "mark", but: wrong });
-  const { doubts } = wrong.running.parts.state.current;
-  await cluster.until(() => doubts.ids.length === followers.length, "the doubts");
+  const { unresolvedMismatches } = wrong.running.parts.state.current;
+  await cluster.until(
+    () => unresolvedMismatches.ids.length === followers.length,
+    "the unresolved mismatches",
+  );
   await cluster.settled(wrong.running.parts.state.current.backend.commit());
   return { cluster, workload, wrong, right: followers[0] as ClusterNode, behind };
 }
@@ -360,7 +363,7 @@ test("state repair: corruption is reported from the store that was just replaced
 function actAsEtcd({ running }: ClusterNode): void {
   const { consistency } = running.parts.stateRepair;
   consistency.report = () => undefined;
-  consistency.stamp = () => undefined;
+  consistency.entryDigest = () => undefined;
   consistency.entry = () => undefined;
   consistency.tick = () => undefined;
   running.parts.state.current.chain.isKnown = false;

@@ -163,7 +163,7 @@ export class Cluster {
       settings: this.settings,
       diskDelayMaxMs: this.diskDelayMaxMs,
       isAnyWrong: () =>
-        [...this.nodes, ...this.forgotten].some((node) => node.mayBeAccused || node.hasMisled),
+        [...this.nodes, ...this.forgotten].some((node) => node.mayBeDamaged || node.hasMisled),
       areGone: (ids: unknown) =>
         this.nodes.every(({ isRunning, wasRemoved }) => isRunning || wasRemoved) &&
         !this.live.some(({ id }) => (ids as string[]).includes(formatId(id))),
@@ -458,7 +458,7 @@ export class Cluster {
     await this.ask<void>(node, (member, waiter) => member.readIndex(waiter));
     const ids = new Set(node.running.members().map(({ id }) => id));
     // A member that lost data may be rejoining under a new ID.
-    const gone = this.live.filter((other) => !ids.has(other.id) && !other.mayBeAccused);
+    const gone = this.live.filter((other) => !ids.has(other.id) && !other.mayBeDamaged);
     for (const other of gone) this.forget(other);
   }
 

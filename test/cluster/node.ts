@@ -248,7 +248,7 @@ export class ClusterNode {
     const state = message === "no longer in this state" ? undefined : fields?.["state"];
     if (state === "rolled-back" || state === "empty") {
       counts.disksFoundOld += 1;
-      if (!this.mayBeAccused) this.#accused(message);
+      if (!this.mayBeDamaged) this.#wronglyReported(message);
     }
     if (message.startsWith("integrity: rejoined as ")) counts.comebacks += 1;
     // Act as an operator who knows that the missing members were removed: drop strict mode.
@@ -263,18 +263,20 @@ export class ClusterNode {
     counts.careNotes += 1;
     if (kind === "quarantined") counts.quarantines += 1;
     if (kind === "replaced") counts.storesReplaced += 1;
-    const isWrong = OWN_FINDINGS.has(kind) && !this.mayBeAccused;
+    const isWrong = OWN_FINDINGS.has(kind) && !this.mayBeDamaged;
     const isNobody = FINDINGS.has(kind) && !this.#context.isAnyWrong();
-    if (isWrong || isNobody) this.#accused(`${String(kind)}: ${String(fields?.["found"])}`);
+    if (isWrong || isNobody) this.#wronglyReported(`${String(kind)}: ${String(fields?.["found"])}`);
   }
 
   /** Records a violation: a member without an injected fault was reported as faulty. */
-  #accused(why: unknown): void {
-    this.#context.invariants.breaches.push(`${this.host} is accused: ${String(why)}`);
+  #wronglyReported(why: unknown): void {
+    this.#context.invariants.breaches.push(
+      `${this.host} is wrongly reported as faulty: ${String(why)}`,
+    );
   }
 
   /** Whether it has an injected fault that may be detected and is not yet repaired. */
-  get mayBeAccused(): boolean {
+  get mayBeDamaged(): boolean {
     return this.mayFail || this.wentBack || this.wasMisled;
   }
 

@@ -22,8 +22,8 @@ import {
   EntryType,
   marshal,
   marshalRaftRequest,
-  readStamp,
-  STAMP_BYTES,
+  readEntryDigest,
+  ENTRY_DIGEST_BYTES,
 } from "#wire";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { etcdBinaries, type EtcdSeries, NEWEST_SERIES } from "../harness/etcd-binaries.ts";
@@ -139,8 +139,8 @@ function isRequest(entry: Entry): boolean {
 function bodyOf(entry: Entry): string | undefined {
   if (!isRequest(entry)) return undefined;
   // A Holdfast leader appends a state digest, which etcd ignores (docs/design/integrity.md).
-  const stamped = readStamp(entry.data) === undefined ? 0 : STAMP_BYTES;
-  const fields = fieldsOf(entry.data.subarray(0, entry.data.length - stamped)) as Field[];
+  const digestBytes = readEntryDigest(entry.data) === undefined ? 0 : ENTRY_DIGEST_BYTES;
+  const fields = fieldsOf(entry.data.subarray(0, entry.data.length - digestBytes)) as Field[];
   const body = fields.filter(({ field }) => field !== HEADER_FIELD);
   if (body.some(({ field }) => field >= CLUSTER_VERSION_FIELD)) return undefined;
   return Buffer.concat(body.map(({ bytes }) => bytes)).toString("hex");

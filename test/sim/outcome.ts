@@ -69,8 +69,8 @@ export function failureOf(error: unknown, atMs: number): Failure {
   if (error instanceof CheckFailed) return { check: error.check, message, atMs };
   if (/^seed \d+: waited/.test(message)) return { check: "stuck", message, atMs };
   // The cluster's own integrity check has marked a member as diverged.
-  if (/^breach: \S+ is accused/.test(message)) {
-    return { check: "no member is accused", message, atMs };
+  if (/^breach: \S+ is wrongly reported as faulty/.test(message)) {
+    return { check: "no member is wrongly reported as faulty", message, atMs };
   }
   const known = BEGINNINGS.find(([beginning]) => message.startsWith(beginning));
   const stack = error instanceof Error ? (error.stack ?? message) : message;

@@ -76,7 +76,7 @@ export class Gate {
    * Ends a quarantined member's streams, since watches would stay silent until the repair. Under a
    * cluster-wide alarm they stay open, because no other member could serve them.
    */
-  checkDoubt(): void {
+  checkQuarantine(): void {
     const quarantine = quarantineErrorOf(this.#options.member);
     if (quarantine === errors.MemberQuarantined)
       this.#end(quarantine, (call) => usesState(call.path));

@@ -53,7 +53,7 @@ export function openRpc(options: RpcOptions): Rpc {
   const versions = new ClientVersions();
   const gate = new Gate(options);
   const quarantineCheck = options.timers.every(QUARANTINE_CHECK_MS, () => {
-    gate.checkDoubt();
+    gate.checkQuarantine();
     health.refresh();
   });
   const methods = new Map<string, Method>();

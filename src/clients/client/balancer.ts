@@ -108,7 +108,7 @@ export class Balancer implements LinkEvents {
       const at = (this.#nextIndex + step) % count;
       const link = this.#links[at] as Link;
       if (link.client === undefined) continue;
-      if (!link.isDoubtful(nowMs)) {
+      if (!link.isSuspect(nowMs)) {
         this.#nextIndex = at + 1;
         return link;
       }

@@ -91,7 +91,7 @@ export class Link {
   }
 
   /** Whether to prefer other endpoints, because this one failed recently or is unresponsive. */
-  isDoubtful(nowMs: number): boolean {
+  isSuspect(nowMs: number): boolean {
     if (this.suspectUntilMs > nowMs) return true;
     return this.#calls > 0 && nowMs - this.#lastResponseMs > SILENT_MS;
   }

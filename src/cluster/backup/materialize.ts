@@ -16,7 +16,7 @@ import { importStore, openBboltSnapshot, Replay, requestOf } from "#datadir";
 import type { Digests, Disk, OpenFile, Timers } from "#io";
 import { verifySnapshotFile } from "#snapshot";
 import { type LogPoint, ArchiveReader } from "#wal";
-import { type Entry, EntryType, readStamp } from "#wire";
+import { type Entry, EntryType, readEntryDigest } from "#wire";
 import type { RestorePlan, RestoreTarget } from "./chain.ts";
 import { BackupRefused } from "./errors.ts";
 import { writeSnapshotFile } from "./snapshot-file.ts";
@@ -206,18 +206,18 @@ class Rebuild {
     const { index, data } = entry;
     if (index > applied.index || this.#options.skipDigests === true) return;
     if (this.#changesMembers(entry)) this.#uncheckedFrom = Math.min(this.#uncheckedFrom, index);
-    const stamp = entry.type === EntryType.NORMAL ? readStamp(data) : undefined;
-    if (stamp === undefined) return;
-    if (stamp.index >= this.#uncheckedFrom) {
+    const entryDigest = entry.type === EntryType.NORMAL ? readEntryDigest(data) : undefined;
+    if (entryDigest === undefined) return;
+    if (entryDigest.index >= this.#uncheckedFrom) {
       // Adopt the cluster's digest after a membership change, and resume checking from there.
-      if (chain.adopt(stamp)) this.#uncheckedFrom = Number.POSITIVE_INFINITY;
+      if (chain.adopt(entryDigest)) this.#uncheckedFrom = Number.POSITIVE_INFINITY;
       return;
     }
-    const agrees = chain.agrees(stamp);
+    const agrees = chain.agrees(entryDigest);
     if (agrees === true) this.#digestsCompared += 1;
     if (agrees !== false) return;
     throw new BackupRefused(
-      `backup ${file.path} fails the state digest check at entry ${stamp.index}, against ` +
+      `backup ${file.path} fails the state digest check at entry ${entryDigest.index}, against ` +
         `the digest in entry ${index}: this file or an earlier one is corrupt; ` +
         "--skip-hash-check restores it anyway",
     );

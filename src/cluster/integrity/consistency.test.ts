@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend, MemoryMedium } from "#backend";
-import { MessageType, stampEntry } from "#wire";
+import { MessageType, withEntryDigest } from "#wire";
 import { Consistency, REPORT_ENTRIES, RESYNC_RETRY_MS, UNDECIDED_MS_MAX } from "./consistency.ts";
 import { UnresolvedMismatches } from "./unresolved-mismatches.ts";
 import { StateChain } from "./state-chain.ts";
@@ -9,7 +9,7 @@ import { StateChain } from "./state-chain.ts";
 function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBackend()) {
   const state = {
     chain: new StateChain(0, undefined),
-    doubts: new UnresolvedMismatches(backend, () => void backend.commit()),
+    unresolvedMismatches: new UnresolvedMismatches(backend, () => void backend.commit()),
     needStores: [] as bigint[],
     isLeader: true,
     isAllStopped: false,
@@ -19,7 +19,7 @@ function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBac
   const consistency = new Consistency({
     id: 1n,
     chain: () => state.chain,
-    doubts: () => state.doubts,
+    unresolvedMismatches: () => state.unresolvedMismatches,
     needsStore: (id) => state.needStores.includes(id),
     isLeader: () => state.isLeader,
     members: () => voters.map((id) => ({ id, isVoter: true })),
@@ -73,7 +73,7 @@ test("Consistency: a match from before the mismatch does not count toward a majo
   consistency.tick(0);
   assert.deepEqual(state.done, []);
   assert.equal(consistency.isAttested(20, 9n), false);
-  assert.equal(consistency.isDoubted, true);
+  assert.equal(consistency.hasUnresolvedMismatch, true);
   consistency.reported(2n, right.current);
   consistency.tick(50);
   assert.deepEqual(actions(state.done), ["raise 1", "hand over 2,3"]);
@@ -88,7 +88,7 @@ test("Consistency: isAttested needs a quorum, not counting the recipient, to hav
   assert.equal(consistency.isAttested(10, 2n), false, "who is given it is not asked");
   apply(state.chain, 11);
   assert.equal(consistency.isAttested(11, 3n), false);
-  assert.equal(consistency.isDoubted, false);
+  assert.equal(consistency.hasUnresolvedMismatch, false);
 });
 
 // Regression: append responses can report an older index than the previous heartbeat response. Each
@@ -104,7 +104,7 @@ test("Consistency: an older matching report does not erase a mismatch, and write
     consistency.tick(nowMs);
     consistency.reported(3n, before);
     consistency.tick(nowMs + 50);
-    assert.equal(consistency.isDoubted, true);
+    assert.equal(consistency.hasUnresolvedMismatch, true);
   }
   assert.deepEqual(actions(state.done), []);
   consistency.tick(UNDECIDED_MS_MAX);
@@ -132,12 +132,12 @@ test("Consistency: a mismatch survives loss of leadership, until a majority conf
   state.isLeader = true;
   consistency.reported(2n, lagging);
   consistency.tick(50);
-  assert.equal(consistency.isDoubted, true);
+  assert.equal(consistency.hasUnresolvedMismatch, true);
   assert.equal(consistency.isAttested(20, 2n), false);
   state.needStores.push(2n);
   assert.equal(consistency.isUncontested(20, 2n), false, "who contradicted it is not asked");
   consistency.reported(2n, state.chain.current);
-  assert.equal(consistency.isDoubted, false, "two of three have one state");
+  assert.equal(consistency.hasUnresolvedMismatch, false, "two of three have one state");
 });
 
 test("Consistency: a mismatch is resolved when the peer agrees, is quarantined or removed, or the store is replaced", () => {
@@ -146,7 +146,10 @@ test("Consistency: a mismatch is resolved when the peer agrees, is quarantined o
     ({ state }) => state.quarantined.push(3n),
     (_, members) => void members.pop(),
     ({ state }) =>
-      void (state.doubts = new UnresolvedMismatches(new MemoryBackend(), () => undefined)),
+      void (state.unresolvedMismatches = new UnresolvedMismatches(
+        new MemoryBackend(),
+        () => undefined,
+      )),
   ];
   for (const end of ends) {
     const members = [1n, 2n, 3n];
@@ -157,9 +160,9 @@ test("Consistency: a mismatch is resolved when the peer agrees, is quarantined o
     state.isLeader = false;
     consistency.tick(0);
     state.isLeader = true;
-    assert.equal(consistency.isDoubted, true);
+    assert.equal(consistency.hasUnresolvedMismatch, true);
     end(set, members);
-    assert.equal(consistency.isDoubted, false);
+    assert.equal(consistency.hasUnresolvedMismatch, false);
   }
 });
 
@@ -176,10 +179,10 @@ test("Consistency: a mismatch survives a restart, until the peer agrees", async 
   const { consistency, state } = setUp([1n, 2n, 3n], new MemoryBackend({ medium }));
   apply(state.chain, 10);
   consistency.tick(0);
-  assert.equal(consistency.isDoubted, true);
+  assert.equal(consistency.hasUnresolvedMismatch, true);
   consistency.reported(3n, state.chain.current);
-  assert.equal(consistency.isDoubted, false);
-  assert.deepEqual(state.doubts.ids, []);
+  assert.equal(consistency.hasUnresolvedMismatch, false);
+  assert.deepEqual(state.unresolvedMismatches.ids, []);
 });
 
 test("Consistency: isUncontested holds only when every other voter agrees, is quarantined, or needs a snapshot without having differed", () => {
@@ -206,26 +209,26 @@ test("Consistency: a mismatch with an entry's digest is resolved once no remaini
   const { consistency, state } = setUp(members);
   state.isLeader = false;
   apply(state.chain, 10);
-  consistency.entry(stampEntry(Buffer.from([0x22, 0]), { index: 5, a: 1, b: 1 }));
+  consistency.entry(withEntryDigest(Buffer.from([0x22, 0]), { index: 5, a: 1, b: 1 }));
   state.isLeader = true;
   state.needStores.push(3n, 4n);
   consistency.reported(2n, state.chain.current);
-  assert.equal(consistency.isDoubted, true, "5 may have been that leader");
+  assert.equal(consistency.hasUnresolvedMismatch, true, "5 may have been that leader");
   members.pop();
-  assert.equal(consistency.isDoubted, false);
+  assert.equal(consistency.hasUnresolvedMismatch, false);
 });
 
 test("Consistency: a mismatch with an entry's digest is resolved when a majority matches at or after that index", () => {
   const { consistency, state } = setUp();
   state.isLeader = false;
   apply(state.chain, 10);
-  consistency.entry(stampEntry(Buffer.from([0x22, 0]), { index: 5, a: 1, b: 1 }));
+  consistency.entry(withEntryDigest(Buffer.from([0x22, 0]), { index: 5, a: 1, b: 1 }));
   state.isLeader = true;
-  assert.equal(consistency.isDoubted, true);
+  assert.equal(consistency.hasUnresolvedMismatch, true);
   consistency.reported(2n, state.chain.at(4) as never);
-  assert.equal(consistency.isDoubted, true, "it may differ from there on");
+  assert.equal(consistency.hasUnresolvedMismatch, true, "it may differ from there on");
   consistency.reported(2n, state.chain.at(7) as never);
-  assert.equal(consistency.isDoubted, false);
+  assert.equal(consistency.hasUnresolvedMismatch, false);
 });
 
 test("Consistency: a divergent follower gets its own alarm, and is sent the store until the alarm is cleared", () => {
@@ -296,10 +299,10 @@ test("Consistency: a single member whose digest differs from the one in its log 
   const { consistency, state } = setUp([1n]);
   apply(state.chain, 10);
   const entry = Buffer.from([0x22, 0]);
-  consistency.entry(stampEntry(entry, state.chain.at(5) as never));
+  consistency.entry(withEntryDigest(entry, state.chain.at(5) as never));
   consistency.entry(entry);
   assert.deepEqual(state.done, []);
-  consistency.entry(stampEntry(entry, { index: 5, a: 1, b: 1 }));
+  consistency.entry(withEntryDigest(entry, { index: 5, a: 1, b: 1 }));
   assert.deepEqual(actions(state.done), ["raise 0"]);
 });
 
@@ -310,14 +313,14 @@ test("Consistency: append responses report a rounded index, heartbeat responses 
   assert.equal(consistency.report(MessageType.HEARTBEAT_RESP)?.index, REPORT_ENTRIES + 7);
   state.chain = new StateChain(9, undefined);
   assert.equal(consistency.report(MessageType.APP_RESP), undefined);
-  assert.equal(consistency.stamp(), undefined);
+  assert.equal(consistency.entryDigest(), undefined);
 });
 
 test("Consistency: a member with an unknown digest adopts the first one carried on an entry", () => {
   const { consistency, state } = setUp();
   const leader = apply(new StateChain(0, undefined), 30);
   state.chain = apply(new StateChain(20, undefined), 30);
-  consistency.entry(stampEntry(Buffer.from([0x22, 0]), leader.at(25) as never));
+  consistency.entry(withEntryDigest(Buffer.from([0x22, 0]), leader.at(25) as never));
   assert.equal(state.chain.agrees(leader.current), true);
 });
 
@@ -333,10 +336,10 @@ test("Consistency: a leader with an unknown digest attaches none, and adopts a p
   const { consistency, state, right } = setUpUnknowing();
   consistency.reported(3n, undefined);
   consistency.tick(0);
-  assert.equal(consistency.stamp(), undefined, "2 may know, and is away");
+  assert.equal(consistency.entryDigest(), undefined, "2 may know, and is away");
   consistency.reported(2n, right.at(25));
   consistency.tick(50);
-  assert.deepEqual(consistency.stamp(), right.current);
+  assert.deepEqual(consistency.entryDigest(), right.current);
   consistency.tick(60_000);
   assert.deepEqual(state.done, []);
 });
@@ -345,13 +348,13 @@ test("Consistency: if no voter knows the digest, the leader starts a new chain a
   const three = setUpUnknowing();
   three.consistency.reported(2n, undefined);
   three.consistency.tick(0);
-  assert.equal(three.consistency.stamp(), undefined);
+  assert.equal(three.consistency.entryDigest(), undefined);
   three.consistency.reported(3n, undefined);
   three.consistency.tick(50);
-  assert.equal(three.consistency.stamp()?.index, 30);
+  assert.equal(three.consistency.entryDigest()?.index, 30);
   const alone = setUpUnknowing([1n]);
   alone.consistency.tick(0);
-  assert.equal(alone.consistency.stamp()?.index, 30);
+  assert.equal(alone.consistency.entryDigest()?.index, 30);
 });
 
 // An etcd leader compares no digests, so members may have diverged long before the next leader.
@@ -375,8 +378,8 @@ test("Consistency: a leader with an unknown digest does not adopt that of a quar
   consistency.reported(2n, undefined);
   consistency.reported(3n, apply(new StateChain(0, undefined), 30, 2).current);
   consistency.tick(0);
-  assert.equal(consistency.stamp(), undefined);
+  assert.equal(consistency.entryDigest(), undefined);
   consistency.reported(2n, right.current);
   consistency.tick(50);
-  assert.deepEqual(consistency.stamp(), right.current);
+  assert.deepEqual(consistency.entryDigest(), right.current);
 });

@@ -9,7 +9,7 @@
  * See docs/design/integrity.md.
  */
 import { quorumSize } from "#base";
-import { MessageType, readStamp, type StateDigest } from "#wire";
+import { MessageType, readEntryDigest, type StateDigest } from "#wire";
 import { Comparison } from "./comparison.ts";
 import type { DivergenceRange } from "./divergence.ts";
 import { type UnresolvedMismatches, SOME_LEADER } from "./unresolved-mismatches.ts";
@@ -37,7 +37,7 @@ export interface ConsistencyOptions {
   readonly id: bigint;
   readonly chain: () => StateChain;
   /** The unresolved digest mismatches recorded in the current store. */
-  readonly doubts: () => UnresolvedMismatches;
+  readonly unresolvedMismatches: () => UnresolvedMismatches;
   readonly isLeader: () => boolean;
   /** All members of the Raft configuration, including this one. */
   readonly members: () => readonly ConsistencyMember[];
@@ -96,7 +96,7 @@ export class Consistency {
   }
 
   /** The digest to attach to the next log entries; undefined while it is unknown. */
-  stamp(): StateDigest | undefined {
+  entryDigest(): StateDigest | undefined {
     const chain = this.#options.chain();
     return chain.isKnown ? chain.current : undefined;
   }
@@ -106,29 +106,32 @@ export class Consistency {
    * local one at the same index. A member whose digest is unknown adopts the leader's.
    */
   entry(data: Buffer): void {
-    const stamp = readStamp(data);
-    if (stamp === undefined) return;
+    const entryDigest = readEntryDigest(data);
+    if (entryDigest === undefined) return;
     const chain = this.#options.chain();
-    if (!chain.isKnown) return void chain.adopt(stamp);
-    const agrees = chain.agrees(stamp);
+    if (!chain.isKnown) return void chain.adopt(entryDigest);
+    const agrees = chain.agrees(entryDigest);
     // A leader matching the digest that it attached itself proves nothing.
-    if (agrees === true && !this.#options.isLeader()) this.#entryMatchedAt = stamp.index;
+    if (agrees === true && !this.#options.isLeader()) this.#entryMatchedAt = entryDigest.index;
     if (agrees !== false || this.#hasEntryMismatch) return;
     this.#hasEntryMismatch = true;
-    this.#options.doubts().differs(SOME_LEADER, stamp.index);
-    this.#options.diverged(this.#options.id, { after: this.#entryMatchedAt, upTo: stamp.index });
-    this.#reportEntryMismatch(stamp, chain);
+    this.#options.unresolvedMismatches().differs(SOME_LEADER, entryDigest.index);
+    this.#options.diverged(this.#options.id, {
+      after: this.#entryMatchedAt,
+      upTo: entryDigest.index,
+    });
+    this.#reportEntryMismatch(entryDigest, chain);
   }
 
-  #reportEntryMismatch(stamp: StateDigest, chain: StateChain): void {
+  #reportEntryMismatch(entryDigest: StateDigest, chain: StateChain): void {
     const { id, note, members, raise } = this.#options;
-    const own = chain.at(stamp.index) as StateDigest;
+    const own = chain.at(entryDigest.index) as StateDigest;
     const isAlone = members().every((member) => member.id === id || !member.isVoter);
     note({
       kind: isAlone ? "split" : "difference",
       found:
-        `state digest mismatch at index ${stamp.index}: local ${formatDigest(own)}, ` +
-        `recorded by the leader ${formatDigest(stamp)}`,
+        `state digest mismatch at index ${entryDigest.index}: local ${formatDigest(own)}, ` +
+        `recorded by the leader ${formatDigest(entryDigest)}`,
       why: "applying the same entries must give the same state digest",
       done: isAlone
         ? "raising CORRUPT: the store does not match the WAL, and there is no peer to repair from"
@@ -185,31 +188,33 @@ export class Consistency {
   }
 
   /** Whether there is a digest mismatch that no majority has resolved. */
-  get isDoubted(): boolean {
+  get hasUnresolvedMismatch(): boolean {
     this.#updateMismatches();
-    return this.#options.doubts().ids.length > 0;
+    return this.#options.unresolvedMismatches().ids.length > 0;
   }
 
   #updateMismatches(): void {
     this.#comparison.review();
     const { others } = this.#standings();
     const quarantined = this.#options.quarantined();
-    const doubts = this.#options.doubts();
+    const unresolvedMismatches = this.#options.unresolvedMismatches();
     for (const { id, agrees } of others) {
       const range = this.#comparison.range(id);
       if (range === undefined) {
-        if (agrees === true || quarantined.includes(id)) doubts.forget(id);
-      } else if (!this.isAttested(range.upTo, NOBODY)) doubts.differs(id, range.upTo);
+        if (agrees === true || quarantined.includes(id)) unresolvedMismatches.forget(id);
+      } else if (!this.isAttested(range.upTo, NOBODY)) unresolvedMismatches.differs(id, range.upTo);
     }
-    for (const id of doubts.ids) {
+    for (const id of unresolvedMismatches.ids) {
       const isMember = others.some((other) => other.id === id);
-      if (id !== SOME_LEADER && !isMember) doubts.forget(id);
+      if (id !== SOME_LEADER && !isMember) unresolvedMismatches.forget(id);
     }
     // Which leader wrote the mismatching digest is unknown. If no voter can contest this state,
     // that leader now agrees, is quarantined, or was removed by an operator.
     const isNobodyLeft = (id: bigint, index: number): boolean =>
       id === SOME_LEADER && this.isUncontested(index, NOBODY);
-    doubts.settle((id, index) => this.isAttested(index, NOBODY) || isNobodyLeft(id, index));
+    unresolvedMismatches.settle(
+      (id, index) => this.isAttested(index, NOBODY) || isNobodyLeft(id, index),
+    );
   }
 
   /** Called after this member's store was replaced. */
@@ -233,7 +238,7 @@ export class Consistency {
 
   /** Every other voter must have confirmed the leader's state since the alarm was raised. */
   #resumeIfAllAgree(): void {
-    const { id: self, isAllStopped, chain, members, doubts, resume } = this.#options;
+    const { id: self, isAllStopped, chain, members, unresolvedMismatches, resume } = this.#options;
     if (!isAllStopped() || !chain().isKnown) {
       this.#stoppedAt = undefined;
       return;
@@ -241,7 +246,8 @@ export class Consistency {
     const since = (this.#stoppedAt ??= chain().index);
     const others = members().filter(({ id, isVoter }) => isVoter && id !== self);
     const isAgreed = others.every(({ id }) => this.#comparison.agreedAt(id) >= since);
-    const isOpen = this.isSuspect || this.#quarantined.length > 0 || doubts().ids.length > 0;
+    const isOpen =
+      this.isSuspect || this.#quarantined.length > 0 || unresolvedMismatches().ids.length > 0;
     if (others.length === 0 || !isAgreed || isOpen || this.#verdict().kind !== "alike") return;
     this.#isSplitReported = false;
     resume();

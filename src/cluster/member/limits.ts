@@ -60,7 +60,7 @@ export const READ_LATELY_MS = 1_000;
 /** Most consecutive runs of the Ready loop before it yields to the event loop. */
 export const TURN_ROUNDS_MAX = 4;
 /** Larger entries carry no state digest, since appending it copies the entry (integrity/). */
-export const STAMPED_BYTES_MAX = 64 * 1024;
+export const ENTRY_WITH_DIGEST_BYTES_MAX = 64 * 1024;
 /** A quarantined member repeats its request for a store after this long. */
 export const QUARANTINE_REPEAT_MS = 10_000;
 /** Rate limit for a snapshot that repairs a member's store. */

@@ -115,10 +115,10 @@ export {
 export {
   decodeStateDigest,
   encodeStateDigest,
-  readStamp,
-  STAMP_BYTES,
+  readEntryDigest,
+  ENTRY_DIGEST_BYTES,
   type StateDigest,
-  stampEntry,
+  withEntryDigest,
 } from "./state-digest.ts";
 export {
   decodePeerNote,

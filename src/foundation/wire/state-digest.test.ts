@@ -4,7 +4,7 @@ import { decodeRaftMessage, emptyRaftMessage, encodeRaftMessage } from "./raft.t
 import { decodeRaftRequest, marshalRaftRequest } from "./internal-raft.ts";
 import { emptyPutRequest } from "./kv.ts";
 import { marshal } from "./marshal.ts";
-import { readStamp, STAMP_BYTES, stampEntry } from "./state-digest.ts";
+import { readEntryDigest, ENTRY_DIGEST_BYTES, withEntryDigest } from "./state-digest.ts";
 
 const DIGEST = { index: 2 ** 40 + 3, a: -5, b: 2 ** 31 - 1 };
 const HEADER = { memberPrefix: 7, sequence: 9, username: "", authRevision: 0 };
@@ -14,22 +14,25 @@ function put(value: Buffer): Buffer {
   return marshalRaftRequest({ header: HEADER, operation: { kind: "put", put: request } });
 }
 
-test("stampEntry: readStamp finds the digest, and decodeRaftRequest ignores it", () => {
+test("withEntryDigest: readEntryDigest finds the digest, and decodeRaftRequest ignores it", () => {
   const data = put(Buffer.from("v"));
-  const stamped = stampEntry(data, DIGEST);
-  assert.deepEqual(readStamp(stamped), DIGEST);
-  assert.deepEqual(decodeRaftRequest(stamped), decodeRaftRequest(data));
-  assert.equal(readStamp(data), undefined);
-  for (let length = 0; length < stamped.length; length += 1) {
-    assert.equal(readStamp(stamped.subarray(0, length)), undefined);
+  const withDigest = withEntryDigest(data, DIGEST);
+  assert.deepEqual(readEntryDigest(withDigest), DIGEST);
+  assert.deepEqual(decodeRaftRequest(withDigest), decodeRaftRequest(data));
+  assert.equal(readEntryDigest(data), undefined);
+  for (let length = 0; length < withDigest.length; length += 1) {
+    assert.equal(readEntryDigest(withDigest.subarray(0, length)), undefined);
   }
 });
 
-test("readStamp: ignores a value that ends with stamp-like bytes", () => {
-  const stamp = stampEntry(Buffer.alloc(0), DIGEST);
-  assert.equal(stamp.length, STAMP_BYTES);
-  const inside = Buffer.concat([Buffer.from([0x22, stamp.length + 2, 0x2a, stamp.length]), stamp]);
-  assert.equal(readStamp(inside), undefined);
+test("readEntryDigest: ignores a value that ends with digest-like bytes", () => {
+  const entryDigest = withEntryDigest(Buffer.alloc(0), DIGEST);
+  assert.equal(entryDigest.length, ENTRY_DIGEST_BYTES);
+  const inside = Buffer.concat([
+    Buffer.from([0x22, entryDigest.length + 2, 0x2a, entryDigest.length]),
+    entryDigest,
+  ]);
+  assert.equal(readEntryDigest(inside), undefined);
 });
 
 test("encodeRaftMessage: a state digest round-trips, and stays absent if none was set", () => {

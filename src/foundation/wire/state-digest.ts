@@ -1,6 +1,6 @@
 /**
  * Encoding of the state digest at a log index. It is sent in messages between members, and appended
- * to the data of some log entries as a "stamp"; etcd ignores both fields. The store keeps the same
+ * to the data of some log entries; etcd ignores both fields. The store keeps the same
  * 16 bytes in a row that etcd also ignores.
  */
 import { ByteReader, type ByteWriter, copyShort, MalformedError } from "#base";
@@ -43,32 +43,32 @@ function digestAt(bytes: Buffer, at: number): StateDigest | undefined {
 /** Field 2003 of raftpb.Message and of InternalRaftRequest, length-delimited. */
 export const STATE_DIGEST_TAG = (2003 << 3) | 2;
 /** The tag's two bytes, and the length. */
-const STAMP_HEAD = Buffer.from([
+const ENTRY_DIGEST_HEAD = Buffer.from([
   (STATE_DIGEST_TAG & 0x7f) | 0x80,
   STATE_DIGEST_TAG >>> 7,
   STATE_DIGEST_BYTES,
 ]);
-export const STAMP_BYTES = STAMP_HEAD.length + STATE_DIGEST_BYTES;
+export const ENTRY_DIGEST_BYTES = ENTRY_DIGEST_HEAD.length + STATE_DIGEST_BYTES;
 
 /** Returns a new buffer: the data of a normal entry with the digest appended. */
-export function stampEntry(data: Buffer, digest: StateDigest): Buffer {
-  const stamped = Buffer.allocUnsafe(data.length + STAMP_BYTES);
-  stamped.set(data);
-  copyShort(STAMP_HEAD, stamped, data.length);
-  writeDigest(stamped, data.length + STAMP_HEAD.length, digest);
-  return stamped;
+export function withEntryDigest(data: Buffer, digest: StateDigest): Buffer {
+  const withDigest = Buffer.allocUnsafe(data.length + ENTRY_DIGEST_BYTES);
+  withDigest.set(data);
+  copyShort(ENTRY_DIGEST_HEAD, withDigest, data.length);
+  writeDigest(withDigest, data.length + ENTRY_DIGEST_HEAD.length, digest);
+  return withDigest;
 }
 
 /** The digest appended to a normal entry, or undefined if it has none. */
-export function readStamp(data: Buffer): StateDigest | undefined {
-  const at = data.length - STAMP_BYTES;
+export function readEntryDigest(data: Buffer): StateDigest | undefined {
+  const at = data.length - ENTRY_DIGEST_BYTES;
   if (at < 0) return undefined;
-  if (data[at] !== STAMP_HEAD[0] || data[at + 1] !== STAMP_HEAD[1]) return undefined;
+  if (data[at] !== ENTRY_DIGEST_HEAD[0] || data[at + 1] !== ENTRY_DIGEST_HEAD[1]) return undefined;
   if (data[at + 2] !== STATE_DIGEST_BYTES || !isFieldAt(data, at)) return undefined;
-  return digestAt(data, at + STAMP_HEAD.length);
+  return digestAt(data, at + ENTRY_DIGEST_HEAD.length);
 }
 
-/** Whether a top-level field starts at `at`. A value could end with stamp-like bytes. */
+/** Whether a top-level field starts at `at`. A value could end with digest-like bytes. */
 function isFieldAt(data: Buffer, at: number): boolean {
   const reader = new ByteReader(data, 0, data.length);
   try {

@@ -6,7 +6,7 @@ import {
   emptyV2Request,
   marshalRaftRequest,
   type RaftRequest,
-  stampEntry,
+  withEntryDigest,
 } from "./index.ts";
 
 function request(method: string, path: string, value: string): Buffer {
@@ -69,7 +69,7 @@ test("marshalRaftRequest: a v2 entry starts like etcd's Request and round-trips 
   assert.equal(marshalRaftRequest(put).toString("latin1", 0, start.length), start);
   for (const entry of [put, sync]) {
     assert.deepEqual(
-      decodeRaftRequest(stampEntry(marshalRaftRequest(entry), { index: 1, a: 2, b: 3 })),
+      decodeRaftRequest(withEntryDigest(marshalRaftRequest(entry), { index: 1, a: 2, b: 3 })),
       entry,
     );
   }

@@ -44,7 +44,7 @@ for (const [changes, name] of CASES) {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + CLUSTERS; seed += 1) {
       try {
         const cluster = run({ seed, size: changes === "none" ? 3 + (seed % 3) : 5, changes });
-        assert.deepEqual(cluster.evidence, [], "nobody lost anything, so nobody is accused");
+        assert.deepEqual(cluster.evidence, [], "no member lost anything, so none is reported");
         // A leader that removes itself by a joint change can leave voters behind that wait for its
         // vote, because a configuration takes effect when it is applied.
         if (changes !== "joint") assert.ok(makesProgress(cluster), "without faults it goes on");

@@ -133,7 +133,7 @@ export class Hosts {
 
   isWhole(node: ClusterNode): boolean {
     this.#forgetWhole();
-    return !this.#damaged.has(node) && !node.mayBeAccused;
+    return !this.#damaged.has(node) && !node.mayBeDamaged;
   }
 
   areAllUp(): boolean {

@@ -70,8 +70,8 @@ export function decideBootstrap(
     const found = `waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`;
     return wait([found, ...duplicatesAmong(all).map(duplicateText)].join("; "));
   }
-  const doubt = unseenHosts(self, all);
-  if (doubt !== undefined) return wait(`not creating a cluster, because ${doubt}`);
+  const objection = unseenHosts(self, all);
+  if (objection !== undefined) return wait(`not creating a cluster, because ${objection}`);
   if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {
     const { id, name, ticket, peerUrls } = first;

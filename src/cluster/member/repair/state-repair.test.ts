@@ -18,7 +18,7 @@ function setUp() {
   const local = {
     alarmSet: state,
     backend: { applied: { index: 7, term: 1 } },
-    doubts: new UnresolvedMismatches(new MemoryBackend(), () => undefined),
+    unresolvedMismatches: new UnresolvedMismatches(new MemoryBackend(), () => undefined),
     isReplacementStore: false,
     chain: { isKnown: false, adopt: () => false },
   };

@@ -70,7 +70,7 @@ export class StateRepair {
     this.consistency = new Consistency({
       id,
       chain: (): StateChain => state.current.chain,
-      doubts: () => state.current.doubts,
+      unresolvedMismatches: () => state.current.unresolvedMismatches,
       isLeader: () => driver.isLeader,
       members: () => membersOf(cluster),
       quarantined: () => state.current.alarmSet.scoped,
@@ -243,7 +243,8 @@ export class StateRepair {
     const { consistency } = this;
     if (await this.#within(ATTEST_WAIT_MS, () => consistency.isAttested(index, to))) return;
     const { isCorrupt } = this.#options.state.current.alarmSet;
-    if (!consistency.isDoubted && (!isCorrupt || consistency.isUncontested(index, to))) return;
+    if (!consistency.hasUnresolvedMismatch && (!isCorrupt || consistency.isUncontested(index, to)))
+      return;
     throw new Error(`peers report a different state digest at index ${index}`);
   }
 

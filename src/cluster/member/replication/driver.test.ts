@@ -77,7 +77,7 @@ function setUp(isStateVoid = false) {
     isHeldBack: () => false,
     isApplyHeld: () => store.isApplyHeld,
     isRead: () => false,
-    digests: { report: () => undefined, stamp: () => undefined },
+    digests: { report: () => undefined, entryDigest: () => undefined },
     filter: filter,
     events: {
       leadershipChanged: () => undefined,

@@ -34,7 +34,7 @@ import {
   MessageType,
   type Snapshot,
   type StateDigest,
-  stampEntry,
+  withEntryDigest,
 } from "#wire";
 import { errors } from "#errors";
 import { type Applier, ApplyQueue } from "./apply-queue.ts";
@@ -43,7 +43,7 @@ import {
   APPLYING_BYTES_MAX,
   INFLIGHT_BYTES_MAX,
   LOG_WAITING_BYTES_MAX,
-  STAMPED_BYTES_MAX,
+  ENTRY_WITH_DIGEST_BYTES_MAX,
   UNCOMMITTED_BYTES_MAX,
 } from "../limits.ts";
 import { Proposals } from "./proposals.ts";
@@ -100,7 +100,7 @@ export interface DriverHost {
 /** This member's state digest, for responses to the leader and for entries (integrity/). */
 export interface StateDigests {
   report(type: number): StateDigest | undefined;
-  stamp(): StateDigest | undefined;
+  entryDigest(): StateDigest | undefined;
 }
 
 /** Filters peer traffic while a disk rollback is suspected or proven (integrity/). */
@@ -461,7 +461,7 @@ export class Driver {
     if (batch === undefined) return;
     const { term } = this;
     if (this.isLeader) {
-      this.#stamp(batch.data);
+      this.#addDigest(batch.data);
       this.#lazy.choose();
     }
     const result: StepResult = this.#node.proposeBatch(batch.data);
@@ -475,10 +475,11 @@ export class Driver {
   }
 
   /** One entry of each batch carries the leader's state digest from the start of the batch. */
-  #stamp(data: Buffer[]): void {
+  #addDigest(data: Buffer[]): void {
     const last = data[data.length - 1] as Buffer;
-    const stamp = last.length > STAMPED_BYTES_MAX ? undefined : this.#host.digests.stamp();
-    if (stamp !== undefined) data[data.length - 1] = stampEntry(last, stamp);
+    const digest =
+      last.length > ENTRY_WITH_DIGEST_BYTES_MAX ? undefined : this.#host.digests.entryDigest();
+    if (digest !== undefined) data[data.length - 1] = withEntryDigest(last, digest);
   }
 
   #process(ready: Ready): void {

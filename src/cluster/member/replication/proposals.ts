@@ -13,7 +13,7 @@ import {
   type RaftRequest,
   type RaftRequestHeader,
   readRaftRequestHeader,
-  STAMP_BYTES,
+  ENTRY_DIGEST_BYTES,
 } from "#wire";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, FORWARDED_BYTES_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
@@ -206,7 +206,9 @@ export class Proposals {
 function isEntryOf(proposed: Buffer, data: Buffer): boolean {
   const more = data.length - proposed.length;
   if (more === 0) return proposed.equals(data);
-  return more === STAMP_BYTES && data.compare(proposed, 0, undefined, 0, proposed.length) === 0;
+  return (
+    more === ENTRY_DIGEST_BYTES && data.compare(proposed, 0, undefined, 0, proposed.length) === 0
+  );
 }
 
 function hasCapacity(entries: number, bytes: number): boolean {

@@ -70,7 +70,7 @@ export class LocalStore {
   /** The newest of those effects. */
   readonly effects: EffectLog;
   /** Members whose digests contradict this state. */
-  readonly doubts: UnresolvedMismatches;
+  readonly unresolvedMismatches: UnresolvedMismatches;
   readonly backend: Backend;
   readonly store: CheckpointingStore;
   readonly lessor: Lessor;
@@ -128,7 +128,7 @@ export class LocalStore {
     this.#isReplacementStore = backend.get("local", REPLACEMENT_KEY) !== undefined;
     this.chain = backend.chain;
     this.effects = backend.effects;
-    this.doubts = new UnresolvedMismatches(backend, () => void this.pacer.flush());
+    this.unresolvedMismatches = new UnresolvedMismatches(backend, () => void this.pacer.flush());
     this.store = store;
     this.lessor = lessor;
     this.alarmSet = openAlarms(backend);

@@ -119,7 +119,7 @@ export class Registry {
     return this.#watch !== undefined && this.table.revision >= this.#writtenRevision;
   }
 
-  /** Brings the table up to date if there is any doubt about it. Rejects if the store is down. */
+  /** Brings the table up to date if it may be stale. Rejects if the store is down. */
   async sync(): Promise<void> {
     if (this.#watch !== undefined && this.#now >= this.#probeDueMs) await this.#probe();
     for (let count = 0; this.#watch === undefined; count += 1) {
