@@ -224,7 +224,7 @@ export async function flipped(place: Place, flip: ByteOf, when: When): Promise<O
     const others = cluster.nodes.filter((other) => other !== node);
     await cluster.settled(Promise.all(others.map((other) => other.start())));
     await cluster.untilLeader();
-    let id: bigint | undefined = cluster.founderId(node);
+    let id: bigint | undefined = cluster.bootstrapId(node);
     if (when === "down") {
       corrupt();
       id = undefined;

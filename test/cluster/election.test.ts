@@ -21,7 +21,7 @@ test("election: three initial members → all agree on one leader and one member
   }
   assert.deepEqual(
     cluster.nodes.map(({ id }) => id),
-    cluster.nodes.map((node) => cluster.founderId(node)),
+    cluster.nodes.map((node) => cluster.bootstrapId(node)),
   );
   await cluster.close();
 });

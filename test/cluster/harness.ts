@@ -126,9 +126,9 @@ export class Cluster {
     });
     const names = Array.from({ length: options.size }, (_, at) => `m${at + 1}`);
     for (const name of names) this.addHost(name);
-    const founders = this.nodes.map(({ host, peerUrls }) => ({ name: host, peerUrls }));
+    const members = this.nodes.map(({ host, peerUrls }) => ({ name: host, peerUrls }));
     for (const node of this.nodes) {
-      node.beginning = () => Promise.resolve({ kind: "found", founders });
+      node.startMode = () => Promise.resolve({ kind: "bootstrap", members });
     }
   }
 
@@ -225,7 +225,7 @@ export class Cluster {
   }
 
   /** An initial member's ID, derived from its peer URLs and the cluster token (ID-05). */
-  founderId(node: ClusterNode): bigint {
+  bootstrapId(node: ClusterNode): bigint {
     return deriveMemberId(node.peerUrls, "simulated", systemDigests);
   }
 
@@ -398,7 +398,7 @@ export class Cluster {
     const { clusterId } = knowing.running;
     const members = [...knowing.running.members()];
     const id = members.find(isRow)?.id as bigint;
-    node.beginning = () => Promise.resolve({ kind: "join", clusterId, id, members });
+    node.startMode = () => Promise.resolve({ kind: "join", clusterId, id, members });
     await this.settled(node.start());
     return node;
   }

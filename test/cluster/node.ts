@@ -92,7 +92,7 @@ export class ClusterNode {
   wasRemoved = false;
   /** Its disk has injected faults, so a fatal error is not an invariant violation. */
   mayFail = false;
-  beginning: (() => Promise<StartMode>) | undefined;
+  startMode: (() => Promise<StartMode>) | undefined;
   /** The other members' peer URLs in its --initial-cluster. */
   listedUrls: readonly string[] = [];
   /** It has lost its whole disk at least once. */
@@ -212,9 +212,9 @@ export class ClusterNode {
         log(this.host, "info", "removed from the cluster");
         process.after(1, () => this.#end());
       },
-      beginning: async () => {
-        if (this.beginning === undefined) throw new Error(`${this.host} has no beginning`);
-        const configured = await this.beginning();
+      startMode: async () => {
+        if (this.startMode === undefined) throw new Error(`${this.host} has no start mode`);
+        const configured = await this.startMode();
         return this.wasWiped ? startAfterWipe(configured, discovery) : configured;
       },
       openNetwork: (handler) =>

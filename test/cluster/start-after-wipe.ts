@@ -11,12 +11,12 @@ export async function startAfterWipe(
   discovery: Discovery,
 ): Promise<StartMode> {
   const { peerUrls } = discovery;
-  const listed = configured.kind === "found" ? configured.founders : configured.members;
+  const listed = configured.members;
   const idOf = (urls: readonly string[]): bigint =>
     deriveMemberId(urls, "simulated", systemDigests);
   const ids = listed.map((row) => idOf(row.peerUrls));
   const bootstrap =
-    configured.kind === "found"
+    configured.kind === "bootstrap"
       ? {
           id: idOf(peerUrls),
           clusterId: deriveClusterId(ids, systemDigests),
@@ -29,7 +29,7 @@ export async function startAfterWipe(
   );
   const start = decideEmptyStart(reports, { peerUrls, bootstrap });
   if (start.kind === "join") return start;
-  if (start.kind === "configured" && configured.kind === "found") return configured;
+  if (start.kind === "configured" && configured.kind === "bootstrap") return configured;
   throw new Error(`an empty member cannot start: ${start.kind}`);
 }
 

@@ -424,7 +424,7 @@ test("disk rollback: strict mode, one of five is down, and the rest restart in t
 test("disk rollback: the operator accepts the loss, then the old leader returns → it reports where its log diverges, and is replaced", async () => {
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.timeTravel !== undefined, "the finding");
-  const id = cluster.founderId(leader);
+  const id = cluster.bootstrapId(leader);
   // Two histories from here on, by an operator's choice.
   cluster.invariants.applied.clear();
   cluster.invariants.chronicle.clear();

@@ -128,9 +128,9 @@ describe("lifecycle", () => {
     const entries = lastWalFile(first.dataDirectory)
       .frames.filter((frame) => frame.type === 2)
       .map((frame) => decode(LogEntry, frame.data));
-    const [founding] = entries;
-    assert.deepEqual([founding?.type, founding?.term, founding?.index], [1, 1n, 1n]);
-    const context = founding?.data.toString("latin1") ?? "";
+    const [bootstrap] = entries;
+    assert.deepEqual([bootstrap?.type, bootstrap?.term, bootstrap?.index], [1, 1n, 1n]);
+    const context = bootstrap?.data.toString("latin1") ?? "";
     assert.ok(context.includes(`http://127.0.0.1:${first.ports.peer}`), context);
     const markers = entries.filter((entry) => entry.type === 0 && entry.data.length === 0);
     assert.deepEqual(

@@ -182,11 +182,11 @@ export class SimulatedHost {
     const { node } = this;
     // Code of a process that has ended may still be resumed by a promise.
     if (process.hasEnded) return new Promise(() => undefined);
-    const founders = [{ name: this.name, peerUrls: node.peerUrls }];
+    const members = [{ name: this.name, peerUrls: node.peerUrls }];
     node.wasRemoved = false;
-    node.beginning = async () => {
+    node.startMode = async () => {
       if (start.kind === "resume") throw new NothingToResume();
-      return start.kind === "join" ? start : { kind: "found", founders };
+      return start.kind === "join" ? start : { kind: "bootstrap", members };
     };
     const member = await node.start();
     const memberProcess = node.process;

@@ -60,7 +60,7 @@ const SETTINGS: MemberSettings = {
   rollbackProtection: "detect",
 };
 
-const FOUNDERS = [{ name: "default", peerUrls: ["http://localhost:2380"] }];
+const MEMBERS = [{ name: "default", peerUrls: ["http://localhost:2380"] }];
 
 const refuse = () => Promise.reject(new Error("there is no other member"));
 /** The network of a cluster of one. */
@@ -139,7 +139,7 @@ export class Service {
         dataDirectory: "/data/default.etcd",
         walDirectory: undefined,
         name: "default",
-        beginning: () => Promise.resolve({ kind: "found", founders: FOUNDERS }),
+        startMode: () => Promise.resolve({ kind: "bootstrap", members: MEMBERS }),
         clientUrls: ["http://localhost:2379"],
         clusterToken: "etcd-cluster",
         forceNewCluster: false,

@@ -52,7 +52,7 @@ export interface Outcome {
 }
 
 /** Maps the prefix of an error message to its check. More specific prefixes come first. */
-const BEGINNINGS: readonly (readonly [string, string])[] = [
+const PREFIXES: readonly (readonly [string, string])[] = [
   ["breach: leader", "one leader a term"],
   ["breach: state machine", "same entry and effects at an index"],
   ["breach: log matching", "log matching"],
@@ -72,7 +72,7 @@ export function failureOf(error: unknown, atMs: number): Failure {
   if (/^breach: \S+ is wrongly reported as faulty/.test(message)) {
     return { check: "no member is wrongly reported as faulty", message, atMs };
   }
-  const known = BEGINNINGS.find(([beginning]) => message.startsWith(beginning));
+  const known = PREFIXES.find(([prefix]) => message.startsWith(prefix));
   const stack = error instanceof Error ? (error.stack ?? message) : message;
   return known === undefined
     ? { check: "error", message: stack, atMs }

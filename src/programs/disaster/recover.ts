@@ -252,7 +252,7 @@ async function makeSingleMemberCluster(
     keptWalDirectory: plan.log?.kept,
   });
   await backend.commit();
-  const founding = {
+  const bootstrap = {
     entries: [],
     hardState: { term: point.term, vote: id, commit: point.index },
     snapshot: { ...point, confState },
@@ -261,7 +261,7 @@ async function makeSingleMemberCluster(
     disk,
     paths.wal,
     { nodeId: id, clusterId },
-    { clock: systemClock, founding },
+    { clock: systemClock, bootstrap },
   );
   await wal.close();
 }

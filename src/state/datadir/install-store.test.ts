@@ -59,7 +59,7 @@ async function prepare(disk: Disk): Promise<void> {
   const options = { clock, segmentBytes: 8192, preallocateBytes: 0 };
   const wal = await createWal(disk, paths.wal, metadata, {
     ...options,
-    founding: { entries, hardState },
+    bootstrap: { entries, hardState },
   });
   await wal.close();
 }

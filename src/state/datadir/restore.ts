@@ -291,8 +291,8 @@ async function makeLog(
   const confState = { ...emptyConfState(), voters: members.map(({ id }) => id) };
   const snapshot = { index: members.length, term: 1, confState };
   const hardState = { term: 1, vote: (members[0] as Identified).id, commit: snapshot.index };
-  const founding = { entries: [], hardState, snapshot };
-  const wal = await createWal(disk, directory, { nodeId, clusterId }, { clock, founding });
+  const bootstrap = { entries: [], hardState, snapshot };
+  const wal = await createWal(disk, directory, { nodeId, clusterId }, { clock, bootstrap });
   await wal.close();
 }
 

@@ -96,7 +96,7 @@ test("createWal: the initial records survive an immediate crash (WL-05)", async 
 });
 
 test("createWal: a crash leaves either a WAL with all bootstrap entries or no WAL", async () => {
-  const founding = { entries: [entry(1)], hardState: state(1) };
+  const bootstrap = { entries: [entry(1)], hardState: state(1) };
   let calls = 0;
   for (let crashAt = 1, isDone = false; !isDone; crashAt += 1) {
     let isArmed = false;
@@ -112,7 +112,7 @@ test("createWal: a crash leaves either a WAL with all bootstrap entries or no WA
     await disk.syncDirectory("/");
     isArmed = true;
     try {
-      const options = { clock, segmentBytes: 8192, preallocateBytes: 0, founding };
+      const options = { clock, segmentBytes: 8192, preallocateBytes: 0, bootstrap };
       const wal = await createWal(disk.session(), DIRECTORY, METADATA, options);
       assert.equal(wal.lastIndex, 1);
       isDone = true;
@@ -123,8 +123,8 @@ test("createWal: a crash leaves either a WAL with all bootstrap entries or no WA
     disk.crash(new Prng(crashAt));
     if (!isDone && !(await walExists(disk, DIRECTORY))) continue;
     const { reader, entries: found } = await readAll(disk);
-    assert.deepEqual(found, founding.entries);
-    assert.deepEqual(reader.hardState, founding.hardState);
+    assert.deepEqual(found, bootstrap.entries);
+    assert.deepEqual(reader.hardState, bootstrap.hardState);
   }
   assert.ok(calls > 5);
 });

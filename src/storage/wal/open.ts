@@ -19,7 +19,7 @@ const COPY_BYTES = 1024 * 1024;
 
 export interface CreateWalOptions extends WalOptions {
   /** A new cluster's bootstrap records (RA-06), created atomically with the WAL. */
-  readonly founding?: {
+  readonly bootstrap?: {
     readonly entries: readonly Entry[];
     readonly hardState: HardState;
     /** The position of an existing store. The entries continue after it. */
@@ -58,7 +58,7 @@ export async function createWal(
   metadata: WalMetadata,
   options: CreateWalOptions,
 ): Promise<Wal> {
-  const { founding } = options;
+  const { bootstrap } = options;
   const name = segmentName(0, 0);
   const draft = await draftOf(disk, directory, name);
   const file = await disk.open(draft.file, "create");
@@ -68,12 +68,12 @@ export async function createWal(
   let crc = records.addRecord(RecordType.METADATA, 0, marshalMetadata(metadata));
   const start = { index: 0, term: 0 };
   crc = records.addRecord(RecordType.SNAPSHOT, crc, marshalSnapshot(start));
-  if (founding !== undefined) {
-    if (founding.snapshot !== undefined) {
-      crc = records.addRecord(RecordType.SNAPSHOT, crc, marshalSnapshot(founding.snapshot));
+  if (bootstrap !== undefined) {
+    if (bootstrap.snapshot !== undefined) {
+      crc = records.addRecord(RecordType.SNAPSHOT, crc, marshalSnapshot(bootstrap.snapshot));
     }
-    for (const entry of founding.entries) crc = records.addEntry(crc, entry);
-    crc = records.addRecord(RecordType.STATE, crc, marshalHardState(founding.hardState));
+    for (const entry of bootstrap.entries) crc = records.addEntry(crc, entry);
+    crc = records.addRecord(RecordType.STATE, crc, marshalHardState(bootstrap.hardState));
   }
   await file.write(records.written, 0);
   await file.sync();
@@ -87,9 +87,9 @@ export async function createWal(
     offset: records.length,
     lastPage: records.written.subarray(pageStart(records.length)),
     crc,
-    lastIndex: founding?.entries.at(-1)?.index ?? founding?.snapshot?.index ?? 0,
-    hardState: founding?.hardState ?? { term: 0, vote: 0n, commit: 0 },
-    snapshotIndex: founding?.snapshot?.index ?? 0,
+    lastIndex: bootstrap?.entries.at(-1)?.index ?? bootstrap?.snapshot?.index ?? 0,
+    hardState: bootstrap?.hardState ?? { term: 0, vote: 0n, commit: 0 },
+    snapshotIndex: bootstrap?.snapshot?.index ?? 0,
   };
   return new Wal(disk, directory, position, options);
 }

@@ -212,8 +212,8 @@ export class Hosts {
         const { clusterId } = running;
         this.#expected.delete(host);
         const node = this.#cluster.addHost(host);
-        const beginning = { kind: "join", clusterId, id: row.id, members } as const;
-        node.beginning = () => Promise.resolve(beginning);
+        const startMode = { kind: "join", clusterId, id: row.id, members } as const;
+        node.startMode = () => Promise.resolve(startMode);
         this.restart([node]);
         break;
       }

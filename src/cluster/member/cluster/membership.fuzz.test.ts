@@ -116,8 +116,8 @@ function check(table: Table, config: Config): void {
 test("applyConfChangeEntry: after any sequence of changes, the table and Raft agree on every member (CL-04, CL-12)", () => {
   for (let seed = 1; seed <= RUNS / CHANGES_PER_RUN; seed += 1) {
     const tables = [new Table(), new Table()] as const;
-    const founder = { id: 1n, peerUrls: ["http://founder:1"], isLearner: false };
-    for (const table of tables) table.putMember({ ...founder, name: "f", clientUrls: [] });
+    const member = { id: 1n, peerUrls: ["http://first:1"], isLearner: false };
+    for (const table of tables) table.putMember({ ...member, name: "f", clientUrls: [] });
     const hostile = new Hostile(new Prng(seed), tables[0]);
     let config: Config | undefined = configOf({
       voters: [1n],

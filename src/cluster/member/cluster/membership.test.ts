@@ -8,7 +8,7 @@ import { type ConfChange, ConfChangeType, encodeConfChange, marshal } from "#wir
 import {
   applyConfChangeEntry,
   planAdd,
-  planFounder,
+  planBootstrapMember,
   planPromote,
   planRemove,
   planUpdate,
@@ -103,11 +103,11 @@ test("planAdd, planUpdate: invalid URLs are rejected (CL-01, CL-06)", () => {
   assert.equal(planUpdate(1n, 1n, ["bad"]), errors.MemberBadURLs);
 });
 
-test("planFounder: bootstrap members are added to an empty table (RA-06)", () => {
+test("planBootstrapMember: bootstrap members are added to an empty table (RA-06)", () => {
   const table = new Table();
   table.rows.clear();
-  for (const founder of [record(1n), record(2n)]) {
-    assert.equal(table.apply(planFounder(founder)).kind, "applied");
+  for (const member of [record(1n), record(2n)]) {
+    assert.equal(table.apply(planBootstrapMember(member)).kind, "applied");
   }
   assert.deepEqual(table.members(), [record(1n), record(2n)]);
 });

@@ -99,7 +99,7 @@ export function planPromote(requestId: bigint, id: bigint): ConfChange {
 }
 
 /** The entry that adds a bootstrap member (RA-06). It has no request ID. */
-export function planFounder(record: MemberRecord): ConfChange {
+export function planBootstrapMember(record: MemberRecord): ConfChange {
   return {
     id: 0n,
     type: ConfChangeType.ADD_NODE,

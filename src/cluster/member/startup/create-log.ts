@@ -4,13 +4,13 @@ import type { Digests, Disk, Logger } from "#io";
 import { type CreateWalOptions, createWal, type WalMetadata, type WalOptions } from "#wal";
 import { encodeConfChange, type Entry, EntryType, marshal } from "#wire";
 import type { StartMode, BootstrapMember } from "./start-mode.ts";
-import { planFounder } from "../cluster/membership.ts";
+import { planBootstrapMember } from "../cluster/membership.ts";
 
 export interface BeginLogOptions {
   readonly walDirectory: string;
   readonly name: string;
   readonly clusterToken: string;
-  readonly beginning: StartMode;
+  readonly startMode: StartMode;
   readonly disk: Disk;
   readonly walOptions: WalOptions;
   readonly digests: Digests;
@@ -18,16 +18,16 @@ export interface BeginLogOptions {
 }
 
 export async function beginLog(options: BeginLogOptions): Promise<void> {
-  const { beginning, disk, walDirectory, walOptions, logger } = options;
-  const { metadata, founding } =
-    beginning.kind === "join"
-      ? { metadata: { nodeId: beginning.id, clusterId: beginning.clusterId }, founding: undefined }
-      : planBootstrap(beginning.founders, options);
-  const withFounding: CreateWalOptions =
-    founding === undefined ? walOptions : { ...walOptions, founding };
-  const wal = await createWal(disk, walDirectory, metadata, withFounding);
+  const { startMode, disk, walDirectory, walOptions, logger } = options;
+  const { metadata, bootstrap } =
+    startMode.kind === "join"
+      ? { metadata: { nodeId: startMode.id, clusterId: startMode.clusterId }, bootstrap: undefined }
+      : planBootstrap(startMode.members, options);
+  const withBootstrap: CreateWalOptions =
+    bootstrap === undefined ? walOptions : { ...walOptions, bootstrap };
+  const wal = await createWal(disk, walDirectory, metadata, withBootstrap);
   await wal.close();
-  logger.info(beginning.kind === "join" ? "joining a cluster" : "bootstrapping a new cluster", {
+  logger.info(startMode.kind === "join" ? "joining a cluster" : "bootstrapping a new cluster", {
     "local-member-id": formatId(metadata.nodeId),
     "cluster-id": formatId(metadata.clusterId),
   });
@@ -35,14 +35,14 @@ export async function beginLog(options: BeginLogOptions): Promise<void> {
 
 /** All bootstrap members write the same entries: one per member, by ID, as committed (RA-06). */
 function planBootstrap(
-  founders: readonly BootstrapMember[],
+  members: readonly BootstrapMember[],
   { name, clusterToken, digests }: BeginLogOptions,
-): { metadata: WalMetadata; founding: NonNullable<CreateWalOptions["founding"]> } {
-  const records = founders.map((founder) => ({
-    id: deriveMemberId(founder.peerUrls, clusterToken, digests),
-    peerUrls: [...founder.peerUrls].sort(),
+): { metadata: WalMetadata; bootstrap: NonNullable<CreateWalOptions["bootstrap"]> } {
+  const records = members.map((member) => ({
+    id: deriveMemberId(member.peerUrls, clusterToken, digests),
+    peerUrls: [...member.peerUrls].sort(),
     isLearner: false,
-    name: founder.name,
+    name: member.name,
     clientUrls: [],
   }));
   const own = records.find((record) => record.name === name);
@@ -57,9 +57,9 @@ function planBootstrap(
     digests,
   );
   const entries = records.map((record, at): Entry => {
-    const data = marshal(encodeConfChange, planFounder({ ...record, name: "" }));
+    const data = marshal(encodeConfChange, planBootstrapMember({ ...record, name: "" }));
     return { type: EntryType.CONF_CHANGE, term: 1, index: at + 1, data };
   });
   const hardState = { term: 1, vote: 0n, commit: entries.length };
-  return { metadata: { nodeId: own.id, clusterId }, founding: { entries, hardState } };
+  return { metadata: { nodeId: own.id, clusterId }, bootstrap: { entries, hardState } };
 }

@@ -66,7 +66,7 @@ export interface OpenMemberOptions {
   readonly name: string;
   readonly clientUrls: readonly string[];
   /** Called only if there is no WAL yet. */
-  readonly beginning: () => Promise<StartMode>;
+  readonly startMode: () => Promise<StartMode>;
   readonly clusterToken: string;
   /** Identifies `clusterToken` to members without data. If missing, no token is published. */
   readonly tokenId?: string | undefined;
@@ -252,8 +252,8 @@ async function chooseStartMode(
     );
   }
   const mode: StartMode =
-    rejoin === undefined ? await options.beginning() : { kind: "join", ...rejoin };
-  if (mode.kind === "found") return mode;
+    rejoin === undefined ? await options.startMode() : { kind: "join", ...rejoin };
+  if (mode.kind === "bootstrap") return mode;
   if (options.forceNewCluster) {
     throw new DataDirectoryError(
       `--force-new-cluster needs data, and ${paths.root} is empty; use it on a member that has data`,
@@ -270,19 +270,19 @@ async function createWalIfMissing(
   options: OpenMemberOptions,
   { local: { backend }, loss }: OpenedStore,
   paths: DataDirectory,
-  beginning: StartMode | undefined,
+  startMode: StartMode | undefined,
 ): Promise<readonly PeerMember[]> {
-  if (beginning === undefined) {
+  if (startMode === undefined) {
     if (loss === undefined && backend.applied.index > 0) return [];
     return (await readPeers(options.disk, paths))?.members ?? [];
   }
   await beginLog({
     ...options,
     walDirectory: paths.wal,
-    beginning,
+    startMode,
     walOptions: walOptions(options),
   });
-  return beginning.kind === "join" ? beginning.members : [];
+  return startMode.kind === "join" ? startMode.members : [];
 }
 
 function walOptions({ clock, settings }: OpenMemberOptions): WalOptions {

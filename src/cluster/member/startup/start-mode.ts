@@ -9,7 +9,7 @@ export interface BootstrapMember {
 
 export type StartMode =
   /** Bootstraps a new cluster. Every member must be given the same list (RA-06). */
-  { readonly kind: "found"; readonly founders: readonly BootstrapMember[] } | JoinMode;
+  { readonly kind: "bootstrap"; readonly members: readonly BootstrapMember[] } | JoinMode;
 
 /** Joining a cluster that exists, as its members describe it. `id` is this member's row. */
 export interface JoinMode {

@@ -79,7 +79,7 @@ export class ProcessHost implements MemberHost {
           http.close();
         },
       },
-      beginning: async () => startModeOf(start, config),
+      startMode: async () => startModeOf(start, config),
       routes: (next) => clientRoutes(agent, publicHostId, next),
       methods: fleetMethods(agent, publicHostId),
       metrics: fleetMetrics(agent),
@@ -138,5 +138,5 @@ export class ProcessHost implements MemberHost {
 
 function startModeOf(start: Start, { initialCluster }: ServerConfig): StartMode {
   if (start.kind === "resume") throw new NothingToResume();
-  return start.kind === "join" ? start : { kind: "found", founders: initialCluster };
+  return start.kind === "join" ? start : { kind: "bootstrap", members: initialCluster };
 }

@@ -15,7 +15,7 @@ type Wanted = Pick<
 >;
 
 /** Whether the data directory holds a member: Holdfast's, etcd's, or one being converted. */
-export function isFounded(dataDirectory: string): boolean {
+export function isBootstrapped(dataDirectory: string): boolean {
   const signs = ["member/format", "member/snap/db", "conversion.json"];
   return signs.some((name) => existsSync(join(dataDirectory, name)));
 }
@@ -29,7 +29,7 @@ export function refuseDiscoveryService(config: ServerConfig): void {
   const name = (["discovery", "discovery-endpoints", "discovery-token"] as const).find(
     (candidate) => flags[candidate].length > 0,
   );
-  if (name === undefined || isFounded(config.dataDirectory)) return;
+  if (name === undefined || isBootstrapped(config.dataDirectory)) return;
   throw new ConfigError(
     `cannot bootstrap with --${name}: discovery services are not supported; use ` +
       "--initial-cluster or --discovery-srv",

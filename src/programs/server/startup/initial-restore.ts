@@ -9,7 +9,7 @@ import { hostDisk, systemClock, systemDigests, systemEntropy, systemTimers } fro
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { isFounded } from "../config/bootstrap-checks.ts";
+import { isBootstrapped } from "../config/bootstrap-checks.ts";
 
 /**
  * Does nothing if the member already has data, joins an existing cluster, or finds no backups.
@@ -23,7 +23,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   const location = config.flags["initial-restore-from"];
   if (location === "" || config.initialClusterState === "existing") return;
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
-  if (isFounded(dataDirectory) && !isUnfinished) return;
+  if (isBootstrapped(dataDirectory) && !isUnfinished) return;
   if (!(await hasBackups(hostDisk, location))) {
     // A partial restore must not become a new cluster. Opening the data directory will reject it.
     if (isUnfinished) return;

@@ -47,7 +47,7 @@ export function memberOptions(
     walDirectory: config.walDirectory,
     name: config.name,
     clientUrls: advertised(config.advertiseClientUrls, ports.clients.clientUrls),
-    beginning: () =>
+    startMode: () =>
       beginCluster({
         config,
         http: ports.peers.http,

@@ -3,7 +3,7 @@ import dns from "node:dns/promises";
 import { errorText } from "#base";
 import { lookupSrv } from "#host";
 import type { Logger } from "#io";
-import { isFounded } from "../config/bootstrap-checks.ts";
+import { isBootstrapped } from "../config/bootstrap-checks.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
@@ -23,7 +23,7 @@ export async function withDiscoveredCluster(
 ): Promise<ServerConfig> {
   const { name, flags } = config;
   const domain = flags["discovery-srv"];
-  if (domain === "" || isFounded(config.dataDirectory)) return config;
+  if (domain === "" || isBootstrapped(config.dataDirectory)) return config;
 
   const failures: string[] = [];
   const urls = await peerUrlsIn(domain, flags["discovery-srv-name"], failures);

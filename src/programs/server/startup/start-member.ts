@@ -21,7 +21,7 @@ import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts"
 import type { ServerConfig } from "../config/config.ts";
 import {
   checkInitialCluster,
-  isFounded,
+  isBootstrapped,
   refuseDiscoveryService,
 } from "../config/bootstrap-checks.ts";
 import { adoptEtcdData, VersionAdopted } from "./etcd-import.ts";
@@ -73,7 +73,7 @@ export interface RunningMember {
 export interface Supervisor extends ApiExtension {
   readonly peerPorts: PeerPorts;
   /** Takes the place of the bootstrap flags. */
-  readonly beginning: () => Promise<StartMode>;
+  readonly startMode: () => Promise<StartMode>;
 }
 
 type StartedMember = RunningMember & { readonly member: RaftMember };
@@ -124,8 +124,8 @@ async function start(
       onRemoved: () => failure.resolve(new MemberRemoved()),
     },
   );
-  const beginning = supervisor?.beginning ?? options.beginning;
-  const member = await openMember({ ...options, beginning, auth });
+  const startMode = supervisor?.startMode ?? options.startMode;
+  const member = await openMember({ ...options, startMode, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const backups = startBackups(config, logger, member);
   const warnings = checkSettings(config, logger, member, ports, peerPorts);
@@ -176,7 +176,7 @@ async function prepareDirectories(
   undo: (() => Promise<void>)[],
   supervisor: Supervisor | undefined,
 ): Promise<DirectoryLock | undefined> {
-  const isFresh = !isFounded(config.dataDirectory);
+  const isFresh = !isBootstrapped(config.dataDirectory);
   if (isFresh) {
     refuseDiscoveryService(config);
     await checkInitialCluster(config, systemResolve);

@@ -98,8 +98,8 @@ const ALL = `a=${A},b=${B},c=${C}`;
 
 test("beginCluster: bootstrap uses the configured members, whichever of them are up (RA-06)", async () => {
   const wanted = {
-    kind: "found",
-    founders: [
+    kind: "bootstrap",
+    members: [
       { name: "a", peerUrls: [A] },
       { name: "b", peerUrls: [B] },
       { name: "c", peerUrls: [C] },

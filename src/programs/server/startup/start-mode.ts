@@ -89,7 +89,7 @@ export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
     case "configured":
       if (!isNew) return withClusterFacts(await join(parts), related);
       warnOfOtherCluster(parts, related, bootstrap?.clusterId);
-      return { kind: "found", founders: config.initialCluster };
+      return { kind: "bootstrap", members: config.initialCluster };
     case "join":
       return withClusterFacts(start, related);
     case "awaited":
