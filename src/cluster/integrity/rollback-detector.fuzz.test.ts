@@ -117,7 +117,7 @@ class Host {
 
   campaign(): void {
     if (!this.detector.mayCampaign) return;
-    if (!this.detector.mayVote) this.#world.stoodEarly += 1;
+    if (!this.detector.mayVote) this.#world.campaignedEarly += 1;
     this.node.campaign();
   }
 
@@ -146,7 +146,7 @@ class World {
   candidates = [1n, 2n];
   gone: readonly bigint[] = [];
   /** Campaigns started before the node was allowed to vote for any candidate. */
-  stoodEarly = 0;
+  campaignedEarly = 0;
   readonly breaches: string[] = [];
   found = 0;
   /** While set, most messages from the node that will be rolled back are delayed. */
@@ -280,13 +280,13 @@ test(`RollbackDetector: a rollback with votes and acknowledgements in flight kee
 });
 
 test("RollbackDetector: strict protection keeps Raft safe with five nodes, up to two unreachable, when the rolled-back one campaigns", async () => {
-  let stoodEarly = 0;
+  let campaignedEarly = 0;
   for (let seed = 1; seed <= SCHEDULES; seed += 1) {
     const world = await schedule(seed, FIVE, false);
     assert.deepEqual(world.breaches, [], `seed ${seed}`);
-    stoodEarly += world.stoodEarly;
+    campaignedEarly += world.campaignedEarly;
   }
-  assert.ok(stoodEarly > 0, "some stand before they were compared with all");
+  assert.ok(campaignedEarly > 0, "some campaign before all handshakes are done");
 });
 
 test("RollbackDetector: without boot epoch checks, the fuzzer finds two leaders in a term or a lost commit", async () => {

@@ -193,6 +193,6 @@ export class EntryApplier implements Applier {
     for (const listener of this.#batchListeners) listener();
     state.current.pacer.applied();
     watch.step();
-    if (driver.leader === NONE) timers.soon(() => cluster.elections.standIfAlone());
+    if (driver.leader === NONE) timers.soon(() => cluster.elections.campaignIfAlone());
   }
 }

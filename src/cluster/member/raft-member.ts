@@ -80,7 +80,7 @@ export class RaftMember implements Member {
     parts.features.requireSupport();
     parts.rollback.start();
     driver.wake();
-    cluster.elections.standIfAlone();
+    cluster.elections.campaignIfAlone();
     const { tokenId } = parts;
     this.published = publish({ ...environment, attributes, tokenId, proposer, snapshots });
     void this.published.then((isPublished) => (this.#isPublished = isPublished));

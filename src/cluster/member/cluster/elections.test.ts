@@ -41,15 +41,15 @@ function setUp(options: { isAdvancing?: boolean; voters?: bigint[] } = {}) {
 
 test("Elections: a member campaigns at once only if it is the sole voter and has no leader (RA-01)", () => {
   const alone = setUp({ voters: [1n] });
-  alone.elections.standIfAlone();
+  alone.elections.campaignIfAlone();
   assert.deepEqual(alone.steps, ["campaign"]);
   alone.driver.leader = 1n;
-  alone.elections.standIfAlone();
+  alone.elections.campaignIfAlone();
   assert.deepEqual(alone.steps, ["campaign"]);
   const other = setUp({ voters: [2n] });
-  other.elections.standIfAlone();
+  other.elections.campaignIfAlone();
   const several = setUp();
-  several.elections.standIfAlone();
+  several.elections.campaignIfAlone();
   assert.deepEqual([...other.steps, ...several.steps], []);
 });
 

@@ -43,7 +43,7 @@ export class Elections {
   }
 
   /** Campaigns at once if this member is the only voter. */
-  standIfAlone(): void {
+  campaignIfAlone(): void {
     const { driver, id, voters } = this.#options;
     if (driver.leader !== NONE) return;
     const all = voters();
