@@ -21,6 +21,7 @@ export {
 export { flagList, groupHelp } from "./help.ts";
 export { formatInitialCluster, parseInitialCluster, parsePeerUrls } from "./initial-cluster.ts";
 export type { Child, CliIo, CliOutput } from "./io.ts";
+export { scanGoFlags } from "./parse-go.ts";
 export { parseFlags } from "./parse-posix.ts";
 export { warnOfCarriageReturn } from "./password.ts";
 export { processIo, startChild } from "./process-io.ts";

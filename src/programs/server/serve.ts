@@ -4,11 +4,12 @@
  * that cannot be parsed prints the usage and exits with 2.
  */
 import { readFileSync } from "node:fs";
+import { FlagError } from "#cli";
 import { errorText, userText } from "#base";
 import { failureOf, type HostLogger, openLog, systemTimers } from "#host";
 import type { Logger } from "#io";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
-import { ConfigError, UsageError } from "./config/config-error.ts";
+import { ConfigError } from "./config/config-error.ts";
 import type { ServerConfig } from "./config/config.ts";
 import { endProcess } from "./process/end-process.ts";
 import { applyFileRules } from "./config/file-rules.ts";
@@ -40,7 +41,7 @@ async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
   const warn = (message: string, key: string): void => void early.push(`${message}: ${key}`);
   const agentFlag = Object.keys(AGENT_FLAGS).find((name) => settings.has(name));
   if (!isAgent && agentFlag !== undefined) {
-    throw new UsageError(`--${agentFlag} is a flag of "holdfast agent"`);
+    throw new FlagError(`--${agentFlag} is a flag of "holdfast agent"`);
   }
   let given = await allSettings(settings, warn);
   const agentFlags = isAgent ? await import("./agent/agent-flags.ts") : undefined;
@@ -240,10 +241,10 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
   try {
     planned = await plan(parts, isAgent);
   } catch (error) {
-    if (!(error instanceof UsageError) && !(error instanceof ConfigError)) throw error;
-    const usage = error instanceof UsageError ? `\n${USAGE}` : "";
+    if (!(error instanceof FlagError) && !(error instanceof ConfigError)) throw error;
+    const usage = error instanceof FlagError ? `\n${USAGE}` : "";
     print(STDERR, `holdfast: ${error.message}\n${usage}`);
-    process.exit(error instanceof UsageError ? 2 : 1);
+    process.exit(error instanceof FlagError ? 2 : 1);
   }
   const { config, warnings } = planned;
   let logger: HostLogger;

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { FlagError } from "#cli";
 import { readCommandLine, readEnvironment, type Settings, variableOf } from "./command-line.ts";
-import { ConfigError, UsageError } from "./config-error.ts";
+import { ConfigError } from "./config-error.ts";
 import { readBool, readDurationMs, readInteger, readList } from "./flag-value.ts";
 
 function read(...parts: string[]): Record<string, string> {
@@ -30,7 +31,7 @@ test("readCommandLine: invalid syntax is rejected with Go's messages", () => {
     try {
       readCommandLine(parts);
     } catch (error) {
-      if (error instanceof UsageError) return error.message;
+      if (error instanceof FlagError) return error.message;
       if (error instanceof ConfigError) return `config: ${error.message}`;
       throw error;
     }

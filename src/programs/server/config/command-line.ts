@@ -1,5 +1,6 @@
 /** The command line and the environment, read as Go's flag package and etcd do. */
-import { ConfigError, UsageError } from "./config-error.ts";
+import { FlagError, scanGoFlags } from "#cli";
+import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag, FLAGS, isRemoved } from "./flag-table.ts";
 import { readBool, readDurationMs, readInteger } from "./flag-value.ts";
 import { minorVersionOf } from "./versions.ts";
@@ -10,17 +11,7 @@ export type Settings = Map<string, string>;
 const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
 
 /** Subcommands of `holdfast`. One is only recognized as the first argument. */
-export type Verb =
-  | "agent"
-  | "console"
-  | "ctl"
-  | "dev"
-  | "disaster"
-  | "guard"
-  | "health"
-  | "subnet"
-  | "utl";
-export const VERBS: ReadonlySet<string> = new Set<Verb>([
+const VERB_NAMES = [
   "agent",
   "console",
   "ctl",
@@ -30,7 +21,9 @@ export const VERBS: ReadonlySet<string> = new Set<Verb>([
   "health",
   "subnet",
   "utl",
-]);
+] as const;
+export type Verb = (typeof VERB_NAMES)[number];
+export const VERBS: ReadonlySet<string> = new Set(VERB_NAMES);
 
 /** Subcommand names reserved for future versions. */
 const LATER_VERBS: ReadonlySet<string> = new Set(["restore"]);
@@ -40,42 +33,20 @@ export interface CommandLine {
   readonly isHelpWanted: boolean;
 }
 
-/**
- * Parses `-flag`, `--flag`, `--flag=value` and `--flag value`. A bool takes a value only after `=`.
- * If a flag is repeated, the last value wins. Throws UsageError.
- */
+/** If a flag is repeated, the last value wins. Throws FlagError or ConfigError. */
 export function readCommandLine(parts: readonly string[]): CommandLine {
   const settings: Settings = new Map();
-  let position = 0;
-  for (; position < parts.length; position += 1) {
-    const part = parts[position] as string;
-    if (!part.startsWith("-") || part === "-") break;
-    if (part === "--") {
-      position += 1;
-      break;
-    }
-    const match = /^--?([^-=][^=]*)(?:=([^]*))?$/.exec(part);
-    if (match === null) throw new UsageError(`bad flag syntax: ${part}`);
-    const name = match[1] as string;
-    if (name === "help" || name === "h") return { settings, isHelpWanted: true };
-    const flag = FLAG_BY_NAME.get(name);
-    if (flag === undefined) throw new UsageError(`flag provided but not defined: -${name}`);
-    let value = match[2];
-    if (value === undefined && flag.kind === "bool") value = "true";
-    if (value === undefined) {
-      position += 1;
-      value = parts[position];
-      if (value === undefined) throw new UsageError(`flag needs an argument: -${name}`);
-    }
+  const find = (name: string) => FLAG_BY_NAME.get(name);
+  const { args, isHelpWanted } = scanGoFlags(parts, find, (flag, value) => {
     if (!isValue(flag, value)) {
       const what = flag.kind === "bool" ? "boolean value" : "value";
-      throw new UsageError(
-        `invalid ${what} ${JSON.stringify(value)} for flag -${name}: parse error`,
+      throw new FlagError(
+        `invalid ${what} ${JSON.stringify(value)} for flag -${flag.name}: parse error`,
       );
     }
-    settings.set(name, value);
-  }
-  const rest = parts[position];
+    settings.set(flag.name, value);
+  });
+  const [rest] = args;
   if (rest !== undefined) {
     if (ETCD_VERBS.has(rest)) {
       throw new ConfigError(`'etcd ${rest}' is not available in this version of Holdfast`);
@@ -90,7 +61,7 @@ export function readCommandLine(parts: readonly string[]): CommandLine {
     }
     throw new ConfigError(`'${rest}' is not a valid flag. See 'holdfast --help'`);
   }
-  return { settings, isHelpWanted: false };
+  return { settings, isHelpWanted };
 }
 
 /** Whether `text` can be a value of the flag's kind. */

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { FlagError } from "#cli";
 import { Prng } from "#base";
 import { isValue, readCommandLine, readEnvironment, variableOf } from "./command-line.ts";
-import { ConfigError, UsageError } from "./config-error.ts";
+import { ConfigError } from "./config-error.ts";
 import { readConfigFile } from "./config-file.ts";
 import { FLAG_BY_NAME, FLAGS } from "./flag-table.ts";
 import { resolveConfig } from "./server-config.ts";
@@ -32,7 +33,7 @@ function argument(prng: Prng): string[] {
 }
 
 function isRefusal(error: unknown): boolean {
-  return error instanceof ConfigError || error instanceof UsageError;
+  return error instanceof ConfigError || error instanceof FlagError;
 }
 
 test("options fuzz: any command line and environment → a configuration or a configuration error", () => {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { FlagError } from "#cli";
 import type { ServerConfig } from "./config.ts";
-import { ConfigError, UsageError } from "./config-error.ts";
+import { ConfigError } from "./config-error.ts";
 import { type Flag, FLAGS } from "./flag-table.ts";
 import { resolveConfig } from "./server-config.ts";
 import { checkListenOverlap } from "./url-flags.ts";
@@ -26,7 +27,7 @@ function refusal(flags: Record<string, string>): string {
   try {
     resolve(flags);
   } catch (error) {
-    assert.ok(error instanceof ConfigError || error instanceof UsageError, String(error));
+    assert.ok(error instanceof ConfigError || error instanceof FlagError, String(error));
     return error.message;
   }
   return "";

@@ -1,6 +1,7 @@
 /** Handles --help and --version without loading the server. */
+import { FlagError } from "#cli";
 import { readCommandLine } from "./command-line.ts";
-import { ConfigError, UsageError } from "./config-error.ts";
+import { ConfigError } from "./config-error.ts";
 import { readBool } from "./flag-value.ts";
 import { agentHelpText, helpText, versionText } from "./help.ts";
 import { MINOR_VERSION_DEFAULT } from "./versions.ts";
@@ -14,7 +15,7 @@ export function textFor(parts: readonly string[], isAgent = false): string | und
     const compat = settings.get("compat");
     return versionText(compat === undefined ? MINOR_VERSION_DEFAULT : Number(compat.slice(2)));
   } catch (error) {
-    if (error instanceof UsageError || error instanceof ConfigError) return undefined;
+    if (error instanceof FlagError || error instanceof ConfigError) return undefined;
     throw error;
   }
 }
