@@ -1,15 +1,16 @@
 /** Colours, where there is a terminal to show them. */
+import { styled, type TextStyle } from "#base";
 
 export type Role = "key" | "name" | "text" | "number" | "note";
 export type Paint = (role: Role, text: string) => string;
 
-const CODES: Readonly<Record<Role, string>> = {
-  key: "1",
-  name: "36",
-  text: "32",
-  number: "33",
-  note: "2",
+const STYLES: Readonly<Record<Role, TextStyle>> = {
+  key: "bold",
+  name: "cyan",
+  text: "green",
+  number: "yellow",
+  note: "dim",
 };
 
 export const plain: Paint = (_, text) => text;
-export const colours: Paint = (role, text) => `\u001b[${CODES[role]}m${text}\u001b[0m`;
+export const colours: Paint = (role, text) => styled(text, STYLES[role]);

@@ -2,7 +2,7 @@
  * A progress line, redrawn in place on a terminal and erased at the end. Without a terminal nothing
  * is written, so that scripts see only results.
  */
-import { humanBytes } from "#base";
+import { CLEAR_TO_LINE_END, humanBytes } from "#base";
 import type { CliIo } from "#cli";
 
 /** The minimum interval between redraws. */
@@ -37,13 +37,13 @@ export class Progress {
     if (!this.#io.isTerminal || now - this.#drawnMs < DRAW_MS) return;
     this.#drawnMs = now;
     const text = lineOf(this.#options, done, total, now - this.#beganMs);
-    this.#io.stdout(`\r${text.slice(0, this.#io.columns - 1)}\x1b[K`);
+    this.#io.stdout(`\r${text.slice(0, this.#io.columns - 1)}${CLEAR_TO_LINE_END}`);
   }
 
   /** Wipes the line. */
   end(): void {
     if (this.#drawnMs === Number.NEGATIVE_INFINITY) return;
-    this.#io.stdout("\r\x1b[K");
+    this.#io.stdout(`\r${CLEAR_TO_LINE_END}`);
     this.#drawnMs = Number.NEGATIVE_INFINITY;
   }
 }

@@ -1,4 +1,5 @@
 /** What `holdfast dev` shows: a table that is redrawn on a terminal, lines of events elsewhere. */
+import { eraseLines, styled, type TextStyle } from "#base";
 import { columns } from "#cli";
 import type { ChildState } from "./child-member.ts";
 import type { MemberStatus } from "./member-status.ts";
@@ -21,11 +22,6 @@ export interface Output {
 }
 
 const HEAD = ["member", "clients", "pid", "state", "term", "revision", "applied"];
-const BOLD = "1";
-const GREEN = "32";
-const YELLOW = "33";
-const RED = "31";
-const DIM = "2";
 
 /** The member's current role or state, such as "leader", "follower" or "down". */
 export function roleOf({ state, status, isStandby }: Row): string {
@@ -91,10 +87,10 @@ export class Screen {
     const fit = (text: string): string => text.slice(0, this.#output.columns ?? text.length);
     const lines = [
       "",
-      this.#paint(DIM, fit(`  ${head}`)),
-      ...cells.map((row, at) => this.#paint(colourOf(row[3] as string), fit(`  ${body[at]}`))),
+      this.#paint(fit(`  ${head}`), ["dim"]),
+      ...cells.map((row, at) => this.#paint(fit(`  ${body[at]}`), stylesOf(row[3] as string))),
       "",
-      this.#paint(DIM, fit(`  ${footer}`)),
+      this.#paint(fit(`  ${footer}`), ["dim"]),
     ];
     this.#erase();
     this.#output.write(`${lines.join("\n")}\n`);
@@ -102,7 +98,7 @@ export class Screen {
   }
 
   #erase(): void {
-    if (this.#drawnLines > 0) this.#output.write(`\x1b[${this.#drawnLines}A\x1b[J`);
+    if (this.#drawnLines > 0) this.#output.write(eraseLines(this.#drawnLines));
     this.#drawnLines = 0;
   }
 
@@ -123,8 +119,8 @@ export class Screen {
     }
   }
 
-  #paint(code: string, text: string): string {
-    return this.#hasColours && code !== "" ? `\x1b[${code}m${text}\x1b[0m` : text;
+  #paint(text: string, styles: TextStyle[]): string {
+    return this.#hasColours ? styled(text, ...styles) : text;
   }
 }
 
@@ -133,8 +129,8 @@ function wordsOf(role: string): string {
   return role === "no response" ? "not responding" : `a ${role}`;
 }
 
-function colourOf(role: string): string {
-  if (role === "leader") return `${BOLD};${GREEN}`;
-  if (role === "down") return RED;
-  return ["follower", "learner", "standby"].includes(role) ? "" : YELLOW;
+function stylesOf(role: string): TextStyle[] {
+  if (role === "leader") return ["bold", "green"];
+  if (role === "down") return ["red"];
+  return ["follower", "learner", "standby"].includes(role) ? [] : ["yellow"];
 }

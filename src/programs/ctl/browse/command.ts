@@ -1,4 +1,5 @@
 /** `browse`: the terminal I/O of the key browser. */
+import { CLEAR_SCREEN, styled } from "#base";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CliError, type CliIo, Exit } from "#cli";
@@ -98,7 +99,7 @@ function heightOf({ rows }: CliIo): number {
 function drawn(io: CliIo, { title, lines, chosen, foot }: Screen): string {
   const cut = (text: string): string =>
     text.replace(/[\t\r]/g, "  ").slice(0, (io.columns || 80) - 1);
-  const body = lines.map((line, at) => (at === chosen ? `\x1b[7m${cut(line)}\x1b[0m` : cut(line)));
-  const all = [`\x1b[1m${cut(title)}\x1b[0m`, ...body].join("\r\n");
-  return `\x1b[H\x1b[J${all}\x1b[${heightOf(io)};1H\x1b[2m${cut(foot)}\x1b[0m`;
+  const body = lines.map((line, at) => (at === chosen ? styled(cut(line), "inverse") : cut(line)));
+  const all = [styled(cut(title), "bold"), ...body].join("\r\n");
+  return `${CLEAR_SCREEN}${all}\x1b[${heightOf(io)};1H${styled(cut(foot), "dim")}`;
 }

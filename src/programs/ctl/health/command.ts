@@ -2,6 +2,7 @@
  * `holdfast health`: the lines and exit codes of etcd's `cluster-health`, then a table of the
  * members and each problem with what to do about it.
  */
+import { CLEAR_SCREEN } from "#base";
 import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -128,7 +129,7 @@ async function watch(
       });
       if (now === undefined || stop.signal.aborted) continue;
       hasFailed = false;
-      if (isLive) context.out(`\x1b[H\x1b[J${redrawn(context, flags, now)}`);
+      if (isLive) context.out(CLEAR_SCREEN + redrawn(context, flags, now));
       else if (formatOf(context) === "json") context.out(healthJson(now.found));
       else context.out(changes(seen.found, now.found, new Date().toISOString()));
       seen = now;

@@ -1,13 +1,10 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
+import { styled, type TextStyle } from "#base";
+import { columns } from "#cli";
 import { type Assessment, bytesText, type MemberRow, secondsText } from "#health-report";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
 const MARK = "! ";
-
-const BOLD = "1";
-const RED = "31";
-const GREEN = "32";
-const YELLOW = "33";
 
 export interface ReportStyle {
   readonly hasColours: boolean;
@@ -17,33 +14,17 @@ export interface ReportStyle {
 
 /** The member table, the failure tolerance and the list of problems. */
 export function reportText(found: Assessment, style: ReportStyle): string {
-  const cells = found.rows.map(cellsOf);
-  const widths = HEAD.map((head, at) => {
-    return Math.max(head.length, ...cells.map((row) => (row[at] as string).length));
-  });
-  const line = (row: readonly string[]): string =>
-    row
-      .map((cell, at) => cell.padEnd(widths[at] as number))
-      .join("  ")
-      .trimEnd();
+  const [head = "", ...rows] = columns([HEAD, ...found.rows.map(cellsOf)]).split("\n");
   const cut = (text: string): string => text.slice(0, style.columns).trimEnd();
-  const paint = (code: string, text: string): string =>
-    style.hasColours && code !== "" ? `\x1b[${code}m${text}\x1b[0m` : text;
-  const rows = found.rows.map((row, at) => paint(colourOf(row), cut(line(cells[at] as string[]))));
-  const summary = cut(summaryOf(found));
+  const paint = (text: string, styles: TextStyle[]): string =>
+    style.hasColours ? styled(text, ...styles) : text;
+  const isAtRisk = found.failureTolerance === 0 && found.voters > 1;
   return [
-    paint(BOLD, cut(line(HEAD))),
-    ...rows,
+    paint(cut(head), ["bold"]),
+    ...found.rows.map((row, at) => paint(cut(rows[at] as string), stylesOf(row))),
     "",
-    paint(
-      found.failureTolerance < 0
-        ? RED
-        : found.failureTolerance === 0 && found.voters > 1
-          ? YELLOW
-          : "",
-      summary,
-    ),
-    ...found.problems.map((problem) => paint(YELLOW, `${MARK}${problem}`)),
+    paint(cut(summaryOf(found)), found.failureTolerance < 0 ? ["red"] : isAtRisk ? ["yellow"] : []),
+    ...found.problems.map((problem) => paint(`${MARK}${problem}`, ["yellow"])),
     "",
   ].join("\n");
 }
@@ -67,11 +48,11 @@ function roleText({ role }: MemberRow): string {
   return role === "silent" ? "unreachable" : role;
 }
 
-function colourOf({ role, alarms }: MemberRow): string {
-  if (role === "silent" || role === "no leader") return RED;
+function stylesOf({ role, alarms }: MemberRow): TextStyle[] {
+  if (role === "silent" || role === "no leader") return ["red"];
   if (role === "unstarted" || role === "unknown" || role === "recovering" || alarms.length > 0)
-    return YELLOW;
-  return role === "leader" ? GREEN : "";
+    return ["yellow"];
+  return role === "leader" ? ["green"] : [];
 }
 
 function summaryOf(found: Assessment): string {

@@ -1,4 +1,5 @@
 /** `top`: a live view of the cluster's activity. */
+import { CLEAR_SCREEN } from "#base";
 import { CliError, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -49,7 +50,7 @@ async function show(context: Context, flags: Flags, reader: ClusterReader): Prom
       if (!(await isPausedFor(flags.durationMs("interval"), stop.signal))) return;
       const now = await takeSample(reader).catch((error: unknown) => {
         if (!isLive) throw error;
-        context.out("\x1b[H\x1b[Jno endpoint responds\n");
+        context.out(`${CLEAR_SCREEN}no endpoint responds\n`);
       });
       if (now === undefined) continue;
       const page = topPage({
@@ -60,7 +61,7 @@ async function show(context: Context, flags: Flags, reader: ClusterReader): Prom
         title: new Date().toISOString(),
         columns: (io.isTerminal && io.columns) || Number.MAX_SAFE_INTEGER,
       });
-      context.out(isLive ? `\x1b[H\x1b[J${page}` : page);
+      context.out(isLive ? CLEAR_SCREEN + page : page);
       before = now;
     } while (isLive);
   } finally {

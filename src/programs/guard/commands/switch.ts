@@ -1,4 +1,5 @@
 /** `holdfast guard wait` and `holdfast guard switch`. */
+import { eraseLines } from "#base";
 import {
   CliError,
   type CliIo,
@@ -104,8 +105,7 @@ function terminalView(io: CliIo): (progress: SwitchProgress) => void {
   return (progress) => {
     const lines = progressLines(progress).map((line) => line.slice(0, (io.columns || 80) - 1));
     if (lines.join("\n") === shown.join("\n")) return;
-    const erase = shown.length === 0 ? "" : `\u001b[${shown.length}A\u001b[J`;
-    io.stdout(`${erase}${lines.map((line) => `${line}\n`).join("")}`);
+    io.stdout(eraseLines(shown.length) + lines.map((line) => `${line}\n`).join(""));
     shown = lines;
   };
 }

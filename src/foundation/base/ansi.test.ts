@@ -1,0 +1,13 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eraseLines, styled } from "./ansi.ts";
+
+test("styled: combines styles in one sequence, and adds nothing without a style", () => {
+  assert.equal(styled("a", "bold", "red"), "\x1b[1;31ma\x1b[0m");
+  assert.equal(styled("a"), "a");
+});
+
+test("eraseLines: 0 → nothing, since terminals take a count of 0 as 1", () => {
+  assert.equal(eraseLines(0), "");
+  assert.equal(eraseLines(2), "\x1b[2A\x1b[J");
+});
