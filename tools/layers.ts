@@ -77,12 +77,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
   "subnet-store": { uses: ["client"], only: ["base", "errors"], usesNode: true },
 
   server: { uses: ["disaster"], ...PROCESS },
-  ctl: { only: ["schema", "base", "errors", "wire", "host", "fleet", "clients"], ...PROCESS },
+  ctl: { only: ["base", "schema", "errors", "wire", "host", "fleet", "clients"], ...PROCESS },
   utl: { never: ["member", "peer", "api"], ...PROCESS },
   disaster: { never: ["member", "peer", "api"], ...PROCESS },
   dev: { uses: ["console"], only: ["base", "wire", "fleet", "clients"], ...PROCESS },
-  // Its browser/ folder has a tsconfig.json of its own, and imports only api.ts from the rest.
-  console: { only: ["schema", "clients"], ...PROCESS },
+  // Its browser/ folder has a tsconfig.json of its own, and imports only api.ts and humanBytes.
+  console: { only: ["base", "schema", "clients"], ...PROCESS },
   guard: { only: ["base", "errors", "io", "host", "prometheus", "clients"], ...PROCESS },
   subnet: { only: ["base", "errors", "io", "host", "prometheus", "clients"], usesNode: true },
 };

@@ -172,7 +172,7 @@ describe("console", { skip: SKIP }, () => {
 
   test("usage sums up each prefix", async () => {
     await follow("Usage");
-    await see(/^jobs\/\s*600\s*5\.9 KiB\s*600$/, "table");
+    await see(/^jobs\/\s*600\s*6\.0 kB\s*600$/, "table");
     await inspect(page, "usage");
   });
 

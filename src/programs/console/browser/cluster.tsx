@@ -1,9 +1,10 @@
 /** The cluster view: health, what to do about it, members and charts. */
 import { useState } from "preact/hooks";
+import { humanBytes } from "#base/human-bytes";
 import type { ClusterView, MemberView } from "../api.ts";
 import { Chart } from "./chart.tsx";
 import { call, useCall } from "./client.tsx";
-import { bytesText, capitalized, durationText, numberText } from "./format.tsx";
+import { capitalized, durationText, numberText } from "./format.tsx";
 import { Await, Badge, Card, Confirm, Prose, Table, type Tone, type ViewProps } from "./parts.tsx";
 
 const CERTIFICATE_WARNING_SECONDS = 30 * 86_400;
@@ -144,11 +145,11 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
 
 function Size({ member: { name, dbBytes, quotaBytes } }: { member: MemberView }) {
   if (dbBytes === undefined) return <>–</>;
-  if (!quotaBytes) return <>{bytesText(dbBytes)}</>;
+  if (!quotaBytes) return <>{humanBytes(dbBytes)}</>;
   return (
     <>
       <progress value={dbBytes} max={quotaBytes} aria-label={`Quota used by ${name}`} />
-      {bytesText(dbBytes)} <span class="muted">of {bytesText(quotaBytes)}</span>
+      {humanBytes(dbBytes)} <span class="muted">of {humanBytes(quotaBytes)}</span>
     </>
   );
 }

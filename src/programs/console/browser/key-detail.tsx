@@ -1,10 +1,11 @@
 /** One key: its value, and its history with diffs. */
 import { useState } from "preact/hooks";
+import { humanBytes } from "#base/human-bytes";
 import type { Key, KeyVersion, KeyView } from "../api.ts";
 import { useCall } from "./client.tsx";
 import { Diff } from "./diff.tsx";
 import { DeleteDialog, EditDialog, RevertDialog } from "./edit.tsx";
-import { bytesText, keyText } from "./format.tsx";
+import { keyText } from "./format.tsx";
 import { Await, Card, Empty } from "./parts.tsx";
 import { Link, type Params, urlOf } from "./router.tsx";
 
@@ -82,7 +83,7 @@ function Value({ view, urlWith }: { view: KeyView; urlWith: UrlWith }) {
           ))}
         </nav>
         <span class="muted">
-          {bytesText(shown.bytes)} · version {shown.version} · revision {shown.modRevision}
+          {humanBytes(shown.bytes)} · version {shown.version} · revision {shown.modRevision}
           {shown.lease && ` · lease ${shown.lease}`}
         </span>
       </div>
@@ -122,7 +123,7 @@ function History(props: {
                   <Link to={urlWith({ rev: one.modRevision })}>Revision {one.modRevision}</Link>{" "}
                   <span class="muted">
                     {one.version === 1 ? "created" : `version ${one.version}`} ·{" "}
-                    {bytesText(one.bytes)}
+                    {humanBytes(one.bytes)}
                   </span>
                 </span>
                 {onRevert && one.modRevision !== latestModRevision && (

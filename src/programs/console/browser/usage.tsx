@@ -1,8 +1,9 @@
 /** Which prefixes take the space and the writes. */
 import { useEffect, useState } from "preact/hooks";
+import { humanBytes } from "#base/human-bytes";
 import type { Key, PrefixUsage } from "../api.ts";
 import { type CallError, call, type Loaded } from "./client.tsx";
-import { bytesText, keyText, numberText, plural } from "./format.tsx";
+import { keyText, numberText, plural } from "./format.tsx";
 import { Crumbs } from "./keys.tsx";
 import { Await, Empty, Table, type ViewProps } from "./parts.tsx";
 import { Link, urlOf } from "./router.tsx";
@@ -81,7 +82,7 @@ export function Usage({ params: { prefix = "" } }: ViewProps) {
     numberText(group.keys),
     <>
       {bar(group, "bytes")}
-      {bytesText(group.bytes)}
+      {humanBytes(group.bytes)}
     </>,
     <>
       {bar(group, "writes")}
