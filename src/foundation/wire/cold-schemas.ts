@@ -66,8 +66,6 @@ export const HealthCheckResponseSchema = message("grpc.health.v1.HealthCheckResp
   status: [1, "enum"],
 });
 
-export const HealthListRequestSchema = message("grpc.health.v1.HealthListRequest", {});
-
 export const HealthListResponseSchema = message("grpc.health.v1.HealthListResponse", {
   statuses: [1, HealthCheckResponseSchema, "map"],
 });

@@ -163,11 +163,6 @@ export class MemoryBackend implements Backend {
     return this.#sealed.reduce((sum, batch) => sum + batch.bytes, this.#operationBytes);
   }
 
-  /** Sealed batches that are not durable yet. */
-  get sealedBatches(): number {
-    return this.#sealed.length;
-  }
-
   sizeOf(table: Table, key: Buffer): number | undefined {
     this.#assertOpen();
     return tableOf(this.#visible, table).values.get(key.latin1Slice())?.length;
