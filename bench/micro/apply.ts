@@ -6,7 +6,7 @@
  */
 import { openAlarms } from "#alarm";
 import { createMachine } from "#apply";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { openLessor } from "#lease";
 import { openStore, type Store } from "#mvcc";
 import { ModelStore } from "#fakes";

@@ -3,7 +3,7 @@
  *
  * Run: node bench/micro/lease.ts
  */
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { openLessor } from "#lease";
 
 const COUNT = 100_000;

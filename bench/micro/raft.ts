@@ -5,7 +5,8 @@
  * Run: node bench/micro/raft.ts
  */
 import { Prng } from "#base";
-import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "#raft";
+import { ETCD_RAFT_OPTIONS, RawNode } from "#raft";
+import { MemoryStorage } from "#fakes/memory-storage";
 import type { Message } from "#wire";
 
 const IDS = [1n, 2n, 3n];

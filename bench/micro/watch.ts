@@ -5,7 +5,7 @@
  * Run: node bench/micro/watch.ts
  */
 import { ByteWriter } from "#base";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore } from "#mvcc";
 import { ModelStore } from "#fakes";
 import { createWatchHub, type WatchSink } from "#watch";

@@ -1,5 +1,6 @@
 /** Invariants that must hold throughout a run, under any faults; a violation fails it at once. */
-import { type AppliedPoint, MemoryBackend, type MemoryBackendOptions, type Table } from "#backend";
+import type { AppliedPoint, Table } from "#backend";
+import { MemoryBackend, type MemoryBackendOptions } from "#fakes/memory-backend";
 import { crc32c } from "#base";
 import type { NetworkEvent } from "#fakes";
 import { type Entry, keyValueKey, type Message, MessageType } from "#wire";

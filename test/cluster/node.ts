@@ -1,5 +1,6 @@
 /** One host of a simulated cluster: its disk, its persisted store and its process. */
-import { type Backend, MemoryMedium } from "#backend";
+import type { Backend } from "#backend";
+import { MemoryMedium } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { systemDigests } from "#host";
 import { type Discovery, type StartMode, type MemberSettings, openMember } from "#member";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { setImmediate as yieldToLoop } from "node:timers/promises";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { openStore } from "#mvcc";
 import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";

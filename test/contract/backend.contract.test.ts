@@ -11,10 +11,10 @@ import {
   COMMIT_INTERVAL,
   KEY_BYTES_MAX,
   shouldCommit,
-  MemoryBackend,
   openLmdbBackend,
   type Table,
 } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 
 interface Subject {
   backend: Backend;

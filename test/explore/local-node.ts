@@ -4,7 +4,8 @@
  * flight, and each transition of each node is computed only once.
  */
 import { Prng } from "#base";
-import { decodeChange, isStorageMessage, MemoryStorage, RawNode, type StorageMessage } from "#raft";
+import { decodeChange, isStorageMessage, RawNode, type StorageMessage } from "#raft";
+import { MemoryStorage } from "#fakes/memory-storage";
 import {
   type ConfChangeV2,
   type ConfState,

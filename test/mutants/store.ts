@@ -1,7 +1,7 @@
 /** Mutants in the store: commit order, applying entries, and compaction. */
 import type { Mutant } from "./mutant.ts";
 
-const MEDIUM = "src/storage/backend/memory-backend.ts";
+const BACKEND = "test/fakes/memory-backend.ts";
 const CRASHES = ["crash", "crashLeader", "blink", "crashAll", "kill"] as const;
 
 const DELETION_DROPPED = {
@@ -17,7 +17,7 @@ export const STORE: readonly Mutant[] = [
       "etcd 3.5.0 to 3.5.2: a commit wrote the newest applied index, with the effects of an older one. After a crash the entries between were never applied on that member.",
     patches: [
       {
-        file: MEDIUM,
+        file: BACKEND,
         search: "this.medium.write(batch.operations, batch.applied);",
         replace: "this.medium.write(batch.operations, this.applied);",
       },
@@ -30,7 +30,7 @@ export const STORE: readonly Mutant[] = [
       "etcd 3.5.0 to 3.5.5: a defragmentation wrote effects without their index. After a crash they were applied twice.",
     patches: [
       {
-        file: MEDIUM,
+        file: BACKEND,
         search: "async defragment(): Promise<void> {}",
         replace: `async defragment(): Promise<void> {
     for (const batch of this.#sealed) this.medium.write(batch.operations, this.medium.applied);
@@ -61,7 +61,7 @@ export const STORE: readonly Mutant[] = [
       "A commit writes an index that is older than the effects: after a crash an entry is applied twice.",
     patches: [
       {
-        file: MEDIUM,
+        file: BACKEND,
         search: "this.medium.write(batch.operations, batch.applied);",
         replace: `const { index, term } = batch.applied;
     this.medium.write(batch.operations, { index: Math.max(0, index - 1), term });`,

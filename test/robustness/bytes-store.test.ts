@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { openLmdbBackend, type Table, PAGE_BYTES } from "#backend";
 import { checkPages } from "../../src/storage/backend/page-check.ts";
-import { MemoryPageFile } from "../../src/storage/backend/page-file.ts";
+import { MemoryPageFile } from "../fakes/memory-page-file.ts";
 import { DamagedPages } from "../../src/storage/backend/page-tree.ts";
 import { Prng } from "#base";
 import { feed } from "../harness/feed.ts";

@@ -3,7 +3,7 @@
  * Holdfast's gRPC client on an in-memory connection. It runs production code from the bytes of a
  * request to the bytes of the log and back.
  */
-import { MemoryBackend, MemoryMedium } from "#backend";
+import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import type { Code } from "#errors";
 import { ClientGroup, type ClientCall, type GrpcClient, GrpcServer } from "#grpc";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_APPLY_SETTINGS, executeRange, startReadTxn } from "#apply";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng, SlicedTask } from "#base";
 import { Code, errors } from "#errors";
 import { openStore, type RangeQuery } from "#mvcc";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "#backend";
+import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import { openStore } from "#mvcc";
 import { Fixture } from "../../../test/fixtures/backup.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "#backend";
+import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
 import { MessageType, withEntryDigest } from "#wire";
 import { Consistency, REPORT_ENTRIES, RESYNC_RETRY_MS, UNDECIDED_MS_MAX } from "./consistency.ts";
 import { UnresolvedMismatches } from "./unresolved-mismatches.ts";

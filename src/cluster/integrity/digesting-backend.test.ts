@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Backend, MemoryBackend, MemoryMedium } from "#backend";
+import type { Backend } from "#backend";
+import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
 import { sameDigest } from "./state-chain.ts";
 import { DigestingBackend } from "./digesting-backend.ts";
 

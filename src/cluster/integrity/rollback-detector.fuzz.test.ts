@@ -5,7 +5,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { ETCD_RAFT_OPTIONS, MemoryStorage, NONE, RawNode } from "#raft";
+import { ETCD_RAFT_OPTIONS, NONE, RawNode } from "#raft";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { emptyConfState, type Watermark, type Message, MessageType } from "#wire";
 import { RollbackDetector, type RollbackProtection } from "./rollback-detector.ts";
 

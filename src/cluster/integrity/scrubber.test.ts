@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Backend, CorruptRecord, MemoryBackend, type VerifiedSlice } from "#backend";
+import { type Backend, CorruptRecord, type VerifiedSlice } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { ManualTime, SimulatedDisk } from "#fakes";
 import { createWal } from "#wal";
 import { Scrubber } from "./scrubber.ts";

@@ -7,7 +7,6 @@ export {
   confStateOf,
   isMember,
 } from "./conf-change.ts";
-export { MemoryStorage } from "./memory-storage.ts";
 export type { Progress } from "./progress.ts";
 export { decodeChange } from "./raft.ts";
 export { RawNode } from "./raw-node.ts";

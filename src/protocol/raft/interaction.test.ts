@@ -16,7 +16,7 @@ import {
   type Snapshot,
 } from "#wire";
 import { ConfChangeTransition } from "./conf-change.ts";
-import { emptySnapshot, MemoryStorage } from "./memory-storage.ts";
+import { emptySnapshot, MemoryStorage } from "#fakes/memory-storage";
 import { decodeChange } from "./raft.ts";
 import { RawNode } from "./raw-node.ts";
 import {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Entry, sizeEntry } from "#wire";
 import { RaftLog } from "./log.ts";
-import { MemoryStorage } from "./memory-storage.ts";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { confState, entry } from "../../../test/fixtures/raft-small-cluster.ts";
 import { Unstable } from "./unstable.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { type Message, MessageType } from "#wire";
-import { MemoryStorage } from "./memory-storage.ts";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { RawNode } from "./raw-node.ts";
 import {
   confState,

@@ -10,7 +10,7 @@ import {
   type Message,
   MessageType,
 } from "#wire";
-import { MemoryStorage } from "./memory-storage.ts";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { withoutCoveredAcks } from "./ready.ts";
 import {
   confState,

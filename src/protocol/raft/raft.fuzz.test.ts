@@ -14,7 +14,7 @@ import {
   type Message,
   type Snapshot,
 } from "#wire";
-import { MemoryStorage } from "./memory-storage.ts";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { decodeChange } from "./raft.ts";
 import { RawNode } from "./raw-node.ts";
 

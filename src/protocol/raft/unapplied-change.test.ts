@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Entry } from "#wire";
-import { MemoryStorage } from "./memory-storage.ts";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { confState, EMPTY, entry, newNode } from "../../../test/fixtures/raft-small-cluster.ts";
 
 /** A storage whose entries are evicted from memory until `isInMemory` is set. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { EtcdError } from "#errors";
 import { AlarmAction, type AlarmMember, AlarmType } from "#wire";
 import { ALARMS_MAX, openAlarms } from "./alarm-set.ts";

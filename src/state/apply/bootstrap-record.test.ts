@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { BootstrapRecord } from "./bootstrap-record.ts";
 
 test("BootstrapRecord: the origin is fixed by the first leader's term, despite later writes", () => {

@@ -1,7 +1,7 @@
 /** Large entries: the work in each slice is bounded, and slicing changes nothing else. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng, SlicedTask } from "#base";
 import { errors } from "#errors";
 import { CompareResult, CompareTarget, type RaftOperation } from "#wire";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, META_DIGEST } from "#backend";
+import { META_DIGEST } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { errors } from "#errors";
 import { type AuthRequest, emptyPutRequest, encodeStateDigest } from "#wire";
 import { Authorizer } from "./authorizer.ts";

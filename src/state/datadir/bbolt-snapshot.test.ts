@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { type Backend, MemoryBackend, openLmdbBackend } from "#backend";
+import { type Backend, openLmdbBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { fill, timers } from "../../../test/fixtures/datadir.ts";
 import { openBboltSnapshot } from "./bbolt-snapshot.ts";
 

@@ -1,7 +1,7 @@
 /** A power loss at any step of an install leaves one complete store, which matches the WAL. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { systemClock as clock, systemTimers } from "#host";
 import type { Disk, SnapshotFormat } from "#io";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeMemberRecord } from "#apply";
-import { MemoryBackend, MemoryMedium } from "#backend";
+import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
 import {
   ConfChangeType,
   emptyPutRequest,

@@ -8,7 +8,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import type { LeaseCheckpoint } from "#wire";
 import { checkpointIntervalMs, REVOKE_RETRY_MS } from "./deadlines.ts";

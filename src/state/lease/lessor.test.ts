@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { REVOKE_RETRY_MS } from "./deadlines.ts";
 import { openLessor } from "./lessor.ts";
 import type { Lessor } from "./types.ts";

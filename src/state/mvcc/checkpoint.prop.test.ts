@@ -1,7 +1,7 @@
 /** A start from a checkpoint and the records after it must equal a start from all records. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import type { LogFields, Logger } from "#io";
 import { SimulatedDisk } from "#fakes";

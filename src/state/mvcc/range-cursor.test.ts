@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { keyValueValue } from "#wire";
 import { READERS_STEPS_MAX } from "./limits.ts";
 import { openStore } from "./restore.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "#backend";
+import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
 import type { LogFields, Logger } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { recordsUntilCheckpoint } from "./checkpoint.ts";

@@ -1,7 +1,7 @@
 /** Compares the store with a naive model: a list of changes, replayed for every query. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { decodeKeyValue } from "#wire";
 import { openStore } from "./restore.ts";

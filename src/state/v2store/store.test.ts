@@ -1,7 +1,7 @@
 /** What the comparison with etcd cannot see: rows, reloading, expiry order and the JSON export. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng, SlicedTask, WorkBudget } from "#base";
 import { emptyV2Request, type V2Request } from "#wire";
 import { v2StoreAsEtcdJson } from "./etcd-json.ts";

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { type Key, OPEN_END, Prng } from "#base";
 import { openStore, type RevisionChanges, type Store } from "#mvcc";
 import { ModelStore, type Recorded, type RecordedEvent, WatchRecorder } from "#fakes";

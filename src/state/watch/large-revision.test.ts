@@ -1,7 +1,7 @@
 /** Revisions with more changes than the hub handles at once, on the real store. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore, type RevisionChanges, type WriteTransaction } from "#mvcc";
 import { type Recorded, WatchRecorder } from "#fakes";
 import type { WatchCreateRequest } from "#wire";

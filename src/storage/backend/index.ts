@@ -7,6 +7,5 @@ export {
 } from "./errors.ts";
 export { snapshotOfView } from "./bbolt-snapshot.ts";
 export { openLmdbBackend } from "./lmdb-backend.ts";
-export { MemoryBackend, type MemoryBackendOptions, MemoryMedium } from "./memory-backend.ts";
 export { newestSequence, openStoreReadOnly, storeFileOf } from "./read-only-backend.ts";
 export * from "./types.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ANONYMOUS, applyAuthRequest, AuthStore } from "#auth";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { errors } from "#errors";
 import { systemDigests, systemEntropy } from "#host";
 import { ManualTime, plainHasher } from "#fakes";

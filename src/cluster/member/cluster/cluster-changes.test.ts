@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createMachine, type Machine } from "#apply";
 import { openAlarms } from "#alarm";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { type EtcdError, errors } from "#errors";
 import { systemDigests } from "#host";
 import { openLessor } from "#lease";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ApplyResponse, Machine } from "#apply";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { type EtcdError, errors } from "#errors";
 import { openLessor } from "#lease";
 import type { LeaseAnswer } from "#io";

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { MemoryStorage } from "#raft";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { SimulatedDisk } from "#fakes";
 import { createWal, RangeReader, readWal, resumeWal, type Wal } from "#wal";
 import { emptyConfState, type Entry } from "#wire";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { UnresolvedMismatches, type EventLog } from "#integrity";
 import type { Disk, Logger, Timers } from "#io";
 import type { AlarmRaiser } from "../alarms/alarm-raiser.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "#raft";
+import { ETCD_RAFT_OPTIONS, RawNode } from "#raft";
+import { MemoryStorage } from "#fakes/memory-storage";
 import { ManualTime } from "#fakes";
 import { ConfChangeType, emptyConfState, emptyRaftMessage, type Message, MessageType } from "#wire";
 import { CommitNotifier } from "./commit-notifier.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, type StoreFile } from "#backend";
+import type { StoreFile } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { openDataDirectory, openBboltSnapshot } from "#datadir";
 import { systemClock as clock, systemTimers as timers } from "#host";
 import type { SnapshotArrival, SnapshotSource } from "#io";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import type { Timer, Timers } from "#io";
 import { plainHasher, ManualTime, SimulatedDisk } from "#fakes";

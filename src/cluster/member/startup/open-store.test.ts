@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DamagedTable, MemoryBackend } from "#backend";
+import { DamagedTable } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { EventLog } from "#integrity";
 import { openDataDirectory, writePeers } from "#datadir";
 import type { Logger } from "#io";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { DigestingBackend } from "#integrity";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 

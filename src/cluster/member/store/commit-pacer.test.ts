@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { COMMIT_INTERVAL, MemoryBackend } from "#backend";
+import { COMMIT_INTERVAL } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { ManualTime } from "../../../../test/fakes/manual-time.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { deriveMemberId, openDataDirectory, openBboltSnapshot } from "#datadir";
 import { hostDisk, systemDigests, systemTimers } from "#host";
 import type { Logger } from "#io";

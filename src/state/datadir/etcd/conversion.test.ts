@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeMemberRecord, type MemberRecord } from "#apply";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";

@@ -5,9 +5,9 @@
  * Writes reach it one batch at a time, when the batch becomes durable.
  */
 import { assert } from "#base";
-import { BackendFailed, CorruptRecord } from "./errors.ts";
-import { TABLE_NAMES, compareKeys } from "./overlay.ts";
-import { recordChecksum } from "./record-checksum.ts";
+import { BackendFailed, CorruptRecord } from "../../src/storage/backend/errors.ts";
+import { TABLE_NAMES, compareKeys } from "../../src/storage/backend/overlay.ts";
+import { recordChecksum } from "../../src/storage/backend/record-checksum.ts";
 import {
   KEY_BYTES_MAX,
   META_CONSISTENT_INDEX,
@@ -18,8 +18,8 @@ import {
   type Row,
   type Table,
   type VerifiedSlice,
-} from "./types.ts";
-import { verifyByScan } from "./verify.ts";
+} from "../../src/storage/backend/types.ts";
+import { verifyByScan } from "../../src/storage/backend/verify.ts";
 
 interface Operation {
   readonly table: Table;

@@ -1,4 +1,4 @@
-/** An in-memory Storage for tests. */
+/** An in-memory Raft log. */
 import { assert } from "#base";
 import {
   type ConfState,
@@ -8,7 +8,7 @@ import {
   sizeEntry,
   type Snapshot,
 } from "#wire";
-import type { Storage } from "./storage.ts";
+import type { Storage } from "#raft";
 
 export function emptySnapshot(): Snapshot {
   return {
