@@ -102,7 +102,7 @@ async function atRest(): Promise<Place> {
   const victim = cluster.followers()[0] as ClusterNode;
   const { raftAppliedIndex } = victim.running.status();
   victim.kill();
-  const durable = victim.image().media.at(-1)?.applied.index ?? 0;
+  const durable = victim.image().storages.at(-1)?.applied.index ?? 0;
   assert.ok(durable > 0 && durable < raftAppliedIndex - 5, `${durable} of ${raftAppliedIndex}`);
   // The kernel would eventually sync the directory.
   await whileDown(victim, ({ disk }) => disk.syncDirectory(`${ROOT}/member/wal`));
@@ -156,7 +156,7 @@ async function pathsIn(disk: Disk, directory: string): Promise<string[]> {
       () => false,
     );
     if (isDirectory) paths.push(...(await pathsIn(disk, path)));
-    else if (name !== "simulated-medium") paths.push(path);
+    else if (name !== "simulated-storage") paths.push(path);
   }
   return paths;
 }

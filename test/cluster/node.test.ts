@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "./harness.ts";
 
-const MEDIUM = "/data/member.etcd/member/store/simulated-medium";
+const STORAGE_FILE = "/data/member.etcd/member/store/simulated-storage";
 
 for (const [what, left] of [
   ["empty", ""],
@@ -15,11 +15,11 @@ for (const [what, left] of [
     const node = cluster.followers()[0]!;
     node.mayFail = true;
     node.crash();
-    node.disk.place(MEDIUM, Buffer.from(left));
+    node.disk.place(STORAGE_FILE, Buffer.from(left));
     await cluster.settled(node.start());
     const restart = cluster.trace.last(1, new RegExp(`${node.host} info: recovered`));
     assert.match(restart, /"store-index":0,/);
-    assert.equal((await node.disk.readFile(MEDIUM)).toString(), "1");
+    assert.equal((await node.disk.readFile(STORAGE_FILE)).toString(), "1");
     await cluster.untilEven();
     assert.equal(cluster.read(node, "key"), "value");
     await cluster.close();

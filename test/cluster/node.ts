@@ -1,6 +1,6 @@
 /** One host of a simulated cluster: its disk, its persisted store and its process. */
 import type { Backend } from "#backend";
-import { MemoryMedium } from "#fakes/memory-backend";
+import { StableStorage } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { systemDigests } from "#host";
 import { type Discovery, type StartMode, type MemberSettings, openMember } from "#member";
@@ -67,13 +67,13 @@ export interface StartOptions {
 /** A point-in-time copy of a host's disk and stores. */
 export interface NodeImage {
   readonly disk: DiskImage;
-  readonly media: readonly MemoryMedium[];
+  readonly media: readonly StableStorage[];
 }
 
 const DATA = "/data/member.etcd";
 /** Maximum number of records that `corruptStore` corrupts. */
 const CORRUPTED_RECORDS_MAX = 20;
-const MEDIUM_FILE = "simulated-medium";
+const MEDIUM_FILE = "simulated-storage";
 /** The directory of the active store; other store directories hold pending replacements. */
 const STORE = `${DATA}/member/store`;
 
@@ -128,10 +128,10 @@ export class ClusterNode {
     wrongWallReads: 0,
   };
   readonly #context: NodeContext;
-  readonly #media: MemoryMedium[] = [];
-  /** The medium of the active store. */
-  #serving: MemoryMedium | undefined;
-  readonly #strikes = new Map<MemoryMedium, Strike>();
+  readonly #media: StableStorage[] = [];
+  /** The storage of the active store. */
+  #serving: StableStorage | undefined;
+  readonly #strikes = new Map<StableStorage, Strike>();
   readonly #strikeRuns = new Set<() => void>();
   /** Whether the member was quarantined at the end of the last simulation step. */
   #isKnownWrong = false;
@@ -287,7 +287,7 @@ export class ClusterNode {
   misapply(mistake: Mistake): () => void {
     const local = this.running.parts.state.current;
     const { machine } = local;
-    const medium = this.#serving as MemoryMedium;
+    const storage = this.#serving as StableStorage;
     const apply = machine.apply.bind(machine);
     const applyInSlices = machine.applyInSlices.bind(machine);
     const over = (): void => {
@@ -299,7 +299,7 @@ export class ClusterNode {
       const isOld = index <= machine.appliedIndex;
       if (isOld || !canGoWrong(request)) return applyInSlices(index, term, request, isWaited);
       over();
-      this.#strikes.set(medium, { index, effects: undefined });
+      this.#strikes.set(storage, { index, effects: undefined });
       this.wasMisled = true;
       this.hasMisled = true;
       this.#context.log(this.host, "fault", `entry ${index} goes wrong: ${mistake}`);
@@ -336,12 +336,12 @@ export class ClusterNode {
   }
 
   /** Ignores a fault that happened to have the right effects, such as a skipped no-op txn. */
-  #strikeOn(medium: MemoryMedium): Strike | undefined {
-    const strike = this.#strikes.get(medium);
+  #strikeOn(storage: StableStorage): Strike | undefined {
+    const strike = this.#strikes.get(storage);
     if (strike === undefined) return undefined;
     const right = this.#context.invariants.applied.get(strike.index);
     if (right === undefined || right.effects !== strike.effects) return strike;
-    this.#strikes.delete(medium);
+    this.#strikes.delete(storage);
     return undefined;
   }
 
@@ -349,7 +349,7 @@ export class ClusterNode {
   image(): NodeImage {
     return {
       disk: this.disk.image(),
-      media: this.#media.map((medium) => medium.image()),
+      media: this.#media.map((storage) => storage.image()),
     };
   }
 
@@ -360,7 +360,7 @@ export class ClusterNode {
     this.#serving = undefined;
     this.disk.putBack(disk, ["witness"]);
     this.#media.length = 0;
-    for (const medium of media) this.#media.push(medium.image());
+    for (const storage of media) this.#media.push(storage.image());
   }
 
   /** The host gets an empty disk; no process runs meanwhile. */
@@ -395,28 +395,28 @@ export class ClusterNode {
     });
   }
 
-  /** A file in the store directory names the in-memory medium, so it follows directory renames. */
+  /** A file in the store directory names the in-memory storage, so it follows directory renames. */
   async #openBackend(disk: Disk, directory: string, process: SimulatedProcess): Promise<Backend> {
     const path = `${directory}/${MEDIUM_FILE}`;
     const number = (await mediumIn(disk, path)) ?? (await this.#newMedium(disk, directory));
-    const medium = this.#media[number];
-    if (medium === undefined) throw new Error(`${path} names no medium`);
-    if (directory === STORE) this.#serving = medium;
-    const strike = this.#strikes.get(medium);
+    const storage = this.#media[number];
+    if (storage === undefined) throw new Error(`${path} names no storage`);
+    if (directory === STORE) this.#serving = storage;
+    const strike = this.#strikes.get(storage);
     // The misapplied entry was not persisted, so it will be replayed correctly.
-    if (strike !== undefined && medium.applied.index < strike.index) this.#strikes.delete(medium);
+    if (strike !== undefined && storage.applied.index < strike.index) this.#strikes.delete(storage);
     return new WatchedBackend({
       name: this.host,
       invariants: this.#context.invariants,
-      medium,
-      strike: () => this.#strikeOn(medium),
+      storage,
+      strike: () => this.#strikeOn(storage),
       later: (run) => process.after(this.prng.below(30), run),
     });
   }
 
   async #newMedium(disk: Disk, directory: string): Promise<number> {
-    // Allocate the medium before writing its file, so that no crash causes a number to be reused.
-    const number = this.#media.push(new MemoryMedium()) - 1;
+    // Allocate the storage before writing its file, so that no crash causes a number to be reused.
+    const number = this.#media.push(new StableStorage()) - 1;
     const file = await disk.open(`${directory}/${MEDIUM_FILE}`, "create");
     await file.writeDurable(Buffer.from(String(number)), 0);
     await file.close();
@@ -435,7 +435,7 @@ export class ClusterNode {
 
   /** Makes corrupted records readable again. */
   repairStore(): void {
-    for (const medium of this.#media) medium.damaged.clear();
+    for (const storage of this.#media) storage.damaged.clear();
   }
 
   /** Power loss: unsynced writes may be lost, and peers are not notified. */
@@ -472,8 +472,8 @@ export class ClusterNode {
 }
 
 /**
- * Returns undefined if there is no medium yet. A crash during creation may leave the file without
- * content, before anything was stored. Parsed as a number, an empty file would mean medium 0 and
+ * Returns undefined if there is no storage yet. A crash during creation may leave the file without
+ * content, before anything was stored. Parsed as a number, an empty file would mean storage 0 and
  * bring back the host's first store.
  */
 async function mediumIn(disk: Disk, path: string): Promise<number | undefined> {

@@ -33,7 +33,7 @@ async function openMemory(): Promise<Subject> {
     backend: new MemoryBackend(),
     async reopen() {
       await subject.backend.close();
-      subject.backend = new MemoryBackend({ medium: subject.backend.medium });
+      subject.backend = new MemoryBackend({ storage: subject.backend.storage });
     },
     dispose: () => subject.backend.close(),
   };

@@ -1,7 +1,7 @@
 /**
  * An in-memory backend with a disk's crash semantics, for the simulator and tests.
  *
- * A `MemoryMedium` stands for the disk and outlives the backend, as a file outlives a process.
+ * A `StableStorage` stands for the disk and outlives the backend, as a file outlives a process.
  * Writes reach it one batch at a time, when the batch becomes durable.
  */
 import { assert } from "#base";
@@ -85,7 +85,7 @@ class MemoryTable {
 type Tables = Map<Table, MemoryTable>;
 
 /** The simulated disk: the state that survives a crash. */
-export class MemoryMedium {
+export class StableStorage {
   tables: Tables = new Map(TABLE_NAMES.map((name) => [name, new MemoryTable()]));
   applied: AppliedPoint = { index: 0, term: 0 };
   /** Records that a test has damaged, as table and key. */
@@ -96,9 +96,8 @@ export class MemoryMedium {
     this.damaged.add(damageName(table, key.latin1Slice()));
   }
 
-  /** Returns an independent copy of the current state. */
-  image(): MemoryMedium {
-    const copy = new MemoryMedium();
+  clone(): StableStorage {
+    const copy = new StableStorage();
     copy.tables = new Map([...this.tables].map(([name, table]) => [name, table.clone()]));
     copy.applied = this.applied;
     for (const name of this.damaged) copy.damaged.add(name);
@@ -123,7 +122,7 @@ export class MemoryMedium {
 
 export interface MemoryBackendOptions {
   /** Shared with the backend that is opened after a crash. Defaults to an empty one. */
-  readonly medium?: MemoryMedium;
+  readonly storage?: StableStorage;
   /** "auto": a commit is durable in the next microtask. "manual": by `settleOldest`. */
   readonly settle?: "auto" | "manual";
 }
@@ -132,7 +131,7 @@ export class MemoryBackend implements Backend {
   applied: AppliedPoint;
   failure: BackendFailed | undefined;
   #isAbandoned = false;
-  readonly medium: MemoryMedium;
+  readonly storage: StableStorage;
   readonly #settle: "auto" | "manual";
   readonly #visible: Tables;
   #operations: Operation[] = [];
@@ -141,14 +140,14 @@ export class MemoryBackend implements Backend {
   #isClosed = false;
 
   constructor(options: MemoryBackendOptions = {}) {
-    this.medium = options.medium ?? new MemoryMedium();
+    this.storage = options.storage ?? new StableStorage();
     this.#settle = options.settle ?? "auto";
-    this.#visible = cloneTables(this.medium.tables);
-    this.applied = this.medium.applied;
+    this.#visible = cloneTables(this.storage.tables);
+    this.applied = this.storage.applied;
   }
 
   get durable(): AppliedPoint {
-    return this.medium.applied;
+    return this.storage.applied;
   }
 
   get pendingOperations(): number {
@@ -170,7 +169,7 @@ export class MemoryBackend implements Backend {
 
   get(table: Table, key: Buffer): Buffer | undefined {
     this.#assertOpen();
-    return readTable(this.#visible, this.medium, table, key.latin1Slice());
+    return readTable(this.#visible, this.storage, table, key.latin1Slice());
   }
 
   scan(
@@ -181,7 +180,7 @@ export class MemoryBackend implements Backend {
     bytesMax = Number.POSITIVE_INFINITY,
   ): Row[] {
     this.#assertOpen();
-    return scanTable(this.#visible, this.medium, { table, lo, hi, limit, bytesMax });
+    return scanTable(this.#visible, this.storage, { table, lo, hi, limit, bytesMax });
   }
 
   put(table: Table, key: Buffer, value: Buffer): number {
@@ -222,7 +221,7 @@ export class MemoryBackend implements Backend {
   settleOldest(): boolean {
     const batch = this.#sealed.shift();
     if (batch === undefined || this.failure !== undefined) return false;
-    this.medium.write(batch.operations, batch.applied);
+    this.storage.write(batch.operations, batch.applied);
     batch.resolve();
     return true;
   }
@@ -237,18 +236,18 @@ export class MemoryBackend implements Backend {
   crash(): MemoryBackend {
     this.#isClosed = true;
     this.#sealed = [];
-    return new MemoryBackend({ medium: this.medium, settle: this.#settle });
+    return new MemoryBackend({ storage: this.storage, settle: this.#settle });
   }
 
   openReadView(): ReadView {
     this.#assertOpen();
-    const tables = cloneTables(this.medium.tables);
-    const medium = this.medium;
+    const tables = cloneTables(this.storage.tables);
+    const storage = this.storage;
     return {
-      applied: medium.applied,
-      get: (table, key) => readTable(tables, medium, table, key.latin1Slice()),
+      applied: storage.applied,
+      get: (table, key) => readTable(tables, storage, table, key.latin1Slice()),
       scan: (table, lo, hi, limit, bytesMax = Number.POSITIVE_INFINITY) =>
-        scanTable(tables, medium, { table, lo, hi, limit, bytesMax }),
+        scanTable(tables, storage, { table, lo, hi, limit, bytesMax }),
       close: () => {},
     };
   }
@@ -258,12 +257,12 @@ export class MemoryBackend implements Backend {
   }
 
   storedRows(table: Table): number {
-    return tableOf(this.medium.tables, table).keys.length;
+    return tableOf(this.storage.tables, table).keys.length;
   }
 
   sizeBytes(): { total: number; inUse: number } {
     let bytes = 0;
-    for (const table of this.medium.tables.values()) bytes += table.bytes;
+    for (const table of this.storage.tables.values()) bytes += table.bytes;
     return { total: bytes, inUse: bytes };
   }
 
@@ -311,14 +310,14 @@ function damageName(table: Table, key: string): string {
 
 function readTable(
   tables: Tables,
-  medium: MemoryMedium,
+  storage: StableStorage,
   table: Table,
   key: string,
 ): Buffer | undefined {
   const value = tableOf(tables, table).values.get(key);
   if (value === undefined) return undefined;
-  const isDurable = tableOf(medium.tables, table).values.get(key) === value;
-  if (isDurable && medium.damaged.has(damageName(table, key))) {
+  const isDurable = tableOf(storage.tables, table).values.get(key) === value;
+  if (isDurable && storage.damaged.has(damageName(table, key))) {
     throw new CorruptRecord(table, Buffer.from(key, "latin1"), 0, 1);
   }
   return Buffer.from(value);
@@ -326,7 +325,7 @@ function readTable(
 
 function scanTable(
   tables: Tables,
-  medium: MemoryMedium,
+  storage: StableStorage,
   query: {
     readonly table: Table;
     readonly lo: Buffer;
@@ -342,7 +341,7 @@ function scanTable(
   for (let at = table.lowerBound(query.lo.latin1Slice()); at < table.keys.length; at += 1) {
     const key = table.keys[at] as string;
     if (rows.length >= query.limit || (hi !== undefined && key >= hi)) break;
-    const value = readTable(tables, medium, query.table, key) as Buffer;
+    const value = readTable(tables, storage, query.table, key) as Buffer;
     bytes += value.length;
     if (rows.length > 0 && bytes > query.bytesMax) break;
     rows.push({ key: Buffer.from(key, "latin1"), value });

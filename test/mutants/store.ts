@@ -18,8 +18,8 @@ export const STORE: readonly Mutant[] = [
     patches: [
       {
         file: BACKEND,
-        search: "this.medium.write(batch.operations, batch.applied);",
-        replace: "this.medium.write(batch.operations, this.applied);",
+        search: "this.storage.write(batch.operations, batch.applied);",
+        replace: "this.storage.write(batch.operations, this.applied);",
       },
     ],
     trial: { kind: "simulate", members: 3, faults: CRASHES, traffic: { restMaxMs: 60 } },
@@ -33,8 +33,8 @@ export const STORE: readonly Mutant[] = [
         file: BACKEND,
         search: "async defragment(): Promise<void> {}",
         replace: `async defragment(): Promise<void> {
-    for (const batch of this.#sealed) this.medium.write(batch.operations, this.medium.applied);
-    this.medium.write(this.#operations, this.medium.applied);
+    for (const batch of this.#sealed) this.storage.write(batch.operations, this.storage.applied);
+    this.storage.write(this.#operations, this.storage.applied);
   }`,
       },
     ],
@@ -62,9 +62,9 @@ export const STORE: readonly Mutant[] = [
     patches: [
       {
         file: BACKEND,
-        search: "this.medium.write(batch.operations, batch.applied);",
+        search: "this.storage.write(batch.operations, batch.applied);",
         replace: `const { index, term } = batch.applied;
-    this.medium.write(batch.operations, { index: Math.max(0, index - 1), term });`,
+    this.storage.write(batch.operations, { index: Math.max(0, index - 1), term });`,
       },
     ],
     trial: { kind: "simulate", faults: CRASHES },

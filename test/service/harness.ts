@@ -3,7 +3,7 @@
  * Holdfast's gRPC client on an in-memory connection. It runs production code from the bytes of a
  * request to the bytes of the log and back.
  */
-import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
+import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import type { Code } from "#errors";
 import { ClientGroup, type ClientCall, type GrpcClient, GrpcServer } from "#grpc";
@@ -105,7 +105,7 @@ export interface ServiceOptions {
 export class Service {
   readonly time = new ManualTime();
   readonly disk = new SimulatedDisk();
-  readonly medium = new MemoryMedium();
+  readonly storage = new StableStorage();
   readonly fatal: Error[] = [];
   backend: MemoryBackend;
   member!: RaftMember;
@@ -119,7 +119,7 @@ export class Service {
 
   private constructor(options: ServiceOptions) {
     this.#options = options;
-    this.backend = new MemoryBackend({ medium: this.medium });
+    this.backend = new MemoryBackend({ storage: this.storage });
   }
 
   static async open(options: ServiceOptions = {}): Promise<Service> {
@@ -132,7 +132,7 @@ export class Service {
 
   async #start(): Promise<void> {
     const settings = { ...SETTINGS, ...this.#options.settings };
-    this.backend = new MemoryBackend({ medium: this.medium });
+    this.backend = new MemoryBackend({ storage: this.storage });
     this.member = await this.until(
       openMember({
         auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },

@@ -116,7 +116,7 @@ test("monitoring: a read hits a corrupt record → DataLoss, one CORRUPT alarm, 
   await service.until(service.backend.commit());
   assert.equal((await get("/health")).status, 200);
   const record = Buffer.from("00000000000000025f0000000000000000", "hex");
-  service.medium.damage("key", record);
+  service.storage.damage("key", record);
   const refused = { code: Code.DATA_LOSS, message: "etcdserver: corrupt cluster" };
   const before = service.member.status().raftIndex;
   for (let time = 0; time < 3; time += 1) {

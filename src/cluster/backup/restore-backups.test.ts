@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
+import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import { openStore } from "#mvcc";
 import { Fixture } from "../../../test/fixtures/backup.ts";
@@ -19,11 +19,11 @@ async function backedUp(): Promise<Fixture> {
 
 /** Restores into /new on the fixture's disk, with the store in memory. */
 async function restore(fixture: Fixture, target: RestoreTarget, revisionBump?: number) {
-  const media = new Map<string, MemoryMedium>();
+  const storages = new Map<string, StableStorage>();
   const openBackend = (directory: string) => {
-    const medium = media.get(directory) ?? new MemoryMedium();
-    media.set(directory, medium);
-    return Promise.resolve(new MemoryBackend({ medium }));
+    const storage = storages.get(directory) ?? new StableStorage();
+    storages.set(directory, storage);
+    return Promise.resolve(new MemoryBackend({ storage }));
   };
   const told: number[] = [];
   const restored = await restoreBackups({

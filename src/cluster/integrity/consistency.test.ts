@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
+import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { MessageType, withEntryDigest } from "#wire";
 import { Consistency, REPORT_ENTRIES, RESYNC_RETRY_MS, UNDECIDED_MS_MAX } from "./consistency.ts";
 import { UnresolvedMismatches } from "./unresolved-mismatches.ts";
@@ -169,14 +169,14 @@ test("Consistency: a mismatch is resolved when the peer agrees, is quarantined o
 // Regression: mismatches were kept only in memory. A divergent leader restarted while the only
 // member that had contradicted it was partitioned, and sent its store to a lagging member.
 test("Consistency: a mismatch survives a restart, until the peer agrees", async () => {
-  const medium = new MemoryMedium();
-  const backend = new MemoryBackend({ medium });
+  const storage = new StableStorage();
+  const backend = new MemoryBackend({ storage });
   const before = setUp([1n, 2n, 3n], backend);
   apply(before.state.chain, 10);
   before.consistency.reported(3n, { index: 10, a: 1, b: 1 });
   before.consistency.tick(0);
   await new Promise(setImmediate);
-  const { consistency, state } = setUp([1n, 2n, 3n], new MemoryBackend({ medium }));
+  const { consistency, state } = setUp([1n, 2n, 3n], new MemoryBackend({ storage }));
   apply(state.chain, 10);
   consistency.tick(0);
   assert.equal(consistency.hasUnresolvedMismatch, true);

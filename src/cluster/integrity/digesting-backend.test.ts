@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Backend } from "#backend";
-import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
+import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { sameDigest } from "./state-chain.ts";
 import { DigestingBackend } from "./digesting-backend.ts";
 
@@ -41,15 +41,15 @@ test("DigestingBackend: table local, compaction deletes and compaction progress 
 });
 
 test("DigestingBackend: the digest is committed with the writes, and continues after a restart", async () => {
-  const medium = new MemoryMedium();
-  const before = new DigestingBackend(new MemoryBackend({ medium }));
+  const storage = new StableStorage();
+  const before = new DigestingBackend(new MemoryBackend({ storage }));
   before.put("key", Buffer.alloc(17, 1), bytes("v"));
   before.setApplied({ index: 7, term: 2 });
   await before.commit();
   // Applied after the commit, and lost with the process.
   before.put("key", Buffer.alloc(17, 2), bytes("w"));
   before.setApplied({ index: 8, term: 2 });
-  const after = new DigestingBackend(new MemoryBackend({ medium }));
+  const after = new DigestingBackend(new MemoryBackend({ storage }));
   assert.equal(after.chain.isKnown, true);
   assert.ok(sameDigest(after.chain.current, before.chain.at(7) as never));
   after.put("key", Buffer.alloc(17, 2), bytes("w"));
@@ -58,14 +58,14 @@ test("DigestingBackend: the digest is committed with the writes, and continues a
 });
 
 test("DigestingBackend: a store without a digest, as from etcd, has an unknown one, which is not stored", async () => {
-  const medium = new MemoryMedium();
-  const etcds = new MemoryBackend({ medium });
+  const storage = new StableStorage();
+  const etcds = new MemoryBackend({ storage });
   etcds.put("key", Buffer.alloc(17, 1), bytes("v"));
   etcds.setApplied({ index: 7, term: 2 });
   await etcds.commit();
-  const backend = new DigestingBackend(new MemoryBackend({ medium }));
+  const backend = new DigestingBackend(new MemoryBackend({ storage }));
   assert.equal(backend.chain.isKnown, false);
   backend.setApplied({ index: 8, term: 2 });
   await backend.commit();
-  assert.equal(new DigestingBackend(new MemoryBackend({ medium })).chain.isKnown, false);
+  assert.equal(new DigestingBackend(new MemoryBackend({ storage })).chain.isKnown, false);
 });

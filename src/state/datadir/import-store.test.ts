@@ -142,7 +142,7 @@ test("importStore: a corrupt file is either imported or refused with a snapshot 
     try {
       // The snapshot's own index may be among the changed bytes, so the sender declares it.
       await importStore(options(place, { openBackend, point: POINT }));
-      assert.deepEqual(opened?.medium.applied, POINT);
+      assert.deepEqual(opened?.storage.applied, POINT);
     } catch (error) {
       const isNamed = error instanceof SnapshotCorrupt || error instanceof SnapshotRefused;
       assert.ok(isNamed, (error as Error).stack);

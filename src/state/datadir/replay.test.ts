@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeMemberRecord } from "#apply";
-import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
+import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import {
   ConfChangeType,
   emptyPutRequest,
@@ -78,10 +78,10 @@ test("Replay: applies requests and configuration changes, and commits the applie
 });
 
 test("Replay: skips entries that an interrupted replay already applied", async () => {
-  const medium = new MemoryMedium();
-  const first = await Replay.open(new MemoryBackend({ medium }), turn);
+  const storage = new StableStorage();
+  const first = await Replay.open(new MemoryBackend({ storage }), turn);
   await first.apply(LOG.slice(0, 4));
-  const backend = new MemoryBackend({ medium });
+  const backend = new MemoryBackend({ storage });
   const second = await Replay.open(backend, turn);
   assert.equal(second.revision, 3);
   await second.apply(LOG);

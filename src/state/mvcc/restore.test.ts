@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "#fakes/memory-backend";
+import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import type { LogFields, Logger } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { recordsUntilCheckpoint } from "./checkpoint.ts";
@@ -24,31 +24,31 @@ function remove(store: MvccStore, key: string): void {
   tx.end();
 }
 
-async function mediumWith(write: (store: MvccStore) => void): Promise<MemoryMedium> {
+async function storageWith(write: (store: MvccStore) => void): Promise<StableStorage> {
   const backend = new MemoryBackend();
   write(await openStore(backend, { yieldToLoop }));
   await backend.close();
-  return backend.medium;
+  return backend.storage;
 }
 
-function open(medium: MemoryMedium): Promise<MvccStore> {
-  return openStore(new MemoryBackend({ medium }), { yieldToLoop });
+function open(storage: StableStorage): Promise<MvccStore> {
+  return openStore(new MemoryBackend({ storage }), { yieldToLoop });
 }
 
-function drop(medium: MemoryMedium, main: number, sub = 0): void {
+function drop(storage: StableStorage, main: number, sub = 0): void {
   const key = revisionKey(main, sub, false).latin1Slice();
-  medium.write([{ table: "key", key, value: undefined }], medium.applied);
+  storage.write([{ table: "key", key, value: undefined }], storage.applied);
 }
 
 test("openStore: an empty store is at revision 1 and was never compacted (DB-01)", async () => {
-  const store = await open(new MemoryMedium());
+  const store = await open(new StableStorage());
   assert.equal(store.currentRevision, 1);
   assert.equal(store.compactRevision, -1);
   assert.equal(store.isCompacting, false);
 });
 
 test("openStore: restores the keys of one transaction as sub-revisions of one revision (DB-03, AP-05)", async () => {
-  const store = await open(await mediumWith((fresh) => put(fresh, "a", "b", "c")));
+  const store = await open(await storageWith((fresh) => put(fresh, "a", "b", "c")));
   assert.equal(store.currentRevision, 2);
   const found = store.changesFrom(1, 10);
   assert.ok(Array.isArray(found));
@@ -59,7 +59,7 @@ test("openStore: restores the keys of one transaction as sub-revisions of one re
 });
 
 test("openStore: the revision does not go back after compaction at a final delete (DB-01)", async () => {
-  const medium = await mediumWith((store) => {
+  const storage = await storageWith((store) => {
     put(store, "a");
     remove(store, "a");
     put(store, "b");
@@ -67,17 +67,17 @@ test("openStore: the revision does not go back after compaction at a final delet
     assert.equal(store.compact(5), "ok");
     while (store.compactStep(1));
   });
-  const store = await open(medium);
+  const store = await open(storage);
   assert.equal(store.currentRevision, 5);
   assert.equal(store.compactRevision, 5);
 });
 
 test("openStore: resumes an unfinished compaction (DB-04, CP-04)", async () => {
-  const medium = await mediumWith((store) => {
+  const storage = await storageWith((store) => {
     for (let round = 0; round < 5; round += 1) put(store, "a", "b");
     assert.equal(store.compact(5), "ok");
   });
-  const store = await open(medium);
+  const store = await open(storage);
   assert.equal(store.compactRevision, 5);
   assert.equal(store.isCompacting, true);
   assert.equal(store.range(query("a", 4)).kind, "compacted");
@@ -86,18 +86,18 @@ test("openStore: resumes an unfinished compaction (DB-04, CP-04)", async () => {
   assert.equal(store.isCompacting, false);
   await store.backend.commit();
   assert.equal(store.backend.storedRows("key"), 4);
-  assert.equal((await open(medium)).isCompacting, false);
+  assert.equal((await open(storage)).isCompacting, false);
 });
 
 test("openStore: reattaches keys to their leases (DB-01)", async () => {
   const count = 12_345;
   const names = Array.from({ length: count }, (_, at) => String(at).padStart(6, "0"));
-  const medium = await mediumWith((store) => {
+  const storage = await storageWith((store) => {
     const tx = store.begin();
     for (const [at, name] of names.entries()) tx.put(name, Buffer.alloc(0), BigInt(at % 3));
     tx.end();
   });
-  const store = await openStore(new MemoryBackend({ medium }), { yieldToLoop });
+  const store = await openStore(new MemoryBackend({ storage }), { yieldToLoop });
   for (const lease of [1, 2]) {
     const wanted = names.filter((_, at) => at % 3 === lease);
     assert.deepEqual(store.leasedKeys(BigInt(lease)), wanted);
@@ -105,13 +105,13 @@ test("openStore: reattaches keys to their leases (DB-01)", async () => {
 });
 
 test("openStore: rejects a store with missing records, and reports both counts", async () => {
-  const medium = await mediumWith((store) => put(store, "a", "b"));
+  const storage = await storageWith((store) => put(store, "a", "b"));
   class Miscounting extends MemoryBackend {
     override storedRows(): number {
       return 3;
     }
   }
-  const opened = openStore(new Miscounting({ medium }), { yieldToLoop });
+  const opened = openStore(new Miscounting({ storage }), { yieldToLoop });
   await assert.rejects(opened, (error: unknown) => {
     assert.ok(error instanceof RecordsMissing);
     assert.match(error.message, /has 2 records, expected 3/);
@@ -128,10 +128,10 @@ test("openStore: discards a checkpoint that lists a missing record", async () =>
   put(store, "a", "b");
   assert.equal(await store.checkpoint(), true);
   await backend.close();
-  drop(backend.medium, 2, 1);
+  drop(backend.storage, 2, 1);
   const lines: LogFields[] = [];
   const logger = { info: (_: string, fields: LogFields) => lines.push(fields) };
-  const opened = await openStore(new MemoryBackend({ medium: backend.medium }), {
+  const opened = await openStore(new MemoryBackend({ storage: backend.storage }), {
     yieldToLoop,
     checkpoint,
     logger: logger as unknown as Logger,
@@ -142,8 +142,8 @@ test("openStore: discards a checkpoint that lists a missing record", async () =>
 });
 
 test("MvccStore.get: throws LostRecord with the revision if an indexed record is missing", async () => {
-  const medium = await mediumWith((store) => put(store, "a"));
-  const backend = new MemoryBackend({ medium });
+  const storage = await storageWith((store) => put(store, "a"));
+  const backend = new MemoryBackend({ storage });
   const store = await openStore(backend, { yieldToLoop });
   backend.delete("key", revisionKey(2, 0, false));
   assert.throws(() => store.get("a", 0), LostRecord);

@@ -310,9 +310,9 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
           assert.deepEqual(recordNames(store), model.kept());
         }
       } else {
-        const medium = (store.backend as MemoryBackend).medium;
+        const storage = (store.backend as MemoryBackend).storage;
         await store.backend.close();
-        store = await openStore(new MemoryBackend({ medium }), { yieldToLoop: noYield });
+        store = await openStore(new MemoryBackend({ storage }), { yieldToLoop: noYield });
         assert.equal(store.currentRevision, model.revision);
         assert.equal(store.compactRevision, model.compacted);
       }

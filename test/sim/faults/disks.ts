@@ -114,5 +114,5 @@ export const disks = {
 
 /** Excludes the file that stands in for the store, which is internal to the simulator. */
 function isFlippable(path: string): boolean {
-  return !path.endsWith("/simulated-medium");
+  return !path.endsWith("/simulated-storage");
 }
