@@ -135,6 +135,7 @@ test("maintenance service: a snapshot counts down and ends with its checksum (MA
   const data = chunks.slice(0, -1);
   const file = Buffer.concat(data.map(({ blob }) => blob));
   assert.equal(file.length % 512, 0);
+  assert.ok(data.length > 1 && data.slice(0, -1).every(({ blob }) => blob.length === 32 * 1024));
   assert.ok(data.every(({ version }) => version === "3.7.0"));
   let remaining = BigInt(file.length);
   for (const { blob, remainingBytes } of data) {

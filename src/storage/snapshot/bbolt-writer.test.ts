@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { planBboltFile, writeBboltFile } from "./bbolt-writer.ts";
 import {
   content,
   memoryFile,
   put,
   readContent,
   row,
+  planBboltFile,
   snapshotBytes,
+  writeBboltFile,
   sourceOf,
 } from "../../../test/fixtures/snapshot.ts";
 import { TreeBuilder } from "./tree-builder.ts";
@@ -23,14 +24,14 @@ async function bytesOf(buckets: readonly BucketSource[], chunkBytes?: number): P
   return bytes;
 }
 
-test("writeBboltFile: writes empty buckets if there are no rows (SN-03)", async () => {
+test("BboltWriter: writes empty buckets if there are no rows (SN-03)", async () => {
   const rows = content({});
   const bytes = await bytesOf(sourceOf(rows));
   assert.equal(bytes.length % 4096, 0);
   assert.deepEqual(await readContent(memoryFile(bytes)), rows);
 });
 
-test("writeBboltFile: rows of every size round-trip (SN-03, DB-03)", async () => {
+test("BboltWriter: rows of every size round-trip (SN-03, DB-03)", async () => {
   const prng = new Prng(5);
   const rows: BucketRow[] = [];
   for (let main = 2; main < 4000; main += 1) {
@@ -46,7 +47,7 @@ test("writeBboltFile: rows of every size round-trip (SN-03, DB-03)", async () =>
   assert.deepEqual(await readContent(memoryFile(bytes)), all);
 });
 
-test("writeBboltFile: builds a finite tree from keys too long for two to share a page", async () => {
+test("BboltWriter: builds a finite tree from keys too long for two to share a page", async () => {
   const rows = Array.from({ length: 300 }, (_, at) =>
     row(Buffer.concat([Buffer.alloc(5000, 1), Buffer.from([at >> 8, at & 255])]), "v"),
   );
@@ -54,7 +55,7 @@ test("writeBboltFile: builds a finite tree from keys too long for two to share a
   assert.deepEqual(await readContent(memoryFile(await bytesOf(sourceOf(all)))), all);
 });
 
-test("writeBboltFile: the output does not depend on the chunk size", async () => {
+test("BboltWriter: the output does not depend on the chunk size", async () => {
   const rows = content({
     key: Array.from({ length: 500 }, (_, at) => put(at + 2, "k", Buffer.alloc(300, at))),
   });
@@ -64,7 +65,7 @@ test("writeBboltFile: the output does not depend on the chunk size", async () =>
   }
 });
 
-test("writeBboltFile: rejects rows that changed since planning", async () => {
+test("BboltWriter: rejects rows that changed since planning", async () => {
   const few = content({ key: [put(2, "a", Buffer.alloc(10))] });
   const many = content({
     key: Array.from({ length: 100 }, (_, at) => put(at + 2, "a", Buffer.alloc(100))),
@@ -88,7 +89,7 @@ test("TreeBuilder: rejects unordered, empty and oversized keys", () => {
   assert.equal(ordered.rowCount, 1);
 });
 
-test("writeBboltFile: buffers less than 1 MB while writing 200 000 rows", async () => {
+test("BboltWriter: buffers less than 1 MB while writing 200 000 rows", async () => {
   const count = 200_000;
   const value = Buffer.alloc(250, 7);
   let most = 0;

@@ -5,9 +5,6 @@
  * the size up front (MA-07). So there are two passes over one view: BboltPlanner counts pages from
  * the row lengths, and BboltWriter produces them. It throws if the layout differs from the plan.
  *
- * Callers push rows into those two classes; `planBboltFile` and `writeBboltFile` instead pull rows
- * from BucketSources.
- *
  * Layout: meta, meta, an empty freelist, each bucket's tree in name order, the root bucket's tree.
  */
 import {
@@ -22,7 +19,6 @@ import {
   putU64,
 } from "./bbolt-format.ts";
 import { type PageDraft, TreeBuilder, TreeCounter } from "./tree-builder.ts";
-import type { BucketSource } from "./types.ts";
 
 const FREELIST_PAGE = 2;
 const FIRST_FREE_PAGE = 3;
@@ -135,48 +131,6 @@ export class BboltWriter {
       return id;
     });
   }
-}
-
-/** Counts the pages that the buckets take. Buckets come in the byte order of their names. */
-export async function planBboltFile(buckets: readonly BucketSource[]): Promise<BboltPlan> {
-  const planner = new BboltPlanner();
-  for (const bucket of buckets) {
-    planner.beginBucket(bucket.name);
-    const cursor = bucket.open();
-    try {
-      for (let rows = await cursor.next(); rows !== undefined; rows = await cursor.next()) {
-        for (const { key, value } of rows) planner.row(key.length, value.length);
-      }
-    } finally {
-      cursor.close?.();
-    }
-  }
-  return planner.finish();
-}
-
-/**
- * Yields the file in chunks of `chunkBytes` (the last may be shorter), which the caller owns.
- * Throws if the rows do not match the plan.
- */
-export async function* writeBboltFile(
-  buckets: readonly BucketSource[],
-  plan: BboltPlan,
-  chunkBytes = 32 * 1024,
-): AsyncGenerator<Buffer, void, void> {
-  const writer = new BboltWriter(plan, chunkBytes);
-  for (const bucket of buckets) {
-    writer.beginBucket(bucket.name);
-    const cursor = bucket.open();
-    try {
-      for (let rows = await cursor.next(); rows !== undefined; rows = await cursor.next()) {
-        for (const { key, value } of rows) writer.row(key, value);
-        yield* writer.takeFull();
-      }
-    } finally {
-      cursor.close?.();
-    }
-  }
-  yield* writer.finish();
 }
 
 function bucketHeader(rootPage: number): Buffer {

@@ -10,7 +10,6 @@ export { hashBuckets } from "./db-hash.ts";
 export { SnapshotCorrupt } from "./errors.ts";
 export { otherFormatOf } from "./other-formats.ts";
 export type { RawPage } from "./page-source.ts";
-export { CHUNK_BYTES, type SnapshotChunk } from "./stream.ts";
 export type { BucketRow, BucketSource } from "./types.ts";
 export {
   CHECKSUM_BYTES,

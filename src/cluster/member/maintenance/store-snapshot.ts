@@ -4,15 +4,11 @@
 import { type Backend, type ReadView, TABLES, type Table } from "#backend";
 import type { Digests, Timers } from "#io";
 import { openBboltSnapshot } from "#datadir";
-import {
-  type BucketRow,
-  type BucketSource,
-  CHUNK_BYTES,
-  hashBuckets,
-  type SnapshotChunk,
-} from "#snapshot";
+import { type BucketRow, type BucketSource, hashBuckets } from "#snapshot";
 import type { SnapshotStream } from "../types.ts";
 
+/** Size of one message of the Snapshot RPC, as in etcd. */
+const CHUNK_BYTES = 32 * 1024;
 const SLICE_ROWS = 512;
 const SLICE_BYTES = 256 * 1024;
 const NOTHING = Buffer.alloc(0);
@@ -31,7 +27,7 @@ export function openSnapshot(options: SnapshotOptions): SnapshotStream {
   return { version: options.version, chunks: chunksOf(options) };
 }
 
-async function* chunksOf(options: SnapshotOptions): AsyncGenerator<SnapshotChunk, void, void> {
+async function* chunksOf(options: SnapshotOptions): SnapshotStream["chunks"] {
   const { snapshot } = await openBboltSnapshot(options);
   const hash = options.digests.sha256();
   let remainingBytes = snapshot.sizeBytes;

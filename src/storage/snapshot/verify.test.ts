@@ -9,7 +9,6 @@ import {
   snapshotBytes,
   sourceOf,
 } from "../../../test/fixtures/snapshot.ts";
-import { streamSnapshot } from "./stream.ts";
 import { snapshotStatus, verifySnapshotFile } from "./verify.ts";
 import { DbHash, hashBuckets } from "./db-hash.ts";
 
@@ -20,26 +19,6 @@ const ROWS = content({
     row("storageVersion", "3.7.0"),
     row("term", "abcdefgh"),
   ],
-});
-
-test("streamSnapshot: sends 32 KiB chunks with the remaining byte count, then the checksum (MA-07)", async () => {
-  const hash = createHash("sha256");
-  const chunks = [];
-  for await (const chunk of streamSnapshot(sourceOf(ROWS), createHash("sha256")))
-    chunks.push(chunk);
-  const checksum = chunks.pop();
-  const total = chunks.reduce((sum, { blob }) => sum + blob.length, 0);
-  let sent = 0;
-  for (const [position, { blob, remainingBytes }] of chunks.entries()) {
-    sent += blob.length;
-    hash.update(blob);
-    assert.equal(remainingBytes, total - sent);
-    if (position < chunks.length - 1) assert.equal(blob.length, 32 * 1024);
-  }
-  assert.equal(chunks.at(-1)?.remainingBytes, 0, "the last chunk of data");
-  assert.equal(checksum?.remainingBytes, 0);
-  assert.ok(checksum?.blob.equals(hash.digest()));
-  assert.equal((total + 32) % 512, 32);
 });
 
 test("verifySnapshotFile: accepts a valid or absent checksum, rejects a wrong one and truncation (MA-07)", async () => {
