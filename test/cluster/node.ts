@@ -67,13 +67,13 @@ export interface StartOptions {
 /** A point-in-time copy of a host's disk and stores. */
 export interface NodeImage {
   readonly disk: DiskImage;
-  readonly media: readonly StableStorage[];
+  readonly storages: readonly StableStorage[];
 }
 
 const DATA = "/data/member.etcd";
 /** Maximum number of records that `corruptStore` corrupts. */
 const CORRUPTED_RECORDS_MAX = 20;
-const MEDIUM_FILE = "simulated-storage";
+const STORAGE_FILE = "simulated-storage";
 /** The directory of the active store; other store directories hold pending replacements. */
 const STORE = `${DATA}/member/store`;
 
@@ -128,7 +128,7 @@ export class ClusterNode {
     wrongWallReads: 0,
   };
   readonly #context: NodeContext;
-  readonly #media: StableStorage[] = [];
+  readonly #storages: StableStorage[] = [];
   /** The storage of the active store. */
   #serving: StableStorage | undefined;
   readonly #strikes = new Map<StableStorage, Strike>();
@@ -349,23 +349,23 @@ export class ClusterNode {
   image(): NodeImage {
     return {
       disk: this.disk.image(),
-      media: this.#media.map((storage) => storage.image()),
+      storages: this.#storages.map((storage) => storage.clone()),
     };
   }
 
   /** Rolls the host back to an image, crashing its process if one is running. */
-  putBack({ disk, media }: NodeImage): void {
+  putBack({ disk, storages }: NodeImage): void {
     if (this.isRunning) this.crash();
     this.wentBack = true;
     this.#serving = undefined;
     this.disk.putBack(disk, ["witness"]);
-    this.#media.length = 0;
-    for (const storage of media) this.#media.push(storage.image());
+    this.#storages.length = 0;
+    for (const storage of storages) this.#storages.push(storage.clone());
   }
 
   /** The host gets an empty disk; no process runs meanwhile. */
   wipe(): void {
-    this.putBack({ disk: new SimulatedDisk().image(), media: [] });
+    this.putBack({ disk: new SimulatedDisk().image(), storages: [] });
     this.wasWiped = true;
   }
 
@@ -397,9 +397,9 @@ export class ClusterNode {
 
   /** A file in the store directory names the in-memory storage, so it follows directory renames. */
   async #openBackend(disk: Disk, directory: string, process: SimulatedProcess): Promise<Backend> {
-    const path = `${directory}/${MEDIUM_FILE}`;
-    const number = (await mediumIn(disk, path)) ?? (await this.#newMedium(disk, directory));
-    const storage = this.#media[number];
+    const path = `${directory}/${STORAGE_FILE}`;
+    const number = (await storageIn(disk, path)) ?? (await this.#newStorage(disk, directory));
+    const storage = this.#storages[number];
     if (storage === undefined) throw new Error(`${path} names no storage`);
     if (directory === STORE) this.#serving = storage;
     const strike = this.#strikes.get(storage);
@@ -414,10 +414,10 @@ export class ClusterNode {
     });
   }
 
-  async #newMedium(disk: Disk, directory: string): Promise<number> {
+  async #newStorage(disk: Disk, directory: string): Promise<number> {
     // Allocate the storage before writing its file, so that no crash causes a number to be reused.
-    const number = this.#media.push(new StableStorage()) - 1;
-    const file = await disk.open(`${directory}/${MEDIUM_FILE}`, "create");
+    const number = this.#storages.push(new StableStorage()) - 1;
+    const file = await disk.open(`${directory}/${STORAGE_FILE}`, "create");
     await file.writeDurable(Buffer.from(String(number)), 0);
     await file.close();
     await disk.syncDirectory(directory);
@@ -435,7 +435,7 @@ export class ClusterNode {
 
   /** Makes corrupted records readable again. */
   repairStore(): void {
-    for (const storage of this.#media) storage.damaged.clear();
+    for (const storage of this.#storages) storage.damaged.clear();
   }
 
   /** Power loss: unsynced writes may be lost, and peers are not notified. */
@@ -476,7 +476,7 @@ export class ClusterNode {
  * content, before anything was stored. Parsed as a number, an empty file would mean storage 0 and
  * bring back the host's first store.
  */
-async function mediumIn(disk: Disk, path: string): Promise<number | undefined> {
+async function storageIn(disk: Disk, path: string): Promise<number | undefined> {
   if (!(await disk.exists(path))) return undefined;
   const text = (await disk.readFile(path)).toString();
   if (/^\d+$/.test(text)) return Number(text);
