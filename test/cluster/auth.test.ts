@@ -110,7 +110,7 @@ async function simulate(seed: number): Promise<{ run: Run; snapshots: number }> 
   await cluster.untilEven();
   await cluster.sameHash();
   const snapshots = cluster.snapshotsDelivered;
-  for (const { running } of cluster.live) assert.equal(running.metrics.care?.mismatches, 0);
+  for (const { running } of cluster.live) assert.equal(running.metrics.repair?.mismatches, 0);
   await cluster.close();
   return { run, snapshots };
 }

@@ -202,14 +202,14 @@ function isWell(cluster: Cluster, { member }: ClusterNode): boolean {
 
 /** Whether background verification of store and log has completed a pass since the start. */
 function isVerified({ member }: ClusterNode): boolean {
-  return (member?.metrics.care?.verifyPasses ?? 0) > 0;
+  return (member?.metrics.repair?.verifyPasses ?? 0) > 0;
 }
 
 /** Corrupts a running member, waits long enough for a verification pass, then kills it. */
 async function underIt(cluster: Cluster, node: ClusterNode, corrupt: () => void): Promise<void> {
   await cluster.settled(node.start());
   await cluster.untilEven();
-  assert.equal(node.running.metrics.care?.verifiedBytes, 0);
+  assert.equal(node.running.metrics.repair?.verifiedBytes, 0);
   corrupt();
   await cluster.put("k3", "under it");
   await cluster.run(VERIFIED_MS);
@@ -237,7 +237,7 @@ export async function flipped(place: Place, flip: ByteOf, when: When): Promise<O
     // Also wait for a verification pass, unless damage was found, which delays the next pass.
     const isOver = (ms: number): boolean =>
       isWell(cluster, node) &&
-      (isVerified(node) || (ms >= VERIFIED_MS && node.counts.careNotes > 0));
+      (isVerified(node) || (ms >= VERIFIED_MS && node.counts.repairEvents > 0));
     for (let ms = 0; !isOver(ms); ms += STEP_MS) {
       assert.ok(ms < WELL_MS, "it is not well");
       if (!node.isRunning) {
@@ -258,7 +258,7 @@ export async function flipped(place: Place, flip: ByteOf, when: When): Promise<O
     await cluster.untilEven();
     await cluster.sameHash();
     if (node.id !== id) return "replaced";
-    return node.counts.careNotes > 0 ? "healed" : "unused";
+    return node.counts.repairEvents > 0 ? "healed" : "unused";
   } finally {
     cluster.abandon();
   }

@@ -119,7 +119,7 @@ export class ClusterNode {
     starts: 0,
     failures: 0,
     startsRefused: 0,
-    careNotes: 0,
+    repairEvents: 0,
     quarantines: 0,
     storesReplaced: 0,
     disksFoundOld: 0,
@@ -261,7 +261,7 @@ export class ClusterNode {
     // Ignore findings that were caused by the simulated crash itself.
     if (fields?.["found"] === CRASHED) return;
     const kind = fields?.["kind"];
-    counts.careNotes += 1;
+    counts.repairEvents += 1;
     if (kind === "quarantined") counts.quarantines += 1;
     if (kind === "replaced") counts.storesReplaced += 1;
     const isWrong = OWN_FINDINGS.has(kind) && !this.mayBeDamaged;

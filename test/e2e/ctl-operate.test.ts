@@ -271,7 +271,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     }
   });
 
-  test("top, tree, browse and care log: show the state of a real cluster", async () => {
+  test("top, tree, browse and repair log: show the state of a real cluster", async () => {
     const top = await run("top", "--once", "--interval", "200ms");
     assert.match(top.stdout, /cluster is .*; m\d leads; term \d+, revision \d+\n/, top.stderr);
     assert.match(top.stdout, /^m1 +(leader|follower) +\d+ +\d+ +\d+ +\d+ +\d+ +\d/m);
@@ -293,8 +293,8 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     browse.interrupt();
     assert.equal((await browse.ended).code, 0);
     assert.ok(browse.stdout.endsWith("\x1b[?25h\x1b[?1049l"));
-    const care = await run("care", "log", "-w", "json");
-    assert.ok(Array.isArray(JSON.parse(care.stdout)), care.stderr);
+    const events = await run("repair", "log", "-w", "json");
+    assert.ok(Array.isArray(JSON.parse(events.stdout)), events.stderr);
   });
 
   test("browse: on a pseudo terminal → responds to keys, and restores the terminal on exit", {

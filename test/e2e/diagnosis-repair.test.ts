@@ -19,7 +19,8 @@ async function cluster(t: TestContext, flags: string[] = []): Promise<Cluster> {
   const three = await Cluster.start("holdfast", { members: 3, electionMs: 500, flags });
   t.after(() => three.dispose());
   for (const member of three.members) {
-    const hasIncarnation = async () => /"incarnation":"/.test((await page(member, "/care")).text);
+    const hasIncarnation = async () =>
+      /"incarnation":"/.test((await page(member, "/health/details")).text);
     await poll(`${member.name} has an incarnation`, hasIncarnation);
   }
   await put(three.member(0), "old");
@@ -104,7 +105,7 @@ test("diagnosis: a replaced member that cannot be promoted yet → rejoining, an
     await m3.launch().says(/rejoining under a new member id/);
     for (const member of [m1, m2]) member.pause();
     await m3.server.says(/"state":"rejoining"/);
-    if (/"state":"rejoining"/.test((await page(m3, "/care")).text)) return true;
+    if (/"state":"rejoining"/.test((await page(m3, "/health/details")).text)) return true;
     for (const member of [m1, m2]) member.resume();
     await untilVoters(three, 3);
     return false;

@@ -55,7 +55,7 @@ test("diagnosis: two members are rolled back → reported as recovering, and the
   // After a restart of m1, no member serves gRPC.
   await m1.stop();
   m1.launch();
-  await poll("m1 runs", async () => (await page(m1, "/care")).status === 200, 60_000);
+  await poll("m1 runs", async () => (await page(m1, "/health/details")).status === 200, 60_000);
   assert.ok((await states(three.members)).includes("m3 rolled-back-no-quorum"));
 
   await m2.stop();

@@ -22,7 +22,7 @@ async function cluster(t: TestContext, members = 3): Promise<Cluster> {
 }
 
 function untilIncarnation(member: ClusterMember): Promise<void> {
-  const isKnown = async () => /"incarnation":"/.test((await page(member, "/care")).text);
+  const isKnown = async () => /"incarnation":"/.test((await page(member, "/health/details")).text);
   return poll(`${member.name} has an incarnation`, isKnown, WAIT_MS);
 }
 
@@ -85,7 +85,7 @@ test("a wiped majority: --accept-rollback does not cross incarnations, and the n
     text = await advice(m1, "incarnation-conflict");
     return text.includes("m2, m3");
   });
-  assert.match((await page(m1, "/care")).text, /"keys":1,"revision":2/);
+  assert.match((await page(m1, "/health/details")).text, /"keys":1,"revision":2/);
 
   await m1.stop();
   const mistyped = m1.launch(["--join-incarnation=0123456789abcdef"]);

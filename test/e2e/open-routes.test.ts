@@ -140,24 +140,29 @@ test("open routes with authentication enabled", async (t) => {
     assert.ok((await index()) - before < writes);
   });
 
-  await t.test("/care: members for a user, digest and events for root", async () => {
-    const fields = async (init: RequestInit): Promise<string> => {
-      const page = JSON.parse((await ask(`${host.url}/care`, init)).body) as object;
-      return ["members", "warnings", "digest", "log"].filter((name) => name in page).join();
-    };
-    assert.equal(await fields({}), "");
-    assert.equal(await fields(as(basic(`${SECRET}:${SECRET}-secret`))), "members,warnings");
-    for (const header of [basic("root:root-secret"), root, `Bearer ${root}`]) {
-      assert.equal(await fields(as(header)), "members,warnings,digest,log");
-    }
-    for (const header of [basic("root:wrong"), "forged.1"]) {
-      assert.equal((await ask(`${host.url}/care`, as(header))).status, 401);
-    }
+  for (const route of ["/health/details", "/care"]) {
+    await t.test(`${route}: members for a user, digest and events for root`, async () => {
+      const fields = async (init: RequestInit): Promise<string> => {
+        const page = JSON.parse((await ask(host.url + route, init)).body) as object;
+        return ["members", "warnings", "digest", "log"].filter((name) => name in page).join();
+      };
+      assert.equal(await fields({}), "");
+      assert.equal(await fields(as(basic(`${SECRET}:${SECRET}-secret`))), "members,warnings");
+      for (const header of [basic("root:root-secret"), root, `Bearer ${root}`]) {
+        assert.equal(await fields(as(header)), "members,warnings,digest,log");
+      }
+      for (const header of [basic("root:wrong"), "forged.1"]) {
+        assert.equal((await ask(host.url + route, as(header))).status, 401);
+      }
+    });
+  }
+
+  await t.test("/debug/vars: root gets the command line", async () => {
     assert.ok((await ask(`${host.url}/debug/vars`, as(root))).body.includes(SECRET));
   });
 
   await t.test(
-    "health and care log: missing, wrong or insufficient credentials → the error says which",
+    "health and repair log: missing, wrong or insufficient credentials → the error says which",
     async () => {
       const run = (...words: string[]) => ctl([fleet.endpoints, ...words]);
       const anonymous = await run("health");
@@ -168,8 +173,10 @@ test("open routes with authentication enabled", async (t) => {
       const healthy = await run(user, "health");
       assert.equal(healthy.code, 0, healthy.stderr);
       assert.match(healthy.stdout, /h1 +.*leader/);
-      assert.match((await run(user, "care", "log")).stderr, /need a user with the role root/);
-      assert.equal((await run("--user=root:root-secret", "care", "log")).code, 0);
+      for (const name of ["repair", "care"]) {
+        assert.match((await run(user, name, "log")).stderr, /need a user with the role root/);
+        assert.equal((await run("--user=root:root-secret", name, "log")).code, 0);
+      }
     },
   );
 });

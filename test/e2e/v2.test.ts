@@ -47,7 +47,7 @@ test("v2: keys reach a lagging member in a snapshot, and come back from a saved 
   assert.equal((await next.next()).node.modifiedIndex, 103);
   await poll("equal digests", async () => {
     const pages = await Promise.all(
-      cluster.members.map(({ clientUrl }) => fetchJson(`${clientUrl}/care`)),
+      cluster.members.map(({ clientUrl }) => fetchJson(`${clientUrl}/health/details`)),
     );
     return new Set(pages.map(({ body }) => body.digest?.value ?? body.memberId)).size === 1;
   });

@@ -55,7 +55,7 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   t.diagnostic(await load.verify());
   await poll("all members have the same digest", async () => {
     const pages = await Promise.all(
-      members.map(({ url }) => fetch(`${url}/care`).then((page) => page.json())),
+      members.map(({ url }) => fetch(`${url}/health/details`).then((page) => page.json())),
     );
     const cares = pages as { digest: { value: string }; log: unknown[] }[];
     assert.deepEqual(

@@ -31,7 +31,7 @@ export async function page(
 export async function advice(member: ClusterMember, state: StateName): Promise<string> {
   let found: Finding | undefined;
   const isReported = async (): Promise<boolean> => {
-    const { status, text } = await page(member, "/care");
+    const { status, text } = await page(member, "/health/details");
     const findings = status === 200 ? (JSON.parse(text) as { findings: Finding[] }).findings : [];
     found = findings.find((finding) => finding.state === state);
     return found !== undefined;
@@ -42,7 +42,7 @@ export async function advice(member: ClusterMember, state: StateName): Promise<s
   return findingText(found as Finding);
 }
 
-/** Waits for `state`, and checks that the log and /readyz have the same words as /care. */
+/** Waits for `state`, and checks that the log and /readyz agree with /health/details. */
 export async function reported(member: ClusterMember, state: StateName): Promise<string> {
   const text = await advice(member, state);
   await poll(`${state} in the log`, () => member.server.log.includes(JSON.stringify(text)));

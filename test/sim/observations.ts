@@ -11,7 +11,7 @@ export const OBSERVED = [
   "failures",
   "startsRefused",
   /** Integrity and self-repair events that members recorded. */
-  "careNotes",
+  "repairEvents",
   /** Members that stopped serving to wait for a replacement store, and those that got one. */
   "quarantines",
   "storesReplaced",
@@ -66,7 +66,7 @@ export function observe(cluster: Cluster, done: Done, refusals: number): Observa
     restarts: sum((node) => Math.max(0, node.counts.starts - 1)),
     failures: sum((node) => node.counts.failures),
     startsRefused: sum((node) => node.counts.startsRefused),
-    careNotes: sum((node) => node.counts.careNotes),
+    repairEvents: sum((node) => node.counts.repairEvents),
     quarantines: sum((node) => node.counts.quarantines),
     storesReplaced: sum((node) => node.counts.storesReplaced),
     disksFoundOld: sum((node) => node.counts.disksFoundOld),

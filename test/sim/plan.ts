@@ -51,7 +51,7 @@ export function makePlan(options: PlanOptions): Plan {
   // Each part has its own seed, so that adding a random choice to one does not change the others.
   const part = (): Prng => new Prng(prng.uint32());
   const [sizes, shape, schedule] = [part(), part(), part()];
-  const [traffic, care, store] = [part(), part(), part()];
+  const [traffic, repair, store] = [part(), part(), part()];
   const members = options.members ?? sizes.pick([1, 3, 3, 3, 3, 5]);
   const hasLocks = options.hasLocks ?? (options.faults === undefined && part().chance(LOCKS_SHARE));
   const kinds = options.faults ?? (hasLocks ? lockKinds : planKinds)(schedule, members);
@@ -62,7 +62,7 @@ export function makePlan(options: PlanOptions): Plan {
     settings: {
       ...planSettings(shape),
       ...(needsSnapshots(kinds) ? shortLog(shape) : {}),
-      ...(care.chance(STRICT_SHARE) ? { rollbackProtection: "strict" } : {}),
+      ...(repair.chance(STRICT_SHARE) ? { rollbackProtection: "strict" } : {}),
       commitInterval: {
         intervalMs: store.pick([100, 500, 5_000]),
         operations: store.pick([10, 1_000, 10_000]),

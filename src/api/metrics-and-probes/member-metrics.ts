@@ -3,7 +3,14 @@ import { type ErrorId, errors } from "#errors";
 import type { Member, MemberMetrics } from "#member";
 import { alarmName } from "#wire";
 import type { CheckCounts } from "./checks.ts";
-import { counter, gauge, histogramOf, type MetricSource, type Sample } from "#prometheus";
+import {
+  counter,
+  gauge,
+  histogramOf,
+  type MetricSource,
+  type Sample,
+  withAlias,
+} from "#prometheus";
 
 export interface MemberMetricsOptions {
   readonly member: Member;
@@ -154,7 +161,7 @@ function integrityMetrics(member: Member, metrics: MemberMetrics): MetricSource[
     counter(
       "holdfast_digest_mismatch_total",
       "State digest mismatches detected.",
-      () => metrics.care?.mismatches ?? 0,
+      () => metrics.repair?.mismatches ?? 0,
     ),
     gauge(
       "holdfast_digest_index",
@@ -164,23 +171,23 @@ function integrityMetrics(member: Member, metrics: MemberMetrics): MetricSource[
     counter(
       "holdfast_verified_bytes_total",
       "Bytes of store and WAL checked by the scrubber.",
-      () => metrics.care?.verifiedBytes ?? 0,
+      () => metrics.repair?.verifiedBytes ?? 0,
     ),
     counter(
       "holdfast_verify_passes_total",
       "Completed scrubber passes over store and WAL.",
-      () => metrics.care?.verifyPasses ?? 0,
+      () => metrics.repair?.verifyPasses ?? 0,
     ),
-    {
-      name: "holdfast_care_events_total",
+    ...withAlias("holdfast_care_events_total", {
+      name: "holdfast_repair_events_total",
       help: "Integrity and repair events, by kind.",
       type: "counter",
       samples: () =>
-        [...(metrics.care?.events ?? [])].map(([kind, value]) => ({
+        [...(metrics.repair?.events ?? [])].map(([kind, value]) => ({
           labels: { kind },
           value,
         })),
-    },
+    }),
   ];
 }
 

@@ -7,7 +7,7 @@ import { EtcdError, errors } from "#errors";
 import type { Member } from "#member";
 import type { HttpHandler, HttpRequest, HttpResponse, Timers } from "#io";
 import { type Audience, audienceOf } from "./audience.ts";
-import { careOf } from "./care-page.ts";
+import { detailsOf } from "./details-page.ts";
 import { CheckCounts, type Checks, LIVE_CHECKS, READY_CHECKS, runChecks } from "./checks.ts";
 import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
@@ -28,7 +28,7 @@ export interface MonitoringOptions {
   readonly variables: () => Readonly<Record<string, unknown>>;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates?: boolean;
-  /** Unsafe settings for /care. They do not affect health, and only users can see them. */
+  /** Unsafe settings, shown to users on /health/details. They do not affect health. */
   readonly warnings?: () => readonly Finding[];
 }
 
@@ -73,11 +73,13 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
       probes.set(`/${type}/${name}`, run(new Map([[name, check]])));
     }
   }
+  const details = byAudience(options, (who) => detailsOf(member, who, options.warnings?.() ?? []));
   const all = new Map<string, Route>([
     ...probes,
     ["/version", () => Promise.resolve(version(options))],
     ["/debug/vars", byAudience(options, (audience) => debugVariables(options, audience))],
-    ["/care", byAudience(options, (who) => careOf(member, who, options.warnings?.() ?? []))],
+    ["/health/details", details],
+    ["/care", details],
   ]);
   return { handler: router(all), metricsHandler: router(probes) };
 }

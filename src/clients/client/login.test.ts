@@ -44,10 +44,10 @@ test("Core.login: calls share one token, which is replaced when rejected (FR-34)
 test("credentialHeaders: a client that uses TLS gives none for a plaintext URL", () => {
   const world = guarded(1, () => TOKEN);
   const basic = { authorization: `Basic ${Buffer.from("root:secret").toString("base64")}` };
-  assert.deepEqual(world.client.credentialHeaders("http://s1:1/care"), basic);
+  assert.deepEqual(world.client.credentialHeaders("http://s1:1/health/details"), basic);
   world.client.setEndpoints(["https://s0:1"]);
-  assert.deepEqual(world.client.credentialHeaders("https://s1:1/care"), basic);
-  assert.deepEqual(world.client.credentialHeaders("http://s1:1/care"), {});
+  assert.deepEqual(world.client.credentialHeaders("https://s1:1/health/details"), basic);
+  assert.deepEqual(world.client.credentialHeaders("http://s1:1/health/details"), {});
   world.client.close();
 });
 

@@ -12,6 +12,6 @@ export {
 } from "./poll.ts";
 export { checkMember, clusterVerdict } from "./member-check.ts";
 export { MetricsPage } from "./metrics-page.ts";
-export { careRows, type RepairEventRow } from "./repair-events.ts";
-export { parseSelfReport } from "./self-report.ts";
+export { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
+export { fetchDetails, isDetailsUrl, parseSelfReport } from "./self-report.ts";
 export { tlsHintOf } from "./tls-problem.ts";

@@ -13,7 +13,8 @@ import {
 import { findingText } from "#runbook";
 import { checkMember, healthByStatus, type MemberHealth } from "./member-check.ts";
 import { MetricsPage } from "./metrics-page.ts";
-import { parseSelfReport, type SelfReport } from "./self-report.ts";
+import { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
+import { fetchDetails, parseSelfReport, type SelfReport } from "./self-report.ts";
 import { tlsProblemOf } from "./tls-problem.ts";
 
 export interface MemberPoll {
@@ -27,6 +28,8 @@ export interface MemberPoll {
   readonly foreignMember?: string;
   readonly metrics: MetricsPage | undefined;
   readonly report?: SelfReport | undefined;
+  /** Undefined unless the member showed its event log. */
+  readonly repairEvents?: readonly RepairEventRow[] | undefined;
   /** Its failing /readyz checks, each with the reason: `time_travel: it acknowledged ...`. */
   readonly notReady: readonly string[];
 }
@@ -53,7 +56,7 @@ export interface ClusterReader {
   /** The member list from the first endpoint that responds. Rejects if none does. */
   list(): Promise<MemberListResponse>;
   /** The response body. Rejects with Go's error text if the request fails or times out. */
-  get(url: string): Promise<string>;
+  readonly get: (url: string) => Promise<string>;
   status(endpoint: string): Promise<StatusResponse>;
   alarms(endpoint: string): Promise<readonly MemberAlarm[]>;
 }
@@ -96,7 +99,7 @@ async function listMembers(
     // Every other call would be refused too, and the members would appear as if they had no leader.
     if (failures.some(isOfWrongCredentials)) throw error;
     const pages = endpoints.map((url) =>
-      reader.get(`${url}/care`).then(parseSelfReport, () => undefined),
+      fetchDetails(reader.get, url).then(parseSelfReport, () => undefined),
     );
     const reports = (await Promise.all(pages)).flatMap((report) => report ?? []);
     const [newest] = reports
@@ -124,28 +127,35 @@ async function pollMember(
     });
   const page = (path: string): Promise<string> =>
     Promise.any(member.clientUrls.map((url) => get(`${url}${path}`)));
-  const [checked, status, metrics, notReady, report] = await Promise.all([
+  const [checked, status, metrics, notReady, details] = await Promise.all([
     checkMember(member, { minor: reader.minor, get }),
     Promise.any(member.clientUrls.map((url) => reader.status(url))).catch(() => undefined),
     page("/metrics")
       .then((text) => new MetricsPage(text))
       .catch(() => undefined),
     page("/readyz").then(failedChecks, () => []),
-    page("/care").then(parseSelfReport, () => undefined),
+    Promise.any(member.clientUrls.map((url) => fetchDetails(get, url))).catch(() => ""),
   ]);
+  const report = parseSelfReport(details);
+  const pages = {
+    metrics,
+    notReady,
+    report,
+    repairEvents: parseRepairEvents(details, member.name),
+  };
   if (status === undefined) {
     // A member that has never had a leader serves no gRPC. Its own findings, if any, say more.
     if (report !== undefined && report.clusterId !== clusterId && report.findings.length === 0) {
       return foreignMemberPoll(member, `a member of cluster ${report.clusterId.toString(16)}`);
     }
-    return { member, health: checked, status, tlsProblem, metrics, notReady, report };
+    return { member, health: checked, status, tlsProblem, ...pages };
   }
   const { header } = status;
   if (header.clusterId !== clusterId) {
     const foreignMember = `member ${header.memberId.toString(16)} of cluster ${header.clusterId.toString(16)}`;
     return foreignMemberPoll(member, foreignMember);
   }
-  const poll = { member, status, tlsProblem: undefined, metrics, notReady, report };
+  const poll = { member, status, tlsProblem: undefined, ...pages };
   if (checked.verdict !== "unreachable") return { ...poll, health: checked };
   if (metrics === undefined) return { ...poll, health: healthByStatus(member, status) };
   // It serves HTTP, so its /health must be blocked on a read, which Status does not reveal.
@@ -221,7 +231,7 @@ export async function waitingMembers(
       const next = "add the voters to --endpoints (`holdfast ctl fleet status` lists them)";
       return [`${url} is a standby and serves no clients; ${next}`];
     }
-    const report = await reader.get(`${url}/care`).then(parseSelfReport, () => undefined);
+    const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
     const findings = report?.findings.map(findingText) ?? [];
     if (findings.length > 0) return findings;
     // The others may all be running, with too many of them rolled back.

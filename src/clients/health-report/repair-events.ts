@@ -9,8 +9,8 @@ export interface RepairEventRow {
   readonly done: string;
 }
 
-/** Parses a member's /care page. Returns undefined if it holds no event log. */
-export function careRows(page: string, member: string): RepairEventRow[] | undefined {
+/** Parses a member's /health/details page. Returns undefined if it holds no event log. */
+export function parseRepairEvents(page: string, member: string): RepairEventRow[] | undefined {
   let log: unknown;
   try {
     log = (JSON.parse(page) as { log?: unknown } | null)?.log;

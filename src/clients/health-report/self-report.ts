@@ -1,4 +1,4 @@
-/** Parses the state that a member reports on /care, which it serves even without a leader. */
+/** The state that a member reports on /health/details, which it serves even without a leader. */
 import type { ClusterMember } from "#client";
 import { type Finding, parseFindings } from "#runbook";
 
@@ -20,6 +20,28 @@ export interface SelfReport {
 }
 
 type Fields = Readonly<Record<string, unknown>>;
+
+/**
+ * The path is below /health because a member without a leader leaves most unknown paths unanswered,
+ * whereas older members return 404 for this one at once.
+ */
+const DETAILS_PATH = "/health/details";
+/** The only path of members up to 0.2.0. */
+const OLD_DETAILS_PATH = "/care";
+
+/** Whether the request should carry the user's credentials. */
+export function isDetailsUrl(url: string): boolean {
+  return url.endsWith(DETAILS_PATH) || url.endsWith(OLD_DETAILS_PATH);
+}
+
+/** Fetches the details page of the member at `clientUrl`, whatever its release. */
+export async function fetchDetails(
+  get: (url: string) => Promise<string>,
+  clientUrl: string,
+): Promise<string> {
+  const page = await get(clientUrl + DETAILS_PATH);
+  return page.startsWith("{") ? page : await get(clientUrl + OLD_DETAILS_PATH);
+}
 
 /** Undefined for the pages of etcd and of the first release, which have no findings. */
 export function parseSelfReport(page: string): SelfReport | undefined {

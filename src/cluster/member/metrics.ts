@@ -15,7 +15,7 @@ export function collectMetrics(parts: MemberParts): MemberMetrics {
     operations: { ...parts.applier.operations, ranges: parts.reads.ranges },
     proposalsPending: driver.proposals.size,
     proposalsFailed: parts.proposer.failed,
-    care: parts.repair.metrics,
+    repair: parts.repair.metrics,
     keys: store.keyCount,
     compactRevision: store.compactRevision,
     store: store.stats,

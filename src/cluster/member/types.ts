@@ -91,7 +91,7 @@ export interface MemberMetrics {
   readonly leaseTtlSeconds: Histogram;
   readonly snapshotSaveSeconds: Histogram;
   readonly authRevision: number;
-  readonly care?: RepairMetrics;
+  readonly repair?: RepairMetrics;
   /** Raft and membership counters. */
   readonly cluster?: ClusterMetrics;
 }

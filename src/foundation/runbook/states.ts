@@ -55,7 +55,7 @@ function choices(sides: readonly [IncarnationSide, IncarnationSide]): string {
 }
 
 const REDUNDANCY = "the cluster tolerates one failure fewer";
-const AUTOMATIC = "nothing; follow the repair with `holdfast ctl care log`";
+const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 const DISARM = "`holdfast ctl alarm disarm`";
 
 /** What a member finds out about itself. */
@@ -179,14 +179,14 @@ const ALARM_STATES = {
       "alarm CORRUPT for all members: their states differ, and no majority agrees yet",
       "all requests are rejected; any member may hold the only correct copy",
       "start any stopped members, and the alarm clears once a majority has repaired the rest; " +
-        "if it stays, compare them with `holdfast ctl care log`, run `holdfast ctl member remove` " +
+        "if it stays, compare them with `holdfast ctl repair log`, run `holdfast ctl member remove` " +
         `for the one you do not trust (keep its data directory), then ${DISARM}`,
     ),
   "corrupt-member": (_: Facts) =>
     error(
       "alarm CORRUPT: its store is corrupt or differs from the others'",
       "it may hold the only copy of the data",
-      "`holdfast ctl care log` shows what was found; without a healthy peer, copy its data " +
+      "`holdfast ctl repair log` shows what was found; without a healthy peer, copy its data " +
         "directory, then restore a backup with `holdfast utl snapshot restore`",
     ),
   "quota-exceeded": (_: Facts) =>

@@ -1,7 +1,14 @@
 /** Observes the cluster in the background, so that charts and events have a past. */
 import { type Client, isRefusal, type TlsOptions } from "#client";
 import { httpGet } from "#cli/http-get";
-import { type ClusterReader, assess, listByFirst, pollCluster, tlsHintOf } from "#health-report";
+import {
+  type ClusterReader,
+  assess,
+  isDetailsUrl,
+  listByFirst,
+  pollCluster,
+  tlsHintOf,
+} from "#health-report";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 import { isDenied, Refusal, refusalOf } from "./request.ts";
@@ -64,23 +71,16 @@ export class Monitor {
   }
 
   async #observe(): Promise<void> {
-    const carePages = new Map<string, string>();
     const atMs = Date.now();
     const failures: unknown[] = [];
-    const poll = await pollCluster(
-      this.#reader(carePages, failures),
-      this.#client.endpoints,
-    ).finally(() => {
+    const poll = await pollCluster(this.#reader(failures), this.#client.endpoints).finally(() => {
       // Members that refuse the console's credentials would otherwise appear as if they were down.
       const refused = failures.find(isAboutCredentials);
       if (refused !== undefined) throw refusalOf(refused);
     });
     const before = this.#last;
     const now = { atMs, poll, assessment: assess(poll, ETCDCTL_MINOR, before?.poll) };
-    for (const { member } of poll.members) {
-      const page = member.clientUrls.map((url) => carePages.get(`${url}/care`)).find(Boolean);
-      if (page !== undefined) this.timeline.addRepairs(page, member.name);
-    }
+    for (const { repairEvents = [] } of poll.members) this.timeline.addRepairs(repairEvents);
     this.timeline.observe(now, before);
     await this.#readFleet(now);
     if (before !== undefined) {
@@ -106,11 +106,11 @@ export class Monitor {
 
   #get(url: string) {
     const signal = AbortSignal.any([this.#closed.signal]);
-    const headers = url.endsWith("/care") ? this.#client.credentialHeaders(url) : {};
+    const headers = isDetailsUrl(url) ? this.#client.credentialHeaders(url) : {};
     return httpGet(url, { tls: this.#tls, timeoutMs: MEMBER_TIMEOUT_MS, signal, headers });
   }
 
-  #reader(carePages: Map<string, string>, failures: unknown[]): ClusterReader {
+  #reader(failures: unknown[]): ClusterReader {
     const record = (error: unknown): never => {
       failures.push(...(error instanceof AggregateError ? error.errors : [error]));
       throw error;
@@ -120,11 +120,7 @@ export class Monitor {
     return {
       minor: ETCDCTL_MINOR,
       list: () => listByFirst(client, MEMBER_TIMEOUT_MS).catch(record),
-      get: async (url) => {
-        const { body } = await this.#get(url);
-        if (url.endsWith("/care")) carePages.set(url, body);
-        return body;
-      },
+      get: async (url) => (await this.#get(url)).body,
       status: (endpoint) => client.at(endpoint).status(options).catch(record),
       alarms: async (endpoint) => {
         return (await client.maintenance.alarms("none", { ...options, endpoint })).alarms;

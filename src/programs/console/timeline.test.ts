@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parseRepairEvents } from "#health-report";
 import type { Observation } from "./cluster-view.ts";
 import { Timeline } from "./timeline.ts";
 
@@ -30,7 +31,7 @@ test("timeline: a repair that a member reports twice is listed once", () => {
   const timeline = new Timeline();
   const row = { at: "2025-01-01T00:00:00Z", kind: "scrub", found: "bad page", why: "w", done: "d" };
   for (const page of [{ log: [row] }, { log: [row] }, {}])
-    timeline.addRepairs(JSON.stringify(page), "a");
+    timeline.addRepairs(parseRepairEvents(JSON.stringify(page), "a") ?? []);
   assert.deepEqual(
     timeline.events.map(({ text }) => text),
     ["a, scrub: bad page"],

@@ -1,5 +1,5 @@
 /** Collects events: those that members and agents record, and changes between two observations. */
-import { careRows, type MemberRow } from "#health-report";
+import type { MemberRow, RepairEventRow } from "#health-report";
 import type { FleetView, TimelineEvent } from "./api.ts";
 import type { Observation } from "./cluster-view.ts";
 
@@ -18,10 +18,10 @@ export class Timeline {
       .slice(0, EVENTS_MAX);
   }
 
-  addRepairs(carePage: string, name: string): void {
-    for (const { at, kind, found, why, done } of careRows(carePage, name) ?? []) {
+  addRepairs(events: readonly RepairEventRow[]): void {
+    for (const { member, at, kind, found, why, done } of events) {
       const detail = `Reason: ${why}. Action: ${done}.`;
-      this.#add({ at, kind: "integrity", text: `${name}, ${kind}: ${found}`, detail });
+      this.#add({ at, kind: "integrity", text: `${member}, ${kind}: ${found}`, detail });
     }
   }
 

@@ -99,9 +99,10 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   },
   {
     group: "Cluster",
-    name: "care log",
+    name: "repair log",
+    aliases: ["care log"],
     summary: "Shows the members' integrity and repair events",
-    load: async () => (await import("./commands/care-log.ts")).repairEvents,
+    load: async () => (await import("./commands/repair-log.ts")).repairEvents,
   },
   {
     group: "Cluster",

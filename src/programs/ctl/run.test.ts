@@ -158,9 +158,9 @@ test("snapshot save: fails at once if the server is down, and leaves no file (CT
 });
 
 // Regression: the error was "All promises were rejected".
-test("care log, top and rolling-restart: report each endpoint's error if all are down", async () => {
+test("repair log, top and rolling-restart: report each endpoint's error if all are down", async () => {
   for (const words of [
-    ["care", "log"],
+    ["repair", "log"],
     ["top", "--once"],
     ["rolling-restart", "--exec", "true"],
   ]) {

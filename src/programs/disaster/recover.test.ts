@@ -131,7 +131,7 @@ test("recover: a pending rejoin note is moved aside, so it cannot displace the r
     members: [],
   });
   const before = await intact(place);
-  assert.equal(before.care.isRejoining, true);
+  assert.equal(before.repair.isRejoining, true);
   assert.match(
     assessSurvivors([before], undefined).warnings.join(),
     /was being rebuilt from the other members/,

@@ -146,7 +146,7 @@ test("inspectSurvivor: reports a missing or empty directory, a missing WAL and a
 test("inspectSurvivor: reports the committed index from peer watermarks, and the quarantine reason", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
-  assert.deepEqual((await inspect(directory)).care, {
+  assert.deepEqual((await inspect(directory)).repair, {
     committed: 0,
     quarantine: undefined,
     isRejoining: false,
@@ -163,9 +163,9 @@ test("inspectSurvivor: reports the committed index from peer watermarks, and the
     base: 0,
     lost: "its disk went back",
   });
-  const { care, faults } = await inspect(directory);
+  const { repair, faults } = await inspect(directory);
   assert.deepEqual(faults, []);
-  assert.deepEqual(care, { committed: 41, quarantine: "its disk went back", isRejoining: false });
+  assert.deepEqual(repair, { committed: 41, quarantine: "its disk went back", isRejoining: false });
   writeFileSync(watermarks, "nonsense");
-  assert.equal((await inspect(directory)).care.committed, 0);
+  assert.equal((await inspect(directory)).repair.committed, 0);
 });

@@ -89,7 +89,7 @@ export interface Survivor extends Place {
   readonly isUnfinished: boolean;
   readonly log: LogFacts | undefined;
   readonly store: StoreFacts | undefined;
-  readonly care: RepairFacts;
+  readonly repair: RepairFacts;
   /** The cluster's members as this one last knew them, sorted by ID. */
   readonly members: readonly MemberRecord[];
   /** The IDs of members marked as corrupt, as far as this one knows. */
@@ -151,7 +151,7 @@ function unread(place: Place, ...faults: string[]): Survivor {
     isUnfinished: false,
     log: undefined,
     store: undefined,
-    care: NOTHING_KNOWN,
+    repair: NOTHING_KNOWN,
     members: [],
     divergent: [],
     storeDirectory: undefined,
@@ -202,7 +202,7 @@ class Inspection {
       faults: this.#faults,
       log: this.#log,
       store: this.#store,
-      care: this.#repair,
+      repair: this.#repair,
       members: [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
       divergent: [...this.#divergent],
       storeDirectory: this.#storeDirectory,

@@ -32,7 +32,7 @@ function survivor(given: Given): Survivor {
     faults: given.faults ?? [],
     isLocked: false,
     isUnfinished: false,
-    care: { committed: given.committed ?? 0, quarantine: given.quarantine, isRejoining: false },
+    repair: { committed: given.committed ?? 0, quarantine: given.quarantine, isRejoining: false },
     members: rows,
     divergent: given.divergent ?? [],
     storeDirectory: `/data/m${id}/member/store`,

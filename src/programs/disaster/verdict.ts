@@ -117,10 +117,12 @@ function compareProgress(a: LogFacts, b: LogFacts): number {
 
 function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]): Missing {
   const voters = chosen.members.filter(({ isLearner }) => !isLearner);
-  const unquarantined = intact.filter(({ care }) => care.quarantine === undefined);
+  const unquarantined = intact.filter(({ repair }) => repair.quarantine === undefined);
   const ids = new Set(unquarantined.map(({ log }) => log.memberId));
   const lost = voters.filter(({ id }) => !ids.has(id));
-  const committed = Math.max(...intact.flatMap(({ care, log }) => [care.committed, log.commit]));
+  const committed = Math.max(
+    ...intact.flatMap(({ repair, log }) => [repair.committed, log.commit]),
+  );
   const known = Math.max(0, committed - chosen.log.lastIndex);
   const isBehind = intact.some(({ log }) => compareProgress(log, chosen.log) > 0);
   return {
@@ -197,11 +199,11 @@ function warningsOf(
         "backup's. The recovery drops all alarms",
     );
   }
-  for (const { directory, care } of survivors) {
-    if (care.quarantine === undefined) continue;
-    warnings.push(`${directory} was quarantined and counts as lost: ${care.quarantine}`);
+  for (const { directory, repair } of survivors) {
+    if (repair.quarantine === undefined) continue;
+    warnings.push(`${directory} was quarantined and counts as lost: ${repair.quarantine}`);
   }
-  if (chosen.care.isRejoining) {
+  if (chosen.repair.isRejoining) {
     warnings.push(
       `${chosen.directory} was being rebuilt from the other members, and may be incomplete; its ` +
         `previous data is in ${chosen.directory}/member.quarantine-*`,

@@ -35,7 +35,7 @@ export const FAULT_EFFECTS = {
   readError: ["failures", "startsRefused", "diskErrors"],
   fullDisk: ["failures", "startsRefused", "diskFull"],
   slowDisk: ["leaderships", "refusals"],
-  bitFlip: ["careNotes", "startsRefused", "failures"],
+  bitFlip: ["repairEvents", "startsRefused", "failures"],
   storeCorruption: ["storesReplaced"],
   putBack: ["comebacks"],
   /* applies.ts */

@@ -175,18 +175,18 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} found members whose data differs"
-          description: Run holdfast ctl care log, and check the hardware.
+          description: Run holdfast ctl repair log, and check the hardware.
       # The series appears with the first event, which increase() alone would miss.
       - alert: HoldfastCorruption
         expr: >-
-          increase(holdfast_care_events_total{kind="damage"}[1h]) > 0
-          or holdfast_care_events_total{kind="damage"}
-          unless last_over_time(holdfast_care_events_total{kind="damage"}[1h] offset 1h)
+          increase(holdfast_repair_events_total{kind="damage"}[1h]) > 0
+          or holdfast_repair_events_total{kind="damage"}
+          unless last_over_time(holdfast_repair_events_total{kind="damage"}[1h] offset 1h)
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} found corrupt data"
-          description: Run holdfast ctl care log, and check the hardware.
+          description: Run holdfast ctl repair log, and check the hardware.
       - alert: HoldfastFileDescriptors
         expr: >-
           os_fd_used / os_fd_limit > 0.8

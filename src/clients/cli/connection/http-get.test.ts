@@ -62,12 +62,12 @@ test("httpGet: fetches a unix:// URL from the server at that socket", async (t) 
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, "client.sock");
   const options = { tls: undefined, timeoutMs: GENEROUS_MS };
-  await assert.rejects(httpGet(`unix://${path}/care`, options), {
+  await assert.rejects(httpGet(`unix://${path}/health`, options), {
     message: `dial unix ${path}: connect: no such file or directory`,
   });
   const server = createHttpServer((request, response) => response.end(request.url)).listen(path);
   t.after(() => server.close());
   await once(server, "listening");
-  const { status, body } = await httpGet(`unix://${path}/care`, options);
-  assert.deepEqual({ status, body }, { status: 200, body: "/care" });
+  const { status, body } = await httpGet(`unix://${path}/health`, options);
+  assert.deepEqual({ status, body }, { status: 200, body: "/health" });
 });

@@ -3,7 +3,7 @@ import type { Client } from "#client";
 import type { Context } from "../context.ts";
 import { httpGet } from "#cli/http-get";
 import { tlsOf } from "#cli/open-client";
-import { type ClusterReader, listByFirst } from "#health-report";
+import { type ClusterReader, isDetailsUrl, listByFirst } from "#health-report";
 
 /** `timeoutMs` is for each member. */
 export function clusterReaderOf(
@@ -17,7 +17,7 @@ export function clusterReaderOf(
     minor: context.minor,
     list: () => listByFirst(client, timeoutMs),
     get: async (url) => {
-      const headers = url.endsWith("/care") ? client.credentialHeaders(url) : {};
+      const headers = isDetailsUrl(url) ? client.credentialHeaders(url) : {};
       return (await httpGet(url, { tls, timeoutMs, headers })).body;
     },
     status: (endpoint) => client.at(endpoint).status(options),

@@ -97,7 +97,7 @@ const listedProblems = ({ problems }: { problems: readonly string[] }): string[]
 const but = (name: string, other: Partial<Fake>): Fake[] =>
   PLAIN.map((fake) => (fake.name === name ? { ...fake, ...other } : fake));
 
-test("health: asks for credentials if there is no leader and /care requires a user", async () => {
+test("health: asks for credentials if there is no leader and /health/details requires a user", async () => {
   const page = JSON.stringify({ clusterId: "1", revision: 1, findings: [], needs: "user" });
   const reader: ClusterReader = {
     ...clusterReaderOf([]),
@@ -105,6 +105,28 @@ test("health: asks for credentials if there is no leader and /care requires a us
     get: () => Promise.resolve(page),
   };
   await assert.rejects(pollCluster(reader, ["http://a:2379"]), /needs credentials; pass --user/);
+});
+
+test("pollCluster: a member that has only /care → its report and events are read there", async () => {
+  const page = JSON.stringify({ clusterId: "9", revision: 5, log: [{ kind: "damage" }] });
+  const reader = clusterReaderOf(PLAIN);
+  const pages: Record<string, string> = {
+    "http://a:2379/health/details": page,
+    "http://b:2379/health/details": "404 page not found\n",
+    "http://b:2379/care": page,
+  };
+  const { members } = await pollCluster({
+    ...reader,
+    get: async (url) => pages[url] ?? (await reader.get(url)),
+  });
+  assert.deepEqual(
+    members.map(({ report, repairEvents }) => [report?.revision, repairEvents?.[0]?.kind]),
+    [
+      [5, "damage"],
+      [5, "damage"],
+      [undefined, undefined],
+    ],
+  );
 });
 
 test("health: three healthy members have no problems and tolerate one failure", async () => {
@@ -418,26 +440,27 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
 });
 
 test("health: a leaderless member of another cluster at a member's address → reported as such", async () => {
-  const withCarePage = async (page: object) => {
+  const withDetails = async (page: object) => {
     const reader = clusterReaderOf(but("b", { state: "alone" }));
     const isB = (url: string): boolean => url.startsWith("http://b:");
-    const care = JSON.stringify({ revision: 1, findings: [], ...page });
+    const details = JSON.stringify({ revision: 1, findings: [], ...page });
     const poll = await pollCluster({
       ...reader,
       // A member serves no gRPC until it has had a leader.
       status: (url) => (isB(url) ? Promise.reject(new Error("timeout")) : reader.status(url)),
-      get: async (url) => (isB(url) && url.endsWith("/care") ? care : await reader.get(url)),
+      get: async (url) =>
+        isB(url) && url.endsWith("/health/details") ? details : await reader.get(url),
     });
     return assess(poll, 7);
   };
-  const foreign = await withCarePage({ clusterId: "bad" });
+  const foreign = await withDetails({ clusterId: "bad" });
   assert.equal(foreign.answeringVoters, 2);
   assert.match(
     foreign.problems[1] ?? "",
     /^b: a member of cluster bad responds at its address.*--initial-cluster-token/,
   );
-  assert.equal(listedProblems(await withCarePage({ clusterId: "9" }))[1], "b: it has no leader");
+  assert.equal(listedProblems(await withDetails({ clusterId: "9" }))[1], "b: it has no leader");
   const finding = diagnose("stranded", { name: "b", incarnation: "1" });
-  const explained = await withCarePage({ clusterId: "bad", findings: [finding] });
+  const explained = await withDetails({ clusterId: "bad", findings: [finding] });
   assert.match(explained.problems[1] ?? "", /--join-incarnation=1/);
 });

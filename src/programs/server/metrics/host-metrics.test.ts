@@ -58,7 +58,12 @@ function memberAtRest(): Member {
       leaseTtlSeconds: histogram,
       snapshotSaveSeconds: histogram,
       authRevision: 1,
-      care: { events: new Map([["damage", 1]]), mismatches: 0, verifiedBytes: 0, verifyPasses: 0 },
+      repair: {
+        events: new Map([["damage", 1]]),
+        mismatches: 0,
+        verifiedBytes: 0,
+        verifyPasses: 0,
+      },
       cluster: {
         leaderChanges: 3,
         heartbeatSendFailures: 0,
@@ -196,6 +201,12 @@ test("metrics: the process's memory and file descriptors are reported (HT-06)", 
 
 test("metrics: connections that were refused are counted (FR-07)", async () => {
   assert.ok((await metricsPage()).includes("\nholdfast_connections_refused_total 3\n"));
+});
+
+test("metrics: repair events are counted under their name and its alias", async () => {
+  const page = await metricsPage();
+  assert.ok(page.includes('\nholdfast_repair_events_total{kind="damage"} 1\n'));
+  assert.ok(page.includes('\nholdfast_care_events_total{kind="damage"} 1\n'));
 });
 
 test("metrics: the latest backup is reported, and nothing if backups are disabled", async () => {

@@ -1,4 +1,4 @@
-/** GET /care: a member's state and repairs, for `holdfast health` and `holdfast ctl care log`. */
+/** GET /health/details: a member's state and repairs, for `health` and `ctl repair log`. */
 import { type Finding, parseFindings } from "#runbook";
 import { formatDigest } from "#integrity";
 import type { Member } from "#member";
@@ -9,7 +9,11 @@ import type { Audience } from "./audience.ts";
  * As over gRPC, the member list needs a user and store hashes need root, as do repair events, which
  * may quote hashes and keys. `needs` names the privilege that would show more.
  */
-export function careOf(member: Member, audience: Audience, warnings: readonly Finding[]): object {
+export function detailsOf(
+  member: Member,
+  audience: Audience,
+  warnings: readonly Finding[],
+): object {
   const open = {
     memberId: member.id.toString(16),
     name: member.name,

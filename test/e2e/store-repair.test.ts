@@ -15,7 +15,7 @@ import { flipBit, storeFileOf } from "../harness/store-file.ts";
 const KEYS = 200;
 const SEED = Number(process.env["SEED"] ?? 1);
 /** How many stores are damaged, one after the other. */
-const ROUNDS = Number(process.env["CARE_RUNS"] ?? 3);
+const ROUNDS = Number(process.env["REPAIR_RUNS"] ?? 3);
 const HEALED_MS_MAX = 60_000;
 /** Rounds per cluster: a member that needs a fourth new store in a day stays quarantined. */
 const CLUSTER_ROUNDS = 6;

@@ -1,11 +1,12 @@
-/** `care log`: prints the integrity and repair events from each member's journal. */
+/** `repair log`: prints the integrity and repair events from each member's journal. */
 import type { ClusterMember } from "#client";
 import { CliError, CliExit, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import {
   type ClusterReader,
-  careRows,
+  fetchDetails,
   listByFirst,
+  parseRepairEvents,
   parseSelfReport,
   type RepairEventRow,
 } from "#health-report";
@@ -20,15 +21,15 @@ export const repairEvents: Command = {
     "Each entry records a finding, the reason for the decision, and the action taken. Entries of\n" +
     "all members are merged by time. Exits with 1 if a member cannot be queried.",
   examples: [
-    { line: "etcdctl care log", says: "events of all members" },
+    { line: "etcdctl repair log", says: "events of all members" },
     {
-      line: "etcdctl care log --member m2 -w json",
+      line: "etcdctl repair log --member m2 -w json",
       says: "events of one member, machine-readable",
     },
   ],
   flags: [textFlag("member", "", "query only the member with this name or ID")],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CliError("care log takes no arguments", Exit.BAD_ARGS);
+    if (args.length > 0) throw new CliError("repair log takes no arguments", Exit.BAD_ARGS);
     const { format } = context;
     if (format !== "simple" && format !== "json") {
       throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
@@ -44,7 +45,7 @@ export const repairEvents: Command = {
     const results = await Promise.allSettled(asked.map((member) => rowsOf(reader, member)));
     const rows = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
     rows.sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : 0));
-    context.out(format === "json" ? `${JSON.stringify(rows)}\n` : careText(rows));
+    context.out(format === "json" ? `${JSON.stringify(rows)}\n` : eventsText(rows));
     const failed = results.filter((one) => one.status === "rejected");
     for (const { reason } of failed) context.err(`${(reason as Error).message}\n`);
     if (failed.length > 0) throw new CliExit(Exit.ERROR);
@@ -55,12 +56,12 @@ async function rowsOf(reader: ClusterReader, member: ClusterMember): Promise<Rep
   const name = member.name || member.id.toString(16);
   const failed = (why: string): Error => new Error(`cannot get the events of ${name}: ${why}`);
   if (member.clientUrls.length === 0) throw failed("it was never started");
-  const page = await Promise.any(member.clientUrls.map((url) => reader.get(`${url}/care`))).catch(
-    ({ errors }: AggregateError) => {
-      throw failed((errors[0] as Error).message);
-    },
-  );
-  const rows = careRows(page, name);
+  const page = await Promise.any(
+    member.clientUrls.map((url) => fetchDetails(reader.get, url)),
+  ).catch(({ errors }: AggregateError) => {
+    throw failed((errors[0] as Error).message);
+  });
+  const rows = parseRepairEvents(page, name);
   if (rows !== undefined) return rows;
   if (parseSelfReport(page)?.needs !== undefined)
     throw failed("they need a user with the role root");
@@ -68,7 +69,7 @@ async function rowsOf(reader: ClusterReader, member: ClusterMember): Promise<Rep
 }
 
 /** Formats each event as three lines, with control characters escaped. */
-export function careText(rows: readonly RepairEventRow[]): string {
+export function eventsText(rows: readonly RepairEventRow[]): string {
   if (rows.length === 0) return "no integrity or repair events\n";
   const plain = (text: string): string => quote(text).slice(1, -1).replaceAll('\\"', '"');
   return rows

@@ -1,0 +1,22 @@
+/** Today's tools against members of each earlier release, which serve only /care. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ctl } from "../harness/ctl.ts";
+import { temporaryDirectory } from "../harness/process.ts";
+import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../harness/release.ts";
+import { startMembers } from "./cluster.ts";
+
+for (const release of Object.keys(RELEASES) as Release[]) {
+  const skip = process.env.LONG_SUITE !== "1" ? "in the long suite" : skipWithoutRelease(release);
+
+  test(`health and repair log: work against a member of ${release}`, { skip }, async (t) => {
+    const [directory, checkout] = [temporaryDirectory("old-member"), checkOutRelease(release)];
+    for (const server of await startMembers({ directory, names: ["m1"], checkout })) {
+      t.after(() => server.stop());
+      for (const words of [["health"], ["repair", "log"]]) {
+        const { code, stderr } = await ctl([`--endpoints=${server.url}`, ...words]);
+        assert.equal(code, 0, stderr);
+      }
+    }
+  });
+}
