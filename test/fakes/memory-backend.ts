@@ -184,7 +184,10 @@ export class MemoryBackend implements Backend {
   }
 
   put(table: Table, key: Buffer, value: Buffer): number {
-    assert(key.length > 0 && key.length <= KEY_BYTES_MAX, "a key has 1 to KEY_BYTES_MAX bytes");
+    assert(
+      key.length > 0 && key.length <= KEY_BYTES_MAX,
+      "a key must have 1 to KEY_BYTES_MAX bytes",
+    );
     this.#add(table, key.latin1Slice(), Buffer.from(value));
     return recordChecksum(key, value, value.length);
   }
@@ -292,7 +295,7 @@ export class MemoryBackend implements Backend {
   }
 
   #assertOpen(): void {
-    assert(!this.#isClosed, "a closed backend is not used");
+    assert(!this.#isClosed, "use of a closed backend");
   }
 }
 

@@ -216,7 +216,7 @@ class LargeRange {
     const wanted = Math.min(SLICE_RECORDS, this.#recordsUnsent);
     const records = this.#cursor.encode(writer, wanted, RANGE_BUFFER_BYTES);
     if (this.#failIfCompacted(records)) return;
-    assert(records > 0, "both walks of a range find the same records");
+    assert(records > 0, "both passes over a range must find the same records");
     this.#recordsUnsent -= records;
     if (this.#call.sendChunk(writer.view())) this.#later(() => this.#send(tail));
   }

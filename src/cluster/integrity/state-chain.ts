@@ -38,7 +38,10 @@ export class StateChain {
 
   /** Continues from `digest`, or from an unknown digest at `index`. */
   constructor(index: number, digest: StateDigest | undefined) {
-    assert(digest === undefined || digest.index === index, "a digest is of the applied index");
+    assert(
+      digest === undefined || digest.index === index,
+      "the digest must belong to the applied index",
+    );
     this.#index = index;
     this.isKnown = digest !== undefined || index === 0;
     this.#a = digest?.a ?? 0;
@@ -59,7 +62,7 @@ export class StateChain {
   /** Advances the chain: all entries up to `index` are applied. */
   applied(index: number, term: number): void {
     const steps = index - this.#index;
-    assert(steps > 0, "entries are applied in order");
+    assert(steps > 0, "entries must be applied in order");
     const entry = spread(this.#entryA ^ Math.imul(term, MULTIPLIER_A));
     this.#a = (Math.imul(this.#a, power(MULTIPLIER_A, steps)) + entry) | 0;
     this.#b = (Math.imul(this.#b, power(MULTIPLIER_B, steps)) + (entry ^ this.#entryB)) | 0;

@@ -68,7 +68,7 @@ export class PeerSide implements PeerHandler {
 
   /** Called once, before the network delivers anything. */
   attach(services: PeerServices): void {
-    assert(this.#services === undefined, "the peer handler is attached once");
+    assert(this.#services === undefined, "the peer handler is already attached");
     this.#services = services;
   }
 

@@ -99,7 +99,7 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     encodeHeaderField(writer, request.header);
     return;
   }
-  assert(operation.kind !== "v2FromEtcd", "only etcd writes these entries");
+  assert(operation.kind !== "v2FromEtcd", "only etcd may write v2FromEtcd entries");
   if (operation.kind === "alarm" && raisesHiddenAlarm(operation.alarm)) hideFromEtcd(writer);
   const field = fieldOf(operation);
   if (field > HEADER_FIELD) encodeHeaderField(writer, request.header);

@@ -14,7 +14,7 @@ import {
 } from "#client/guard";
 import type { SignalEffect } from "./signal-rules.ts";
 
-/** As in sysexits.h, where one fits. */
+/** The guard's exit codes, from sysexits.h where one fits. */
 export const GuardExit = {
   USAGE: 64,
   /** The guard cannot go on: its watchdog died, or a file cannot be written. */
@@ -57,7 +57,7 @@ export interface SupervisorEvents {
 export interface Outcome {
   /** Negative: the guard ends by the signal with that number, as its command did. */
   readonly exitCode: number;
-  /** Why, if the guard chose the code. */
+  /** The reason for the exit, if the guard itself chose the exit code. */
   readonly error?: string | undefined;
 }
 
@@ -226,7 +226,7 @@ export class Supervisor {
     if (isLate || (restart === "never" && isDefinite(verdict))) {
       return this.#finish(outcomeOf("did not start the command", verdict));
     }
-    // The first moments, before any response, are not worth a line.
+    // Do not log the short wait at start, before the cluster's first response.
     if (verdict.reason !== this.#waitingFor && (isStale || isKnown(verdict))) {
       this.#waitingFor = verdict.reason;
       this.#events.log(`waiting (${verdict.reason}): ${verdict.detail}`);
@@ -236,7 +236,7 @@ export class Supervisor {
   #start(permit: Permit, nowMs: number): void {
     assert(
       this.#run === undefined && !this.#isLastRun,
-      "a start after the last run, or during one",
+      "the command must not start while it runs, or after its last run",
     );
     const { values, revision } = permit.snapshot;
     this.#run = {

@@ -883,7 +883,7 @@ export class Http2Connection<C> {
     ) {
       return -1;
     }
-    assert(!endStream || !this.#isServer, "a server ends a stream by trailers or sendData");
+    assert(!endStream || !this.#isServer, "a server must end a stream with trailers or sendData");
     const at = this.#dataFrame(stream, length, endStream);
     if (endStream) this.#endLocal(stream);
     return at;

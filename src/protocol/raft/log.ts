@@ -63,7 +63,7 @@ export class RaftLog {
 
   lastTerm(): number {
     const term = this.term(this.lastIndex());
-    assert(term !== undefined, "raft log: the term of the last entry is known");
+    assert(term !== undefined, "raft log: the term of the last entry must be known");
     return term;
   }
 
@@ -102,7 +102,7 @@ export class RaftLog {
     const from = this.#firstNew(entries);
     if (from < entries.length) {
       const { index } = entries[from] as Entry;
-      assert(index > this.committed, "raft log: what is committed is never replaced");
+      assert(index > this.committed, "raft log: committed entries must not be replaced");
       this.unstable.append(entries, from);
     }
     this.commitTo(Math.min(leaderCommit, lastNewIndex));
@@ -144,7 +144,7 @@ export class RaftLog {
 
   commitTo(index: number): void {
     if (index <= this.committed) return;
-    assert(index <= this.lastIndex(), "raft log: commit within the log");
+    assert(index <= this.lastIndex(), "raft log: the commit index must be within the log");
     this.committed = index;
   }
 
@@ -226,13 +226,13 @@ export class RaftLog {
     const bytesMax = this.#applyingBytesMax - this.#applyingBytes;
     const hi = this.#maxAppliable(allowUnstable) + 1;
     const entries = this.slice(this.applying + 1, hi, bytesMax);
-    assert(typeof entries !== "string", "raft log: storage keeps what is not yet applied");
+    assert(typeof entries !== "string", "raft log: storage must keep unapplied entries");
     return entries;
   }
 
   /** Entries up to `index`, `bytes` of them, were handed out. */
   acceptApplying(index: number, bytes: number, allowUnstable: boolean): void {
-    assert(index <= this.committed, "raft log: only committed entries are applied");
+    assert(index <= this.committed, "raft log: only committed entries may be applied");
     this.applying = index;
     this.#applyingBytes += bytes;
     // If the batch was cut short, pause until some is applied; otherwise batches keep shrinking.
@@ -242,7 +242,7 @@ export class RaftLog {
 
   appliedTo(index: number, bytes: number): void {
     assert(index <= this.committed, "raft log: applied beyond the commit index");
-    assert(index >= this.applied, "raft log: the applied index never decreases");
+    assert(index >= this.applied, "raft log: the applied index must not decrease");
     this.applied = index;
     if (this.applying < index) this.applying = index;
     this.#applyingBytes = Math.max(0, this.#applyingBytes - bytes);

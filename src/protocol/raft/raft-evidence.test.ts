@@ -91,8 +91,8 @@ test("Raft: an append with out-of-order entries or a future term is malformed (R
 test("RawNode: the constructor rejects invalid options", () => {
   const storage = new MemoryStorage();
   const options = { ...ETCD_RAFT_OPTIONS, id: 1n, storage, prng: new Prng(1), readEpoch: 1n };
-  assert.throws(() => new RawNode({ ...options, id: 0n }), /a member has an id/);
-  assert.throws(() => new RawNode({ ...options, heartbeatTimeoutTicks: 10 }), /several heartbeats/);
+  assert.throws(() => new RawNode({ ...options, id: 0n }), /ID must not be zero/);
+  assert.throws(() => new RawNode({ ...options, heartbeatTimeoutTicks: 10 }), /must exceed/);
   const byLease = { ...options, checkQuorum: false, readOnly: "leaseBased" } as const;
-  assert.throws(() => new RawNode(byLease), /need checkQuorum/);
+  assert.throws(() => new RawNode(byLease), /require checkQuorum/);
 });

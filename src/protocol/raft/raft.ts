@@ -246,12 +246,12 @@ export class Raft {
   }
 
   #becomeLeader(): void {
-    assert(this.role === "candidate", "raft: only a candidate becomes leader");
+    assert(this.role === "candidate", "raft: only a candidate may become leader");
     this.#reset(this.term);
     this.role = "leader";
     this.lead = this.id;
     const own = this.tracker.progress(this.id);
-    assert(own !== undefined, "raft: a leader is a member");
+    assert(own !== undefined, "raft: the leader must be in the configuration");
     own.becomeReplicate();
     own.isRecentlyActive = true;
     // There may be a configuration change in the tail: none is proposed until all is applied.
@@ -1113,7 +1113,7 @@ export class Raft {
     this.log.commitTo(entries.length);
     for (const change of changes) {
       const { refusal } = this.applyConfChange(change);
-      assert(refusal === undefined, "raft: the first members form a configuration");
+      assert(refusal === undefined, "raft: the initial members must form a valid configuration");
     }
   }
 
@@ -1194,15 +1194,15 @@ export function decodeChange(entry: Entry): ConfChangeV2 | undefined {
 }
 
 function checkOptions(options: RaftOptions): void {
-  assert(options.id !== NONE, "raft: a member has an id");
-  assert(options.heartbeatTimeoutTicks > 0, "raft: heartbeats are at least a tick apart");
+  assert(options.id !== NONE, "raft: the member ID must not be zero");
+  assert(options.heartbeatTimeoutTicks > 0, "raft: heartbeatTimeoutTicks must be positive");
   assert(
     options.electionTimeoutTicks > options.heartbeatTimeoutTicks,
-    "raft: an election timeout spans several heartbeats",
+    "raft: the election timeout must exceed the heartbeat timeout",
   );
-  assert(options.inflightMessagesMax > 0, "raft: something must be allowed in flight");
+  assert(options.inflightMessagesMax > 0, "raft: inflightMessagesMax must be positive");
   assert(
     options.readOnly !== "leaseBased" || options.checkQuorum === true,
-    "raft: reads by lease need checkQuorum",
+    "raft: lease-based reads require checkQuorum",
   );
 }

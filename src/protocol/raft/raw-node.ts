@@ -78,7 +78,7 @@ export class RawNode {
    * order given (RA-06). Every initial member must pass the same list, sorted by ID.
    */
   bootstrap(peers: readonly BootstrapPeer[]): void {
-    assert(peers.length > 0, "raw node: a cluster has members");
+    assert(peers.length > 0, "raw node: bootstrap needs at least one member");
     const changes = peers.map((peer) => {
       const change = { id: 0n, type: 0, nodeId: peer.id, context: peer.context };
       return { change, data: marshal(encodeConfChange, change) };
@@ -231,7 +231,10 @@ export class RawNode {
 
   /** Steps one of a StorageMessage's `responses` that is addressed to this node. */
   deliver(response: Message): StepResult {
-    assert(response.to === this.raft.id, "raw node: deliver takes this node's own messages");
+    assert(
+      response.to === this.raft.id,
+      "raw node: a delivered message must be addressed to this node",
+    );
     const isFromThread = response.from === APPEND_THREAD || response.from === APPLY_THREAD;
     if (!isFromThread && response.from !== this.raft.id) return "localMessage";
     if (!isFromThread && this.raft.tracker.progress(this.raft.id) === undefined) {
@@ -268,7 +271,7 @@ export class RawNode {
    * must be called before the next `ready()`.
    */
   ready(): Ready {
-    assert(!this.#isReadyOut, "raw node: ready before advance");
+    assert(!this.#isReadyOut, "raw node: ready called again before advance");
     const { raft } = this;
     const { log } = raft;
     const hardState = raft.hardState;

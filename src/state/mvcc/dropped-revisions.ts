@@ -100,7 +100,7 @@ export class DroppedRevisions {
     const history = this.#history;
     if (this.#ungrouped === 0) {
       const bucket = this.#order.pop();
-      assert(bucket !== undefined, "revisions are sorted before they are released");
+      assert(bucket !== undefined, "revisions must be sorted before they are released");
       this.#ungrouped = this.#heads.get(bucket) as number;
       this.#heads.delete(bucket);
     }

@@ -263,7 +263,7 @@ export class KeyIndex {
   #supersede(slot: number, main: number): void {
     const { slots } = this;
     const before = slots.main(slot);
-    assert(before <= main, "revisions of a key ascend");
+    assert(before <= main, "a key's revisions must ascend");
     if (before === 0) return;
     const isTombstone = slots.version(slot) === 0;
     const older = this.history.push(slots.older(slot), before, slots.sub(slot), isTombstone);

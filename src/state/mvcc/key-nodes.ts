@@ -235,11 +235,14 @@ export function verifyHeads(
   hi: Key | undefined,
 ): void {
   const skip = lo === undefined || hi === undefined ? 0 : sharedBytes(lo, hi);
-  assert(node.skip <= skip, "no more is skipped than the separators share");
+  assert(node.skip <= skip, "the skipped prefix must be shared by all separators");
   const count = node.isLeaf ? node.count : node.separators.length;
   for (let at = 0; at < count; at += 1) {
     const key = node.isLeaf ? keys.key(node.slotAt(at)) : (node.separators[at] as Key);
-    assert(node.words[node.base + at] === headOf(key, node.skip), "a head is its key's");
+    assert(
+      node.words[node.base + at] === headOf(key, node.skip),
+      "a cached key head must match its key",
+    );
   }
 }
 

@@ -297,7 +297,7 @@ export class KeySlots {
     const free = this.#free[units]?.pop();
     if (free !== undefined) return free;
     if (this.#unused + units > CHUNK_UNITS) {
-      assert(this.#chunks.length < CHUNKS_MAX, "the keys of a store fit into 16 GiB");
+      assert(this.#chunks.length < CHUNKS_MAX, "the keys of a store must fit into 16 GiB");
       const memory = new ArrayBuffer(8 * CHUNK_UNITS);
       this.#chunks.push({
         floats: new Float64Array(memory),

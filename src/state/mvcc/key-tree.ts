@@ -151,7 +151,7 @@ export class KeyTree {
   /** Removes a key that is not live. */
   remove(key: Key): void {
     const isFound = this.seek(key);
-    assert(isFound, "a removed key is in the tree");
+    assert(isFound, "the key to remove must be in the tree");
     const leaf = this.leaf;
     removeEntry(leaf, this.position);
     this.size -= 1;
@@ -184,7 +184,7 @@ export class KeyTree {
 
   /** Bulk-loads an empty tree with ascending entries. `finish` builds the branches. */
   loader(): KeyTreeLoader {
-    assert(this.size === 0, "only an empty tree is loaded");
+    assert(this.size === 0, "only an empty tree may be loaded");
     const leaves: Leaf[] = [];
     let leaf: Leaf | undefined;
     let low: Key | undefined;
@@ -225,30 +225,36 @@ export class KeyTree {
     const visit = (node: Node, lo: Key | undefined, hi: Key | undefined): void => {
       verifyHeads(node, this.#slots, lo, hi);
       if (!node.isLeaf) {
-        assert(node.children.length === node.separators.length + 1, "a separator between children");
+        assert(
+          node.children.length === node.separators.length + 1,
+          "a branch must have one more child than separators",
+        );
         let live = 0;
         node.children.forEach((child, at) => {
           visit(child, at === 0 ? lo : node.separators[at - 1], node.separators[at] ?? hi);
           live += child.live;
-          assert(child.newest <= node.newest, "newest covers the children");
+          assert(child.newest <= node.newest, "a node's newest revision must cover its children");
         });
-        assert(live === node.live, "live is the sum of the children");
+        assert(live === node.live, "a branch's live count must be the sum of its children's");
         return;
       }
-      assert(leaf === undefined || leaf.next === node, "leaves are linked in order");
-      assert(node.previous === leaf, "leaves are linked backwards");
+      assert(leaf === undefined || leaf.next === node, "leaves must be linked in order");
+      assert(node.previous === leaf, "leaves must be linked backwards");
       leaf = node;
       entries += node.count;
-      assert(node.live === this.#countLeaf(node, node.count), "live is counted");
+      assert(
+        node.live === this.#countLeaf(node, node.count),
+        "a leaf's live count must match its keys",
+      );
       for (let at = 0; at < node.count; at += 1) {
         const key = this.#slots.key(node.slotAt(at));
-        assert(at === 0 || this.#slots.key(node.slotAt(at - 1)) < key, "keys ascend");
-        assert(lo === undefined || key >= lo, "keys respect the separator below");
-        assert(hi === undefined || key < hi, "keys respect the separator above");
+        assert(at === 0 || this.#slots.key(node.slotAt(at - 1)) < key, "keys must ascend");
+        assert(lo === undefined || key >= lo, "a key must not be below its lower separator");
+        assert(hi === undefined || key < hi, "a key must be below its upper separator");
       }
     };
     visit(this.#root, undefined, undefined);
-    assert(entries === this.size, "size is the number of entries");
+    assert(entries === this.size, "size must equal the number of entries");
   }
 
   /** Live entries among the first `end`. */

@@ -170,7 +170,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   }
 
   begin(): WriteTransaction {
-    assert(!this.#isWriting, "one write transaction at a time");
+    assert(!this.#isWriting, "a write transaction is already open");
     this.#isWriting = true;
     return new StoreTransaction(this);
   }

@@ -69,7 +69,7 @@ export class StoreTransaction implements WriteTransaction {
   }
 
   put(key: Key, value: Buffer, lease: bigint): void {
-    assert(this.#isOpen, "a transaction is open while it writes");
+    assert(this.#isOpen, "write in a transaction that has ended");
     const { index, backend } = this.#host;
     const main = this.#main;
     const sub = this.#count;
@@ -89,7 +89,7 @@ export class StoreTransaction implements WriteTransaction {
   }
 
   deleteRange(key: Key, rangeEnd: Key, keysMax = Number.POSITIVE_INFINITY): Key[] {
-    assert(this.#isOpen, "a transaction is open while it writes");
+    assert(this.#isOpen, "write in a transaction that has ended");
     const { index } = this.#host;
     const span = spanOf(key, rangeEnd);
     const keys: Key[] = [];
@@ -107,7 +107,7 @@ export class StoreTransaction implements WriteTransaction {
   }
 
   *deleteLeased(lease: bigint, budget: WorkBudget): Sliced<void> {
-    assert(this.#isOpen, "a transaction is open while it writes");
+    assert(this.#isOpen, "write in a transaction that has ended");
     const { slots } = this.#host.index;
     for (const slot of yield* sortedSlotsOf(slots, lease, budget)) {
       this.#delete(slots.key(slot));
@@ -116,7 +116,7 @@ export class StoreTransaction implements WriteTransaction {
   }
 
   end(): RevisionChanges | undefined {
-    assert(this.#isOpen, "a transaction ends once");
+    assert(this.#isOpen, "the transaction has already ended");
     this.#isOpen = false;
     const host = this.#host;
     const revision = this.#main;

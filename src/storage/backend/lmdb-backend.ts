@@ -196,7 +196,10 @@ class LmdbBackend implements Backend {
   }
 
   put(table: Table, key: Buffer, value: Buffer): number {
-    assert(key.length > 0 && key.length <= KEY_BYTES_MAX, "a key has 1 to KEY_BYTES_MAX bytes");
+    assert(
+      key.length > 0 && key.length <= KEY_BYTES_MAX,
+      "a key must have 1 to KEY_BYTES_MAX bytes",
+    );
     return this.#overlay.put(table, key, value);
   }
 
@@ -210,7 +213,7 @@ class LmdbBackend implements Backend {
 
   commit(): Promise<void> {
     if (this.failure !== undefined) return Promise.reject(this.failure);
-    assert(!this.#isClosed, "a closed backend is not committed");
+    assert(!this.#isClosed, "commit on a closed backend");
     const applied = this.applied;
     const last = this.#waiting.at(-1);
     if (this.#isAbandoned) return last?.settled ?? Promise.resolve();
@@ -253,7 +256,7 @@ class LmdbBackend implements Backend {
     };
     this.#closeViews.add(close);
     const database = (table: Table): BinaryDatabase => {
-      assert(isOpen, "a closed view is not read");
+      assert(isOpen, "read from a closed view");
       return tables.get(table) as BinaryDatabase;
     };
     const get = (table: Table, key: Buffer): Buffer | undefined => {
@@ -302,7 +305,7 @@ class LmdbBackend implements Backend {
     const release = await this.#holdWriter();
     try {
       if (this.failure !== undefined) throw this.failure;
-      assert(!this.#isClosed, "a closed backend gives no file");
+      assert(!this.#isClosed, "file copy of a closed backend");
       return openStoreFile(this.#file.path, this.openReadView());
     } finally {
       release();
@@ -436,7 +439,7 @@ class LmdbBackend implements Backend {
       return;
     }
     const waiting = this.#waiting.shift();
-    assert(waiting !== undefined, "a reply belongs to a batch");
+    assert(waiting !== undefined, "a writer reply must belong to a pending batch");
     this.#size = reply.size;
     // Reads must see the committed batch in LMDB before the overlay drops it.
     this.#file.environment.root.resetReadTxn();

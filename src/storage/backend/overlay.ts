@@ -277,7 +277,7 @@ export class Overlay {
   /** Drops the oldest sealed batch, once it is durable and readable from LMDB. */
   dropOldest(): void {
     const batch = this.sealed.shift();
-    assert(batch !== undefined, "a sealed batch is there to drop");
+    assert(batch !== undefined, "there is no sealed batch to drop");
     batch.recycle();
   }
 

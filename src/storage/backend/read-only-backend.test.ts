@@ -33,7 +33,7 @@ test("openStoreReadOnly: reads the store, rejects writes and leaves the file unc
   );
   assert.equal(backend.get("key", Buffer.from("key 399"))?.toString(), "a value, number 399");
   assert.equal(backend.get("lease", Buffer.from("key 399")), undefined);
-  assert.throws(() => backend.put("key", Buffer.from("k"), Buffer.from("v")), /opened for reading/);
+  assert.throws(() => backend.put("key", Buffer.from("k"), Buffer.from("v")), /read-only store/);
   await backend.close();
   assert.deepEqual(readFileSync(storeFileOf(directory, 2)), before);
 });

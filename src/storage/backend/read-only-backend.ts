@@ -177,5 +177,5 @@ class ReadOnlyBackend implements Backend {
 }
 
 function refuse(): never {
-  assert(false, "a store that was opened for reading is not written");
+  assert(false, "write to a read-only store");
 }

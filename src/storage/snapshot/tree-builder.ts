@@ -188,7 +188,7 @@ export class TreeBuilder {
   /** Emits the current page of `level` and adds its first key to the level above. */
   #emit(level: number): void {
     const page = this.#levels[level] as PageDraft;
-    assert(page.count > 0, "a page below a branch is not empty");
+    assert(page.count > 0, "a child page must not be empty");
     const id = this.#sink(page);
     const key = page.firstKey;
     page.clear();

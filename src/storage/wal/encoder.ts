@@ -41,7 +41,7 @@ export class RecordBuffer {
     const lo = start + FRAME_BYTES + FIELD_BYTES + sizeOfUint(entryBytes);
     writer.length = lo;
     encodeEntry(writer, entry);
-    assert(writer.length === lo + entryBytes, "an entry has the size that was computed");
+    assert(writer.length === lo + entryBytes, "an encoded entry must have its computed size");
     return this.#frame(RecordType.ENTRY, crcBefore, start, lo);
   }
 

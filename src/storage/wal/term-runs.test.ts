@@ -25,8 +25,8 @@ test("TermRuns: overwriting an entry drops all later ones (WL-08)", () => {
 
 test("TermRuns: asserts on a gap, a decreasing term and an out-of-range truncate or forget", () => {
   const runs = new TermRuns(4, 2);
-  assert.throws(() => runs.append(6, 2), /no gap/);
-  assert.throws(() => runs.append(5, 1), /never goes back/);
+  assert.throws(() => runs.append(6, 2), /must not leave a gap/);
+  assert.throws(() => runs.append(5, 1), /must not decrease/);
   assert.throws(() => runs.truncate(4), /base/);
   assert.throws(() => runs.forget(5), /in the log/);
 });

@@ -34,8 +34,8 @@ export class TermRuns {
   /** Appends an entry. An existing index replaces that entry and drops all later ones. */
   append(index: number, term: number): void {
     if (index <= this.#last) this.truncate(index);
-    assert(index === this.#last + 1, "term runs: an append leaves no gap");
-    assert(term >= this.lastTerm, "term runs: a term never goes back");
+    assert(index === this.#last + 1, "term runs: an append must not leave a gap");
+    assert(term >= this.lastTerm, "term runs: the term must not decrease");
     if (term !== this.lastTerm) {
       this.#starts.push(index);
       this.#terms.push(term);
@@ -45,7 +45,7 @@ export class TermRuns {
 
   /** Drops `index` and what follows. The base stays. */
   truncate(index: number): void {
-    assert(index > this.baseIndex, "term runs: the base is not cut");
+    assert(index > this.baseIndex, "term runs: truncation must stay above the base index");
     if (index > this.#last) return;
     while ((this.#starts[this.#starts.length - 1] as number) >= index) {
       this.#starts.pop();
@@ -73,7 +73,7 @@ export class TermRuns {
   /** Makes `index` the base: what is before it is forgotten. */
   forget(index: number): void {
     if (index <= this.baseIndex) return;
-    assert(index <= this.#last, "term runs: the new base is in the log");
+    assert(index <= this.#last, "term runs: the new base must be in the log");
     let run = this.#starts.length - 1;
     while ((this.#starts[run] as number) > index) run -= 1;
     this.#starts = this.#starts.slice(run);

@@ -167,7 +167,7 @@ export class Wal {
     const { records } = this.#batch;
     for (let position = 0; position < entries.length; position += 1) {
       const entry = entries[position] as Entry;
-      assert(entry.index <= this.#lastIndex + 1, "an appended entry leaves no gap");
+      assert(entry.index <= this.#lastIndex + 1, "an appended entry must not leave a gap");
       this.#crc = records.addEntry(this.#crc, entry);
       this.#lastIndex = entry.index;
     }
@@ -183,7 +183,7 @@ export class Wal {
    * because losing it is safe (RA-04, WL-11).
    */
   setCommit(hardState: HardState): void {
-    assert(hardState.term >= this.#hardState.term, "a hard state's term never goes back");
+    assert(hardState.term >= this.#hardState.term, "the hard state's term must not decrease");
     this.#hardState = hardState;
     this.#isStateWaiting = true;
   }
@@ -237,7 +237,10 @@ export class Wal {
    * Not past the newest snapshot record. `purge` removes the files.
    */
   release(index: number): void {
-    assert(index <= this.#snapshotIndex, "only what a snapshot record covers is released");
+    assert(
+      index <= this.#snapshotIndex,
+      "only entries covered by a snapshot record may be released",
+    );
     if (index > this.#releasedIndex) this.#releasedIndex = index;
   }
 

@@ -210,8 +210,8 @@ test("RaftStorage: installSnapshot empties the log (WL-08)", async () => {
 
 test("RaftStorage: overwriting applied entries, a gap, or applying past the end asserts", () => {
   const { storage } = newWorld(20, 10);
-  assert.throws(() => storage.append([entry(20, 2)]), /not replaced/);
-  assert.throws(() => storage.append([entry(22)]), /no gap/);
+  assert.throws(() => storage.append([entry(20, 2)]), /must not be replaced/);
+  assert.throws(() => storage.append([entry(22)]), /must not leave a gap/);
   assert.throws(() => storage.setApplied(21), /within the log/);
 });
 
@@ -229,5 +229,5 @@ test("RaftStorage: starts from the recovered log, hard state and snapshot", () =
   assert.deepEqual(storage.entries(7, 10, 1e9), run(7, 10, 2));
   assert.equal(storage.entries(4, 10, 1e9), "pending");
   const gap = { ...log, terms, entries: run(8, 10, 2) };
-  assert.throws(() => newWorld(0, 10, { log: gap }), /not applied is in memory/);
+  assert.throws(() => newWorld(0, 10, { log: gap }), /must be in memory/);
 });

@@ -128,7 +128,10 @@ export class RaftStorage implements Storage {
     this.#pageBytesMax = options.pageBytesMax ?? PAGE_BYTES_MAX;
     this.#applied = log.applied;
     this.#cachedFrom = this.lastIndex() + 1 - log.entries.length;
-    assert(this.#cachedFrom <= log.applied + 1, "raft storage: what is not applied is in memory");
+    assert(
+      this.#cachedFrom <= log.applied + 1,
+      "raft storage: unapplied entries must be in memory",
+    );
     for (const entry of log.entries) this.#push(entry);
     this.#evict();
   }
@@ -216,7 +219,7 @@ export class RaftStorage implements Storage {
   }
 
   #truncate(index: number): void {
-    assert(index > this.#applied, "raft storage: what is applied is not replaced");
+    assert(index > this.#applied, "raft storage: applied entries must not be replaced");
     const keep = this.#head + index - this.#cachedFrom;
     for (let at = keep; at < this.#cache.length; at += 1) {
       this.#cachedBytes -= costBytes(this.#cache[at] as Entry);
@@ -232,7 +235,7 @@ export class RaftStorage implements Storage {
   /** Everything up to `index` is applied: it may leave memory. */
   setApplied(index: number): void {
     if (index <= this.#applied) return;
-    assert(index <= this.lastIndex(), "raft storage: applied within the log");
+    assert(index <= this.lastIndex(), "raft storage: the applied index must be within the log");
     this.#applied = index;
     this.#evict();
   }
@@ -269,7 +272,10 @@ export class RaftStorage implements Storage {
 
   /** Discards all entries and restarts the log after `point`. */
   installSnapshot(point: LogPoint): void {
-    assert(point.index > this.#applied, "raft storage: a snapshot is newer than what is applied");
+    assert(
+      point.index > this.#applied,
+      "raft storage: a snapshot must be newer than the applied index",
+    );
     this.#terms.reset(point.index, point.term);
     this.#cache = [];
     this.#head = 0;
@@ -310,7 +316,7 @@ export class RaftStorage implements Storage {
       const termOf = (index: number): number | undefined => this.#terms.term(index);
       const entries = await this.#options.load(lo, hi, this.#pageBytesMax, termOf);
       if (generation !== this.#generation || lo < this.firstIndex()) return undefined;
-      assert(entries[0]?.index === lo, "raft storage: a page begins where it was asked for");
+      assert(entries[0]?.index === lo, "raft storage: a page must begin at the requested index");
       this.#pages.push({ lo, entries });
       if (this.#pages.length > PAGES_MAX) this.#pages.shift();
       return undefined;

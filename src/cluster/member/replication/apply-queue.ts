@@ -82,7 +82,7 @@ export class ApplyQueue {
   push(entries: readonly Entry[], done: () => void): void {
     const first = entries[0];
     if (first !== undefined) {
-      assert(first.index > this.#lastQueuedIndex, "entries are queued in log order, each once");
+      assert(first.index > this.#lastQueuedIndex, "entries must be queued once, in log order");
       this.#lastQueuedIndex = first.index + entries.length - 1;
     }
     this.#batches.push({ entries, done, applied: 0 });
@@ -96,7 +96,7 @@ export class ApplyQueue {
 
   /** Completes the queued batches without applying them: an incoming snapshot covers them. */
   passOver(): void {
-    assert(!this.isWithinEntry, "an entry that was begun is finished");
+    assert(!this.isWithinEntry, "a partly applied entry must be finished first");
     const passed = this.#batches;
     this.#batches = [];
     for (const batch of passed) batch.done();

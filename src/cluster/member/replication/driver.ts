@@ -186,7 +186,7 @@ export class Driver {
 
   /** Called once, before the first tick, message or proposal. */
   attach(host: DriverHost): void {
-    assert(this.#host === undefined, "the driver is attached once");
+    assert(this.#host === undefined, "the driver is already attached");
     this.#host = host;
     this.#applyQueue = new ApplyQueue({
       timers: this.#options.timers,
@@ -503,7 +503,7 @@ export class Driver {
 
   #apply(entries: readonly Entry[], responses: readonly Message[]): void {
     const last = entries[entries.length - 1]?.index ?? 0;
-    assert(last <= this.committed, "only committed entries are applied");
+    assert(last <= this.committed, "only committed entries may be applied");
     this.#applyQueue.push(entries, () => this.#applied(responses));
   }
 

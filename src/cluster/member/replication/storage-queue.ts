@@ -91,8 +91,8 @@ export class StorageQueue {
     const state = this.#stateOf(message);
     const before = this.#hardState;
     if (state !== undefined) {
-      assert(state.term >= before.term, "the persisted term never decreases");
-      assert(state.commit >= before.commit, "the persisted commit index never decreases");
+      assert(state.term >= before.term, "the persisted term must not decrease");
+      assert(state.commit >= before.commit, "the persisted commit index must not decrease");
       this.#hardState = state;
     }
     const isSynced =
@@ -128,7 +128,7 @@ export class StorageQueue {
   }
 
   #install(message: StorageMessage, snapshot: Snapshot, write: Write): void {
-    assert(this.#blocked === undefined, "one snapshot is installed at a time");
+    assert(this.#blocked === undefined, "a snapshot is already being installed");
     const blocked: StorageMessage[] = [];
     this.#blocked = blocked;
     const state = this.#stateOf(message) ?? this.#hardState;
@@ -148,7 +148,7 @@ export class StorageQueue {
   }
 
   #done(write: Write): void {
-    assert(!write.isDone, "a write completes once");
+    assert(!write.isDone, "a write completed twice");
     write.isDone = true;
     if (this.#writes[0] !== write || this.#isBroken) return;
     const responses: Message[] = [];
