@@ -5,7 +5,7 @@ import { CASES } from "./cases.ts";
 
 const names = (list: string): string[] => selectCases(list).map((spec) => spec.name);
 
-test("args: none → every case but the extra ones, both servers, closed loop", () => {
+test("parseBenchArgs: by default, runs all but the extra cases on both servers in a closed loop", () => {
   const args = parseBenchArgs([]);
   assert.deepEqual(args.targets, ["etcd", "holdfast"]);
   assert.equal(args.rate, 0);
@@ -17,7 +17,7 @@ test("args: none → every case but the extra ones, both servers, closed loop", 
   );
 });
 
-test("args: all flags → all values", () => {
+test("parseBenchArgs: every flag is parsed into its option", () => {
   const args = parseBenchArgs(
     "--cases put-1 --seconds 1.5 --warmup 0 --rounds 3 --target etcd --rate 500 --no-null --write"
       .split(" ")
@@ -49,14 +49,14 @@ test("args: all flags → all values", () => {
   assert.equal(args.directory, "/tmp");
 });
 
-test("args: case names → exact first, else as a beginning, in the order of the list", () => {
+test("parseBenchArgs: a case name matches exactly or else as a prefix, and cases keep their order", () => {
   assert.deepEqual(names("put-1"), ["put-1"]);
   assert.deepEqual(names("watch-100, put-1000,put-1"), ["put-1", "put-1000", "watch-100"]);
   assert.deepEqual(names("put-"), ["put-1", "put-100", "put-1000"]);
   assert.deepEqual(names("put-1,put-1"), ["put-1"]);
 });
 
-test("args: --members 3 → the cases with three members; a named one runs anyway", () => {
+test("parseBenchArgs: --members 3 selects the three-member cases, but a named case always runs", () => {
   const all = parseBenchArgs(["--members", "3"]).cases;
   assert.ok(all.length > 5);
   assert.ok(all.every((spec) => spec.members === 3 && spec.isExtra !== true));
@@ -69,7 +69,7 @@ test("args: --cases typical --tls → eight cases of three members, and no null 
   assert.deepEqual([args.usesTls, args.hasNullRun], [true, false]);
 });
 
-test("args: mistakes → one line that names the flag and what is wanted", () => {
+test("parseBenchArgs: an invalid value → a one-line error that names the flag and what it expects", () => {
   const refusals: [string[], RegExp][] = [
     [["--cases", "nothing"], /--cases: there is no case "nothing"; there are put-1, /],
     [["--cases", ""], /there is no case ""/],

@@ -13,14 +13,14 @@ export interface BenchArgs {
   readonly rounds: number;
   /** Requests per second of the fixed-rate mode; 0 = closed loop. */
   readonly rate: number;
-  /** Connections of a case at most. */
+  /** The maximum number of connections in one case. */
   readonly connectionsMax: number;
   /** Mutual TLS for clients and peers. */
   readonly usesTls: boolean;
-  /** Whether the generator is run against a server that answers at once. */
+  /** Whether to also measure the load generator's own limit, against the null server. */
   readonly hasNullRun: boolean;
   readonly jsonPath: string | undefined;
-  /** Files that `--json` wrote: their figures instead of a run. */
+  /** Result files written by `--json`, to report on instead of running the benchmark. */
   readonly fromPaths: readonly string[];
   readonly writesResults: boolean;
   /** Where Holdfast's CPU profiles go. */
@@ -75,7 +75,7 @@ const OPTIONS = {
   holdfast: { type: "string" },
 } as const;
 
-/** Errors: UsageError with one line that says what was found and what is wanted. */
+/** Throws UsageError with one line that says what was given and what is expected. */
 export function parseBenchArgs(args: readonly string[]): BenchArgs {
   const values = parse(args);
   return {
@@ -106,7 +106,7 @@ function parse(args: readonly string[]) {
   }
 }
 
-/** In the order of CASES, each once. A name that no case has may be the start of several. */
+/** Returns each selected case once, in the order of CASES. An unknown name matches as a prefix. */
 export function selectCases(list: string, members = 1): CaseSpec[] {
   const wanted = new Set<CaseSpec>();
   const names = list.split(",").map((text) => text.trim());

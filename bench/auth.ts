@@ -33,7 +33,9 @@ async function microsPerRequest(server: Server, words: readonly string[]): Promi
   return (readCpuMicros(server.pid) - before) / REQUESTS;
 }
 
-/** Auth is switched on and off in turn, so that both see the same machine and JIT state. */
+/**
+ * Auth is switched on and off alternately, so that both modes see the same machine and JIT state.
+ */
 async function cpuColumns(server: Server, client: AuthClient): Promise<Record<string, number>> {
   const columns: Record<string, number> = {};
   for (const [name, words] of Object.entries(LOADS)) {

@@ -17,9 +17,9 @@ export type OperationName =
 interface CaseBase {
   readonly name: string;
   readonly title: string;
-  /** Runs only when it is named: "all" leaves it out. */
+  /** Not part of "all": the case runs only when it is named. */
   readonly isExtra?: boolean;
-  /** Of the cluster; 1 if left out. */
+  /** The cluster's size. Default: 1. */
   readonly members?: number;
 }
 
@@ -29,7 +29,7 @@ export interface RequestCounts {
   readonly measured: number;
 }
 
-/** `clients` callers, each with one request under way, spread evenly over `connections`. */
+/** `clients` callers, each with one request in flight, spread evenly over `connections`. */
 export interface RequestCase extends CaseBase {
   readonly kind: "requests";
   readonly operation: OperationName;
@@ -37,11 +37,11 @@ export interface RequestCase extends CaseBase {
   readonly connections: number;
   /** Keys stored before the warm-up. */
   readonly preloadKeys: number;
-  /** Of puts and preloaded keys; VALUE_BYTES if left out. */
+  /** The value size of puts and preloaded keys. Default: VALUE_BYTES. */
   readonly valueBytes?: number;
   /** Replaces `--warmup` and `--seconds`. */
   readonly counts?: RequestCounts;
-  /** With several members: clients on all of them, the leader first, or on one alone. */
+  /** Which members of a cluster get clients: all (starting with the leader), or only one. */
   readonly spread?: "all" | "leader" | "follower";
 }
 
@@ -59,19 +59,17 @@ export interface RestartCase extends CaseBase {
   readonly keys: number;
 }
 
-/**
- * A put's latency alone, and while another process reads `keys` keys in one Range after another.
- */
+/** Measures put latency, both alone and while another process repeatedly reads `keys` keys. */
 export interface LargeReadCase extends CaseBase {
   readonly kind: "large-read";
   readonly keys: number;
   readonly valueBytes: number;
 }
 
-/** A member goes, again and again, under puts at a steady rate by clients that try again. */
+/** Stops a member repeatedly while retrying clients put keys at a steady rate. */
 export interface FailoverCase extends CaseBase {
   readonly kind: "failover";
-  /** Of the leader: SIGKILL, SIGTERM; or SIGTERM of each member in turn, which starts again. */
+  /** "kill": SIGKILL the leader. "stop": SIGTERM it. "rolling": restart each member in turn. */
   readonly way: "kill" | "stop" | "rolling";
   readonly times: number;
 }
@@ -105,7 +103,7 @@ export type CaseSpec =
   | CatchUpCase;
 
 export const VALUE_BYTES = 256;
-/** Values in the watch cases, as in etcd's own watch benchmark. */
+/** The value size in the watch cases, as in etcd's own watch benchmark. */
 export const WATCH_VALUE_BYTES = 32;
 /** Keys that point reads choose from. */
 export const READ_KEYS = 100_000;
@@ -114,7 +112,7 @@ export const LARGE_RANGE_KEYS = 1_000;
 export const PAGE_KEYS = 500;
 /** A typical Kubernetes object. */
 const OBJECT_BYTES = 1_536;
-/** Beyond any case; the same for both servers. */
+/** The backend quota of both servers, which no case reaches. */
 export const QUOTA_BYTES = 8 * 1024 * 1024 * 1024;
 /** The generator alone must reach this many times the rate of the faster server. */
 export const HEADROOM_WANTED = 3;
@@ -136,7 +134,7 @@ function requests(
   return { kind: "requests", name, title, operation, clients, connections, preloadKeys };
 }
 
-/** The same with three members. */
+/** A request case against a three-member cluster. */
 function clusterRequests(
   name: string,
   title: string,
@@ -147,7 +145,7 @@ function clusterRequests(
   const spread = options.spread ?? "all";
   const where = spread === "all" ? "3 members" : `3 members, ${spread} only`;
   const one = requests(name, `${where}: ${title}`, operation, clients, options.preloadKeys);
-  // As many connections to each member as there are members with clients.
+  // Every member that has clients needs at least one connection.
   const least = Math.min(clients, spread === "all" ? 3 : 1);
   return { ...one, members: 3, spread, connections: Math.max(one.connections, least) };
 }
@@ -340,7 +338,7 @@ export interface MetricSpec {
   readonly unit: "per second" | "ms" | "us" | "bytes" | "seconds" | "factor" | "share" | "count";
 }
 
-/** Figures of one case on one server in one round. Each case yields those that apply to it. */
+/** The metrics of one case on one server in one round. Each case reports those that apply. */
 export type MetricName =
   | "throughput"
   | "mean"

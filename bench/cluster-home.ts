@@ -1,6 +1,5 @@
 /**
- * Several servers that are one cluster, each with a data directory in which it is started once or
- * several times, always at the same addresses.
+ * The members of a benchmark cluster. Each keeps its data directory and addresses across restarts.
  */
 import { rmSync } from "node:fs";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
@@ -34,7 +33,7 @@ const READY_RETRY_MS = 50;
 const STATUS_MS = 500;
 const LEADER_MS_MAX = 30_000;
 const RETRY_MS = 10;
-/** Equal on both sides: etcd's defaults. */
+/** Both servers run with etcd's default timeouts. */
 const TIMEOUTS = ["--heartbeat-interval=100", "--election-timeout=1000"];
 
 export interface MemberStatus {
@@ -112,7 +111,7 @@ export class BenchMember {
     await this.#running?.kill();
   }
 
-  /** undefined when it does not answer in time. */
+  /** Undefined if the member does not respond in time. */
   async status(): Promise<MemberStatus | undefined> {
     const bytes = await this.#ask(STATUS, encodeMessage(StatusRequestSchema, {}), STATUS_MS);
     if (bytes === undefined) return undefined;
@@ -125,7 +124,7 @@ export class BenchMember {
     };
   }
 
-  /** Tells this member's cluster of a learner; undefined when it does not answer. */
+  /** Adds a learner through this member. Undefined if the member does not respond. */
   async addLearner(peerUrl: string): Promise<readonly (readonly [string, string])[]> {
     const request = encodeMessage(MemberAddRequestSchema, {
       peerURLs: [peerUrl],
@@ -214,7 +213,7 @@ export class ClusterHome {
     return this.#members.map((member) => member.running.pid);
   }
 
-  /** Rejects when a member ends by itself. */
+  /** Rejects when a member exits unexpectedly. */
   get ended(): Promise<never> {
     return Promise.race(this.#members.map((member) => member.running.ended));
   }
@@ -255,7 +254,7 @@ export class ClusterHome {
 
   /** Stops what still runs and removes the directory. */
   async remove(): Promise<void> {
-    // In order, so that a CPU profile is written.
+    // Stop gracefully, so that CPU profiles are written.
     await Promise.all(this.#members.map((member) => member.stop()));
     await rm(this.#directory, { recursive: true, force: true }).catch(() => {
       rmSync(this.#directory, { recursive: true, force: true });

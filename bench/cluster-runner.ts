@@ -19,18 +19,15 @@ import type { RunSettings } from "./runner.ts";
 import type { ServerProgram } from "./targets.ts";
 
 const SETTLE_MS = 2_000;
-/**
- * Three processes share the cores, so that each takes longer to compile itself
- * (docs/performance.md).
- */
+/** Three processes share the cores, so JIT warm-up takes longer (docs/performance.md). */
 const WARMUP_FACTOR = 5;
-/** Puts a second beside which members come and go; a gap is known to a millisecond. */
+/** Puts per second during a failover. This measures an outage to the millisecond. */
 const FAILOVER_RATE = 1_000;
 /** Between two faults, so that etcd considers a restarted member healthy again. */
 const BETWEEN_MS = 1_500;
 const ACKNOWLEDGED_AFTER = 200;
 const CATCH_UP_RATE = 500;
-/** Small, so that the log holds more entries than are kept for a member that fell behind. */
+/** Small, so that the log outgrows the entries kept for slow followers and a snapshot is sent. */
 const CATCH_UP_PUTS_PER_TXN = 10;
 /** etcd 3.4's default of 100 000 would send the whole log instead of a snapshot. */
 const CATCH_UP_FLAGS = ["--snapshot-count=1000"];
@@ -84,12 +81,12 @@ class ClusterBench {
     this.#settings = settings;
   }
 
-  /** A job's figures, or the end of a member if that comes first. */
+  /** Runs a job in the load generator. Rejects if a member exits first. */
   #ask(job: Job): Promise<Figures> {
     return Promise.race([this.#generator.ask(job), this.#home.ended]);
   }
 
-  /** Of the member that used most. */
+  /** The highest peak RSS among the members. */
   #peakRss(): number {
     return Math.max(...this.#home.pids.map((pid) => readMemory(pid).peakRssBytes));
   }
@@ -101,7 +98,7 @@ class ClusterBench {
     }
     const leader = await this.#home.leader();
     const others = this.#home.ports.filter((port) => port !== leader.clientPort);
-    // One client alone is always at the leader, so that no two runs differ by chance.
+    // A single client always connects to the leader, so that runs are comparable.
     let ports = [leader.clientPort, ...others];
     if (spec.spread === "leader") ports = [leader.clientPort];
     else if (spec.spread === "follower") ports = others.slice(0, 1);
@@ -176,7 +173,8 @@ class ClusterBench {
           if (spec.way === "kill") await member.kill();
           else await member.stop();
           await puts.more(ACKNOWLEDGED_AFTER);
-          // Starting a process takes the cores from the others: not part of the gap at a fault.
+          // Measure the outage before the restart, since a starting process takes CPU from the
+          // others.
           const atFault = puts.figures();
           member.launch();
           await member.ready();

@@ -30,7 +30,7 @@ const { values } = parseArgs({
 });
 const program = holdfastProgram(values.holdfast, undefined);
 
-/** In ascending order. */
+/** Parses a comma-separated list of counts, and sorts it in ascending order. */
 function countsOf(flag: string, list: string, least: number): number[] {
   const counts = list === "" ? [] : list.split(",").map(Number);
   if (counts.every((count) => Number.isSafeInteger(count) && count >= least)) {

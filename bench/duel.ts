@@ -1,14 +1,13 @@
 /**
- * Builds against each other, all at once: a cluster of three for each, driven in turn for a moment
- * at a time. What others do to the machine then meets all of them alike, so that a hundredth can
- * be told apart in two minutes, where runs one after the other differ by a fifth.
+ * Compares builds in an interleaved A/B benchmark: each runs a three-member cluster, and they get
+ * the load in short alternating slices. Noise then affects all alike, so a 1 % difference shows in
+ * two minutes, whereas consecutive runs vary by 20 %.
  *
  *   node bench/duel.ts ROUNDS CLIENTS PROGRAM...
  *   node bench/duel.ts 25 1,100 etcd /tmp/before/bin/holdfast bin/holdfast
  *
- * Puts of 256 B over all members. The first program is what the others are compared with: geometric
- * means of the ratios, and their standard errors. On a virtual machine the same again by how much
- * of the processors its host took in a round (docs/performance.md).
+ * The load is 256-byte puts to all members. Prints the geometric mean and standard error of each
+ * ratio to the first program, on a virtual machine also by steal time (docs/performance.md).
  */
 import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
 import type { Figures } from "./cases.ts";
@@ -17,9 +16,9 @@ import { GeneratorProcess } from "./generator-process.ts";
 import { meanRatio, type Pair, pairsByStolen } from "./ratio.ts";
 import { abandonAllOnSignals, etcdProgram, holdfastProgram } from "./targets.ts";
 
-/** Until V8 has compiled what is worth it. */
+/** Long enough for V8 to optimize the hot code. */
 const WARMUP_SECONDS = 8;
-/** After the others had their turn. */
+/** A short warm-up before each measurement, since the cluster was idle while the others ran. */
 const AGAIN_SECONDS = 0.15;
 const WINDOW_SECONDS = 0.7;
 const SHOWN = ["throughput", "cpu", "mean", "p50", "p99"] as const;

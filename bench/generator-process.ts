@@ -1,4 +1,4 @@
-/** The bench's side of a generator process. */
+/** Starts a load generator process and sends it jobs. */
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Figures } from "./cases.ts";
@@ -25,7 +25,7 @@ export class GeneratorProcess {
     });
   }
 
-  /** One at a time. */
+  /** Runs a job. Only one may be in progress at a time. */
   ask(job: Job): Promise<Figures> {
     return new Promise((resolve, reject) => {
       this.#resolve = resolve;

@@ -40,7 +40,7 @@ async function answer(job: Job): Promise<JobAnswer> {
 const [tlsFiles] = process.argv.slice(2);
 if (tlsFiles !== undefined) useClientTls(JSON.parse(tlsFiles) as TlsFiles);
 process.on("message", (job: Job) => {
-  // The bench may be gone by then; that is its way to end this process.
+  // The parent may have exited by now, which is how it stops this process.
   void answer(job).then((message) => process.send?.(message, undefined, undefined, () => {}));
 });
 process.on("disconnect", () => process.exit(0));

@@ -15,7 +15,7 @@ const [count = 1_000, seconds = 30] = process.argv.slice(2).map(Number);
 const HOLDFAST = join(ROOT, "bin", "holdfast");
 const WARM_UP_MS = 10_000;
 
-/** Of all threads, in clock ticks of 10 ms. */
+/** The CPU time of all threads of a process, with a resolution of 10 ms. */
 function cpuMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");

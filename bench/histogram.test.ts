@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Prng } from "#base";
 import { LatencyHistogram } from "./histogram.ts";
 
-test("histogram: random latencies of nine orders of magnitude → percentiles within 0.8 %", () => {
+test("LatencyHistogram: percentiles are within 0.8 % for latencies of nine orders of magnitude", () => {
   const prng = new Prng(11);
   const histogram = new LatencyHistogram();
   const values: number[] = [];
@@ -16,7 +16,7 @@ test("histogram: random latencies of nine orders of magnitude → percentiles wi
   for (const fraction of [0.001, 0.01, 0.1, 0.5, 0.9, 0.99, 0.999, 1]) {
     const exact = values[Math.ceil(fraction * values.length) - 1] as number;
     const found = histogram.percentileMs(fraction);
-    // One unit of 0.1 us is what the smallest buckets hold.
+    // The smallest buckets are 0.1 us wide.
     assert.ok(found >= exact * 0.9999, `${fraction}: ${found} is below ${exact}`);
     assert.ok(found <= exact * 1.008 + 0.0001, `${fraction}: ${found} is far above ${exact}`);
   }
@@ -26,7 +26,7 @@ test("histogram: random latencies of nine orders of magnitude → percentiles wi
   assert.equal(histogram.count, 20_000);
 });
 
-test("histogram: nothing recorded, and after reset → zeros", () => {
+test("LatencyHistogram: reports zeros when empty and after a reset", () => {
   const histogram = new LatencyHistogram();
   assert.equal(histogram.percentileMs(0.99), 0);
   assert.equal(histogram.meanMs, 0);
@@ -37,7 +37,7 @@ test("histogram: nothing recorded, and after reset → zeros", () => {
   assert.equal(histogram.count, 0);
 });
 
-test("histogram: a negative and a huge value → counted at the ends, never outside", () => {
+test("LatencyHistogram: negative and huge values are clamped to the first and last bucket", () => {
   const histogram = new LatencyHistogram();
   histogram.record(-1);
   histogram.record(10_000_000);
@@ -46,7 +46,7 @@ test("histogram: a negative and a huge value → counted at the ends, never outs
   assert.ok(histogram.percentileMs(1) > 214_000);
 });
 
-test("histogram: values at the edges of buckets → the percentile is never below the value", () => {
+test("LatencyHistogram: at a bucket boundary, the percentile is never below the recorded value", () => {
   for (let power = 0; power < 31; power += 1) {
     for (const offset of [-1, 0, 1]) {
       const units = 2 ** power + offset;

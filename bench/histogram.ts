@@ -50,7 +50,7 @@ export class LatencyHistogram {
     this.#maxMs = 0;
   }
 
-  /** The least bucket's upper edge that `fraction` of all values do not exceed; 0 when empty. */
+  /** The percentile `fraction`, rounded up to the end of its bucket; 0 when empty. */
   percentileMs(fraction: number): number {
     if (this.#count === 0) return 0;
     const rank = Math.max(1, Math.ceil(fraction * this.#count));

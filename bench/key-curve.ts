@@ -5,7 +5,7 @@ import type { Job } from "./load/jobs.ts";
 import { type Memory, readCpuMicros, readMemory } from "./process-stats.ts";
 import { type RunningServer, ServerHome, type ServerProgram } from "./targets.ts";
 
-/** For a start or a stop of a large store on a busy machine. */
+/** The timeout for starting or stopping a large store on a busy machine. */
 const WAIT_SECONDS = 600;
 const READY_RETRY_MS = 20;
 const PUTS = { clients: 100, connections: 10, counts: { warmup: 40_000, measured: 40_000 } };
@@ -21,13 +21,15 @@ export interface KeyCosts {
   readonly keys: number;
   readonly putMicros: number;
   readonly pageMicros: number;
-  /** After a restart and the puts, before the pages map much of the store. */
+  /**
+   * Measured after a restart and the puts, before paged reads map much of the store into memory.
+   */
   readonly memory: Memory;
   readonly afterStop: StartCosts;
   readonly afterKill: StartCosts;
 }
 
-/** `keyCounts` ascend. */
+/** `keyCounts` must be in ascending order. */
 export async function measureKeyCurve(
   program: ServerProgram,
   keyCounts: readonly number[],
@@ -81,7 +83,7 @@ class GrowingStore {
       order: "shuffled",
     });
     this.#keys = keys;
-    // Right after the load, when the most is left to recover.
+    // Kill the server right after the load, when it has the most to recover.
     await this.#server.kill();
     const afterKill = await this.#start();
     await this.#server.stop(WAIT_SECONDS * 1000);

@@ -34,7 +34,7 @@ class Progress {
     this.#total = total;
   }
 
-  /** On a terminal only: a line that the next one replaces. */
+  /** Shows a progress line that the next one overwrites. Only on a terminal. */
   step(text: string): void {
     this.#done += 1;
     if (process.stderr.isTTY)
@@ -90,7 +90,7 @@ class Suite {
     try {
       const plain = isNull ? nullProgram() : this.#program(target, spec, round);
       const program = this.#tls === undefined ? plain : withTls(plain, this.#tls);
-      // The null server keeps nothing, so that one of it stands for any number of members.
+      // The null server is stateless, so one process stands in for any number of members.
       const runs = isNull || (spec.members ?? 1) === 1 ? runCase : runClusterCase;
       const figures = await runs(this.#limited(spec), program, settings);
       this.samples.push({ caseName: spec.name, target, round, figures });
@@ -161,7 +161,7 @@ async function measure(args: BenchArgs, argv: readonly string[]): Promise<Run> {
   return { facts: collectFacts(argv, args.etcdPath), samples, failures };
 }
 
-/** Facts are those of the last file; a case that stands in several keeps its last figures. */
+/** Merges result files. The machine description and repeated cases come from the last file. */
 function readRuns(paths: readonly string[]): Run {
   let samples: Sample[] = [];
   let facts: RunFacts | undefined;

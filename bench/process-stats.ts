@@ -1,4 +1,4 @@
-/** What the kernel knows about a server process, and about the machine's host. Linux only. */
+/** Reads a server's CPU time and memory, and the machine's steal time, from /proc. Linux only. */
 import { readFileSync } from "node:fs";
 
 /** USER_HZ: the unit of times in /proc, 100 on every Linux that Node runs on. */
@@ -33,7 +33,7 @@ export interface Memory {
   readonly rssBytes: number;
   /** The most resident since the start (VmHWM). */
   readonly peakRssBytes: number;
-  /** The part of what is resident now that is no page of a file (RssAnon): heaps and buffers. */
+  /** Resident memory that is not backed by a file (RssAnon): heaps and buffers. */
   readonly anonymousBytes: number;
 }
 
@@ -63,7 +63,7 @@ export function readMemory(pid: number): Memory {
   return parseMemory(readFileSync(`/proc/${pid}/status`, "utf8"));
 }
 
-/** The largest `anonymousBytes` seen while it runs, looked at every few milliseconds. */
+/** Samples a process's `anonymousBytes` every few milliseconds, and keeps the peak. */
 export class PeakWatch {
   readonly #timer: NodeJS.Timeout;
   readonly #pid: number;
@@ -79,12 +79,12 @@ export class PeakWatch {
     try {
       this.#peakBytes = Math.max(this.#peakBytes, readMemory(this.#pid).anonymousBytes);
     } catch {
-      // It has ended: the case tells of that, and stops the others.
+      // The process has exited. The case runner reports that, and stops the other members.
       clearInterval(this.#timer);
     }
   }
 
-  /** Ends the watch. */
+  /** Stops sampling, and returns the peak in bytes. */
   stop(): number {
     clearInterval(this.#timer);
     this.#look();

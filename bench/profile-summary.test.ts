@@ -25,7 +25,7 @@ const profile = {
   timeDeltas: [500, 100, 200, 50, 150],
 };
 
-test("profile summary: samples of two profiles → self time by module, file and function", () => {
+test("profile summary: sums the self time of two profiles by module, file and function", () => {
   const summary = summarize([profile, profile]);
   assert.equal(summary.busyMicros, 1_000);
   assert.equal(summary.idleMicros, 1_000);
@@ -47,7 +47,7 @@ test("profile summary: samples of two profiles → self time by module, file and
   assert.match(text, /\| wal +\| 70\.0 % \|/);
 });
 
-test("profile summary: the beginning skipped → only what comes after it", () => {
+test("profile summary: samples in the skipped first seconds are not counted", () => {
   const summary = summarize([profile], 0.0008);
   assert.equal(summary.busyMicros, 200);
   assert.deepEqual(summary.modules[0], ["writeBuffer", 150]);
@@ -62,11 +62,11 @@ test("profile summary: URLs of a checkout, a package and Node → file and modul
   assert.equal(moduleOf("node:internal/timers"), "node");
 });
 
-test("profile summary: a file with a map beside it → the module that a function was written in", (t) => {
+test("profile summary: a source map attributes bundled functions to their source files", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-profile-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const bundle = join(directory, "main.js");
-  // One segment: the start of the file is line 9, column 2 of the source, both from 0.
+  // One mapping: the start of the file is line 9, column 2 of the source (zero-based).
   const map = { version: 3, sources: ["../wal/log.js"], names: [], mappings: "AASE" };
   writeFileSync(`${bundle}.map`, JSON.stringify(map));
   const nodes = [

@@ -17,7 +17,7 @@ interface ProfileNode {
   readonly callFrame: {
     readonly functionName: string;
     readonly url: string;
-    /** Both from 0. */
+    /** Line and column are zero-based. */
     readonly lineNumber: number;
     readonly columnNumber: number;
   };
@@ -88,8 +88,8 @@ function sorted(map: Map<string, number>): [string, number][] {
 }
 
 /**
- * The program is built as a few files; their maps say which module a function comes from. What has
- * no map stays as it is.
+ * Maps the functions of the bundled program back to their source files. Frames without a source map
+ * are unchanged.
  */
 export function unbundled(profile: CpuProfile): CpuProfile {
   const maps = new Map<string, SourceMap | undefined>();
@@ -115,7 +115,7 @@ function mapOf(url: string): SourceMap | undefined {
   return new SourceMap(JSON.parse(readFileSync(path, "utf8")));
 }
 
-/** "src/main.ts" from any URL of a checkout or a package; what is Node's stays as it is. */
+/** Shortens a URL in a checkout or package to a path like "src/main.ts". Node's are unchanged. */
 export function fileOf(url: string): string {
   const found = /(?:^|\/)((?:src|dist|bench|node_modules)\/.+)$/.exec(url);
   return found?.[1] ?? url;

@@ -1,13 +1,13 @@
-/** Numbers of several rounds put together: medians, and ratios of what ran side by side. */
+/** Statistics over several rounds: medians, and ratios of paired runs. */
 import type { Figures } from "./cases.ts";
 
-/** Of one round: ours, theirs. */
+/** The results of one round: Holdfast's, then the baseline's. */
 export type Pair = readonly [Figures, Figures];
 
-/** Upper ends of the classes, as shares of the processors' time. */
+/** The upper bounds of the steal-time groups, as fractions of CPU time. */
 const STOLEN_MAXES = [0.02, 0.05, 0.1, 0.2, 1];
 
-/** NaN when there is nothing. */
+/** NaN if there are no values. */
 export function median(values: readonly number[]): number {
   if (values.length === 0) return Number.NaN;
   const sorted = values.toSorted((a, b) => a - b);
@@ -30,7 +30,7 @@ export function pairedRatio(ours: readonly number[], theirs: readonly number[]):
   return median(ratios);
 }
 
-/** The geometric mean of ours[i] / theirs[i], and its standard error as a part of it. */
+/** The geometric mean of ours[i] / theirs[i], and its standard error relative to that mean. */
 export function meanRatio(
   ours: readonly number[],
   theirs: readonly number[],
@@ -41,7 +41,7 @@ export function meanRatio(
   return { ratio: Math.exp(mean), error: Math.sqrt(variance / logs.length) };
 }
 
-/** By what the host took during both runs, least first. No pair is left out, no class empty. */
+/** Groups the pairs by the steal time during both runs, lowest first. Omits empty groups. */
 export function pairsByStolen(pairs: readonly Pair[]): { stolenMax: number; members: Pair[] }[] {
   const classOf = ([ours, theirs]: Pair): number => {
     const stolen = ((ours.stolen ?? 0) + (theirs.stolen ?? 0)) / 2;

@@ -12,7 +12,7 @@ function sample(
   return { caseName, target, round, figures: { throughput, mean: 1000 / throughput } };
 }
 
-test("report: two rounds on both servers → ratios of pairs and the headroom", () => {
+test("report: two rounds on both servers → shows paired ratios and the generator's headroom", () => {
   const text = report([
     sample("etcd", 1, 10_000),
     sample("holdfast", 1, 40_000),
@@ -25,7 +25,7 @@ test("report: two rounds on both servers → ratios of pairs and the headroom", 
   assert.match(text, /\| +200,000 \| +50,000 \| +4\.00 x \| yes/);
 });
 
-test("report: a generator that is too slow → its headroom says no", () => {
+test("report: flags a load generator that is too slow to saturate the server", () => {
   const text = report([
     sample("etcd", 1, 10_000),
     sample("holdfast", 1, 20_000),
@@ -49,7 +49,7 @@ test("report: only etcd was measured → its figures and no ratios", () => {
   assert.doesNotMatch(text, /Holdfast \/ etcd|NaN/);
 });
 
-test("report: rounds given out of order → pairs of one round still meet", () => {
+test("report: samples given out of order are still paired by round", () => {
   const samples = [
     sample("etcd", 2, 20_000),
     sample("holdfast", 1, 40_000),
@@ -59,7 +59,7 @@ test("report: rounds given out of order → pairs of one round still meet", () =
   assert.equal(ratioOf(samples, "put-100", "throughput"), 4);
 });
 
-test("report: nothing → nothing, and no failure", () => {
+test("report: no samples → an empty report, not an error", () => {
   assert.equal(report([]).trim(), "");
 });
 
@@ -78,7 +78,7 @@ test("report: table → columns lined up, numbers to the right", () => {
   );
 });
 
-test("report: figures → in the unit a reader expects", () => {
+test("report: each metric is shown in a readable unit", () => {
   assert.equal(showFigure(1_234.5, { unit: "per second" }), "1,235 /s");
   assert.equal(showFigure(0.1234, { unit: "ms" }), "0.123 ms");
   assert.equal(showFigure(64 * 1024 * 1024, { unit: "bytes" }), "64.0 MB");

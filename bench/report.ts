@@ -1,4 +1,4 @@
-/** Figures of all rounds put into Markdown: CPU and memory, other ratios, all figures. */
+/** Formats the results of all rounds as Markdown: CPU and memory, other ratios, and raw figures. */
 import {
   type CaseSpec,
   CASES,
@@ -28,7 +28,7 @@ const RATIO_COLUMNS: readonly MetricName[] = [
   "peakRss",
 ];
 const CPU_METRICS: readonly MetricName[] = ["cpu", "totalCpu", "startCpu", "idleCpu"];
-/** Said once, of the generator. */
+/** Metrics that describe the load generator, not the server. */
 const OWN_METRICS: readonly MetricName[] = ["generatorBusy", "failed"];
 
 export function report(samples: readonly Sample[]): string {
@@ -41,7 +41,7 @@ function specs(samples: readonly Sample[]): CaseSpec[] {
   return CASES.filter((spec) => samples.some((sample) => sample.caseName === spec.name));
 }
 
-/** A figure in the order of rounds; rounds that failed are missing. */
+/** One metric's values in round order, without the rounds that failed. */
 export function valuesOf(
   samples: readonly Sample[],
   caseName: string,
@@ -55,7 +55,7 @@ export function valuesOf(
     .filter((value) => value !== undefined);
 }
 
-/** Holdfast's over etcd's, each round's pair by itself; NaN without a pair. */
+/** The median over the rounds of Holdfast's value divided by etcd's; NaN if no round has both. */
 export function ratioOf(samples: readonly Sample[], caseName: string, metric: MetricName): number {
   return pairedRatio(
     valuesOf(samples, caseName, "holdfast", metric),
@@ -114,7 +114,7 @@ function figureTable(samples: readonly Sample[]): string {
   return rows.length === 0 ? "" : table(["case", "figure", "etcd", "Holdfast", "ratio"], rows);
 }
 
-/** In the watch cases what counts are events. */
+/** The watch cases count events, not requests. */
 function titleOf(spec: CaseSpec, metric: MetricSpec): string {
   if (spec.kind === "catch-up" && metric.id === "growth") return "largest growth of a member";
   if (spec.kind === "catch-up" && metric.id === "idleMean") return "put, mean, before";
@@ -157,7 +157,7 @@ function headroomTable(samples: readonly Sample[]): string {
   return table(["generator", "null server /s", "faster server /s", "headroom", wanted], rows);
 }
 
-/** Three digits; nothing for NaN. */
+/** Three digits, or an empty string for NaN. */
 export function showRatio(ratio: number): string {
   return Number.isNaN(ratio) ? "" : `${ratio.toPrecision(ratio >= 100 ? 4 : 3)} x`;
 }

@@ -1,7 +1,7 @@
 /**
- * Puts at a steady rate by clients that try again: what a service sees of a cluster whose members
- * come and go. An attempt that is refused, or not answered in a while, is made again at the next
- * member. What is measured is the longest time in which no put of any client was acknowledged.
+ * Puts keys at a steady rate with retries, as a service would while members fail. A rejected or
+ * slow attempt is retried on the next member. Measures the longest time in which no put was
+ * acknowledged.
  */
 import { Prng } from "#base";
 import { LatencyHistogram } from "./histogram.ts";
@@ -10,16 +10,16 @@ import { Http2Channel } from "./load/http2-channel.ts";
 import { makeOperation } from "./load/operations.ts";
 
 const TICK_MS = 1;
-/** Under way at most; the clients behind them wait. */
+/** The maximum number of puts in flight. Further ones wait. */
 const UNDER_WAY_MAX = 500;
-/** Then an attempt is made again elsewhere, and its late answer still counts. */
+/** After this long a put is retried on another member, but a late response still counts. */
 const ATTEMPT_MS = 250;
 const PUT_MS_MAX = 20_000;
 const LOOK_MS = 10;
 const SEED = 7;
 const UNAVAILABLE = 14;
 
-/** One member's connection, made again when it is lost. */
+/** The connection to one member. It reconnects when it is lost. */
 class Endpoint {
   readonly #port: number;
   #channel: Http2Channel | undefined;
@@ -125,7 +125,7 @@ export class RetryingPuts {
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
   }
 
-  /** Starts a measurement: figures from here on. */
+  /** Starts a new measurement. */
   reset(): void {
     this.#lastMs = performance.now();
     this.#gapMs = 0;
@@ -135,7 +135,7 @@ export class RetryingPuts {
     this.#histogram.reset();
   }
 
-  /** Since the last reset. A gap that is still open counts. */
+  /** The results since the last reset, including an outage that is still going on. */
   figures(): GapFigures {
     return {
       gapMs: Math.max(this.#gapMs, performance.now() - this.#lastMs),
@@ -146,7 +146,7 @@ export class RetryingPuts {
     };
   }
 
-  /** Resolves after so many more acknowledged puts. */
+  /** Resolves after `count` more puts have been acknowledged. */
   async more(count: number, timeoutMs = 60_000): Promise<void> {
     const wanted = this.#acknowledged + count;
     const giveUpAt = performance.now() + timeoutMs;
@@ -158,7 +158,7 @@ export class RetryingPuts {
     }
   }
 
-  /** No new puts; those under way come to their end. */
+  /** Stops sending new puts, and waits for those in flight. */
   async stop(): Promise<void> {
     this.#isEnding = true;
     while (this.#pending.size > 0) await new Promise((resolve) => setTimeout(resolve, TICK_MS));
@@ -166,7 +166,7 @@ export class RetryingPuts {
     for (const endpoint of this.#endpoints) endpoint.close();
   }
 
-  /** Ends at once, with whatever is under way. */
+  /** Stops at once, without waiting for the puts in flight. */
   abandon(): void {
     clearInterval(this.#timer);
     for (const endpoint of this.#endpoints) endpoint.close();
@@ -222,7 +222,7 @@ export class RetryingPuts {
     }
   }
 
-  /** At the member whose turn it is, or the next one that is connected. */
+  /** Sends the put to the next connected member, round-robin. */
   #send(put: Put, nowMs: number): void {
     const count = this.#endpoints.length;
     for (let step = 0; step < count; step += 1) {

@@ -14,7 +14,7 @@ import { PeakWatch, readMemory } from "./process-stats.ts";
 import { type RunningServer, ServerHome, type ServerProgram } from "./targets.ts";
 
 const READY_SECONDS = 60;
-/** After a load, so that background work of the load (commits, collections) is not measured. */
+/** The pause after preloading, so that its background work (commits, GC) is not measured. */
 const SETTLE_MS = 2_000;
 const PEAK_WATCH_MS = 5;
 
@@ -22,7 +22,7 @@ export interface RunSettings {
   readonly seconds: number;
   readonly warmupSeconds: number;
   readonly rate: number;
-  /** Other keys in each round, the same for both servers. */
+  /** Selects the keys. It differs between rounds, but is the same for both servers. */
   readonly seed: number;
   /** Parent of the data directory. */
   readonly directory: string | undefined;
@@ -87,16 +87,16 @@ class Bench {
   }
 
   /**
-   * Ends the server and starts it on the same data. After a load this puts both servers into the
-   * state of one that has its data for long: etcd 3.4 copies a buffer at each read that keeps the
-   * size of its largest batch of writes, which makes reads after a bulk load five times as slow.
+   * Restarts the server on the same data, so that a bulk load does not distort the results. On each
+   * read etcd 3.4 copies a buffer as large as its largest write batch, which makes reads five times
+   * slower until a restart.
    */
   async #restart(): Promise<number> {
     await this.#running.stop();
     return await this.start();
   }
 
-  /** A job's figures, or the server's end if that comes first. */
+  /** Runs a job in the load generator. Rejects if the server exits first. */
   #ask(generator: GeneratorProcess, job: Job): Promise<Figures> {
     return Promise.race([generator.ask(job), this.#running.ended]);
   }

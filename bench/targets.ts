@@ -21,7 +21,7 @@ export interface ServerProgram {
   /** Without the flags that name addresses and directories. */
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
-  /** Of its client and peer URLs; "http" if left out. */
+  /** The scheme of its client and peer URLs. Default: "http". */
   readonly scheme?: "https";
 }
 
@@ -29,7 +29,7 @@ export function urlOf(program: ServerProgram, port: number): string {
   return `${program.scheme ?? "http"}://127.0.0.1:${port}`;
 }
 
-/** Settings of the caller's shell must reach neither server. */
+/** The environment without variables that would configure either server. */
 function cleanEnvironment(): NodeJS.ProcessEnv {
   const names = Object.keys(process.env).filter((name) => !/^(ETCD|HOLDFAST|NODE)_/.test(name));
   return Object.fromEntries(names.map((name) => [name, process.env[name]]));
@@ -73,19 +73,19 @@ export interface RunningServer {
   readonly port: number;
   /** `process.hrtime.bigint()` right before the process was started. */
   readonly startedNs: bigint;
-  /** Rejects with the end of the server's log when it ended by itself. */
+  /** Rejects with the tail of the server's log if it exits unexpectedly. */
   readonly ended: Promise<never>;
-  /** SIGTERM, then SIGKILL after `limitMs`, and the end awaited. */
+  /** Sends SIGTERM, then SIGKILL after `limitMs`, and waits for the exit. */
   stop(limitMs?: number): Promise<void>;
-  /** SIGKILL, and the end awaited. */
+  /** Sends SIGKILL and waits for the exit. */
   kill(): Promise<void>;
 }
 
-/** What an interrupted bench must not leave behind. */
+/** Running servers and their directories, to clean up if the benchmark is interrupted. */
 const livePids = new Set<number>();
 export const liveDirectories = new Set<string>();
 
-/** Kills the servers that run and removes their directories; for the way out after a signal. */
+/** Kills all running servers and removes their directories, before exiting on a signal. */
 function abandonAll(): void {
   for (const pid of livePids) process.kill(pid, "SIGKILL");
   for (const directory of liveDirectories) rmSync(directory, { recursive: true, force: true });
@@ -172,7 +172,7 @@ export function startServer(
       reject(new Error(`${program.title} ended (${how}); its last lines:\n${tail(logPath)}`));
     });
   });
-  // Whoever waits for a figure races with this; nobody may be waiting when it happens.
+  // Avoid an unhandled rejection if the server exits while no job is waiting on it.
   ended.catch(() => {});
   const stop = async (limitMs = STOP_MS): Promise<void> => {
     isStopping = true;
@@ -202,7 +202,7 @@ function tail(path: string): string {
   return readFileSync(path, "utf8").trimEnd().split("\n").slice(-LOG_LINES_SHOWN).join("\n");
 }
 
-/** For a program that starts servers: whoever interrupts it finds nothing left of them. */
+/** Installs signal handlers that kill the servers and remove their directories. */
 export function abandonAllOnSignals(): void {
   for (const [signal, code] of [
     ["SIGINT", 130],

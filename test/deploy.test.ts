@@ -95,7 +95,7 @@ function checkWarnings(warnings: readonly string[]): void {
   );
 }
 
-test("deploy: the unit's environment is a configuration that is taken without a warning", async () => {
+test("deploy: the systemd unit's environment is a valid configuration without warnings", async () => {
   const lines = textOf("deploy/systemd/holdfast.env").match(/^[A-Z_]+=.*$/gm) ?? [];
   const env = Object.fromEntries(lines.map((line) => line.split(/=(.*)/s).slice(0, 2)));
   const settings: Settings = new Map();
@@ -114,7 +114,7 @@ test("deploy: the unit's environment is a configuration that is taken without a 
   });
 });
 
-test("deploy: the unit is one that systemd takes", async (t) => {
+test("deploy: systemd accepts the unit file", async (t) => {
   const directory = temporaryDirectory("unit");
   const path = join(directory, "holdfast.service");
   const text = textOf(UNIT);
@@ -128,7 +128,7 @@ test("deploy: the unit is one that systemd takes", async (t) => {
   assert.equal(code, 0);
 });
 
-test("deploy: the StatefulSet's arguments are a configuration that is taken without a warning", async () => {
+test("deploy: the StatefulSet's arguments are a valid configuration without warnings", async () => {
   const [set] = ofKind("StatefulSet");
   const pod = set?.spec.template?.spec as Pod;
   const [container] = pod.containers;
@@ -173,7 +173,7 @@ test("deploy: the StatefulSet's arguments are a configuration that is taken with
   ]);
 });
 
-test("deploy: what the manifests name of each other is there, and the probes ask pages that exist", () => {
+test("deploy: the manifests' cross-references resolve, and their probes use existing paths", () => {
   const [set] = ofKind("StatefulSet");
   const template = set?.spec.template;
   const pod = template?.spec as Pod;
@@ -210,7 +210,7 @@ test("deploy: what the manifests name of each other is there, and the probes ask
   }
 });
 
-test("deploy: the container file: what it copies is there, its user is the manifest's, its Node new enough", () => {
+test("deploy: the Dockerfile copies existing files, uses the manifest's user, and has a recent Node.js", () => {
   const text = textOf(DOCKERFILE);
   assert.match(text, /^ARG BUILD_IMAGE=\S+\/node:24-/m);
   for (const [, list = ""] of text.matchAll(/^COPY (?!--from)(.*) \S+$/gm)) {

@@ -24,7 +24,7 @@ export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const BIN = join(ROOT, "node_modules", ".bin");
 const NODE_MAJOR_WANTED = 24;
 
-/** Lines of set-up go to stderr, so that the output of what is started stays clean. */
+/** Set-up messages go to stderr, to keep the started program's stdout clean. */
 export function say(line) {
   process.stderr.write(`holdfast: ${line}\n`);
 }
@@ -38,7 +38,7 @@ export function bin(name) {
   return join(BIN, name);
 }
 
-/** The Node that Holdfast runs on: that of the lock file, else this one when it is new enough. */
+/** The Node.js binary to use: the one from the lock file, or this one if it is new enough. */
 export function nodePath() {
   const bundled = bin("node");
   if (existsSync(bundled)) return bundled;
@@ -51,7 +51,7 @@ export function nodePath() {
   );
 }
 
-/** Packages of the lock file that are not installed as it says; optional ones may be absent. */
+/** Finds packages that are not installed as the lock file says. Optional ones may be absent. */
 export function packagesMissing(root = ROOT) {
   const hidden = join(root, "node_modules", ".package-lock.json");
   const wanted = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
@@ -179,7 +179,7 @@ export function build() {
   }
 }
 
-/** Packages alone, for what runs from the sources. */
+/** Installs the packages without building, for programs that run from the sources. */
 export function setUpPackages() {
   if (Number(process.versions.node.split(".")[0]) < 20) {
     fail(`Node ${process.versions.node} is too old: setup needs 20 or newer`);
@@ -204,7 +204,7 @@ export function setUp() {
 export function runInForeground(program, args, env = process.env) {
   const child = spawn(program, args, { stdio: "inherit", env });
   const signals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
-  // Ctrl-C goes to every program on the terminal: a second one would mean "at once".
+  // The terminal already sends Ctrl-C to the child. A second SIGINT would force it to exit.
   const isTold = (signal) => signal === "SIGINT" && process.stdin.isTTY;
   const forward = (signal) => {
     if (!isTold(signal)) child.kill(signal);

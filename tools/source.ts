@@ -4,13 +4,13 @@
  */
 
 export interface Import {
-  /** As written: "../wire/index.ts", "node:fs", "lmdb". */
+  /** The specifier as written: "../wire/index.ts", "node:fs", "lmdb". */
   readonly specifier: string;
   readonly line: number;
 }
 
 export interface SourceFile {
-  /** From the root, with slashes: "src/foundation/wire/index.ts". */
+  /** The path relative to the repository root: "src/foundation/wire/index.ts". */
   readonly path: string;
   readonly text: string;
   /** `text` with comments blanked. */

@@ -13,14 +13,14 @@ import {
   TABLE_PATH,
 } from "./surface.ts";
 
-test("surface: the table says of each id whether a test names it", () => {
+test("surface: a checklist row is marked tested exactly if a test title names its ID", () => {
   const rows = parseTable(readFileSync(TABLE_PATH, "utf8"));
   assert.ok(rows.length > 150);
   const problems = findProblems(rows, namedIds(readTests(ROOT)));
   assert.deepEqual(problems, [], "node tools/surface.ts --rewrite marks what is tested by now");
 });
 
-test("surface: the page of differences from etcd 3.4 lists those that the comparison knows", () => {
+test("surface: the docs list every difference from etcd 3.4 that the comparison tests allow", () => {
   const page = readFileSync(join(ROOT, "docs", "compatibility.md"), "utf8");
   const listed = [...page.matchAll(/^\| ([A-Z]{2}-\d{2}) \|/gm)].map((match) => match[1]);
   const known = new Set(listed);
@@ -44,7 +44,7 @@ test("surface: ids in titles count, those in bodies and comments do not", () => 
   assert.deepEqual([...named.keys()].sort(), ["KV-01", "RS-01", "TX-02"]);
 });
 
-test("surface: tested without a test, tested but open, and unknown ids → each named", () => {
+test("surface: reports tested rows without a test, open rows with one, and unknown IDs", () => {
   const rows = parseTable(TABLE);
   assert.deepEqual(findProblems(rows, namedIds(tests("KV-01"))), []);
   assert.deepEqual(findProblems(rows, namedIds(tests("KV-02 KV-77"))), [

@@ -36,12 +36,12 @@ export function namedIds(files: ReadonlyMap<string, string>): Map<string, string
   const named = new Map<string, string>();
   for (const [path, text] of files) {
     const { code } = parseSource(path, text);
-    // Titles are literals: what the blanked code no longer has, up to the body of the test.
+    // Titles are blanked in `code`, so read them from the original text.
     for (const match of code.matchAll(/\b(?:test|it|describe)\s*\(/g)) {
       const lo = match.index + match[0].length;
       for (const id of titleAt(code, text, lo).matchAll(ID)) named.set(id[0], path);
     }
-    // A title that is put together above its test, in a constant called name.
+    // A title may also be built above its test, in a constant called `name`.
     for (const match of code.matchAll(/\bconst name =/g)) {
       const end = code.indexOf(";", match.index);
       for (const id of text.slice(match.index, end).matchAll(ID)) named.set(id[0], path);
@@ -80,7 +80,7 @@ export function findProblems(rows: readonly Row[], named: ReadonlyMap<string, st
   return problems;
 }
 
-/** The table with "open" and "tested" as the tests have it. */
+/** Returns the table with each row's "open" or "tested" state updated from the test titles. */
 export function rewrite(markdown: string, named: ReadonlyMap<string, string>): string {
   const lines = markdown.split("\n").map((line) => {
     const [row] = parseTable(line);

@@ -93,7 +93,7 @@ test("tidy: a module outside the groups → refused", () => {
   assert.deepEqual(found, ["src/misc/a/a.ts:1 misc/ is not a group in tools/layers.ts"]);
 });
 
-test("tidy: files that import each other in a ring → named with the ring", () => {
+test("tidy: an import cycle → refused, listing its files", () => {
   const found = messages(cycles, {
     "src/a/one.ts": 'import { t } from "./two.ts";',
     "src/a/two.ts": 'export { o } from "./three.ts";',
@@ -131,7 +131,7 @@ test("tidy: a Node module outside host/, server/ and backend/ → refused", () =
   assert.deepEqual(found, ["src/state/mvcc/a.ts:1 node:fs belongs behind an io/ interface"]);
 });
 
-test("tidy: clock, randomness, timers, process and console → refused in a module of the middle", () => {
+test("tidy: clock, randomness, timers, process and console → refused in a deterministic module", () => {
   const code = [
     "const a = Date.now();",
     "const b = Math.random();",
@@ -157,7 +157,7 @@ test("tidy: clock, randomness, timers, process and console → refused in a modu
   );
 });
 
-test("tidy: banned words → found in code, and in comments where they are notes", () => {
+test("tidy: banned words are found in code, and to-do markers in comments too", () => {
   const note = `// FIX${"ME"} later`;
   const found = messages(bans, {
     "src/a/a.ts": `enum Color { Red }\nexport default 1;\nconst b = c as any;\n${note}\n`,
@@ -185,7 +185,7 @@ test("tidy: a long line and a long file → refused", () => {
   ]);
 });
 
-test("tidy: a file that only a test imports → dead", () => {
+test("tidy: a source file that only a test imports → reported as dead code", () => {
   const found = messages(dead, {
     "src/index.ts": 'export { a } from "./a/index.ts";',
     "src/a/index.ts":
@@ -218,7 +218,7 @@ test("tidy: a file that no test of its module reaches → refused, unless it hol
   );
 });
 
-test("tidy: a suite under test/ proves its module through the entry point, other modules not", () => {
+test("tidy: a suite under test/ counts as testing its own module, but no other", () => {
   const found = messages(tested, {
     "src/api/rpc/index.ts": 'export { f } from "./kv.ts";',
     "src/api/rpc/kv.ts": "export function f() {}",

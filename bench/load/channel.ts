@@ -1,10 +1,10 @@
-/** gRPC as the load needs it: callbacks on objects that live as long as the run, no promises. */
+/** The load generator's gRPC interface. It uses callbacks on reusable objects, not promises. */
 
-/** Who started a call. One object serves one call at a time, and many one after the other. */
+/** Receives the responses of a call. It serves one call at a time, and is reused for the next. */
 export interface Caller {
   /** When true, messages are counted instead of kept: `onMessage` gets an empty chunk. */
   readonly discards?: boolean;
-  /** `bytes[lo, hi)` is one message, borrowed. */
+  /** `bytes[lo, hi)` is one message, valid only during this call. */
   onMessage(bytes: Buffer, lo: number, hi: number): void;
   /** Once for each call, after its messages; `code` is the gRPC status, 0 = OK. */
   onEnd(code: number, text: string): void;
@@ -19,9 +19,9 @@ export interface Channel {
   /** `message` is copied before this returns. A new call may be started from `onEnd`. */
   unary(path: string, message: Uint8Array, caller: Caller): void;
   stream(path: string, caller: Caller): OpenStream;
-  /** Closes the connection at once; calls under way end with UNAVAILABLE. */
+  /** Closes the connection at once; calls in flight fail with UNAVAILABLE. */
   close(): void;
-  /** All bytes that have come, of every kind. */
+  /** Total bytes received, including HTTP/2 framing. */
   readonly receivedBytes: number;
 }
 
@@ -33,7 +33,7 @@ export const WATCH = "/etcdserverpb.Watch/Watch";
 export const LEASE_GRANT = "/etcdserverpb.Lease/LeaseGrant";
 export const LEASE_KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive";
 
-/** One call, its only message copied. For set-up work, not for measuring. */
+/** Makes a unary call and returns a copy of its response. For set-up, not for measurements. */
 export function callOnce(channel: Channel, path: string, message: Uint8Array): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     let answer: Buffer | undefined;

@@ -1,7 +1,6 @@
 /**
- * A gRPC channel on http2's client side and a socket, made to cost the machine little: it
- * reads into one buffer for all connections, makes no promise and no closure per call, and answers
- * to one read leave in one write.
+ * A low-overhead gRPC channel on the http2 module. All connections share one read buffer, calls
+ * allocate no promise or closure, and the requests triggered by one read go out in one write.
  */
 import type { Socket } from "node:net";
 import {
@@ -23,14 +22,14 @@ const UNAVAILABLE = 14;
 const UNKNOWN = 2;
 const EMPTY = Buffer.alloc(0);
 
-/** Windows as etcd's Go client grows them to, so that no case waits for window updates. */
+/** The window sizes that etcd's Go client grows to, so that no case waits for window updates. */
 const LIMITS: Http2Limits = {
   ...HTTP2_LIMITS_DEFAULT,
   streamWindowBytes: 4 * 1024 * 1024,
   connectionWindowBytes: 16 * 1024 * 1024,
 };
 
-/** All sockets are read on one thread, one after the other, and nothing read is kept. */
+/** One buffer is enough: sockets are read one at a time, and no data is kept after a read. */
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
 /** Buffers for messages in chunks, used again by the next call: making large ones is slow. */
@@ -52,15 +51,15 @@ function releaseBuffer(buffer: Buffer): void {
     freeBuffers.push(buffer);
 }
 
-/** A call under way: what has come of its current message. */
+/** A call in flight, with the part of its current message that has arrived. */
 class Call implements OpenStream {
   readonly caller: Caller;
   readonly #channel: Http2Channel;
   stream: Stream<Call> | undefined = undefined;
-  /** Bytes of prefix and message that came in chunks. */
+  /** The length prefix and body of a message that spans several chunks. */
   held: Buffer = EMPTY;
   heldBytes = 0;
-  /** Of a message that is discarded, or -1. */
+  /** Bytes still to skip of a discarded message, or -1. */
   discardLeft = -1;
 
   constructor(caller: Caller, channel: Http2Channel) {
@@ -96,7 +95,7 @@ export class Http2Channel implements Channel, Http2Events<Call> {
     this.#http2.start(performance.now());
   }
 
-  /** Resolves when the server's settings have come, and calls may be made. */
+  /** Resolves when the server's SETTINGS have arrived and calls can be made. */
   static connect(port: number): Promise<Http2Channel> {
     return new Promise((resolve, reject) => {
       let channel: Http2Channel | undefined;
@@ -207,7 +206,7 @@ export class Http2Channel implements Channel, Http2Events<Call> {
   onHeaders(stream: Stream<Call>, block: HeaderBlock, endStream: boolean): void {
     const call = stream.context;
     if (!endStream || call === undefined) return;
-    // The block of every OK is the same object, so what it says is worked out once.
+    // All OK trailers decode to the same header block, so cache the parsed status on it.
     const status = (block.context ??= statusOf(block)) as Status;
     this.#end(stream, call, status.code, status.text);
   }
@@ -296,7 +295,7 @@ function readLength(bytes: Buffer, at: number): number {
   return bytes.readUInt32BE(at + 1);
 }
 
-/** Counts down a message whose bytes nobody wants; returns where the next one starts. */
+/** Skips the body of a discarded message. Returns the offset of the next message. */
 function discard(call: Call, at: number, hi: number): number {
   const count = Math.min(call.discardLeft, hi - at);
   call.discardLeft -= count;
@@ -307,7 +306,7 @@ function discard(call: Call, at: number, hi: number): number {
   return at + count;
 }
 
-/** Keeps the chunks of a message until it is whole. */
+/** Buffers the chunks of a message until it is complete. */
 function hold(call: Call, chunk: Buffer, at: number, hi: number): number {
   let wanted = PREFIX_BYTES;
   if (call.heldBytes >= PREFIX_BYTES) wanted += readLength(call.held, 0);

@@ -1,13 +1,11 @@
-/** What the bench asks of a generator process, one job at a time. All of it can be sent as JSON. */
+/** The jobs that the benchmark sends to a load generator process, one at a time, as JSON. */
 import type { Figures, OperationName, RequestCounts } from "../cases.ts";
 
 interface JobBase {
   readonly port: number;
 }
 
-/**
- * Waits for the first linearizable range that succeeds; figure `restartMs`, from `startedNs` on.
- */
+/** Waits for the first successful linearizable range. Reports `restartMs`, since `startedNs`. */
 export interface AwaitReadyJob extends JobBase {
   readonly kind: "await-ready";
   /** `process.hrtime.bigint()` of any process on this machine, in decimal. */
@@ -17,7 +15,7 @@ export interface AwaitReadyJob extends JobBase {
   readonly retryMs?: number;
 }
 
-/** Stores `keys` keys by transactions of many puts; figure `loadSeconds`. */
+/** Stores `keys` keys in transactions of many puts. Reports `loadSeconds`. */
 export interface PreloadJob extends JobBase {
   readonly kind: "preload";
   readonly keys: number;
@@ -58,7 +56,7 @@ export interface WatchJob extends JobBase {
   readonly serverPids: readonly number[];
 }
 
-/** Reads all of the ordered keys in one Range after another until the time is over. */
+/** Repeatedly reads all the ordered keys in a single Range, until the time is up. */
 export interface LargeReadJob extends JobBase {
   readonly kind: "large-read";
   readonly keys: number;

@@ -1,18 +1,18 @@
-/** Keys of 8 bytes, the same from run to run, as one-byte strings and as bytes in a message. */
+/** Deterministic 8-byte keys, as latin1 strings and as bytes written into a message. */
 
 const ORDERED_PREFIX = 0x6b657973;
-/** Odd, so that multiplying by it maps the 32-bit numbers onto themselves. */
+/** Odd, so that multiplying by it permutes the 32-bit numbers. */
 const SCATTER = 0x9e3779b1;
 
 export const KEY_BYTES = 8;
 
-/** Key number `index` in byte order, all with one prefix. */
+/** Writes key number `index` of a sequence that ascends in byte order and shares one prefix. */
 export function writeOrderedKey(into: Buffer, offset: number, index: number): void {
   writeUint32(into, offset, ORDERED_PREFIX);
   writeUint32(into, offset + 4, index);
 }
 
-/** Key number `index` of a set that is spread over all keys; no two are equal. */
+/** Writes key number `index` of a sequence of distinct keys spread over the whole keyspace. */
 export function writeScatteredKey(into: Buffer, offset: number, index: number): void {
   writeUint32(into, offset, Math.imul(index + 1, SCATTER) >>> 0);
   writeUint32(into, offset + 4, index);
@@ -30,7 +30,7 @@ export function scatteredKey(index: number): string {
   return bytes.latin1Slice();
 }
 
-/** Plain stores: several times faster than Buffer's own writer for four bytes. */
+/** Writing the bytes directly is several times faster than Buffer's writeUInt32BE. */
 export function writeUint32(into: Buffer, offset: number, value: number): void {
   into[offset] = value >>> 24;
   into[offset + 1] = value >>> 16;

@@ -24,7 +24,7 @@ import { callOnce, type Channel, KV_RANGE, KV_TXN } from "./channel.ts";
 import type { WatchedRange } from "./kube-watch.ts";
 
 const prng = new Prng(1);
-/** From 1 to 2 KB. */
+/** Object values of 1 to 2 KB. */
 const VALUES = Array.from({ length: 64 }, (_, index) => prng.bytes(1_024 + 16 * index));
 const NUMBER_DIGITS = 6;
 
@@ -33,7 +33,7 @@ export class KubeResource implements WatchedRange {
   readonly rangeEnd: string;
   /** Acknowledged writes. */
   writes = 0;
-  /** Of the last acknowledged write. */
+  /** The revision of the last acknowledged write. */
   revision = 0;
   readonly #channels: readonly Channel[];
   readonly #objects = new Map<string, { revision: number; version: number }>();

@@ -18,7 +18,7 @@ import { KubeWatch } from "./kube-watch.ts";
 import { connectAll } from "./requests.ts";
 
 const RESOURCES = 60;
-/** Four of five objects belong to these, and the rest is spread over all but the events. */
+/** This many resources own 80 % of the objects. The rest go to all the others except events. */
 const BUSY_RESOURCES = 2;
 const WORKERS = 16;
 const WRITES_PER_SECOND = 750;
@@ -92,7 +92,7 @@ class KubeRun {
     await this.#paced(objects.slice(0, count / 2), ({ resource, key }) => resource.put(key));
     for (const object of objects.slice(0, PROGRESS_ROUNDS)) await this.#awaitProgress(object);
     await this.#paced(objects, ({ resource, key }) => resource.delete(key));
-    // An event is seen twice: when it is written, and when its lease expires.
+    // The watch reports a Kubernetes Event twice: when it is written, and when its lease expires.
     const wanted = this.#resources.map((each) => each.writes * (each === events ? 2 : 1));
     await this.#until("one watch event for each change", () =>
       this.#watches.every((watch, index) => watch.events === wanted[index]),

@@ -23,7 +23,7 @@ export class KubeWatch {
   events = 0;
   /** All events up to this revision have arrived. */
   revision: number;
-  /** The first thing that was wrong. */
+  /** The first error that the checks found. */
   error: Error | undefined;
   readonly #range: WatchedRange;
   readonly #stream: OpenStream;

@@ -1,4 +1,4 @@
-/** Reads a whole store in one Range after another, and drops what comes. */
+/** Repeatedly reads the whole store in a single Range, and discards the responses. */
 import { emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
 import type { Figures } from "../cases.ts";
 import { type Caller, KV_RANGE } from "./channel.ts";
@@ -6,10 +6,10 @@ import { Http2Channel } from "./http2-channel.ts";
 import type { LargeReadJob } from "./jobs.ts";
 import { orderedKey } from "./keys.ts";
 
-/** Less than this for each key means that keys were left out. */
+/** A response with fewer bytes per key is incomplete. */
 const BYTES_PER_KEY_MIN = 1_024;
 
-/** Ends after the range under way when the time is over, so that none is cut off. */
+/** When the time is up, it still waits for the Range in flight. */
 export async function runLargeRead(job: LargeReadJob): Promise<Figures> {
   const channel = await Http2Channel.connect(job.port);
   const key = orderedKey(0);

@@ -23,7 +23,7 @@ function next(operation: Operation, client = 0): Buffer {
   return Buffer.from(operation.message);
 }
 
-test("operations: put → another random key of 8 bytes each time, 256 B of value", () => {
+test("operations: each put has a new random 8-byte key and a 256-byte value", () => {
   const put = make("put");
   const first = decodePutRequest(next(put));
   const second = decodePutRequest(next(put));
@@ -42,7 +42,7 @@ test("operations: point ranges → a preloaded key, serializable only when asked
   }
 });
 
-test("operations: range of 1 000 keys → both ends patched, 1 000 apart, within the store", () => {
+test("operations: a 1 000-key range has its start and end 1 000 keys apart, within the store", () => {
   const operation = make("range-1000-keys");
   for (let time = 0; time < 100; time += 1) {
     const { key, rangeEnd, limit } = decodeRangeRequest(next(operation));
@@ -54,7 +54,7 @@ test("operations: range of 1 000 keys → both ends patched, 1 000 apart, within
   assert.equal(operation.accepts(0, Buffer.alloc(0), 0, 1000), false);
 });
 
-test("operations: page → only the full page that was asked for is accepted", () => {
+test("operations: a page request accepts only a response with the full page that it asked for", () => {
   const operation = make("page");
   const first = Buffer.from(decodeRangeRequest(next(operation)).key, "latin1").readUInt32BE(4);
   const accepts = (from: number, length: number): boolean => {
@@ -72,7 +72,7 @@ test("operations: page → only the full page that was asked for is accepted", (
   assert.equal(accepts(first + 1, PAGE_KEYS), false);
 });
 
-test("operations: mixed → a tenth of puts, to keys that the ranges read", () => {
+test("operations: the mixed load is 10 % puts, to the keys that its ranges read", () => {
   const mixed = make("mixed");
   let puts = 0;
   for (let time = 0; time < 5_000; time += 1) {
@@ -108,7 +108,7 @@ test("operations: compare-and-put → each client compares with its own last rev
   assert.equal(operation.accepts(1, bad, 0, bad.length), false);
 });
 
-test("keys: ordered and scattered → 8 bytes, all different, ordered ones in order", () => {
+test("keys: ordered and scattered keys are 8 bytes and distinct, and ordered keys ascend", () => {
   const scattered = new Set<string>();
   let prefixes = 0;
   for (let index = 0; index < 10_000; index += 1) {

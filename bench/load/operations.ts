@@ -24,16 +24,16 @@ import { KV_PUT, KV_RANGE, KV_TXN } from "./channel.ts";
 import { KEY_BYTES, orderedKey, writeOrderedKey, writeUint32 } from "./keys.ts";
 
 export interface Operation {
-  /** Of the request that `prepare` made last. */
+  /** The gRPC path of the request that `prepare` built last. */
   path: string;
   message: Uint8Array;
   /** Makes the next request of a client. */
   prepare(client: number): void;
-  /** Whether the response `bytes[lo, hi)` is what it must be. */
+  /** Whether the response in `bytes[lo, hi)` is the expected one. */
   accepts(client: number, bytes: Buffer, lo: number, hi: number): boolean;
 }
 
-/** Where a message made with PLACEHOLDER as a key has it; a key is `tag, length, bytes`. */
+/** A dummy key, used to find the key's offset in an encoded request. */
 const PLACEHOLDER = "\u00f1\u00f2\u00f3\u00f4\u00f5\u00f6\u00f7\u00f8";
 
 export function makeOperation(
@@ -63,7 +63,7 @@ export function makeOperation(
   }
 }
 
-/** Of a random key out of 2^64, or out of the first `keys` ordered ones. */
+/** Puts a random 64-bit key, or one of the first `keys` ordered keys. */
 class Put implements Operation {
   readonly path = KV_PUT;
   readonly message: Buffer;

@@ -1,4 +1,4 @@
-/** Fills a store as fast as it takes keys: transactions of 100 puts, several under way. */
+/** Fills a store as fast as possible, with concurrent transactions of 100 puts. */
 import { ByteWriter, Prng } from "#base";
 import { emptyPutRequest, encodeTxnRequest, type PutRequest, type TxnRequest } from "#wire";
 import type { Figures } from "../cases.ts";
@@ -11,7 +11,7 @@ const PUTS_PER_TXN = 100;
 const CONNECTIONS = 10;
 const LOADERS_PER_CONNECTION = 4;
 const SEED = 1;
-/** Different values, so that a store that compresses or shares them would not be flattered. */
+/** Vary the values, so that a store cannot gain from compressing or deduplicating them. */
 const VALUES = 64;
 /** A prime above any number of keys, so that multiplying by it permutes their numbers. */
 const SHUFFLE = 2_654_435_761;

@@ -1,4 +1,4 @@
-/** Asks a server that is starting until it answers. */
+/** Polls a starting server until it responds. */
 import { emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
 import type { Figures } from "../cases.ts";
 import { callOnce, KV_RANGE } from "./channel.ts";
@@ -6,7 +6,7 @@ import { Http2Channel } from "./http2-channel.ts";
 import type { AwaitReadyJob } from "./jobs.ts";
 
 const RETRY_MS = 2;
-/** An attempt that hangs (a server without a leader may hold a read) is given up after this. */
+/** The timeout of one attempt, since a server without a leader may block a read. */
 const ATTEMPT_MS = 250;
 
 export async function awaitReady(job: AwaitReadyJob): Promise<Figures> {

@@ -5,7 +5,7 @@ import { RequestRun, type RunOptions } from "./request-run.ts";
 
 const GOOD = Buffer.from([1]);
 
-/** Answers each request from the next turn of the event loop on. */
+/** Responds to each request in the next event-loop iteration. */
 function respondSoon(_client: number, caller: Caller): void {
   setImmediate(() => {
     caller.onMessage(GOOD, 0, 1);
@@ -28,7 +28,7 @@ function run(options: Partial<RunOptions>) {
   return new RequestRun(full).start();
 }
 
-test("request run: closed loop → each client has one request under way, never two", async () => {
+test("RequestRun: in a closed loop, each client has exactly one request in flight", async () => {
   const underWay = [0, 0, 0];
   let sent = 0;
   const figures = await run({
@@ -49,7 +49,7 @@ test("request run: closed loop → each client has one request under way, never 
   assert.deepEqual(underWay, [0, 0, 0]);
 });
 
-test("request run: counts → they end the run, whatever the seconds say", async () => {
+test("RequestRun: request counts, if given, end the run instead of the duration", async () => {
   let sent = 0;
   await run({
     clients: 1,
@@ -63,7 +63,7 @@ test("request run: counts → they end the run, whatever the seconds say", async
   assert.equal(sent, 25);
 });
 
-test("request run: a stream → its message ends a request, without a status", async () => {
+test("RequestRun: on a stream, a response message completes the request without a status", async () => {
   const figures = await run({
     isStream: true,
     send(_client, caller) {
@@ -74,7 +74,7 @@ test("request run: a stream → its message ends a request, without a status", a
   assert.equal(figures.failed, 0);
 });
 
-test("request run: fixed rate → as many requests as the rate says, however fast the answers", async () => {
+test("RequestRun: at a fixed rate, fast responses do not increase the number of requests", async () => {
   let sent = 0;
   let lastMs = 0;
   let longestGapMs = 0;
@@ -90,18 +90,18 @@ test("request run: fixed rate → as many requests as the rate says, however fas
       respondSoon(client, caller);
     },
   });
-  // One each millisecond; behind that by what the machine did not let the run do, and no more.
+  // One request per millisecond. The run may lag only by the longest stall of this machine.
   assert.ok(sent >= lastMs - longestGapMs - 5, `${sent} in ${lastMs} ms, gap ${longestGapMs} ms`);
 });
 
-test("request run: fixed rate and a stall → all that was due in it has waited", async () => {
+test("RequestRun: at a fixed rate, a stall counts in the latency of every request due during it", async () => {
   // One stall of 50 ms; at 1 000/s it delays 50 requests by 25 ms on average. A closed loop would
   // see it in three requests, one for each client.
   let stallEndsMs = 0;
   let sent = 0;
   const figures = await run({
     rate: 1_000,
-    // No warm-up: on a machine that stalls by itself the 60th request could still be in it.
+    // No warm-up: on a slow machine, the stall at the 60th request could fall into it.
     warmupSeconds: 0,
     seconds: 0.2,
     send(client, caller) {
@@ -119,7 +119,7 @@ test("request run: fixed rate and a stall → all that was due in it has waited"
   assert.ok((figures.mean ?? 0) > 3, `mean ${figures.mean}`);
 });
 
-test("request run: refusals and wrong answers → counted and left out, then the run gives up", async () => {
+test("RequestRun: errors and wrong responses count as failed, and too many abort the run", async () => {
   let sent = 0;
   const figures = await run({
     send(client, caller) {

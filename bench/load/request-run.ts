@@ -11,20 +11,20 @@ import { readStolenMs, sumCpuMicros } from "../process-stats.ts";
 import type { Figures, RequestCounts } from "../cases.ts";
 import type { Caller } from "./channel.ts";
 
-/** The steps of the fixed rate. */
+/** How often due requests are sent in fixed-rate mode. */
 const RATE_TICK_MS = 1;
-/** A closed loop looks at the clock at each answer; without any, this often. */
+/** A closed loop checks the clock at each response, and this often if none arrives. */
 const CLOSED_TICK_MS = 50;
 const FAILED_MAX = 1_000;
-/** What a run waits for its last answers. */
+/** How long a run waits for its outstanding responses. */
 const DRAIN_MS = 10_000;
 
 export interface RunOptions {
   readonly clients: number;
-  /** Sends the next request of a client; its answer comes by `onMessage` and `onEnd`. */
+  /** Sends a client's next request. The response arrives through `onMessage` and `onEnd`. */
   readonly send: (client: number, caller: Caller) => void;
   readonly accepts: (client: number, bytes: Buffer, lo: number, hi: number) => boolean;
-  /** A stream's answer ends at its message; a unary call's at its end. */
+  /** On a stream, a request completes with its response message; otherwise, with the status. */
   readonly isStream: boolean;
   readonly warmupSeconds: number;
   readonly seconds: number;
@@ -92,7 +92,7 @@ export class RequestRun {
     });
   }
 
-  /** Resolves after the last answer. Rejects when requests fail again and again. */
+  /** Resolves after the last response. Rejects if too many requests fail. */
   start(): Promise<Figures> {
     const nowMs = performance.now();
     this.#originMs = nowMs;

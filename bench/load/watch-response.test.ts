@@ -24,7 +24,7 @@ function read(bytes: Uint8Array, lo = 0, hi = bytes.length) {
   return summary;
 }
 
-test("watch response: events of any size, in the middle of a buffer → counted", () => {
+test("readWatchResponse: counts events of any size, at any offset in a buffer", () => {
   const kv = marshalKeyValue({
     key: "k",
     createRevision: 1,
@@ -39,7 +39,7 @@ test("watch response: events of any size, in the middle of a buffer → counted"
   assert.deepEqual(read(bytes, 2, bytes.length - 1), counted);
 });
 
-test("watch response: created and canceled → told, without events", () => {
+test("readWatchResponse: reports created and canceled responses, which have no events", () => {
   assert.deepEqual(read(response({ created: true })), {
     created: true,
     canceled: false,
@@ -49,7 +49,7 @@ test("watch response: created and canceled → told, without events", () => {
   assert.deepEqual(read(canceled), { created: false, canceled: true, events: 0 });
 });
 
-test("watch response: cut off anywhere inside a field → an error, never a wrong count", () => {
+test("readWatchResponse: a message truncated inside a field → an error, never a wrong count", () => {
   const bytes = response({ created: true, compactRevision: 300, cancelReason: "why" });
   let refused = 0;
   for (let length = 0; length < bytes.length; length += 1) {
@@ -60,6 +60,6 @@ test("watch response: cut off anywhere inside a field → an error, never a wron
       refused += 1;
     }
   }
-  // Cuts between two fields are whole messages.
+  // A cut between two fields leaves a valid message.
   assert.ok(refused >= bytes.length - 8, `${refused} of ${bytes.length}`);
 });

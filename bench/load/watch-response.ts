@@ -9,7 +9,7 @@ export interface WatchSummary {
   events: number;
 }
 
-/** One for all: a response is read and used before the next one comes. */
+/** Shared by all callers: each response is used before the next one is read. */
 export const watchSummary: WatchSummary = { created: false, canceled: false, events: 0 };
 
 /** Reads `bytes[lo, hi)` into `summary`. Throws RangeError when it is not a protobuf message. */

@@ -1,10 +1,9 @@
 /**
- * One writer and many watchers of one key. The writer puts, waits until all watchers together have
- * had as many events as it allows to be missing, and puts again; what counts are events delivered.
+ * Measures watch event delivery, with one writer and many watchers of one key. The writer stays at
+ * most `aheadMax` puts ahead of the watchers.
  *
- * With `aheadMax` 1 each put is on its way to all watchers before the next one is made: that
- * measures the fan-out of single events. A larger one lets a server join several events in one
- * message to a watcher that lags.
+ * With `aheadMax` 1, each put reaches all watchers before the next is made, which measures the
+ * fan-out of single events. A larger value lets the server batch events for a watcher that lags.
  */
 import { emptyPutRequest, encodePutRequest, encodeWatchRequest, marshal } from "#wire";
 import { type Figures, WATCH_VALUE_BYTES } from "../cases.ts";
@@ -42,7 +41,7 @@ class WatchRun {
   #onCreated: () => void = () => {};
   #puts = 0;
   #isPutUnderWay = false;
-  /** Of puts whose events have not all come, oldest first. */
+  /** The send times of puts whose events have not all arrived, oldest first. */
   readonly #putMs: number[] = [];
   #putsDelivered = 0;
   #delivered = 0;

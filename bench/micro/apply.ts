@@ -1,6 +1,6 @@
 /**
- * What applying a put costs beyond the store: the same puts through the machine and straight into
- * a store that does nothing, and into the real one on a backend that drops the rows.
+ * The overhead of applying a put. Runs the same puts through the state machine and directly, on a
+ * no-op store and on the real store with a backend that discards rows.
  *
  * Run: node bench/micro/apply.ts
  */

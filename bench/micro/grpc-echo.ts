@@ -28,7 +28,7 @@ function cpuMicros(): number {
   return user + system;
 }
 
-/** Serves until the parent lets go of it; answers each line on stdin with `cpu requests`. */
+/** Serves until the parent closes stdin, and replies to each line on it with `cpu requests`. */
 async function serve(): Promise<void> {
   const methods = new Map<string, Method>([
     [PATH, { kind: "unary", handle: (call, request) => call.respond(request) }],

@@ -32,13 +32,13 @@ function keyOf(at: number): string {
   }
 }
 
-/** Keys one behind the other. */
+/** The keys, concatenated in one buffer. */
 function bufferOf(indexes: Iterable<number>, suffix: string): { bytes: Buffer; size: number } {
   const keys = Array.from(indexes, (at) => keyOf(at) + suffix);
   return { bytes: Buffer.from(keys.join(""), "latin1"), size: (keys[0] as string).length };
 }
 
-/** Of the heap and of typed memory. */
+/** Memory in use on the heap and in typed arrays. */
 function heldBytes(): number {
   globalThis.gc?.();
   const { heapUsed, arrayBuffers } = process.memoryUsage();

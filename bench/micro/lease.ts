@@ -8,7 +8,7 @@ import { openLessor } from "#lease";
 
 const COUNT = 100_000;
 
-/** Rows cost what the backend takes; here they are dropped. */
+/** Discards rows, to leave the backend's cost out of the measurement. */
 class NoBackend extends MemoryBackend {
   override put(): number {
     return 0;

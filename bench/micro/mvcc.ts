@@ -36,14 +36,14 @@ function report(name: string, figure: string): void {
   console.log(`${name.padEnd(44)} ${figure}`);
 }
 
-/** Lets the loop turn and notes how long it could not. */
+/** Yields to the event loop, and records the longest time that it was blocked. */
 async function turn(): Promise<void> {
   longestMs = Math.max(longestMs, performance.now() - lastTurn);
   await yieldToLoop();
   lastTurn = performance.now();
 }
 
-/** CPU time of this thread: what other processes do in the meantime does not count. */
+/** CPU time of this thread, which other processes do not affect. */
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;
@@ -68,7 +68,7 @@ async function puts(store: Store, backend: Backend, keys: readonly string[]): Pr
     }
     spentMs += cpuMs() - cpu;
     await turn();
-    // A member would push back; here the writer only must not fall behind for ever.
+    // In place of a member's back-pressure, limit how far the backend's writer falls behind.
     if (backend.overlayBytes > 64 * 1024 * 1024) await backend.commit();
   }
   return (spentMs * 1000) / keys.length;

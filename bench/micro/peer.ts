@@ -1,11 +1,11 @@
 /**
- * What members cost each other: two processes with the real transport on loopback, and the CPU that
- * each spent per message. `node bench/micro/peer.ts [seconds]`.
+ * The CPU cost of a peer message, between two processes with the real transport on loopback.
+ * Run: node bench/micro/peer.ts [seconds]
  *
- * echo:   one heartbeat there, one answer back, then the next: the cost of a lone message.
- * append: one append of one entry there, one answer back.
- * batch:  64 appends of one entry in one turn there, one answer to each back.
- * large:  appends of 1 MiB there, one answer back, four under way.
+ * echo:   one heartbeat and its response at a time, for the cost of a single message.
+ * append: one append of one entry and its response at a time.
+ * batch:  64 appends of one entry per event-loop iteration, each with a response.
+ * large:  appends of 1 MiB, four in flight.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -41,7 +41,7 @@ function cpuMicros(): number {
   return user + system;
 }
 
-/** Only what the bench touches; the rest of a member is never asked for. */
+/** A stub with only the methods that this benchmark calls. */
 function handlerOf(id: bigint, onMessage: (message: Message) => void): PeerHandler {
   const handler: Partial<PeerHandler> & Pick<PeerHandler, "id"> = {
     id,
@@ -83,7 +83,7 @@ async function open(id: bigint, onMessage: (message: Message) => void) {
   return { url, peers };
 }
 
-/** Answers each message; on stdin: the leader's URL, then a line for each look at its CPU. */
+/** Responds to each message. Reads the leader's URL from stdin, then reports CPU time per line. */
 async function follow(): Promise<void> {
   const own: { peers?: Peers } = {};
   const { peers, url } = await open(FOLLOWER, (message) => {
@@ -108,9 +108,9 @@ async function follow(): Promise<void> {
 
 interface Case {
   readonly name: string;
-  /** Messages sent in one turn. */
+  /** Messages sent in one event-loop iteration. */
   readonly batch: number;
-  /** Turns under way. */
+  /** Batches in flight. */
   readonly inFlight: number;
   readonly entryBytes: number;
 }

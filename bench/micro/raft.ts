@@ -1,6 +1,6 @@
 /**
- * What consensus itself costs: three members in one thread, storage in memory, messages handed over
- * as objects. From a proposal on the leader to the entry given out for applying on all three.
+ * The cost of Raft alone: three members in one thread, with in-memory storage and unencoded
+ * messages. Measures from a proposal on the leader until all three can apply the entry.
  *
  * Run: node bench/micro/raft.ts
  */
@@ -33,7 +33,7 @@ function start(): Map<bigint, Member> {
   return members;
 }
 
-/** Returns how many entries were given out. */
+/** Runs the members until they are idle. Returns how many committed entries they returned. */
 function settle(members: ReadonlyMap<bigint, Member>): number {
   let applied = 0;
   let messages: Message[] = [];

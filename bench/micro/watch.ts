@@ -1,6 +1,6 @@
 /**
- * What one event costs to hand to one more watcher, without the socket: the hub's part of the
- * fan-out, and with the prefix that an edge writes in front of the shared bytes.
+ * The cost of delivering an event to one more watcher, without the socket: the hub's fan-out alone,
+ * and with the response header that the API layer writes before the shared bytes.
  *
  * Run: node bench/micro/watch.ts
  */
@@ -51,7 +51,7 @@ class CountingSink implements WatchSink {
   }
 }
 
-/** Writes what an edge writes: the head of the response, and the shared bytes behind it. */
+/** Encodes like the API layer: the response header, followed by the shared event bytes. */
 class EncodingSink extends CountingSink {
   readonly #writer = new ByteWriter(64 * 1024);
   #revision = -1;

@@ -68,7 +68,7 @@ const KINDS: Readonly<Record<string, Acquire>> = {
 };
 
 for (const [kind, acquire] of Object.entries(KINDS)) {
-  test(`${kind}: a withdrawal times out and arrives after the next grant → the key stays`, async (t) => {
+  test(`${kind}: a waiter's delete times out and arrives after its next acquisition → the lock key stays`, async (t) => {
     const { client, end, settle, queued, delayNext } = await open(t);
     const [one, two] = await end(Promise.all([client.session(), client.session()]));
     const release = await end(acquire(client, one));
@@ -97,7 +97,7 @@ for (const [kind, acquire] of Object.entries(KINDS)) {
     assert.equal(await queued(), 1);
   });
 
-  test(`${kind}: the response to the join is lost → the key is removed`, async (t) => {
+  test(`${kind}: the response to a lock request is lost → its key is removed`, async (t) => {
     const { client, end, queued, delayNext } = await open(t);
     const session = await end(client.session());
     delayNext(true);

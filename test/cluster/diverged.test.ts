@@ -32,7 +32,7 @@ async function diverged() {
   return { cluster, intact, others, restart };
 }
 
-test("diverged: the command that keeps the intact member's data works", async () => {
+test("diverged cluster: the suggested command to keep the intact member's data works", async () => {
   const { cluster, intact, others, restart } = await diverged();
   for (const node of others) node.crash();
   await restart(intact, { forceNewCluster: true });
@@ -40,7 +40,7 @@ test("diverged: the command that keeps the intact member's data works", async ()
   await cluster.close();
 });
 
-test("diverged: the command that keeps the others' data works", async () => {
+test("diverged cluster: the suggested command to keep the other members' data works", async () => {
   const { cluster, intact, others, restart } = await diverged();
   const { id } = intact;
   await restart(others[1], { acceptsRollback: true });
@@ -87,7 +87,7 @@ async function outgrown(seed: number, hasWatermarks = true) {
 
 const stateOf = ({ running }: ClusterNode) => running.findings()[0]?.state;
 
-test("rollback of a majority: it has outgrown the intact member → all stop, and that member's data can be kept", async () => {
+test("rollback of a majority: it writes past the intact member's log → all stop, and that member's data can be kept", async () => {
   const { cluster, intact, others, restart } = await outgrown(3);
   assert.deepEqual(others.map(stateOf), ["rolled-back-forked", "rolled-back-forked"]);
   for (const node of others) node.crash();

@@ -72,7 +72,7 @@ async function probedDuringDelete(cluster: Cluster, node: ClusterNode): Promise<
   return events;
 }
 
-test("a probe during a sliced delete → passes before its end, unless the member is replaying", async () => {
+test("a readiness probe during a sliced delete → passes before the delete ends, unless the member is replaying", async () => {
   const cluster = await Cluster.start({ seed: 33, size: 1, settings: { applySliceUnits: 2 } });
   const node = await cluster.untilLeader();
   for (let at = 0; at < KEYS; at += 1) await cluster.put(`k${at}`, "v");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { History } from "./linearizability.ts";
 
-test("linearizability: reads of what was written last → no fault", () => {
+test("linearizability: reads of the latest write → no violation", () => {
   const history = new History();
   const first = history.call("write", "a", "1");
   const early = history.call("read", "a");
@@ -13,7 +13,7 @@ test("linearizability: reads of what was written last → no fault", () => {
   assert.deepEqual(history.faults(), []);
 });
 
-test("linearizability: a read of what was overwritten before it began → fault", () => {
+test("linearizability: a read returns a value overwritten before it began → a violation", () => {
   const history = new History();
   for (const value of ["1", "2"]) history.answered(history.call("write", "a", value));
   history.answered(history.call("write", "b", "1"));
@@ -32,7 +32,7 @@ test("linearizability: a write with an unknown outcome → may appear late or ne
   assert.deepEqual(history.faults(), ["a"]);
 });
 
-test("linearizability: concurrent reads that see two writes in different orders → fault", () => {
+test("linearizability: concurrent reads that see two writes in different orders → a violation", () => {
   const history = new History();
   const writes = ["1", "2"].map((value) => history.call("write", "a", value));
   for (const value of ["1", "2", "1"]) history.answered(history.call("read", "a"), value);

@@ -38,7 +38,7 @@ async function assertReplicated(cluster: Cluster, writer: ClusterMember, name: s
 }
 
 for (const series of SWAPPED_SERIES) {
-  test(`alarm of one member: etcd ${series} follows by log, snapshot or export → it keeps every write`, {
+  test(`member-scoped alarm: etcd ${series} receives it by log, snapshot or export → it still applies every write`, {
     skip: etcdBinaries(series).skip,
   }, async (t) => {
     const flags = ["--strict-reconfig-check=false"];

@@ -60,7 +60,7 @@ describe("console", { skip: SKIP }, () => {
     await cluster?.dispose();
   });
 
-  test("an empty store says so, and keys appear while the page is open", async () => {
+  test("console: shows an empty store as such, and new keys appear without a reload", async () => {
     await page.goto(`${url}/keys`);
     await see("The store is empty");
     await client.kv.put("app/config", '{"replicas":3,"image":"shop:1.4"}');
@@ -68,7 +68,7 @@ describe("console", { skip: SKIP }, () => {
     await see("2 keys", ".row");
   });
 
-  test("the keyboard reaches a key, whose value and history follow changes", async () => {
+  test("console: a key can be selected by keyboard, and its value and history update live", async () => {
     await page.getByLabel("Prefix").first().fill("app/");
     await page.keyboard.press("Enter");
     await page.locator(".row", { hasText: "db/" }).focus();
@@ -86,7 +86,7 @@ describe("console", { skip: SKIP }, () => {
     await see("1 key", ".browser > section > header");
   });
 
-  test("an edit shows its diff and loses to a concurrent write; a revert restores", async () => {
+  test("console: an edit shows its diff and fails after a concurrent write; a revert restores the value", async () => {
     await page.goto(`${url}/keys?prefix=app/&key=app/config`);
     const edit = async (value: string) => {
       await press("Edit");
@@ -112,7 +112,7 @@ describe("console", { skip: SKIP }, () => {
     assert.equal(await stored("app/config"), "theirs");
   });
 
-  test("a secret does not reach the browser until it is asked for", async () => {
+  test("console: a secret is not sent to the browser until the user asks for it", async () => {
     const response = page.waitForResponse("**/api/key");
     await page.goto(`${url}/keys?prefix=app/db/&key=app/db/password`);
     assert.doesNotMatch(await (await response).text(), /hunter2/);
@@ -120,7 +120,7 @@ describe("console", { skip: SKIP }, () => {
     await see("hunter2", ".value");
   });
 
-  test("markup, control characters and binary data stay text", async () => {
+  test("console: markup, control characters and binary data are shown as plain text", async () => {
     const markup = '<img src=x onerror="document.title=1">';
     await client.kv.put(`odd/${markup}&key=%41#`, `<script>document.title=1</script>${markup}`);
     await client.kv.put("odd/\u202egpj.exe", "");
@@ -135,7 +135,7 @@ describe("console", { skip: SKIP }, () => {
     await see(/Kubernetes v1 Pod\s+1: "web"/, ".value");
   });
 
-  test("deleting a prefix shows the count, and spares keys that it did not count", async () => {
+  test("console: deleting a prefix shows the key count, and never deletes keys written after it", async () => {
     await press("Delete prefix");
     await see("This deletes 3 keys");
     await client.kv.put("odd/late", "");
@@ -148,7 +148,7 @@ describe("console", { skip: SKIP }, () => {
     assert.equal(await stored("app/config"), "theirs");
   });
 
-  test("a long level scrolls to its end and back with a bounded number of rows", async () => {
+  test("console: a long key list scrolls to its end and back with a bounded number of rows", async () => {
     for (let hundred = 10; hundred < 16; hundred += 1) {
       const success = Array.from({ length: 100 }, (_, at) =>
         op.put(`jobs/${hundred * 100 + at}`, "x"),
@@ -170,13 +170,13 @@ describe("console", { skip: SKIP }, () => {
     await see("1000", ".rows");
   });
 
-  test("usage sums up each prefix", async () => {
+  test("console: the usage view sums up each prefix", async () => {
     await follow("Usage");
     await see(/^jobs\/\s*600\s*6\.0 kB\s*600$/, "table");
     await inspect(page, "usage");
   });
 
-  test("a compacted revision has its own state", async () => {
+  test("console: a compacted revision is shown as compacted", async () => {
     await client.kv.compact((await client.kv.get("x")).header.revision);
     await page.goto(`${url}/keys?rev=2`);
     await see("Revision compacted");
@@ -184,7 +184,7 @@ describe("console", { skip: SKIP }, () => {
     await see("Earlier versions have been compacted");
   });
 
-  test("leases show a lock's holder and its waiters", async () => {
+  test("console: the leases view shows a lock's holder and its waiters", async () => {
     for (const id of [0xb2n, 0xa1n]) {
       await client.lease.grant(3_600, { id });
       await client.kv.put(`deploy/${id.toString(16)}`, "", { lease: id });
@@ -194,7 +194,7 @@ describe("console", { skip: SKIP }, () => {
     await inspect(page, "leases");
   });
 
-  test("guards show a switchover's progress", async () => {
+  test("console: the guards view shows a switchover's progress", async () => {
     const register = (name: string, revision: number) => {
       const guard = { name, key: "app/config", isPrefix: false, method: "watch", state: "running" };
       const timing = { maxStaleMs: 5_000, stopMs: 1_000, ignoresChanges: false, revision };
@@ -210,7 +210,7 @@ describe("console", { skip: SKIP }, () => {
     await see("2 of 2 guards confirmed");
   });
 
-  test("subnets list flannel's leases", async () => {
+  test("console: the subnets view lists flannel's leases", async () => {
     const config = { Network: "10.244.0.0/16", Backend: { Type: "host-gw" } };
     await client.kv.put("/coreos.com/network/config", JSON.stringify(config));
     const lease = JSON.stringify({ PublicIP: "192.0.2.7", BackendType: "host-gw" });
@@ -220,7 +220,7 @@ describe("console", { skip: SKIP }, () => {
     await inspect(page, "subnets");
   });
 
-  test("the fleet is hidden without agents, and shows a status that it is given", async () => {
+  test("console: the fleet view is hidden without agents, and otherwise shows the fleet's status", async () => {
     assert.equal(await page.getByRole("link", { name: "Fleet" }).count(), 0);
     await page.goto(`${url}/fleet`);
     await see("No fleet");
@@ -234,7 +234,7 @@ describe("console", { skip: SKIP }, () => {
     await page.unrouteAll();
   });
 
-  test("the cluster view moves the leader, and follows the death of the next", async () => {
+  test("console: the cluster view transfers leadership, and updates when the new leader dies", async () => {
     await follow("Cluster");
     await see("The cluster is healthy and can tolerate 1 member failure.");
     await inspect(page, "cluster");
@@ -256,7 +256,7 @@ describe("console", { skip: SKIP }, () => {
     await inspect(page, "events");
   });
 
-  test("a login passes through to the cluster's users and their permissions", async () => {
+  test("console: a login uses the cluster's users and their permissions", async () => {
     const login = async (password: string) => {
       await page.getByLabel("User").fill("ann");
       await page.getByLabel("Password").fill(password);

@@ -178,7 +178,7 @@ function mutated(row: Row, prng: Prng): Buffer {
   return bytes;
 }
 
-test("tables: every message → the fields of its .proto, by name, number and kind, in order", () => {
+test("codec tables: every message has the fields of its .proto, by name, number, kind and order", () => {
   for (const [typeName, table] of TABLES) {
     const fields = Object.entries(table.fields).map(([name, [number, kind, many]]) => {
       const shown = typeof kind === "object" ? kind.typeName : kind;
@@ -195,7 +195,7 @@ test("tables: every message → the fields of its .proto, by name, number and ki
   }
 });
 
-test("tables: a map → the generated codec's bytes, and back", () => {
+test("codec tables: a map encodes to the generated codec's bytes, and round-trips", () => {
   const table = TABLES.get("grpc.health.v1.HealthListResponse");
   assert.ok(table !== undefined);
   const schema = generatedOf(table.typeName);
@@ -213,7 +213,7 @@ test("tables: a map → the generated codec's bytes, and back", () => {
 });
 
 for (const row of [...ROWS, ...COLD_ROWS]) {
-  test(`${row.name}: any value → the generated codec's bytes, and back`, () => {
+  test(`${row.name}: any value encodes to the generated codec's bytes, and round-trips`, () => {
     const prng = new Prng(SEED);
     for (let run = 0; run < PROP_RUNS; run += 1) {
       const value = row.make(prng);

@@ -97,7 +97,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     }
   });
 
-  test("a lease with a foreign key → not listed, read, renewed, extended or revoked (LE-12)", async () => {
+  test("a lease with a key that the user may not access → not listed, read, renewed, extended or revoked (LE-12)", async () => {
     const attach = { key: bytes("ann/x"), lease: 7n };
     for (const sent of [
       request(METHODS.leaseTimeToLive, { id: 7n, keys: true }),

@@ -264,16 +264,26 @@ describe("backups", () => {
     await server.says(/cannot archive the WAL.*ENOSPC/);
     const { revision } = await loaded.stop();
     const skip = !IS_LONG && "in the long suite";
-    await t.test("with space again, the retry after 15 s catches up", { skip }, async () => {
-      rmSync(join(location, "filler"));
-      await poll(
-        "made up for",
-        () => Math.max(...revisionsOf(location, "log")) >= revision,
-        40_000,
-      );
-      const found = await restored(join(root, "state"), "--from", location, "--bump-revision", "0");
-      assert.deepEqual(found, await hashOf(server.address, 0));
-    });
+    await t.test(
+      "backups: once the location has space again, the retry after 15 s catches up",
+      { skip },
+      async () => {
+        rmSync(join(location, "filler"));
+        await poll(
+          "made up for",
+          () => Math.max(...revisionsOf(location, "log")) >= revision,
+          40_000,
+        );
+        const found = await restored(
+          join(root, "state"),
+          "--from",
+          location,
+          "--bump-revision",
+          "0",
+        );
+        assert.deepEqual(found, await hashOf(server.address, 0));
+      },
+    );
   });
 
   test("backups: a location that hangs → no write waits for it", {

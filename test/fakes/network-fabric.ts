@@ -16,7 +16,7 @@ export interface LinkConditions {
   readonly snapshotBreakRate: number;
 }
 
-/** What became of a message. */
+/** The outcome of sending a message. */
 export type NetworkFate = "sent" | "delivered" | "lost" | "refused";
 
 export interface OpenEndpointOptions {

@@ -36,7 +36,7 @@ interface Parcel {
   readonly source: SnapshotSource;
 }
 
-/** Whether it failed. */
+/** Resolves to true if the transfer failed. */
 async function send(network: NetworkFabric, from: Endpoint, parcel: Parcel): Promise<boolean> {
   for (let attempt = 1; attempt <= ATTEMPTS_MAX && from.isListening; attempt += 1) {
     const outcome = await attemptOnce(network, from, parcel).catch(() => "broken");

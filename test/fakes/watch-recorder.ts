@@ -65,7 +65,7 @@ export class WatchRecorder {
     return this.#take({ kind: "progress", watchId, revision });
   }
 
-  /** What came since the last call. */
+  /** Returns the responses recorded since the last call. */
   take(): Recorded[] {
     return this.log.splice(0);
   }

@@ -112,21 +112,24 @@ test("fleet: three members on four hosts heal after every kind of failure", asyn
     assert.equal((await reader.kv.get("kept")).kvs[0]?.value.toString(), "1");
   };
 
-  await t.test("all hosts are power-cycled, and one comes back with another address", async () => {
-    await Promise.all(fleet.hosts.map((host) => host.kill()));
-    const moved = fleet.host(withRole(status, "voter")[0]);
-    moved.ports = { ...moved.ports, peer: await freePort() };
-    for (const host of fleet.hosts) host.start();
-    status = await fleet.settled(3, 1);
-    assert.deepEqual(status.cluster, cluster);
-    assert.deepEqual(status.hosts.find(({ name }) => name === moved.name)?.peerUrls, [
-      moved.peerUrl,
-    ]);
-    await assertKept();
-  });
+  await t.test(
+    "fleet: recovers when all hosts are power-cycled and one returns with another address",
+    async () => {
+      await Promise.all(fleet.hosts.map((host) => host.kill()));
+      const moved = fleet.host(withRole(status, "voter")[0]);
+      moved.ports = { ...moved.ports, peer: await freePort() };
+      for (const host of fleet.hosts) host.start();
+      status = await fleet.settled(3, 1);
+      assert.deepEqual(status.cluster, cluster);
+      assert.deepEqual(status.hosts.find(({ name }) => name === moved.name)?.peerUrls, [
+        moved.peerUrl,
+      ]);
+      await assertKept();
+    },
+  );
 
   await t.test(
-    "two hosts are lost in turn, and come back: one with its disk, one wiped",
+    "fleet: recovers when two hosts are lost in turn and return, one with its disk and one wiped",
     async (t) => {
       const load = new Load(t, fleet, "load");
       const first = fleet.host(status.leader);
@@ -150,7 +153,7 @@ test("fleet: three members on four hosts heal after every kind of failure", asyn
   );
 
   await t.test(
-    "all members but one are lost, and one command brings the service back",
+    "fleet: one command restores service after all members but one are lost",
     async () => {
       const [survivor, returning, replaced] = withRole(status, "leader", "voter").map((name) =>
         fleet.host(name),

@@ -7,7 +7,7 @@ import { FAULTS } from "./sim-world.ts";
 
 const SEEDS = process.env["LONG_SUITE"] === "1" ? 1_000 : 20;
 
-test("fleet simulation: one cluster, one change at a time, a quorum with data, and convergence", async () => {
+test("fleet simulation: keeps one cluster and a quorum with data, changes one member at a time, and converges", async () => {
   const args = [join(import.meta.dirname, "sim-main.ts"), "1", String(SEEDS)];
   const { code, stdout, stderr } = await run(process.execPath, args, { deadlineMs: 5_000_000 });
   assert.equal(code, 0, stderr);

@@ -15,9 +15,12 @@ test("fleet: hosts without a member", async (t) => {
   standby.start({ flags: ["--auto-tls", `--listen-client-urls=${urls}`] });
   await poll("the standby listens", async () => (await standby.page("/livez")).status === 200);
 
-  await t.test("a host without a cluster does not guess the version", async () => {
-    await assert.rejects(http(`${standby.url}/version`));
-  });
+  await t.test(
+    "standby: /version does not guess the cluster version before the host has a cluster",
+    async () => {
+      await assert.rejects(http(`${standby.url}/version`));
+    },
+  );
 
   voter.start({ flags: ["--bootstrap-expect=1"] });
   await fleet.settled(1, 1);
@@ -49,26 +52,29 @@ test("fleet: hosts without a member", async (t) => {
     assert.equal(alpnProtocol, "http/1.1");
   });
 
-  await t.test("a clone gives up its copy of the data, is named, and blocks a drain", async () => {
-    await Promise.all([standby.destroy(), voter.server?.stop()]);
-    cpSync(voter.directory, standby.directory, { recursive: true });
-    voter.start();
-    await fleet.settled(1);
-    standby.start({ flags: ["--host-id=id-h1"] });
-    const named = /h1 \(\S+\) and h2 \(\S+\) have the same host id/;
-    await voter.server?.says(named);
-    const { hosts } = await fleet.until("the clone is empty", (status) =>
-      status.hosts.some(({ setAside }) => setAside.at(-1)?.endsWith("-copy")),
-    );
-    assert.deepEqual(
-      hosts.map(({ role, note }) => [role, named.test(note ?? "")]),
-      [
-        ["leader", true],
-        ["waiting", true],
-      ],
-    );
-    const { code, stderr } = await ctl([fleet.endpoints, "fleet", "drain", "h2"]);
-    assert.equal(code, 1);
-    assert.match(stderr, named);
-  });
+  await t.test(
+    "clone: a cloned host gives up its copy of the data, is reported, and blocks a drain",
+    async () => {
+      await Promise.all([standby.destroy(), voter.server?.stop()]);
+      cpSync(voter.directory, standby.directory, { recursive: true });
+      voter.start();
+      await fleet.settled(1);
+      standby.start({ flags: ["--host-id=id-h1"] });
+      const named = /h1 \(\S+\) and h2 \(\S+\) have the same host id/;
+      await voter.server?.says(named);
+      const { hosts } = await fleet.until("the clone is empty", (status) =>
+        status.hosts.some(({ setAside }) => setAside.at(-1)?.endsWith("-copy")),
+      );
+      assert.deepEqual(
+        hosts.map(({ role, note }) => [role, named.test(note ?? "")]),
+        [
+          ["leader", true],
+          ["waiting", true],
+        ],
+      );
+      const { code, stderr } = await ctl([fleet.endpoints, "fleet", "drain", "h2"]);
+      assert.equal(code, 1);
+      assert.match(stderr, named);
+    },
+  );
 });

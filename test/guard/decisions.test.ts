@@ -36,7 +36,7 @@ function world(hasIncarnation = true) {
 }
 
 for (const method of ["quorum", "heartbeat"] as const) {
-  test(`${method}: a cut stops the command within the bound, and the heal restarts it`, async () => {
+  test(`guard, ${method}: a partition stops the command within the bound, and it restarts afterwards`, async () => {
     const { time, host, guard } = world();
     startBeater(host(), "beat", 200);
     const one = guard({ method });
@@ -51,7 +51,7 @@ for (const method of ["quorum", "heartbeat"] as const) {
     assert.equal(one.value, "dc1");
   });
 
-  test(`${method}: clock steps change nothing, and a pause counts as age`, async () => {
+  test(`guard, ${method}: wall clock steps have no effect, and a pause counts toward staleness`, async () => {
     const { time, host, guard } = world();
     const writer = host();
     startBeater(writer, "beat", 200);
@@ -71,7 +71,7 @@ for (const method of ["quorum", "heartbeat"] as const) {
   });
 }
 
-test("quorum: age counts from when the read was sent", async () => {
+test("guard, quorum: the configuration's age counts from when the read was sent", async () => {
   const { time, guard } = world();
   const one = guard();
   await time.run(1_000);
@@ -86,7 +86,7 @@ test("quorum: age counts from when the read was sent", async () => {
   assert.ok(youngestMs > 50, `the age fell to ${youngestMs} ms on a slow link`);
 });
 
-test("heartbeat: a member that lags steadily by 30 s is stale, also at the start", async () => {
+test("guard, heartbeat: a member that steadily lags by 30 s counts as stale, even at startup", async () => {
   const { time, host, guard } = world();
   startBeater(host(), "beat", 200);
   const running = guard({ method: "heartbeat" });
@@ -107,7 +107,7 @@ test("heartbeat: a member that lags steadily by 30 s is stale, also at the start
   assert.deepEqual([late.supervisor.starts, late.outcome?.exitCode], [0, 75]);
 });
 
-test("heartbeat: it needs far fewer quorum round trips than the quorum method", async () => {
+test("guard, heartbeat: needs far fewer quorum round trips than the quorum method", async () => {
   const { time, host, guard } = world();
   startBeater(host(), "beat", 200);
   const [quorum, heartbeat] = [guard(), guard({ method: "heartbeat" })];
@@ -115,7 +115,7 @@ test("heartbeat: it needs far fewer quorum round trips than the quorum method", 
   assert.ok(heartbeat.host.quorumRequests * 4 < quorum.host.quorumRequests);
 });
 
-test("heartbeat: a standby takes over, and without a writer the stall is named", async () => {
+test("guard, heartbeat: a standby writer takes over, and a missing writer is reported as the cause", async () => {
   const { time, host, guard } = world();
   const first = startBeater(host(), "first", 200);
   await time.run(1_000);
@@ -159,7 +159,7 @@ test("lock: a guard whose condition is false does not keep the lock from the oth
   assert.ok((two?.token as number) > token);
 });
 
-test("switch: a new store is waited out once; guards that have run for 30 s spare that", async () => {
+test("guard switch: on a new store, waits once for erased guards, unless guards have run for 30 s", async () => {
   const fresh = world();
   assert.ok((await fresh.switchTo("dc2")) >= 30_000);
   assert.ok((await fresh.switchTo("dc1")) < 500);
@@ -169,13 +169,13 @@ test("switch: a new store is waited out once; guards that have run for 30 s spar
   assert.ok((await switchTo("dc2")) < 500);
 });
 
-test("switch: without incarnations, it always waits for forgotten guards", async () => {
+test("guard switch: if the server reports no incarnation, always waits for guards that a wipe may have erased", async () => {
   const { switchTo } = world(false);
   await switchTo("dc2");
   assert.ok((await switchTo("dc1")) >= 30_000);
 });
 
-test("switch: a cut-off guard that a wipe erased is waited out", async () => {
+test("guard switch: waits until a partitioned guard, whose registration was wiped, must have stopped", async () => {
   const { time, store, guard, switchTo } = world();
   const one = guard({ maxStaleMs: 10_000, stopMs: 15_000 });
   await time.run(40_000);
@@ -185,7 +185,7 @@ test("switch: a cut-off guard that a wipe erased is waited out", async () => {
   assert.equal(one.value, undefined);
 });
 
-test("switch: guards of other keys do not delay it, and one that ignores changes does", async () => {
+test("guard switch: is not delayed by guards of other keys, but is by a guard that ignores changes", async () => {
   const { time, store, guard, switchTo } = world();
   store.put("/other", "x");
   const other = guard({ key: "/other" });

@@ -57,7 +57,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     return result;
   }
 
-  test("run: the command gets environment and file, and its exit code passes through", async () => {
+  test("guard run: the command gets its variables and configuration file, and its exit code is passed on", async () => {
     await client.kv.put("/app/db-host", '{"role":"primary"}');
     const { header } = await client.kv.put("/app/blob", Buffer.from([0xff, 0]));
     const script = 'echo "$HOLDFAST_GUARD_VALUE_DB_HOST"; cat "$HOLDFAST_GUARD_FILE"; exit 7';
@@ -75,7 +75,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     assert.match(stderr, /only in the file.*"\/app\/blob"/);
   });
 
-  test("run: a missing key, a false condition and no cluster each give one line", async () => {
+  test("guard run: a missing key, a false condition and an unreachable cluster each print a one-line error", async () => {
     await client.kv.put("/refused", "dc1");
     const nowhere = { endpoints: `127.0.0.1:${await freePort()}` };
     const cases: [Where, string[], number, RegExp][] = [
@@ -90,7 +90,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     }
   });
 
-  test("usage: each mistake gives one line", async () => {
+  test("guard: each usage mistake prints a one-line error", async () => {
     const run = (...flags: string[]): string[] => ["run", "--key", "k", ...flags, "--", "true"];
     const cases: [string[], RegExp, number?][] = [
       [["run", "--", "true"], /--key is required/],
@@ -119,7 +119,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     }
   });
 
-  test("switch: the old command is gone when it returns; list and metrics show the new", async (t) => {
+  test("guard switch: returns after the old command has exited; list and metrics show the new one", async (t) => {
     await client.kv.put("/primary", "dc1");
     const flags = ["--key", "/primary", "--name", "job", "--listen-metrics", "127.0.0.1:0"];
     const script = `trap '' INT; ${SHOW_AND_STAY}`;
@@ -192,7 +192,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
       "watchdog killed",
       "watchdog frozen",
     ]) {
-      test(`stop: the whole tree goes (${cause}, --cgroup ${cgroup})`, async (t) => {
+      test(`guard stop: ends the whole process tree (${cause}, --cgroup ${cgroup})`, async (t) => {
         const key = `/tree/${cgroup}/${cause}`;
         await client.kv.put(key, "go");
         const flags = ["--key", key, "--equals", "go", "--cgroup", cgroup, "--start-timeout", "1m"];

@@ -15,7 +15,7 @@ const deployed = (path: string): string => readFileSync(join(ROOT, "deploy", pat
 
 const skip = notifySocketMissing() || (isMissing("monit") && "monit is not installed");
 
-test("systemd and monit hear from a guard only while its reads are fresh", { skip }, async (t) => {
+test("guard: notifies systemd and monit only while its reads are fresh", { skip }, async (t) => {
   const directory = temporaryDirectory("managers");
   const [touched, restarted, control] = ["fresh", "restarted", "monitrc"].map((name) =>
     join(directory, name),
@@ -87,7 +87,7 @@ test("systemd and monit hear from a guard only while its reads are fresh", { ski
   assert.deepEqual([systemd.received().length, statSync(touched).mtimeMs], before);
 });
 
-test("the unit template is valid", {
+test("guard: the systemd unit template is valid", {
   skip: isMissing("systemd-analyze") && "systemd is not installed",
 }, async () => {
   const path = join(temporaryDirectory("unit"), "holdfast-guard@sync.service");

@@ -1,4 +1,4 @@
-/** Authorization: what is read or done before the caller's permission is known. */
+/** Mutants in authorization: data is read or changed before the caller's permission is checked. */
 import type { Mutant } from "./mutant.ts";
 
 const NON_INTERFERENCE = { kind: "test", file: "test/service/non-interference.test.ts" } as const;
@@ -7,7 +7,7 @@ export const AUTH: readonly Mutant[] = [
   {
     name: "compares-before-authorization",
     story:
-      "Holdfast 0.2.0: any transaction entered the log, and its compares ran before it was authorized. A branch that nested too deep failed with another error, which told a stranger whether the compares held.",
+      "Holdfast 0.2.0: any transaction entered the log, and its compares ran before it was authorized. A branch that nested too deep failed with another error, which revealed to an unauthorized caller whether the compares held.",
     patches: [
       {
         file: "src/api/rpc/propose-write.ts",

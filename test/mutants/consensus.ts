@@ -6,7 +6,7 @@ const RAFT = "src/protocol/raft/raft.ts";
 export const CONSENSUS: readonly Mutant[] = [
   {
     name: "vote-not-persisted",
-    story: "A member votes, crashes, has forgotten it and votes for another one in the same term.",
+    story: "A member forgets its vote in a crash, and votes again in the same term.",
     patches: [
       {
         file: "src/protocol/raft/raw-node.ts",
@@ -18,7 +18,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "vote-forgotten-in-storm",
-    story: "The same in whole clusters: the log does not write votes down.",
+    story: "The WAL does not persist votes, so a restarted member can vote twice in a term.",
     patches: [
       {
         file: "src/cluster/member/replication/storage-queue.ts",
@@ -30,7 +30,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "vote-twice",
-    story: "A member votes for whoever asks last.",
+    story: "A member grants its vote to several candidates in one term.",
     patches: [
       {
         file: RAFT,
@@ -42,7 +42,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "vote-for-older-log",
-    story: "A candidate wins that lacks committed entries.",
+    story: "A candidate that lacks committed entries wins an election.",
     patches: [
       {
         file: RAFT,
@@ -55,7 +55,7 @@ export const CONSENSUS: readonly Mutant[] = [
   {
     name: "commit-old-term-by-counting",
     story:
-      "A leader counts copies of an earlier term's entry as a commit (thesis 3.6.2, figure 3.7).",
+      "A leader commits an entry of an earlier term by counting replicas (thesis 3.6.2, figure 3.7).",
     patches: [
       {
         file: "src/protocol/raft/log.ts",
@@ -68,7 +68,7 @@ export const CONSENSUS: readonly Mutant[] = [
   {
     name: "no-step-down-for-higher-term",
     story:
-      "A member whose term ran ahead while it was cut off gets no answer that would make the leader step down: it never follows again.",
+      "A member whose term ran ahead while it was cut off never makes the leader step down, and so never rejoins.",
     patches: [
       {
         file: RAFT,
@@ -85,7 +85,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "read-index-without-quorum",
-    story: "A leader that was replaced without its knowledge answers linearizable reads.",
+    story: "A deposed leader still serves linearizable reads.",
     patches: [
       {
         file: RAFT,
@@ -112,7 +112,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "stale-snapshot",
-    story: "A snapshot that is older than what the member has committed replaces it.",
+    story: "A member installs a snapshot that is older than its commit index.",
     patches: [
       {
         file: RAFT,
@@ -124,7 +124,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "learner-counts-as-voter",
-    story: "What a learner has acknowledged is counted towards the majority.",
+    story: "A learner's acknowledgements count toward the quorum.",
     patches: [
       {
         file: "src/protocol/raft/tracker.ts",
@@ -144,7 +144,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "joint-quorum-of-one-half",
-    story: "While two configurations hold, a majority of the new one is enough.",
+    story: "In a joint configuration, a majority of the incoming voters alone is enough.",
     patches: [
       {
         file: "src/protocol/raft/quorum.ts",
@@ -156,7 +156,7 @@ export const CONSENSUS: readonly Mutant[] = [
   },
   {
     name: "append-without-previous",
-    story: "A follower takes entries without having what they follow.",
+    story: "A follower appends entries without checking that the preceding entry matches.",
     patches: [
       {
         file: "src/protocol/raft/log.ts",
@@ -169,7 +169,7 @@ export const CONSENSUS: readonly Mutant[] = [
   {
     name: "heartbeat-commits-too-much",
     story:
-      "Heartbeats tell the leader's whole commit index, to members that may hold other entries there.",
+      "Heartbeats carry a commit index beyond the follower's match index, where its log may differ.",
     patches: [
       {
         file: RAFT,

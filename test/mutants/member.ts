@@ -32,7 +32,7 @@ export const MEMBER: readonly Mutant[] = [
   },
   {
     name: "read-before-applied",
-    story: "A linearizable read does not wait until what it must see is applied.",
+    story: "A linearizable read does not wait until its read index is applied.",
     patches: [
       {
         file: "src/cluster/member/replication/read-rounds.ts",
@@ -45,7 +45,7 @@ export const MEMBER: readonly Mutant[] = [
   {
     name: "20418-read-confirmed-by-another-round",
     story:
-      "etcd: after a pause of the process, an answer to an earlier question confirmed a later read.",
+      "etcd: after a pause of the process, the response to an earlier ReadIndex request confirmed a later read.",
     patches: [
       {
         file: "src/cluster/member/replication/read-rounds.ts",
@@ -61,8 +61,7 @@ export const MEMBER: readonly Mutant[] = [
   },
   {
     name: "proposed-again",
-    story:
-      "What was handed to a leader of old is proposed once more under the new one: it may be done twice.",
+    story: "A proposal forwarded to a former leader is proposed again, and may be applied twice.",
     patches: [
       {
         file: "src/cluster/member/replication/proposals.ts",
@@ -80,7 +79,7 @@ export const MEMBER: readonly Mutant[] = [
   {
     name: "18055-two-snapshots-at-once",
     story:
-      "etcd: a second snapshot arrived while the first was being taken over, and the member failed.",
+      "etcd: a second snapshot arrived while the first was being installed, and the member failed.",
     patches: [
       {
         file: "src/cluster/member/snapshot/snapshots.ts",
@@ -122,7 +121,7 @@ export const MEMBER: readonly Mutant[] = [
   {
     name: "lease-early-after-election",
     story:
-      "A new leader does not give leases their full time again: it does not know when they were renewed.",
+      "A new leader does not reset lease TTLs, although it cannot know when they were renewed.",
     patches: [
       {
         file: "src/state/lease/deadlines.ts",
@@ -155,8 +154,7 @@ export const MEMBER: readonly Mutant[] = [
   },
   {
     name: "lease-ended-by-deposed-leader",
-    story:
-      "A leader of old goes on ending leases, of whose renewals under the new one it knows nothing.",
+    story: "A former leader keeps expiring leases that were renewed with the new leader.",
     patches: [
       {
         file: "src/cluster/member/parts.ts",
@@ -179,7 +177,7 @@ export const MEMBER: readonly Mutant[] = [
   {
     name: "lease-keys-forgotten-by-restart",
     story:
-      "After a restart a lease does not know its keys: its end leaves them behind on that member.",
+      "After a restart, keys are not reattached to their lease, and outlive it on that member.",
     patches: [
       {
         file: "src/state/mvcc/restore.ts",
@@ -191,7 +189,7 @@ export const MEMBER: readonly Mutant[] = [
   },
   {
     name: "lease-never-expires-under-new-leader",
-    story: "A new leader does not take over the deadlines of leases.",
+    story: "A new leader never starts to expire leases.",
     patches: [
       {
         file: "src/state/lease/lessor.ts",

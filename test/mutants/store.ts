@@ -71,8 +71,7 @@ export const STORE: readonly Mutant[] = [
   },
   {
     name: "apply-depends-on-who-asked",
-    story:
-      "The member whose client waits does something that the others do not: applying is no pure function.",
+    story: "The proposing member applies an entry differently from the others.",
     patches: [
       {
         file: "src/state/apply/machine.ts",
@@ -102,14 +101,14 @@ export const STORE: readonly Mutant[] = [
       members: 1,
       faults: ["crash", "kill", "blink"],
       traffic: { profile: "delete", keys: 3, restMaxMs: 500 },
-      // Watches would find the dropped deletion first.
+      // No watchers, because the watch check would catch the lost deletion first.
       profile: { compactKeep: 1, compactEveryMs: 200, watchers: 0, clients: 2 },
     },
   },
   {
     name: "19179-unfinished-compaction-forgotten",
     story:
-      "etcd 3.5.17: after a crash in the middle of a compaction the member knew no more what was compacted.",
+      "etcd 3.5.17: after a crash in the middle of a compaction the member forgot the compacted revision.",
     patches: [
       {
         file: "src/state/mvcc/compaction.ts",
@@ -140,7 +139,7 @@ export const STORE: readonly Mutant[] = [
   },
   {
     name: "compacted-revisions-still-served",
-    story: "A compaction is acknowledged, and older revisions are read all the same.",
+    story: "A compaction is acknowledged, and older revisions can still be read.",
     patches: [
       {
         file: "src/state/mvcc/range.ts",

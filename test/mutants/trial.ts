@@ -66,7 +66,7 @@ function explored(scope: string): Found {
 }
 
 function tested(file: string): Found {
-  // Without this variable, the child test runner does not act as a child of ours.
+  // Remove NODE_TEST_CONTEXT, so that the child test runner does not report to ours.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const result = spawnSync(process.execPath, ["--test", file], { encoding: "utf8", env });
   const text = /^✖ .*$/m.exec(result.stdout)?.[0] ?? "";

@@ -9,7 +9,7 @@ export const WATCH: readonly Mutant[] = [
   {
     name: "15220-progress-ahead-of-events",
     story:
-      "etcd 3.5.7: a progress notification that was asked for told a revision whose events had not been sent.",
+      "etcd 3.5.7: a requested progress notification reported a revision whose events had not been sent.",
     patches: [
       {
         file: HUB,
@@ -23,8 +23,7 @@ export const WATCH: readonly Mutant[] = [
   },
   {
     name: "15271-back-in-time-after-snapshot",
-    story:
-      "etcd 3.5.7: on a member that took in a snapshot, watches were shown again what they had seen.",
+    story: "etcd 3.5.7: on a member that installed a snapshot, watches received duplicate events.",
     patches: [
       {
         file: HUB,
@@ -38,7 +37,8 @@ export const WATCH: readonly Mutant[] = [
   },
   {
     name: "20221-future-watch-lowered-by-snapshot",
-    story: "etcd: a watch of a future revision began too early when its member took in a snapshot.",
+    story:
+      "etcd: a watch of a future revision began too early when its member installed a snapshot.",
     patches: [
       {
         file: HUB,
@@ -57,7 +57,7 @@ export const WATCH: readonly Mutant[] = [
   {
     name: "watch-not-told-of-snapshot",
     story:
-      "Watches are not told that a snapshot has replaced the store: what it brought is never shown (etcd 8411).",
+      "Watches are not told that a snapshot has replaced the store: they miss its events (etcd 8411).",
     patches: [
       {
         file: HUB,
@@ -70,7 +70,7 @@ export const WATCH: readonly Mutant[] = [
   {
     name: "17529-slow-reader-loses-events",
     story:
-      "etcd 3.5.12: a watch whose stream was full for a while went on behind events that it had not been sent.",
+      "etcd 3.5.12: a watch whose stream was full for a while skipped the events that it could not be sent.",
     patches: [
       {
         file: "src/state/watch/live.ts",
@@ -83,7 +83,7 @@ export const WATCH: readonly Mutant[] = [
   },
   {
     name: "watch-twice-after-catching-up",
-    story: "A watch that has caught up is shown the last events once more by the live queue.",
+    story: "A watch that has caught up receives its last events again from the live queue.",
     patches: [
       {
         file: "src/state/watch/delivery.ts",
@@ -113,7 +113,7 @@ export const WATCH: readonly Mutant[] = [
   },
   {
     name: "watch-previous-is-present",
-    story: "prev_kv is the pair as it is now, not as it was before.",
+    story: "prev_kv holds the current value instead of the previous one.",
     patches: [
       {
         file: "src/state/watch/events.ts",

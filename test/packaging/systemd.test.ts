@@ -40,7 +40,7 @@ async function assertServes(host: Machine): Promise<void> {
   assert.equal(await host.eventually(AS_CLIENT + read), "greeting\nhello");
 }
 
-test("install.md: this file knows every systemd unit", () => {
+test("install.md: this test covers every shipped systemd unit", () => {
   const units = readdirSync(join(ROOT, "deploy/systemd")).filter((name) => !name.endsWith(".env"));
   assert.deepEqual(units.sort(), [
     "holdfast-guard@.service",

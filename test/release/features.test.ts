@@ -12,7 +12,7 @@ import { LoopbackNetwork } from "../harness/network.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 
-test("features: v2 writes and auth changes follow what the third member runs, not whether it responds", {
+test("feature gating: v2 writes and auth changes depend on the third member's release, even while it is down", {
   skip: skipWithoutRelease("0.1.0"),
 }, async (t) => {
   const network = new LoopbackNetwork();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Service } from "./harness.ts";
 
-test("features: a member stops, also after a restart, if the cluster uses one that it lacks", async () => {
+test("features: a member stops, also after a restart, if the cluster uses a feature that it lacks", async () => {
   const service = await Service.open();
   const { member } = service;
   const attributes = { name: member.name, clientUrls: ["http://localhost:2379"] };

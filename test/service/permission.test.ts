@@ -61,7 +61,7 @@ test("txn: nested as deep as validation allows → applied, also for an anonymou
   assert.match(deeper.status, /too many operations/);
 });
 
-test("txn: a write below level 128 → applied, but refused while a member of 0.2.0 would skip it", async (t) => {
+test("txn: a write nested deeper than 128 levels → applied, but refused while a 0.2.0 member would skip it", async (t) => {
   const store = await GuardedStore.open({ txnOpsMax: 200 });
   const { member } = store.service;
   const put = request(METHODS.txn, { success: [{ put: { key } }] }).bytes;

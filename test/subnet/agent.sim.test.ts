@@ -36,7 +36,7 @@ test("agent: a restart → no change to the kernel and no write to the store", a
   assert.deepEqual([a.kernel.changes, world.store.data.revision], [[], revision]);
 });
 
-test("agent: one change among 1 000 leases → one route, with no resync", async () => {
+test("agent: one change among 1 000 leases → one route is updated, with no resync", async () => {
   const [world, a] = await network({ ...CONFIG, Network: "10.0.0.0/8", SubnetMax: "10.0.9.0" });
   const add = (index: number): void => {
     const [high, low] = [1 + (index >> 8), index & 255];
@@ -83,7 +83,7 @@ test("agent: a lease released while the agent was stopped → not taken for a da
   }
 });
 
-test("agent: the whole prefix is deleted → everything is back, reservations as such", async () => {
+test("agent: the whole prefix is deleted → all leases are restored, and reservations stay reservations", async () => {
   const [world, a] = await network();
   world.store.put(keyOf(a), a.lease?.value ?? "");
   world.store.put("subnets/10.1.200.0-24", '{"PublicIP":"192.168.9.9"}');
@@ -248,7 +248,7 @@ test("watchdog: a host returns after its lease expired and was given away → a 
   assert.notEqual(keyOf(a), key);
 });
 
-test("watchdog: a missing lease, a deaf watch, wrong routes → each found and repaired in 2 s", async () => {
+test("watchdog: a missing lease, a stalled watch, wrong routes → each found and repaired in 2 s", async () => {
   const [world, a, b] = await network();
   a.start({ auditMs: 1_000 });
   await world.run(1_000);
@@ -281,7 +281,7 @@ test("watchdog: the device and subnet.env are deleted → both are made again", 
   assert.deepEqual(a.problems.failing, []);
 });
 
-test("watchdog: containers outside the subnet → fatal, by the bridge or by the list", async () => {
+test("watchdog: containers outside the subnet, seen on the bridge or in the container list → fatal", async () => {
   const [world, a, b] = await network();
   b.kernel.attachContainer(cidr("10.1.200.0/24"));
   a.files.set("/store.json", '{"one":{"handle":"one","ip":"10.1.200.2"}}');
@@ -291,7 +291,7 @@ test("watchdog: containers outside the subnet → fatal, by the bridge or by the
   assert.match(b.problems.fatal?.detail ?? "", /out of sync with the local bridge.*10.1.200.0/);
 });
 
-test("watchdog alone, beside a daemon that does nothing after a wipe → lease and routes are kept", async () => {
+test("standalone watchdog: flanneld does nothing after a wipe → the lease and routes are kept", async () => {
   const [world, a, b] = await network();
   // The watchdog publishes no host id and answers no probes.
   const value = a.lease?.value.replace(/,"Host":"\w+","ProbePort":\d+/, "");
@@ -319,7 +319,7 @@ test("watchdog: a route that the kernel refuses → unhealthy after 5 s, but the
 
 const skip = process.env.LONG_SUITE !== "1" && "only in the long suite";
 
-test("agent: 200 start at once on 255 subnets → 200 distinct ones within 5 s", {
+test("agent: 200 agents start at once on 255 subnets → each gets a distinct subnet within 5 s", {
   skip,
 }, async () => {
   const world = new World(1, { Network: "10.1.0.0/16", Backend: { Type: "alloc" } });

@@ -79,7 +79,7 @@ test("subnet init --file: UTF-8 with a BOM, or UTF-16 → the same; a misspelled
   assert.equal((await readNetwork(client, "/file")).config, null);
 });
 
-test("subnet reserve, list and release: a reservation's whole life, and what is refused", async () => {
+test("subnet reserve, list and release: create, show and remove a reservation, and reject invalid use", async () => {
   const run = (...words: string[]) => subnet("/life/", ...words);
   assert.match(await run("reserve", "10.1.7.0/24", "192.168.0.7"), /^1 .*subnet init/);
   await run("init", "--network=10.1.0.0/16");
@@ -122,7 +122,7 @@ test("subnet reserve, list and release: a reservation's whole life, and what is 
   assert.match(await run("reserve", "10.1.9.0/24", "192.168.0.9"), /^1 .*after the grace period/);
 });
 
-test("subnet agent: flanneld's flags → their meaning; values out of range → refused by name", () => {
+test("subnet agent: accepts flanneld's flags, and names a flag whose value is out of range", () => {
   const options = agentOptions(flagsOf({ "subnet-lease-renew-margin": "1439", "ip-masq": "true" }));
   assert.deepEqual(
     [options.renewMs, options.manages?.masquerade, options.prefix, options.subnetFile],
@@ -158,7 +158,7 @@ test("subnet agent: an unknown flag or interface → named in the error", {
   );
 });
 
-test("subnet agent: --iface, then --iface-regex, then --iface-can-reach, else the default route", async () => {
+test("subnet agent: picks the interface by --iface, --iface-regex, --iface-can-reach, then the default route", async () => {
   const { links, entries } = new SimulatedKernel("192.168.0.1").read();
   const addresses = [{ address: "172.16.0.1", network: cidr("172.16.0.0/24") }];
   const state = {
@@ -206,7 +206,7 @@ test("subnet init: the network overlaps this host's or the store's → a warning
   );
 });
 
-test("subnet agent: a value that slipped past validation → never reaches ip's batch", () => {
+test("subnet agent: an unsafe value that passed validation never reaches `ip -batch`", () => {
   for (const name of ["a b", "a\nlink del eth0", "-all", "a#b", ""]) {
     assert.throws(() => commandOf({ action: "delete-link", name }), /cannot pass/);
   }

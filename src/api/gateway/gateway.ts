@@ -12,7 +12,7 @@ import { BLOCKING_METHODS, ROUTES, routeOf } from "./routes.ts";
 import { methodTypes } from "./schema.ts";
 import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 
-/** A longer Grpc-Timeout does not fit a timer, and counts as none. */
+/** A longer Grpc-Timeout does not fit a timer, and is treated as no timeout. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 const TEXT_HEADERS = { "content-type": "text/plain; charset=utf-8" };
 const COMMON_NAME_IGNORED =

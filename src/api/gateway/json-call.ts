@@ -26,7 +26,7 @@ export interface Target {
   readonly method: Method;
   readonly stats?: MethodStats;
   readonly types: MethodTypes;
-  /** As for gRPC. Beyond: ResourceExhausted. */
+  /** The same limit as for gRPC. Larger requests fail with ResourceExhausted. */
   readonly messageBytesMax: number;
 }
 

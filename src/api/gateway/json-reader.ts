@@ -1,18 +1,18 @@
 /**
- * Reads the JSON values of a request body one after the other. Each is measured before JSON.parse
- * sees it, which bounds the work that a hostile body can cause.
+ * Reads the JSON values of a request body one by one. Each is scanned for its size and depth before
+ * JSON.parse sees it, which bounds the work that a hostile body can cause.
  */
 
-/** A transaction nested in another takes three levels. Beyond: InvalidJson. */
+/** Maximum JSON nesting. Each nested transaction takes three levels. */
 const DEPTH_MAX = 200;
-/** Objects, arrays and elements in one request. Beyond: InvalidJson. */
+/** The maximum number of objects, arrays and elements in one request. */
 const VALUES_MAX = 100_000;
 /** Integers of more digits may not fit a double. */
 const EXACT_DIGITS_MAX = 15;
 /** Longer numbers are out of range for every field, and costly to convert. */
 const NUMBER_LENGTH_MAX = 32;
 
-/** Put before a name that its object has had already, where JSON.parse would drop the first. */
+/** Prefixed to a duplicate key of an object, since JSON.parse would otherwise drop the first. */
 export const REPEATED_NAME = "\0repeated:";
 const STRING_OR_BRACE = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|[{}]/g;
 const BYTE_ORDER_MARK = /^(?:efbbbf|fffe|feff)/;
@@ -30,7 +30,7 @@ export class JsonReader {
   readonly #bytes: Buffer;
   #at = 0;
   #hasLongNumber = false;
-  /** Names in the object that was measured last, at all depths. */
+  /** The number of keys, at all depths, in the object that was scanned last. */
   #names = 0;
 
   constructor(bytes: Buffer) {

@@ -51,7 +51,7 @@ export class HttpOutput implements Output {
   readonly #format: ErrorFormat;
   #state: "new" | "opening" | "responded" = "new";
   #open: ChannelOutput | undefined;
-  /** What happened while the channel was opening. */
+  /** Calls that were made while the channel was opening, to replay once it is open. */
   #early: ((output: Output) => void)[] = [];
 
   constructor(respond: (response: HttpResponse) => void, format: ErrorFormat) {

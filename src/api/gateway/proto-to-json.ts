@@ -12,7 +12,7 @@ const EMPTY = Buffer.alloc(0);
 /** A message whose closing brace is still to come. */
 interface Frame {
   readonly type: MessageType;
-  /** Offset of its end in the outermost message. */
+  /** The offset of this message's end within the outermost message. */
   readonly end: number;
   last: Field | undefined;
 }

@@ -1,7 +1,7 @@
 /** gRPC statuses as HTTP statuses and JSON bodies. The bodies changed with etcd 3.6. */
 import type { Code } from "#errors";
 
-/** By gRPC code. */
+/** HTTP statuses, indexed by gRPC code. */
 const HTTP_STATUSES: readonly (readonly [number, string])[] = [
   [200, "OK"],
   [499, "Client Closed Request"],
@@ -28,7 +28,7 @@ export function httpStatusOf(code: Code): number {
 
 export interface ErrorFormat {
   readonly isStream: boolean;
-  /** As etcd 3.5 and older. */
+  /** Use the error format of etcd 3.5 and older. */
   readonly isLegacy: boolean;
 }
 

@@ -82,7 +82,7 @@ test("gateway: random requests encode as protobuf's JSON mapping says (GW-10, GW
   }
 });
 
-test("gateway: random responses, cut at random places, come out as that mapping says", () => {
+test("gateway: random responses, split into random chunks, match protobuf's JSON mapping", () => {
   const prng = new Prng(2);
   for (const { method, path } of METHODS) {
     for (let round = 0; round < ROUNDS; round += 1) {
@@ -109,7 +109,7 @@ test("gateway: a 64-bit id sent as a JSON number keeps every digit", () => {
   );
 });
 
-test("gateway: bad input is refused with its reason, and never quoted", () => {
+test("gateway: invalid input is rejected with a reason that never quotes the input", () => {
   const cases: [string | Buffer, RegExp][] = [
     ['{"key":"secret!"}', /bytes field key: expected a base64 string$/],
     ['{"key":secret}', /^invalid JSON: syntax error/],

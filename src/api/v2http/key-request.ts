@@ -4,9 +4,9 @@ import type { HttpRequest } from "#io";
 import { V2Code, V2Failure } from "#v2store";
 
 export const KEYS_PATH = "/v2/keys";
-/** Every level is a node that holds its whole path. Beyond: "Invalid field". */
+/** Limits a key's depth, since each level stores its whole path. Deeper: "Invalid field". */
 const KEY_DEPTH_MAX = 128;
-/** Of the query and of the body, each. Beyond: "Invalid POST form". */
+/** The limit for the query and the body separately. More parameters: "Invalid POST form". */
 const PARAMETERS_MAX = 1_000;
 /** Log entries hold times as int64 nanoseconds, which end in the year 2262. */
 const EXPIRY_MS_MAX = 9_223_372_036_854;
@@ -103,7 +103,7 @@ class Form {
   }
 }
 
-/** NaN for anything else. */
+/** The value of a hexadecimal digit, or NaN if the byte is not one. */
 function hexDigit(byte = 0): number {
   if (byte >= 0x30 && byte <= 0x39) return byte - 0x30;
   const lower = byte | 0x20;

@@ -36,7 +36,7 @@ export class KeysApi {
 
   constructor(options: V2Options, writer: V2Writer, stats: StoreStats, access: V2Access) {
     this.#access = access;
-    // The clients ask again, and are checked again.
+    // End the waits when auth changes. Their clients retry, and are authorized again.
     this.#unsubscribe = options.member.auth.onChange(() => this.#hub.end());
     this.#options = options;
     this.#writer = writer;
@@ -122,7 +122,7 @@ export class KeysApi {
   }
 
   async #write(request: KeyRequest & V2Request, caller: Caller): Promise<Result> {
-    // The apply decides finally. This check keeps a caller without permission out of the log.
+    // The final check happens at apply. This early one keeps unauthorized requests out of the log.
     const check = (): EtcdError | undefined => this.#permissions().checkWrite(caller, request);
     if (this.#options.member.auth.store.isEnabled && check() !== undefined) {
       const denial = (await this.#catchUp()) ?? check();

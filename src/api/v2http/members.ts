@@ -13,7 +13,7 @@ import { jsonResponse, methodNotAllowed, textResponse } from "./render.ts";
 
 export const MEMBERS_PATH = "/v2/members";
 const METHODS = ["GET", "POST", "DELETE", "PUT"];
-/** Beyond: status 400, before the body is parsed. */
+/** A larger body is rejected with status 400 before it is parsed. */
 const BODY_BYTES_MAX = 64 * 1024;
 const NO_CONTENT: HttpResponse = { status: 204, headers: {}, body: "" };
 
@@ -47,7 +47,7 @@ async function respond(member: Member, request: HttpRequest, name: string): Prom
     if (!Array.isArray(urls)) return urls;
     const added = await changed((waiter) => member.cluster.add(urls, false, waiter));
     if (added instanceof EtcdError) return refusal(added, name);
-    // It may have been removed again already.
+    // The new member may already have been removed again.
     return added.member
       ? jsonResponse(201, memberJson(added.member))
       : refusal(errors.MemberNotFound, name);

@@ -3,7 +3,7 @@ import type { HttpResponse } from "#io";
 import { jsonResponse } from "./render.ts";
 import type { V2Options } from "./types.ts";
 
-/** By action, the start of the counter's name. */
+/** The prefix of each action's counter name. */
 const COUNTERS = {
   get: "gets",
   set: "sets",

@@ -3,9 +3,9 @@ import type { Member } from "#member";
 
 export interface V2Options {
   readonly member: Member;
-  /** Of all other members. */
+  /** Traffic statistics for each of the other members. */
   readonly traffic: () => readonly PeerTraffic[];
-  /** A verified client certificate's common name is a user. */
+  /** Whether the common name of a verified client certificate identifies a user. */
   readonly trustsCertificates: boolean;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -3,7 +3,7 @@ import type { HttpChannel } from "#io";
 import { eventJson } from "./render.ts";
 import type { TimedEvent } from "./watch-hub.ts";
 
-/** Events that wait for a slow client. Beyond: the response ends after them, without a gap. */
+/** The most events queued for a slow client. On overflow, the response ends after them. */
 const BACKLOG_MAX = 1_000;
 
 export class WaitResponse {

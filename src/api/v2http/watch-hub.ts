@@ -5,7 +5,7 @@
 import type { Key } from "#base";
 import { V2Code, type V2Event, V2Failure, type V2Node } from "#v2store";
 
-/** As etcd's. Older events are dropped, and a watch from before them fails with code 401. */
+/** The same history size as etcd. A watch from an older index fails with code 401. */
 const HISTORY_EVENTS = 1_000;
 /** Large values shorten the history. */
 const HISTORY_BYTES = 64 * 1024 * 1024;
@@ -19,7 +19,7 @@ export interface TimedEvent {
 export interface Watcher {
   readonly key: Key;
   readonly recursive: boolean;
-  /** Of the first event that it wants. */
+  /** The index of the first event that the watcher wants. */
   readonly nextIndex: number;
   /** False: it wants no more events. */
   deliver(event: TimedEvent): boolean;
@@ -35,7 +35,7 @@ export class WatchHub {
   readonly #byKey = new Map<Key, Set<Watcher>>();
   watcherCount = 0;
 
-  /** `index` is the store's. */
+  /** `index` is the store's current index. */
   constructor(index: number) {
     this.#index = index;
   }
@@ -69,11 +69,11 @@ export class WatchHub {
     const { key, isRefresh } = timed.event;
     if (isRefresh || this.watcherCount === 0) return;
     this.#deliver(key, timed, false);
-    // Either may be very large, so the smaller one is searched.
+    // The descendants and the watchers may both be numerous, so iterate over the smaller set.
     for (const one of descendants.size < this.#byKey.size ? descendants : this.#byKey.keys()) {
       if (descendants.has(one)) this.#deliver(one, timed, false);
     }
-    // Upwards, until a hidden name: what is below it is hidden from the watchers above it.
+    // Notify the ancestors' watchers, stopping at a hidden name, which hides all below it.
     for (
       let end = key.lastIndexOf("/");
       key[end + 1] !== "_";

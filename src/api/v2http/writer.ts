@@ -11,7 +11,7 @@ import type { V2Options } from "./types.ts";
 
 /** How often the leader looks for expired keys, as in etcd. */
 const SYNC_PERIOD_MS = 500;
-/** The whole tree is in memory. Beyond: only deletions are accepted. */
+/** The whole tree is kept in memory. Above this size, only deletions are accepted. */
 const STORE_BYTES_MAX = 512 * 1024 * 1024;
 
 const STORE_FULL = new EtcdError(
@@ -27,7 +27,9 @@ export class V2Writer {
   #isSyncing = false;
   #lastSyncError = "";
 
-  /** Runs on every member, also without --enable-v2 (`isServed` false): any may have to lead. */
+  /**
+   * Runs on every member, even without --enable-v2 (`isServed` false), as any may become leader.
+   */
   constructor(options: V2Options, isServed: boolean) {
     this.#options = options;
     this.#isServed = isServed;

@@ -3,19 +3,19 @@
 export const Exit = {
   SUCCESS: 0,
   ERROR: 1,
-  /** The server cannot be reached, or broke off. */
+  /** The server is unreachable, or the connection broke. */
   BAD_CONNECTION: 2,
   /** What was typed into `txn` or `watch -i` cannot be read. */
   INVALID_INPUT: 3,
-  /** A good flag with a value that is not supported. */
+  /** A valid flag with an unsupported value. */
   BAD_FEATURE: 4,
-  /** Also: the cluster is not healthy. */
+  /** Also used when the cluster is unhealthy. */
   INTERRUPTED: 5,
   IO: 6,
   BAD_ARGS: 128,
 } as const;
 
-/** As a shell shows a program that the signal ended. */
+/** The exit code that a shell reports for a program killed by the signal. */
 export function exitCodeOfSignal(signal: "SIGINT" | "SIGTERM"): number {
   return signal === "SIGINT" ? 130 : 143;
 }
@@ -31,7 +31,7 @@ export class CliError extends Error {
   }
 }
 
-/** Ends the command with a code, everything having been said. */
+/** Ends the command with an exit code and no further message. */
 export class CliExit extends CliError {
   constructor(exitCode: number) {
     super("", exitCode);

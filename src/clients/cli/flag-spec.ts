@@ -13,7 +13,7 @@ export interface FlagSpec {
   readonly help: string;
   /** Values offered by shell completion. The command itself validates the value. */
   readonly values?: readonly string[];
-  /** What help calls the value, where the kind does not say it. */
+  /** The value's placeholder in help, if the default for its kind does not fit. */
   readonly valueName?: string;
   /** The value is a path: help says so, and shells complete file names. */
   readonly isPath?: boolean;

@@ -28,7 +28,7 @@ function refused(...words: string[]): string {
   return "accepted";
 }
 
-test("flags: between the arguments, in each of their forms → read", () => {
+test("parseFlags: accepts flags between arguments, in every syntax", () => {
   const { flags, line } = read("a", "--rev=0x10", "-iw", "json", "b", "--prefix", "c");
   assert.deepEqual(line, { args: ["a", "b", "c"], dashAt: undefined, isHelpWanted: false });
   assert.equal(flags.count("rev"), 16);
@@ -39,13 +39,13 @@ test("flags: between the arguments, in each of their forms → read", () => {
   assert.equal(read("--prefix=false").flags.on("prefix"), false);
 });
 
-test("flags: behind -- → arguments, and where they begin is known", () => {
+test("parseFlags: words after -- are arguments, and the position of -- is recorded", () => {
   const { line } = read("a", "--", "--prefix", "-x");
   assert.deepEqual(line, { args: ["a", "--prefix", "-x"], dashAt: 1, isHelpWanted: false });
   assert.deepEqual(read("-", "x").line.args, ["-", "x"]);
 });
 
-test("flags: a list given again → joined, the default gone", () => {
+test("parseFlags: a repeated list flag accumulates its values, and replaces the default", () => {
   assert.deepEqual(read().flags.list("endpoints"), ["127.0.0.1:2379"]);
   assert.deepEqual(read("--endpoints=a, b", "--endpoints", "c").flags.list("endpoints"), [
     "a",
@@ -54,7 +54,7 @@ test("flags: a list given again → joined, the default gone", () => {
   ]);
 });
 
-test("flags: what cannot be read → refused in pflag's words", () => {
+test("parseFlags: invalid flags are rejected with pflag's error messages", () => {
   assert.equal(refused("--nothing"), "unknown flag: --nothing");
   assert.equal(refused("-ix"), "unknown shorthand flag: 'x' in -x");
   assert.equal(refused("--rev"), "flag needs an argument: --rev");
@@ -70,7 +70,7 @@ test("flags: what cannot be read → refused in pflag's words", () => {
   );
 });
 
-test("flags: a command's own flag with the name of a global one → its own", () => {
+test("Flags: a command's own flag overrides a global flag of the same name", () => {
   const flags = new Flags([textFlag("rev", "own", ""), ...SPECS]);
   parseFlags(["--rev=text"], flags);
   assert.equal(flags.text("rev"), "text");

@@ -29,7 +29,7 @@ export class Flags {
     return this.#specs;
   }
 
-  /** Whether the command line or the environment gave it. */
+  /** Whether the flag was set on the command line or in the environment. */
   isGiven(name: string): boolean {
     return this.#given.has(name);
   }
@@ -68,7 +68,7 @@ export class Flags {
     this.#given.add(spec.name);
   }
 
-  /** As `--debug` shows it. */
+  /** The flag's value as `--debug` prints it. */
   shown(spec: FlagSpec): string {
     const value = this.#values.get(spec.name);
     if (spec.kind === "duration") return formatDuration(value as number);

@@ -9,7 +9,7 @@ import {
   parseUint64,
 } from "./go-values.ts";
 
-test("numbers: each base, to the ends of 64 bits → exact", () => {
+test("Go integers: every base parses exactly, up to the 64-bit limits", () => {
   assert.equal(parseInt64("9223372036854775807", 10), 2n ** 63n - 1n);
   assert.equal(parseInt64("-9223372036854775808", 10), -(2n ** 63n));
   assert.equal(parseInt64("694d5765fc71500b", 16), 0x694d5765fc71500bn);
@@ -21,7 +21,7 @@ test("numbers: each base, to the ends of 64 bits → exact", () => {
   assert.equal(parseUint64("ffffffffffffffff", 16), 2n ** 64n - 1n);
 });
 
-test("numbers: no number, or one too large → Go's words", () => {
+test("Go integers: invalid or out-of-range input → Go's error messages", () => {
   const says = (text: string, base: 0 | 10 | 16): string => {
     try {
       return String(parseInt64(text, base));
@@ -39,7 +39,7 @@ test("numbers: no number, or one too large → Go's words", () => {
   assert.throws(() => parseUint64("-1", 10), /strconv.ParseUint: parsing "-1": invalid syntax/);
 });
 
-test("switches: what Go takes for one → read, the rest refused", () => {
+test("Go booleans: only the spellings that Go accepts are parsed", () => {
   assert.deepEqual(["1", "T", "True", "0", "f", "FALSE"].map(parseBool), [
     true,
     true,
@@ -51,7 +51,7 @@ test("switches: what Go takes for one → read, the rest refused", () => {
   assert.throws(() => parseBool("yes"), /strconv.ParseBool: parsing "yes": invalid syntax/);
 });
 
-test("durations: as Go reads and prints them", () => {
+test("Go durations: are parsed and formatted as in Go", () => {
   assert.equal(parseDuration("1h2m3.5s"), 3_723_500);
   assert.equal(parseDuration("-1.5ms"), -1.5);
   assert.equal(parseDuration("0"), 0);
@@ -69,7 +69,7 @@ test("durations: as Go reads and prints them", () => {
   ]);
 });
 
-test("lease ids: sixteen digits, the sign kept", () => {
+test("hex16: formats lease IDs as sixteen digits, and keeps the sign", () => {
   assert.equal(hex16(0x7bn), "000000000000007b");
   assert.equal(hex16(-1n), "-000000000000001");
 });

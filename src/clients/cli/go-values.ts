@@ -1,4 +1,4 @@
-/** Numbers, switches and durations as Go's library reads and writes them, errors included. */
+/** Parses and formats integers, booleans and durations as Go does, with the same errors. */
 import { quote } from "#base";
 
 const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
@@ -13,7 +13,7 @@ export function parseBool(text: string): boolean {
 const INT64_MAX = (1n << 63n) - 1n;
 const UINT64_MAX = (1n << 64n) - 1n;
 
-/** Base 0 reads the prefixes 0x, 0o, 0b and 0 too. Throws an Error in Go's words. */
+/** With base 0, the prefix (0x, 0o, 0b or 0) selects the base. Throws Go's error messages. */
 export function parseInt64(text: string, base: 0 | 10 | 16): bigint {
   const [, sign = "", rest = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
   const magnitude = magnitudeOf(rest, base);
@@ -56,7 +56,7 @@ const UNIT_NS: Readonly<Record<string, number>> = {
 };
 const PART = /(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)/y;
 
-/** `1h2m3.5s` in milliseconds. Throws an Error in Go's words. */
+/** Parses a duration such as `1h2m3.5s` into milliseconds. Throws Go's error messages. */
 export function parseDuration(text: string): number {
   const [, sign = "", rest = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
   if (rest === "0") return 0;
@@ -78,7 +78,7 @@ export function parseDuration(text: string): number {
   throw new Error(`time: unknown unit ${quote(missing[2] as string)} in duration ${quote(text)}`);
 }
 
-/** As Go prints one: `2.345678ms`, `1m30s`, `0s`. */
+/** Formats a duration as Go does: `2.345678ms`, `1m30s`, `0s`. */
 export function formatDuration(ms: number): string {
   const ns = Math.round(Math.abs(ms) * 1e6);
   const sign = ms < 0 ? "-" : "";

@@ -1,6 +1,6 @@
 /**
- * The command-line kit that every verb uses. It does not load the client: that is the job of the
- * second entry point, connection/open-client.ts.
+ * The command-line framework that all subcommands use. It does not load the client library; the
+ * second entry point, connection/open-client.ts, does.
  */
 export { completionCommands } from "./completion/commands.ts";
 export { CONNECTION_FLAGS } from "./connection/flags.ts";

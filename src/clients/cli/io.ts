@@ -1,4 +1,4 @@
-/** The least that a program needs from its process. */
+/** The output streams, which are all that the simplest programs need from their process. */
 export interface CliOutput {
   stdout(text: string): void;
   stderr(text: string): void;
@@ -23,28 +23,25 @@ export interface CliIo extends CliOutput {
   /** Asks at the terminal without showing what is typed. */
   readPassword(prompt: string): Promise<string>;
   /**
-   * Hands out what is typed, letter by letter and without showing it, until the returned function
-   * is called; Ctrl-C is a letter then. Undefined when stdin is no terminal.
+   * Passes keystrokes to `take` without echo, until the returned function is called. Ctrl-C arrives
+   * as a character too. Undefined if stdin is not a terminal.
    */
   onTyped(take: (text: string) => void): (() => void) | undefined;
   /** Runs `handle` at each SIGINT and SIGTERM until the returned function is called. */
   onInterrupt(handle: (signal: "SIGINT" | "SIGTERM") => void): () => void;
-  /**
-   * Starts a program with our environment and `env` beside it, our stdout and stderr, and nothing
-   * to read.
-   */
+  /** Starts a program with `env` added to our environment, our stdout and stderr, and no stdin. */
   start(words: readonly string[], env: Readonly<Record<string, string>>): Child;
 }
 
 /** A program that was started. */
 export interface Child {
-  /** How it ended. Never rejects. */
+  /** Resolves with the exit status. Never rejects. */
   readonly ended: Promise<ChildEnd>;
   kill(signal: "SIGTERM" | "SIGKILL"): void;
 }
 
 export interface ChildEnd {
   readonly exitCode: number;
-  /** In Go's words: `exit status 1`, `signal: killed`; undefined when all went well. */
+  /** Worded as in Go: `exit status 1`, `signal: killed`. Undefined on success. */
   readonly error: string | undefined;
 }

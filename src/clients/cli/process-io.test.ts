@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { processIo, startChild } from "./process-io.ts";
 
-test("CT programs: how one ends → in Go's words, with its exit code", async () => {
+test("child process: its exit is reported in Go's wording, with the exit code", async () => {
   const end = (...words: string[]) => startChild(words, {}, "pipe").ended;
   assert.deepEqual(await end("true"), { exitCode: 0, error: undefined });
   assert.deepEqual(await end("sh", "-c", "exit 3"), { exitCode: 3, error: "exit status 3" });
@@ -16,7 +16,7 @@ test("CT programs: how one ends → in Go's words, with its exit code", async ()
   assert.equal((await end("/etc/passwd")).error, "fork/exec /etc/passwd: permission denied");
 });
 
-test("CT programs: the environment given beside ours → seen", async () => {
+test("child process: inherits our environment plus the given variables", async () => {
   const seen: Buffer[] = [];
   const child = startChild(["sh", "-c", "echo $A $HOME"], { A: "b" }, "pipe", (data) => {
     seen.push(data);
@@ -25,7 +25,7 @@ test("CT programs: the environment given beside ours → seen", async () => {
   assert.equal(Buffer.concat(seen).toString(), `b ${process.env["HOME"]}\n`);
 });
 
-test("CT signals: handled until it is called off", () => {
+test("onInterrupt: handles signals until the handler is removed", () => {
   const io = processIo();
   const before = process.listenerCount("SIGTERM");
   const stop = io.onInterrupt(() => undefined);
@@ -34,7 +34,7 @@ test("CT signals: handled until it is called off", () => {
   assert.equal(process.listenerCount("SIGTERM"), before);
 });
 
-test("stdin: a password line as Windows saves it → the password, and the rest is left", () => {
+test("readPassword: reads a line with a Windows BOM and CRLF, and leaves the rest of stdin unread", () => {
   const program = `
     const io = (await import(${JSON.stringify(import.meta.resolve("./process-io.ts"))})).processIo();
     io.stdout(JSON.stringify([await io.readPassword(""), ...(await Array.fromAsync(io.stdinLines()))]));`;

@@ -30,7 +30,7 @@ export function processIo(): CliIo {
   };
 }
 
-/** Waits for a reader that is slow. One that is gone ends the process, as it does to every tool. */
+/** Blocks while the reader is slow. If the pipe is closed, exits as SIGPIPE would. */
 function write(descriptor: number, data: string | Uint8Array): void {
   const bytes = typeof data === "string" ? Buffer.from(data, "utf8") : data;
   for (let at = 0; at < bytes.length; ) {
@@ -52,7 +52,7 @@ function write(descriptor: number, data: string | Uint8Array): void {
 const NEVER = new Int32Array(new SharedArrayBuffer(4));
 /** 128 and the signal's number, as a shell shows a program that SIGPIPE ended. */
 const SIGPIPE_EXIT = 141;
-/** What was asked for is not where it should be. */
+/** The exit code when output cannot be written. */
 const WRITE_EXIT = 6;
 
 async function readStdin(): Promise<Buffer> {

@@ -70,7 +70,7 @@ export interface Program<Context = Invocation> extends ProgramOptions {
   readonly leadingFlags?: readonly FlagSpec[];
   /** Whether an unambiguous prefix selects a command, as in etcd's tools. */
   readonly acceptsPrefixes?: boolean;
-  /** The verb of `holdfast` that runs the same program; shells complete that spelling too. */
+  /** The `holdfast` subcommand that runs the same program. Shells complete that form too. */
   readonly verb?: string;
   /** Whether shells complete arguments as file names. */
   readonly takesPaths?: boolean;

@@ -64,7 +64,7 @@ const daemon = (line: string, env = {}) =>
     env,
   );
 
-test("program: global flags before the command, and errors → run, with the exit code", async () => {
+test("runProgram: accepts global flags before the command, and turns errors into exit codes", async () => {
   assert.equal(await tool("--zone save key show a --v=3"), "0: false 3 1s [] save a");
   assert.equal(await tool("key show fail"), "7: Error: it failed\n");
 });

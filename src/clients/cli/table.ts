@@ -32,7 +32,7 @@ function centred(text: string, width: number): string {
   return " ".repeat(left) + text + " ".repeat(width - text.length - left);
 }
 
-/** In characters, of which some take two units of a string. */
+/** The length in code points, not UTF-16 units. */
 function lengthOf(text: string): number {
   return text.replace(/[\ud800-\udbff][\udc00-\udfff]/g, "x").length;
 }

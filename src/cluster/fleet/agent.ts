@@ -21,9 +21,9 @@ import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./s
 
 /** A report is valid for this many election timeouts. */
 const REPORT_TIMEOUTS = 3;
-/** Of the directories moved aside, a report names the newest. */
+/** A report lists at most this many of the directories moved aside, the newest ones. */
 const ASIDE_REPORTED_MAX = 8;
-/** Of its own peer URLs, a host remembers the newest. */
+/** A host remembers at most this many of its own former peer URLs. */
 const OWN_URLS_MAX = 8;
 
 interface Running {
@@ -84,7 +84,7 @@ export class Agent {
       for (const url of this.#state.peerUrls) this.#neighbors.learn(url);
       // Before the member starts: its cluster may have been replaced while this host was away.
       await this.#poll();
-      // An empty host also asks the hosts that those have named.
+      // A host without data polls again, to reach the hosts that the first reports named.
       if (!this.#hasData) await this.#poll();
       await this.#act();
     });
@@ -92,7 +92,7 @@ export class Agent {
       this.#timer = timers.every(settings.electionTimeoutMs / 2, () => this.#tick());
   }
 
-  /** Stops the member in good order. */
+  /** Stops the member gracefully. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -132,7 +132,7 @@ export class Agent {
     return [this.report(), ...this.#neighbors.reports()];
   }
 
-  /** As this host sees it. */
+  /** The fleet's status as this host sees it. */
   localStatus(): FleetStatus {
     const scene = this.#scene();
     const { hosts, local } = scene;
@@ -143,7 +143,7 @@ export class Agent {
     return statusOf(view, next, hosts, lagOf);
   }
 
-  /** As the leader sees it, if it responds. */
+  /** The fleet's status as the leader sees it, if the leader responds. */
   async status(): Promise<FleetStatus> {
     const url = this.#leaderUrl();
     if (url === undefined) return this.localStatus();

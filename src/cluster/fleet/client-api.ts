@@ -58,7 +58,7 @@ export function fleetMethods(agent: Agent, publicId: PublicId): MethodTable {
   ]);
 }
 
-/** As this host sees the fleet. */
+/** Metrics of the fleet as this host sees it. */
 export function fleetMetrics(agent: Agent): Metric[] {
   const of = (name: string, help: string, read: (status: FleetStatus) => number): Metric =>
     gauge(`holdfast_fleet_${name}`, help, () => read(agent.localStatus()));

@@ -38,7 +38,7 @@ export class LocalMember {
     return { id: formatId(this.#member.clusterId), incarnation: this.#member.incarnation };
   }
 
-  /** The term in which it leads; undefined if it does not. */
+  /** The term in which this member leads; undefined if it is not the leader. */
   get leaderTerm(): number | undefined {
     const { leader, id, raftTerm } = this.#member;
     return leader === id ? raftTerm : undefined;
@@ -58,7 +58,7 @@ export class LocalMember {
     return alarms.map(({ memberId }) => formatId(memberId));
   }
 
-  /** On the leader: since the member last took part in Raft. */
+  /** On the leader: the time since the member last took part in Raft. */
   silentMs(id: string): number {
     return this.#member.fleet.silentMs(parseId(id));
   }

@@ -15,7 +15,7 @@ const STEPS_MAX = 8;
 
 export interface ManagerOptions {
   readonly local: LocalMember;
-  /** Current at each call. Undefined while the member cannot hold a record yet. */
+  /** Returns a fresh view. Undefined until the member can store a fleet record. */
   readonly view: () => FleetView | undefined;
   readonly initialSize: number;
   readonly clock: Clock;

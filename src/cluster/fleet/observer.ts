@@ -8,7 +8,7 @@ import { type FleetView, type Progress, viewOf } from "./plan/view.ts";
 import { isSameCluster, readRecord } from "./record.ts";
 import { type HostReport, leaderAmong, type MemberReport, sharesUrl } from "./report.ts";
 
-/** Without a leader for this many election timeouts, nobody's absence has counted. */
+/** After this many election timeouts without a leader, all members' down times start again. */
 const LEADERLESS_TIMEOUTS = 5;
 /** A member is caught up if it has applied what was committed this many election timeouts ago. */
 const LAG_TIMEOUTS = 1;
@@ -70,7 +70,9 @@ export class Observer {
     if (isFresh || boot !== this.#restart?.boot) this.#restart = { boot, sinceMs: nowMs };
   }
 
-  /** From this host's member, or else from the best informed one. Undefined if none responds. */
+  /**
+   * The view of this host's member, or else of the best informed one. Undefined if none responds.
+   */
   view({ local, hosts }: Scene): FleetView | undefined {
     const [self] = hosts;
     const own = hosts.filter((host) => isSameCluster(host.cluster, self.cluster));
@@ -110,7 +112,7 @@ export class Observer {
     const nowMs = clock.monotonicMs();
     const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);
     const report = agent?.member;
-    // Of a member that never had an agent, only Raft tells anything.
+    // A member that never had an agent sends no reports, so its state comes from Raft alone.
     const isManaged = source.record?.placements.some(({ memberId }) => memberId === id) === true;
     if (local?.leaderTerm === undefined) {
       if (agent === undefined && !isManaged) {
@@ -129,7 +131,7 @@ export class Observer {
     return { isActive, isCaughtUp: hasLog && hasApplied, downMs };
   }
 
-  /** At the last tick before `atMs`, or at the oldest. Without a time: at the last tick. */
+  /** The commit index at the last tick before `atMs` (default: now), or else at the oldest tick. */
   #committedAt(atMs = Number.POSITIVE_INFINITY): number | undefined {
     return (this.#samples.findLast((sample) => sample.atMs <= atMs) ?? this.#samples[0])?.committed;
   }

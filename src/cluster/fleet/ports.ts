@@ -7,7 +7,7 @@ import type { FleetStatus } from "./status.ts";
 
 export interface AgentSettings {
   readonly hostId: string;
-  /** The id is the machine ID itself, as the default was up to 0.2.0. */
+  /** Whether the host id is the machine ID itself, which was the default up to 0.2.0. */
   readonly usesMachineId: boolean;
   readonly name: string;
   readonly zone: string;
@@ -15,7 +15,7 @@ export interface AgentSettings {
   readonly peerUrls: readonly string[];
   readonly dataDirectory: string;
   readonly walDirectory: string | undefined;
-  /** 0 if not given. */
+  /** The wanted number of voters (--size), or 0 if it was not given. */
   readonly size: number;
   readonly bootstrapExpect: number;
   readonly deadAfterMs: number;

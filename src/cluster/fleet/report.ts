@@ -15,7 +15,7 @@ const MEMBER_ROW = object({
 export type MemberReport = Infer<typeof MEMBER_REPORT>;
 const MEMBER_REPORT = object({
   id: hexId,
-  /** Undefined if it knows none. */
+  /** The leader's id, or undefined if the member knows no leader. */
   leader: hexId.optional(),
   term: count,
   applied: count,
@@ -27,7 +27,7 @@ const MEMBER_REPORT = object({
   /** It answers clients, and is not quarantined. */
   isServing: boolean,
   members: array(MEMBER_ROW),
-  /** The ids, of those that other hosts report as theirs, that the cluster has removed. */
+  /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),
   /** Undefined until the cluster has an incarnation. */
   record: FLEET_RECORD.optional(),
@@ -88,7 +88,7 @@ export function isLeader({ member }: HostReport): boolean {
   return member !== undefined && member.leader === member.id;
 }
 
-/** Of several that say they lead, the one in the newest term. */
+/** The leader's host. If several claim to lead, the one with the highest term. */
 export function leaderAmong(hosts: readonly HostReport[]): HostReport | undefined {
   const term = ({ member }: HostReport): number => member?.term ?? 0;
   return hosts.filter(isLeader).sort((a, b) => term(b) - term(a))[0];
@@ -128,7 +128,7 @@ export function hasSameUrls(a: readonly string[], b: readonly string[]): boolean
   return a.length === b.length && a.every((url) => b.includes(url));
 }
 
-/** The same on every host, whatever its locale. */
+/** Compares strings in the same way on every host, whatever its locale. */
 export function compareText(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
 }

@@ -24,7 +24,7 @@ export interface HostStatus {
   readonly role: "leader" | "voter" | "learner" | "standby" | "waiting" | "foreign";
   readonly health: "healthy" | "catching-up" | "down";
   readonly memberId?: string | undefined;
-  /** Entries that it has applied fewer than the leader had when it reported. */
+  /** How many entries the member's apply was behind the leader when it reported. */
   readonly lag?: number | undefined;
   readonly isDrained: boolean;
   readonly setAside: readonly string[];
@@ -85,7 +85,7 @@ export function statusOf(
   };
 }
 
-/** When no member of this host's cluster responds, or it has no cluster yet. */
+/** The status when no member of this host's cluster responds, or it has no cluster yet. */
 export function statusWithoutMembers(self: HostReport, hosts: readonly HostReport[]): FleetStatus {
   const { cluster, note = "starting" } = self;
   const rows = hosts.map((host) => hostStatus(host, cluster));

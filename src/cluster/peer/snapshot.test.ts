@@ -99,7 +99,7 @@ test("SnapshotSender: delivers the file and its checksum, and reports success (P
   assert.equal(b.peers.metrics()[0]?.snapshotsReceived.value, 1);
 });
 
-test("SnapshotSender: tells the receiver that the store is cold", async (t) => {
+test("SnapshotSender: tells the receiver that the store is not in the page cache", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const source = Object.assign(new TestSnapshot(100), { isCold: true });
   b.handler.onSnapshot = async (arrival) => {

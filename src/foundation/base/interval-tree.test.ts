@@ -9,7 +9,7 @@ function stab(tree: IntervalTree<string>, key: string): string[] {
   return out;
 }
 
-test("interval tree: a stab finds the intervals that hold the key, ends excluded", () => {
+test("interval tree: a point query finds the intervals that contain the key, with exclusive ends", () => {
   const tree = new IntervalTree<string>();
   tree.set("b", "d", "b-d");
   tree.set("a", OPEN_END, "a-");
@@ -22,7 +22,7 @@ test("interval tree: a stab finds the intervals that hold the key, ends excluded
   assert.deepEqual(stab(tree, "\0"), []);
 });
 
-test("interval tree: set changes a value, delete tells whether it was there", () => {
+test("interval tree: set replaces a value, and delete returns whether the interval existed", () => {
   const tree = new IntervalTree<string>();
   tree.set("a", "b", "1");
   tree.set("a", "b", "2");

@@ -44,7 +44,7 @@ test("jwt: each of etcd's methods → its own tokens are accepted until they exp
   }
 });
 
-test("jwt: unusual claims → etcd's verdict", async () => {
+test("jwt: tokens with unusual claims are accepted or rejected as in etcd", async () => {
   const signer = await open("HS256", file("secret", "a shared secret"));
   const verify = (payload: string) => {
     const parts = ['{"alg":"HS256"}', payload].map((part) =>

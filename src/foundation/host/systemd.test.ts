@@ -19,7 +19,7 @@ for (const kind of ["path", "abstract"]) {
   });
 }
 
-test("systemd: a socket that is not there is reported once, and no socket not at all", () => {
+test("systemd: an unreachable notify socket is reported once, and an unset one is not reported", () => {
   assert.equal(new SystemdNotifier({}, 7, assert.fail).notify("READY=1"), false);
   const address = join(temporaryDirectory("notify"), "missing");
   const errors: string[] = [];

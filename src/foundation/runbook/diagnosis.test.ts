@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { findingText, parseFindings } from "./finding.ts";
 import { diagnose, type IncarnationSide } from "./states.ts";
 
-test("diagnosis: an incarnation conflict → the same text on both sides, a command for each", () => {
+test("diagnosis: an incarnation conflict → both sides get the same text, with a command to keep either", () => {
   const old = { incarnation: "00000000000000bb", members: ["m1"], keys: 5, revision: 6 };
   const young = { incarnation: "00000000000000aa", members: ["m3", "m2"], keys: 0, revision: 1 };
   const [here, there] = [
@@ -28,7 +28,7 @@ test("diagnosis: findings from JSON → unknown states are kept, malformed rows 
   );
 });
 
-test("diagnosis: an incarnation conflict → data comes first, and an empty side is not offered", () => {
+test("diagnosis: an incarnation conflict → the advice keeps the side with data, never an empty side", () => {
   const action = (ours: IncarnationSide, theirs: IncarnationSide): string => {
     const here = diagnose("incarnation-conflict", { name: "", ours, theirs });
     assert.deepEqual(

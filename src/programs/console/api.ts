@@ -51,7 +51,7 @@ export interface ClusterView {
   readonly alarms: readonly string[];
   readonly revision: number | undefined;
   readonly keys: number | undefined;
-  /** 0: there is none. Undefined: the servers do not report backups. */
+  /** The time of the last backup, or 0 if there is none. Undefined if servers do not report it. */
   readonly backupAtMs: number | undefined;
   readonly samples: readonly Sample[];
 }
@@ -107,7 +107,7 @@ export interface KeyView {
   readonly isSecret: boolean;
   /** The first version's value, if a text area can hold it without changing it. */
   readonly editable: string | undefined;
-  /** At the latest revision; 0 if the key does not exist there. */
+  /** The key's mod revision at the latest revision; 0 if it no longer exists. */
   readonly latestModRevision: number;
 }
 

@@ -15,7 +15,7 @@ import { isDenied, Refusal, refusalOf } from "./request.ts";
 import { Timeline } from "./timeline.ts";
 
 const PERIOD_MS = 2_000;
-/** While no page is open. */
+/** The polling period while no page is open. */
 const IDLE_PERIOD_MS = 15_000;
 const MEMBER_TIMEOUT_MS = 4_000;
 const CHART_MS = 10 * 60_000;

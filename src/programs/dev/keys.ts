@@ -26,7 +26,7 @@ export class KeyReader {
     return this.#verb;
   }
 
-  /** What the key completes, if anything. */
+  /** Handles a key press. Returns the command that it completes, if any. */
   press(key: string): Command | undefined {
     if (key === CTRL_C || key === CTRL_D || key === "q") return { kind: "stop" };
     const verb = this.#verb;

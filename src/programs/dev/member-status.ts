@@ -4,7 +4,7 @@ import { decodeMessage, StatusResponseSchema } from "#wire";
 
 export interface MemberStatus {
   readonly id: bigint;
-  /** 0n = none known. */
+  /** The leader's ID, or 0n if none is known. */
   readonly leader: bigint;
   readonly term: number;
   readonly revision: number;

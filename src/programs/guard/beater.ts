@@ -15,7 +15,7 @@ import { sleepUntil } from "./sleep.ts";
 
 /** A standby takes over after this many periods without a beat. */
 const TAKEOVER_PERIODS = 2;
-/** The first is short, to leave a silent endpoint soon; the others suit a slow network. */
+/** The first timeout is short, to leave a silent endpoint soon. The others suit a slow network. */
 const REQUEST_TIMEOUTS_MS = [500, 1_000, 2_000] as const;
 const RETRY_MS_MAX = 250;
 
@@ -70,7 +70,7 @@ export async function runBeater(
   }
 }
 
-/** Never less than the previous beat's period after it was seen: guards rely on that. */
+/** When to write the next beat: at least one period after the last was seen. Guards rely on it. */
 function writeAtMs({ name }: BeaterOptions, { beat, atMs }: Seen): number {
   if (beat === undefined) return atMs;
   return atMs + beat.periodMs * (beat.writer === name ? 1 : TAKEOVER_PERIODS);

@@ -7,7 +7,7 @@ import type { StopReason, Supervisor, SupervisorOptions } from "./supervisor.ts"
 
 const CONNECTIONS_MAX = 16;
 
-/** Every series exists from the start, so that `increase` sees the first stop. */
+/** Every series exists from the start, so that Prometheus's `increase` sees the first stop. */
 const NO_STOPS: Readonly<Record<StopReason, 0>> = {
   unreachable: 0,
   rejected: 0,

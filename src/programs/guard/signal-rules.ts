@@ -4,7 +4,7 @@ import { constants } from "node:os";
 const { signals: S } = constants;
 const REAL_TIME = Array.from({ length: 31 }, (_, at) => 34 + at);
 
-/** Cannot be caught, or are raised by the guard's own children, writes and faults. */
+/** Signals that cannot be caught, or that the guard's own children, writes and faults raise. */
 const OWN = [
   S.SIGKILL,
   S.SIGSTOP,

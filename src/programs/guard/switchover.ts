@@ -26,7 +26,7 @@ const TRANSIENT: ReadonlySet<number> = new Set([Code.UNAVAILABLE, Code.DEADLINE_
 
 export interface PendingGuard {
   readonly guard: RegisteredGuard;
-  /** Until it has certainly stopped; undefined if only its report or its lease's end will do. */
+  /** Time until the guard has certainly stopped. Undefined if it must report or lose its lease. */
   readonly remainingMs: number | undefined;
 }
 
@@ -53,7 +53,7 @@ export class SwitchError extends Error {
   override readonly name = "SwitchError";
 }
 
-/** One use: `wait`, or `put` and then `wait`. */
+/** Performs one switchover: call `wait`, or `put` and then `wait`. */
 export class Switcher {
   readonly #runtime: GuardRuntime;
   readonly #options: SwitchOptions;

@@ -96,7 +96,7 @@ test("txn: duplicate puts, which validation would refuse, are applied in order (
   assert.equal(fixture.store.currentRevision, 2);
 });
 
-test("txn: each target compares with each result (TX-05)", async () => {
+test("txn: every compare target works with every operator (TX-05)", async () => {
   const fixture = await openFixture();
   fixture.grant(7n);
   fixture.put("a", "x");
@@ -158,7 +158,7 @@ test("txn: a comparison over a range holds if it does for every key (TX-07)", as
   assert.equal(holds(fixture, compareOf("m", { rangeEnd: "n", target: VERSION })), true);
 });
 
-test("txn: an operand of the wrong kind reads as zero (TX-08)", async () => {
+test("txn: a compare operand of the wrong kind is read as zero (TX-08)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "");
   const compare = { target: VERSION, result: GREATER, operand: text("zzz") };
@@ -168,7 +168,7 @@ test("txn: an operand of the wrong kind reads as zero (TX-08)", async () => {
   assert.equal(holds(fixture, compareOf("a", { target: MOD })), false);
 });
 
-test("txn: an unknown target is equal, an unknown result holds (TX-08, DV-12)", async () => {
+test("txn: an unknown compare target counts as equal, and an unknown operator as true (TX-08, DV-12)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   assert.equal(holds(fixture, compareOf("a", { target: 9, result: EQUAL })), true);
@@ -237,7 +237,7 @@ test("txn: branches of several nested transactions are taken by their own compar
   assert.equal(fixture.changes.at(-1)?.changes.length, 4);
 });
 
-test("txn: one revision for all of it, none if nothing changed (TX-10, AP-05, FR-30)", async () => {
+test("txn: all changes share one revision, and no change creates none (TX-10, AP-05, FR-30)", async () => {
   const fixture = await openFixture();
   const answer = fixture.txn({
     success: [rangeOp("a"), putOp("a", "1"), deleteOp("x"), putOp("b", "2"), rangeOp("a")],

@@ -40,7 +40,7 @@ test("auth store: opened again from its rows → the same users, rights and revi
   );
 });
 
-test("authorizer: many puts on one lease → its keys are read once, until another user adds one", () => {
+test("Authorizer: repeated puts on a lease check its keys once, until another user attaches a key", () => {
   const { store } = setUp();
   const keys: string[] = [];
   let reads = 0;
@@ -60,7 +60,7 @@ test("authorizer: many puts on one lease → its keys are read once, until anoth
   assert.equal(put("ann", "a"), errors.PermissionDenied);
 });
 
-test("auth mode: etcd's row alone → enforced in a store of etcd's, suspended in one of 0.1.0", () => {
+test("auth mode: an authEnabled row alone is enforced in etcd's store, and suspended in 0.1.0's", () => {
   const modeWith = (digestIndex: number | undefined) => {
     const backend = new MemoryBackend();
     backend.put("auth", Buffer.from("authEnabled"), Buffer.of(1));

@@ -1,6 +1,6 @@
 /** HTTP basic authentication (RFC 7617). */
 
-/** Longer credentials cannot be valid. Beyond: treated as wrong. */
+/** A longer header cannot hold valid credentials, and is treated as a wrong password. */
 const HEADER_LENGTH_MAX = 4_096;
 
 export function parseBasicAuth(header: string): [name: string, password: string] | undefined {

@@ -10,7 +10,7 @@ import { KeyRanges } from "./key-ranges.ts";
 import { type Access, PermissionType, type Role, ROOT, type User } from "./types.ts";
 
 const REVISION_KEY = Buffer.from("authRevision");
-/** Of a cluster whose users and roles were never changed. */
+/** The auth revision of a cluster whose users and roles were never changed. */
 const FIRST_REVISION = 1;
 const SCAN_ROWS = 1_000;
 
@@ -77,7 +77,9 @@ export class AuthStore {
     return this.#revision;
   }
 
-  /** The cluster has applied an auth change, so all its members could do so at that time. */
+  /**
+   * Whether the cluster has applied an auth change, which proves that all members supported auth.
+   */
   get isUsed(): boolean {
     return this.#revision > FIRST_REVISION && this.#mode !== "suspended";
   }
@@ -179,7 +181,7 @@ export function wirePermissions({
   }));
 }
 
-/** By UTF-8 bytes, as Go sorts strings. */
+/** Sorts by UTF-8 bytes, as Go sorts strings. */
 export function sortedNames(names: Iterable<string>): string[] {
   return [...names]
     .map((name) => Buffer.from(name))

@@ -43,7 +43,7 @@ function readCold(path: string): Buffer {
   return bytes;
 }
 
-test("openNativeSnapshot: a store in the sender's page cache is not cold", async (t) => {
+test("openNativeSnapshot: a store in the sender's page cache is not flagged as cold (uncached)", async (t) => {
   assert.equal((await snapshotOf(t, "warm")).snapshot.isCold, false);
 });
 

@@ -12,10 +12,10 @@ const NODE_UNITS = 1 / 16;
 export class Listing {
   readonly #index: number;
   readonly #replaced = new Map<Entry, V2Node>();
-  /** By their former parent. A removed entry keeps its own children. */
+  /** Removed entries, by their former parent. A removed entry keeps its own children. */
   readonly #removed = new Map<Entry | undefined, Entry[]>();
 
-  /** `index` is the store's. */
+  /** `index` is the store's current index. */
   constructor(index: number) {
     this.#index = index;
   }

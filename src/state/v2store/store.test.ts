@@ -46,7 +46,7 @@ function randomRequest(prng: Prng, timeMs: number): V2Request {
   };
 }
 
-test("v2 store: one that is reloaded before every request stays equal to one that is not", () => {
+test("v2 store: reloading from the backend before every request gives the same results", () => {
   const prng = new Prng(1);
   const [kept, reloaded] = [new MemoryBackend(), new MemoryBackend()];
   const store = new V2Store(kept);

@@ -31,7 +31,7 @@ export class Tree {
     heapPosition: -1,
   };
   sizeBytes = 0;
-  /** A total order, so that a member that loaded the tree expires nodes as one that built it. */
+  /** A total order, so that nodes expire in the same order whether the tree was loaded or built. */
   readonly #expiry = new Heap<Entry>({
     before: ({ node: a }, { node: b }) =>
       (a.expiresAtMs - b.expiresAtMs || a.createdIndex - b.createdIndex || a.depth - b.depth) < 0,

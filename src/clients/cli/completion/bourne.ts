@@ -1,6 +1,6 @@
 /**
- * Completion for bash and zsh: the same tables as shell functions, and around them what each shell
- * has its own way of. Both serve the program's own name and its verb of holdfast.
+ * Completion scripts for bash and zsh: shared lookup functions, plus a wrapper for each shell. Both
+ * complete the program under its own name and as a subcommand of holdfast.
  */
 import {
   type CompletionTable,

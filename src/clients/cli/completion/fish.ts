@@ -1,4 +1,4 @@
-/** Completion for fish, with the summaries beside the words. */
+/** Completion for fish, which shows each command's summary next to it. */
 import type { FlagSpec } from "../flag-spec.ts";
 import { type CompletionTable, partsOf, valueFlags } from "./table.ts";
 

@@ -7,9 +7,9 @@ interface Completed {
   readonly flags: readonly FlagSpec[];
 }
 
-/** Every command with its own flags, and the global ones beside. */
+/** Every command with its own flags, and the global flags. */
 export interface CompletionTable {
-  /** The program's name, and the verb of `holdfast` that runs it too. */
+  /** The program's name, and the `holdfast` subcommand that also runs it. */
   readonly name: string;
   readonly verb: string | undefined;
   readonly takesPaths: boolean;
@@ -26,7 +26,7 @@ export async function completionTable(program: Program<never>): Promise<Completi
   return { name, verb, takesPaths, commands, globals: [...globalFlags, HELP_FLAG] };
 }
 
-/** What may follow each beginning of a command's name: "" -> get, lease; "lease" -> grant. */
+/** Maps each command prefix to the words that may follow it: "" -> get, lease; "lease" -> grant. */
 export function partsOf({ commands }: CompletionTable): ReadonlyMap<string, ReadonlySet<string>> {
   const parts = new Map<string, Set<string>>();
   for (const { entry } of commands) {
@@ -40,7 +40,7 @@ export function partsOf({ commands }: CompletionTable): ReadonlyMap<string, Read
   return parts;
 }
 
-/** As typed: `--rev`, `-w`. */
+/** The flags as a user types them: `--rev`, `-w`. */
 export function spellings(flags: readonly FlagSpec[]): string[] {
   return flags.flatMap(({ name, short }) => [
     `--${name}`,

@@ -1,8 +1,8 @@
-/** Endpoints by the SRV records of a domain, as etcd's clients look for them. */
+/** Discovers endpoints from a domain's SRV records, as etcd's clients do. */
 import { lookupSrv } from "#host/outbound";
 import { CliError } from "../exit.ts";
 
-/** `service` distinguishes clusters of one domain; "" = the only one. Those with TLS come first. */
+/** `service` selects one of several clusters in a domain, or is "". TLS endpoints come first. */
 export async function discover(domain: string, service: string): Promise<string[]> {
   const suffix = service === "" ? "" : `-${service}`;
   const found = await Promise.allSettled([

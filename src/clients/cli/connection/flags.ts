@@ -1,4 +1,6 @@
-/** etcdctl's connection, TLS and authentication flags, for every verb that talks to a cluster. */
+/**
+ * etcdctl's connection, TLS and authentication flags, for every command that talks to a cluster.
+ */
 import {
   countFlag,
   durationFlag,

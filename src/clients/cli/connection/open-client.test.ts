@@ -6,8 +6,8 @@ import { parseFlags } from "../parse-posix.ts";
 import { CONNECTION_FLAGS } from "./flags.ts";
 import { keepaliveOf, openClient } from "./open-client.ts";
 
-test("CT keepalive: less than servers allow → 10 s, as grpc-go makes of it (FR-05)", () => {
-  // The 2 s of --keepalive-time were taken as they are: a silent watch was cut off after 8 s.
+test("keepaliveOf: a keepalive time below 10 s is raised to 10 s, as in grpc-go (FR-05)", () => {
+  // Regression: the default --keepalive-time of 2 s got an idle watch disconnected after 8 s.
   const probed = (...words: string[]) => {
     const flags = new Flags(CONNECTION_FLAGS);
     parseFlags(words, flags);
@@ -18,7 +18,7 @@ test("CT keepalive: less than servers allow → 10 s, as grpc-go makes of it (FR
   assert.equal(probed("--keepalive-time=30s").timeMs, 30_000);
 });
 
-test("openClient: a password that ends with a carriage return → a warning without it", async () => {
+test("openClient: warns of a password that ends in a carriage return, without printing it", async () => {
   const stderrOf = async (...words: string[]): Promise<string> => {
     const flags = new Flags(CONNECTION_FLAGS);
     parseFlags(words, flags);

@@ -54,7 +54,7 @@ export function keepaliveOf(flags: Flags): { timeMs: number; timeoutMs: number }
   };
 }
 
-/** What `--endpoints` and `--discovery-srv` come to; at least one. */
+/** The endpoints from `--endpoints` or `--discovery-srv`. Never empty. */
 export async function endpointsOf(flags: Flags, io: CliIo): Promise<readonly string[]> {
   const domain = flags.text("discovery-srv");
   const given = flags.list("endpoints");
@@ -75,7 +75,7 @@ export async function endpointsOf(flags: Flags, io: CliIo): Promise<readonly str
   return safe.length > 0 ? safe : given;
 }
 
-/** Undefined where no TLS is asked for; an https endpoint uses TLS all the same. */
+/** Undefined if no flag asks for TLS. An https endpoint uses TLS regardless. */
 export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | undefined {
   const [cert, key, ca] = ["cert", "key", "cacert"].map((name) => {
     const path = flags.text(name);

@@ -36,7 +36,7 @@ export interface Registry {
   readonly switchover: Switchover | undefined;
   /** Revisions of the key that announced it; 0 without one. */
   readonly barrier: { readonly createRevision: number; readonly modRevision: number };
-  /** For at least so long, no wipe or restore has erased a registration. */
+  /** For at least this long, no wipe or restore of the cluster has erased a registration. */
   readonly settledMs: number;
 }
 

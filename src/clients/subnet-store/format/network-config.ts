@@ -16,7 +16,7 @@ export interface VxlanBackend {
   readonly vni: number;
   /** 0: the kernel's default, 8472. */
   readonly port: number;
-  /** Of the underlay; undefined: that of the interface. */
+  /** The underlay's MTU. If undefined, the interface's MTU is used. */
   readonly mtu: number | undefined;
   readonly gbp: boolean;
   readonly learning: boolean;

@@ -82,7 +82,7 @@ export function decideBootstrap(
   return wait(`waiting for ${namesOf(hosts.filter((host) => !pledged.includes(host)))} to agree`);
 }
 
-/** Why hosts that are out of sight may have a cluster. Undefined if they are too few. */
+/** Explains why unreachable hosts may already have a cluster. Undefined if they are too few. */
 function unseenHosts(self: HostReport, all: readonly HostReport[]): string | undefined {
   const { bootstrapExpect, unresolved = [] } = self;
   // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
@@ -98,7 +98,9 @@ function unseenHosts(self: HostReport, all: readonly HostReport[]): string | und
   );
 }
 
-/** One for each host id. The first is to bootstrap: one that can restore, else the lowest id. */
+/**
+ * One candidate per host id. The first one bootstraps: one that can restore, else the lowest id.
+ */
 function candidatesAmong(all: readonly HostReport[]): HostReport[] {
   const restores = ({ backups }: HostReport): number => Number(backups === "restorable");
   return all

@@ -14,7 +14,7 @@ const LEARNED_MAX = 64;
 const FORGET_MS = 600_000;
 
 export interface NeighborsOptions {
-  /** This agent's, to recognize its own report. */
+  /** This agent's boot id, to recognize its own report. */
   readonly boot: string;
   readonly peerUrls: readonly string[];
   /** A report is valid for this long after it was requested. */

@@ -29,7 +29,7 @@ export type HostState = Infer<typeof HOST_STATE>;
 const HOST_STATE = object({
   cluster: CLUSTER_REF.optional(),
   pledge: PLEDGE.optional(),
-  /** Of other hosts. */
+  /** The peer URLs of the other hosts. */
   peerUrls: array(string),
   /** This host's first peer URL in recent runs, the newest last. */
   ownUrls: array(string).optional(),

@@ -70,7 +70,7 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
 }
 
 function restart({ record, hosts }: FleetView): Step {
-  // Asking again follows the running restart, so a client can retry.
+  // A repeated command joins the restart in progress, so a client can retry safely.
   if (record.restart?.state === "running") return step("restart all hosts");
   const pending = hosts.map(({ id, name, boot }) => ({ host: id, name, boot }));
   return step("restart all hosts", undefined, { restart: { state: "running", pending } });

@@ -97,7 +97,7 @@ function next(...parts: Parameters<typeof view>): string {
   return result.state === "blocked" ? `[${result.rule}]` : result.text.replace(/:.*/, "");
 }
 
-test("plan: the next step, or the rule that blocks it", () => {
+test("plan: returns the next step, or the rule that blocks it", () => {
   const cases: [string, string, Partial<FleetRecord>?][] = [
     ["a b c d::standby", "3 of 3 voters are healthy"],
     ["a", "[no-standby]"],
@@ -131,7 +131,7 @@ test("plan: the next step, or the rule that blocks it", () => {
     assert.equal(next(hosts, changes), expected, hosts);
 });
 
-test("plan: a restart takes standbys, followers, then the leader, and stops if a host stays away", () => {
+test("plan: a restart goes standbys, followers, leader, and stops if a host does not come back", () => {
   const { restart } =
     planCommand({ kind: "restart", cancel: false }, view("a b c d::standby")).changes ?? {};
   assert.ok(restart !== undefined);
@@ -171,7 +171,7 @@ test("assertSafe: rejects steps that no rule may take", () => {
   }
 });
 
-test("public status: shows no confidential host id, and a drain takes the one shown", () => {
+test("publicStatus: hides confidential host ids, and drain accepts the id shown instead", () => {
   const publicId = (id: string): string => (id === "secret" ? "shown" : id);
   const run = { host: "secret", name: "b", boot: "1" };
   const fleet = view("a b::down c", {
@@ -217,7 +217,7 @@ test("clones: one does not stand in for the other during a restart", () => {
   assert.equal(stopObjection(status, "b"), "c is restarting");
 });
 
-test("clones: a pledge to a host that is out of sight is not ended by its clone", () => {
+test("clones: a pledge to an unreachable host is not ended by that host's clone", () => {
   const pledge = { host: "a", name: "a", ticket: "ticket-a", peerUrl: "http://a:2380" };
   const kindBeside = (formerUrls: string[]): string =>
     decideHost(host("b", { bootstrapExpect: 2 }), [host("c", { id: "a", formerUrls })], pledge)
@@ -310,7 +310,7 @@ test("bootstrap: waits while the listed hosts that do not respond could have a c
   assert.equal(decide(["x", "y", "z"], "a", 1).kind, "bootstrap");
 });
 
-test("a host crosses to another cluster only after a disaster recovery of its own", () => {
+test("decide: a host moves to another cluster only if a disaster recovery replaced its own with it", () => {
   const self = host("a", { cluster: CLUSTER, hasData: true, member: member("a") });
   const kindBeside = (row: string | undefined, incarnation: string): string => {
     const leading = member("b", { leader: "b", record: readRecord(row, incarnation) });

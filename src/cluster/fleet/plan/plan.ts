@@ -27,7 +27,7 @@ const VOTERS_KEPT = 3;
 interface Voters {
   readonly all: readonly MemberView[];
   readonly dead: readonly MemberView[];
-  /** Dead or drained. */
+  /** Voters that are dead or drained. */
   readonly leaving: readonly MemberView[];
   readonly staying: readonly MemberView[];
 }
@@ -82,7 +82,10 @@ function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
   return { ...step("record the members' hosts", undefined, { placements }), isQuiet: true };
 }
 
-/** The second member may have got the id after the command, or the command is from 0.2.0. */
+/**
+ * Cancels a drain of a host id that two members share. The second may have got the id after the
+ * command, or 0.2.0 accepted the command.
+ */
 function cancelSharedDrain(view: FleetView): Plan | undefined {
   const { drained } = view.record;
   const id = drained.find((one) => view.members.filter(({ hostId }) => hostId === one).length > 1);
@@ -98,7 +101,7 @@ function requireQuorum(voters: readonly MemberView[]): Plan | undefined {
   return blocked("quorum", `no quorum: ${down.length} of ${voters.length} voters are down`);
 }
 
-/** A member whose disk was rolled back has its old id removed and a new one added by itself. */
+/** Waits while a member with a rolled-back disk replaces its old member id with a new one. */
 function awaitRepair({ repairing, members, hosts }: FleetView): Plan | undefined {
   if (members.some(({ isLearner }) => isLearner)) return undefined;
   const id = repairing.find((old) => !members.some((member) => member.id === old));

@@ -42,7 +42,7 @@ export interface FleetView extends Omit<Observation, "progress"> {
   readonly members: readonly MemberView[];
   /** The responding hosts of this cluster. */
   readonly hosts: readonly HostReport[];
-  /** Those of them that could take a member, at most one for each host id. */
+  /** The hosts that could take a member, at most one for each host id. */
   readonly standbys: readonly HostReport[];
 }
 

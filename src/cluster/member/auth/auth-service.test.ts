@@ -119,7 +119,7 @@ test("auth service: a snapshot brings a new password → old tokens end, and wat
   assert.deepEqual([service.callerOf(token, "client"), changes], [undefined, 1]);
 });
 
-test("passwords: a flood of guesses → one check at a time, a bounded queue, none for those who left", async () => {
+test("passwords: a flood of guesses → checked one at a time from a bounded queue, skipping canceled calls", async () => {
   const gate = Promise.withResolvers<boolean>();
   let checks = 0;
   const hasher = {

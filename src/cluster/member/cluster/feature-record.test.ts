@@ -10,7 +10,7 @@ import {
 const OLD = { version: "0.1.0", features: [] };
 const NEW = { version: "0.3.0", features: ["v2"] };
 
-test("decideSupport: a current announcement counts; otherwise all sources must agree", () => {
+test("decideSupport: a member's current announcement decides its feature support; otherwise all sources must agree", () => {
   const rows = [
     ["upgraded just now", NEW, true, OLD, true, NEW],
     ["downgraded just now", OLD, true, NEW, false, OLD],

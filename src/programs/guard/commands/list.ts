@@ -44,7 +44,7 @@ export const list: Command = {
   },
 };
 
-/** Since the last renewal of its lease, or the last leader change if that is later. */
+/** Adds the time since the guard's lease was renewed, or since a later leader change. */
 async function withLastSeen(client: Client, guard: RegisteredGuard): Promise<Row> {
   const { ttlSeconds, grantedTtlSeconds } = await client.lease.timeToLive(guard.lease);
   const lastSeenSeconds = ttlSeconds < 0 ? undefined : Math.max(0, grantedTtlSeconds - ttlSeconds);

@@ -48,7 +48,7 @@ export function killCgroup(path: string): void {
   if (existsSync(path)) writeFileSync(join(path, "cgroup.kill"), "1");
 }
 
-/** With the cgroups that the command made below it. No process may be left in them. */
+/** Removes the cgroup and those that the command created below it. All must be empty. */
 export function removeCgroup(path: string): void {
   if (!existsSync(path)) return;
   for (const entry of readdirSync(path, { withFileTypes: true })) {

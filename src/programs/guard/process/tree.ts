@@ -38,7 +38,7 @@ function descendantsOf(root: number, unrelated?: ReadonlySet<number>): number[] 
   return [...found].slice(1);
 }
 
-/** With those that have exited and are not reaped yet. */
+/** This process's children, including those that have exited and are not reaped yet. */
 export function ownChildren(): number[] {
   return allPids().filter((pid) => statOf(pid)?.parent === process.pid);
 }

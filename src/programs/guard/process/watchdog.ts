@@ -59,7 +59,7 @@ class Run {
     this.#main = { pid, errors };
     closeSync(requestEnd);
     closeSync(errorEnd);
-    // Before the request, so that the command never runs without it.
+    // Arm this before sending the exec request, so that the command never runs unprotected.
     this.#killGroup = killGroupOnExit(pid);
     const pipe = new Socket({ fd: requests, readable: false });
     // The write fails only if the process has died, which `reap` reports.

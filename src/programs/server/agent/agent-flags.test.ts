@@ -16,7 +16,7 @@ async function configOf(line: string) {
   return resolveConfig(await withAgentDefaults(settings, { ...SYSTEM_NETWORK, dns: DNS })).config;
 }
 
-test("agent flags: the URLs follow from the address that leads to --join", async () => {
+test("agent flags: default URLs use the local address that routes to --join", async () => {
   for (const join of ["127.0.0.1", "known", "srv+any"]) {
     const config = await configOf(`--join ${join} --peer-auto-tls`);
     assert.deepEqual(config.advertisePeerUrls, ["https://127.0.0.1:2380"]);
@@ -25,7 +25,7 @@ test("agent flags: the URLs follow from the address that leads to --join", async
   }
 });
 
-test("agent flags: URLs that are given stay", async () => {
+test("agent flags: explicit URLs are kept", async () => {
   const config = await configOf(
     "--initial-advertise-peer-urls http://db1:9 --listen-peer-urls http://0.0.0.0:8",
   );
@@ -44,7 +44,7 @@ test("agent flags: a host that --bootstrap-hosts leaves out only joins", async (
   assert.deepEqual([await expectOf("c"), await expectOf("d")], [2, 0]);
 });
 
-test("agent flags: what cannot work is refused, with the flag to change", async () => {
+test("agent flags: an invalid combination is rejected, naming the flag to change", async () => {
   for (const [line, message] of [
     ["--size 3", /--join is not set; set --advertise-address/],
     ["--join unknown", /no entry of --join resolves/],

@@ -21,7 +21,7 @@ function join(list: string) {
   return list.split(",").map((text) => parseJoinEntry(text, { scheme: "http", port: 1 }));
 }
 
-test("addressToward: is a loopback address only if all of --join is", async () => {
+test("addressToward: returns a loopback address only if every --join address is loopback", async () => {
   const up = hostAt("192.0.2.1");
   for (const list of ["self,other", "self,late,other", "srv+self-other"]) {
     assert.equal(await addressToward(join(list), up), "192.0.2.1", list);

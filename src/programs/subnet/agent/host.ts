@@ -54,7 +54,7 @@ export class Host {
   readonly check: HostCheck;
   readonly uplink: Uplink;
   storeAddresses: readonly string[] = [];
-  /** As of the last audit. */
+  /** The kernel's state at the last audit. */
   state: KernelState;
   /** Containers can be started: the devices, the rules and subnet.env are in place. */
   isReady = false;

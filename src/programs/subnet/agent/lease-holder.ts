@@ -56,7 +56,7 @@ export class LeaseHolder {
   #isVerifying = false;
   #preferred: Subnets | undefined;
   #published: Owner | undefined;
-  /** Granted for a write that lost its race, and used for the next attempt. */
+  /** An etcd lease granted for a write that lost its race, kept for the next attempt. */
   #spare:
     | { readonly id: bigint; readonly listedMs: number; readonly grantedMs: number }
     | undefined;
@@ -148,7 +148,8 @@ export class LeaseHolder {
         return false;
       case "verify": {
         const { publicIp, hostId } = decision.lease;
-        // The address may have gone to any machine since, so this must not cost containers theirs.
+        // Any machine may have the lease's address by now, so ping it only if no containers are at
+        // stake.
         const asksNetwork =
           !isInUse &&
           hostId !== self.hostId &&

@@ -30,7 +30,7 @@ import type { Cache } from "./state.ts";
 export const PROBE_MS = 500;
 /** Checking the watch scans every key, so larger networks check less often. */
 const VERIFY_MS_PER_KEY = 30;
-/** A watch that has not delivered a known change after this long is deaf. */
+/** A watch that has not delivered a known change after this long is considered stalled. */
 const DEAF_MS = 500;
 /** Below etcd's default limit of 128 operations in a transaction. */
 const RESTORE_BATCH = 50;
@@ -57,7 +57,7 @@ export class Registry {
   readonly #onChange: () => void;
   #epoch: Epoch | undefined;
   #unrestored: Map<string, Lease>;
-  /** The same array until something changes. */
+  /** Cached, so that readers get the same array until something changes. */
   #leases: readonly Lease[] | undefined;
   #watch: { cancel(): void } | undefined;
   #isLive = false;

@@ -20,7 +20,7 @@ const STATE_VERSION = 1;
 
 /** The subnets that this host regards as its own. */
 export interface Claim extends Subnets {
-  /** The rest is known once the store has confirmed the claim. */
+  /** This and the following fields are set once the store has confirmed the claim. */
   readonly publicIp?: string | undefined;
   readonly hostId?: string | undefined;
   readonly sinceMs?: number | undefined;
@@ -43,7 +43,7 @@ export interface Cache {
 export interface State {
   readonly prefix: string;
   readonly claim: Claim | undefined;
-  /** Of the VXLAN devices. Kept so that the other hosts' entries stay valid across a reboot. */
+  /** The MAC address of the VXLAN device, kept so that other hosts' entries survive a reboot. */
   readonly mac: string | undefined;
   readonly macV6: string | undefined;
   readonly cache: Cache;

@@ -77,7 +77,7 @@ export const listCommand: SubnetCommand = {
   },
 };
 
-/** Also as a key spells it: 10.244.7.0-24. */
+/** Parses a subnet, also in the form used in keys: 10.244.7.0-24. */
 function subnetOf(text: string): Cidr | undefined {
   return parseCidr(text.replace("-", "/"), 4);
 }

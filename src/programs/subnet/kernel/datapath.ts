@@ -134,7 +134,8 @@ export class Datapath {
         !entry.isBlackhole &&
         findHarmed(this.#hostNetworks, [entry.destination])
       ) {
-        // Ours goes at once, since it may be hiding the store. Any other is the host's own route.
+        // Remove our own route at once, since it may cut off the store. Leave the host's routes
+        // alone.
         const isViaPeer = (lease: Lease): boolean =>
           lease.publicIp === entry.gateway || lease.publicIpv6 === entry.gateway;
         return isOverlayDevice(entry.device) || leases.some(isViaPeer);

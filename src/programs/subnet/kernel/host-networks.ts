@@ -29,7 +29,7 @@ export interface Surroundings extends LinkRoles {
   readonly own: Subnets | undefined;
 }
 
-/** Only those that overlap the container network. */
+/** The host's own networks that overlap the container network. */
 export function hostNetworks(state: KernelState, around: Surroundings): HostNetwork[] {
   const { config, underlay, bridge, own } = around;
   const pools = config.v6 ? [config.v4.network, config.v6.network] : [config.v4.network];

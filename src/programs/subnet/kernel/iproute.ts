@@ -53,7 +53,7 @@ interface JsonRoute {
   readonly via?: { readonly host?: string };
   readonly dev?: string;
   readonly prefsrc?: string;
-  /** Of a multipath route, in place of `gateway` and `dev`. */
+  /** The next hops of a multipath route, in place of `gateway` and `dev`. */
   readonly nexthops?: readonly Pick<JsonRoute, "gateway" | "via" | "dev">[];
   readonly table?: string;
   readonly protocol?: string;

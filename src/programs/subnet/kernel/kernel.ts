@@ -39,7 +39,7 @@ export interface Link {
   readonly vxlan: Vxlan | undefined;
 }
 
-/** Of the main table. */
+/** A route in the main routing table. */
 export interface Route {
   readonly kind: "route";
   readonly destination: Cidr;

@@ -30,7 +30,7 @@ export class Prober {
   readonly #registry: Registry;
   readonly #board: ReportBoard;
   readonly #senders: Senders;
-  /** One for each address family, or none. */
+  /** One echo socket for each address family; empty while not listening. */
   #echoes: Echo[] = [];
   #listensOn = "";
   /** The peers whose last probe failed, the least recently probed first. */
@@ -134,8 +134,8 @@ export class Prober {
   }
 
   /**
-   * Hosts that responded last time stay in, so that a run of dead hosts does not look like
-   * isolation.
+   * Picks the peers to probe. Those that responded last time are included, so that a series of dead
+   * hosts does not look like isolation.
    */
   #sample(peers: readonly string[], requesters: readonly string[]): string[] {
     const start = (this.#cursor ??= this.#ports.entropy.bytes(2).readUInt16BE());
@@ -179,7 +179,8 @@ export class Prober {
     const reaches = probed.filter((peer) => !this.#failing.has(peer)).slice(0, 2);
     this.#reached = reaches;
     this.#witnesses = witnesses.slice(0, SAMPLE_SIZE);
-    // Those that were asked and stay silent are off, so others take their place after a while.
+    // Hosts that do not respond to a request for their opinion are down, so ask others after a
+    // while.
     const before = this.#report?.report.asks ?? [];
     const keepsAsking = this.#now < this.#askedMs + PATIENCE_MS;
     const others = isAtFault ? [] : keepsAsking ? [...before, ...probed] : probed.toReversed();

@@ -18,7 +18,7 @@ const failsToo = (...reaches: string[]): ProbeReport => ({
   reaches,
 });
 
-test("probe verdict: at fault only when isolated, and running hosts show that it is not them", () => {
+test("probe verdict: a host is at fault only if it is isolated and running peers reach each other", () => {
   const lost = { b: "lost", c: "lost" } as const;
   assert.equal(isAtFault(lost, {}), false, "the others may be off");
   assert.equal(isAtFault(lost, { b: failsToo() }), false, "either of two could be the cause");
