@@ -1,7 +1,7 @@
 /** `node tools/run.mjs FILE [arguments]`: sets up missing packages and runs a program. */
 import { nodePath, ROOT, runInForeground, setUpPackages } from "./setup.mjs";
 
-/** Most of what simulations allocate dies young: with space for it, collecting costs half. */
+/** Most simulator objects are short-lived, so a large young generation halves the GC cost. */
 const FLAGS = ["--max-semi-space-size=64"];
 
 process.chdir(ROOT);

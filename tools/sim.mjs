@@ -1,7 +1,7 @@
 /** `npm run sim -- --seed N --runs K --minutes M ...`: clusters from seeds, on simulated time. */
 import { nodePath, ROOT, runInForeground, setUpPackages } from "./setup.mjs";
 
-/** Most of what a run allocates dies young: with space for it, collecting costs half. */
+/** Most simulator objects are short-lived, so a large young generation halves the GC cost. */
 const FLAGS = ["--max-semi-space-size=64"];
 
 process.chdir(ROOT);

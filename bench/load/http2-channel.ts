@@ -32,7 +32,7 @@ const LIMITS: Http2Limits = {
 /** One buffer is enough: sockets are read one at a time, and no data is kept after a read. */
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
-/** Buffers for messages in chunks, used again by the next call: making large ones is slow. */
+/** A pool of buffers for reassembling messages, since allocating large ones is slow. */
 const freeBuffers: Buffer[] = [];
 const FREE_BUFFERS_MAX = 64;
 const BUFFER_BYTES_MIN = 1024;

@@ -35,7 +35,7 @@ async function assertMasquerades(lab: Lab, host: LabHost, flush: string): Promis
 }
 
 describe("subnet data path", { skip, concurrency: 2 }, () => {
-  test("vxlan, dual stack, iptables: packets flow, and what is broken by hand is repaired", async (t) => {
+  test("vxlan, dual stack, iptables: packets flow, and manual changes are reverted", async (t) => {
     const Backend = { Type: "vxlan", VNI: 7, Port: 4789, GBP: true };
     const flags = [
       "-ip-masq",
@@ -170,7 +170,7 @@ describe("subnet data path", { skip, concurrency: 2 }, () => {
 
 const flanneld = process.env.FLANNELD_BINARY;
 
-test("subnet: beside flanneld → one network, a wipe survived, and a takeover without loss", {
+test("subnet: with flanneld on other hosts → they share one network, survive a wipe, and hand over without packet loss", {
   skip: skip || (!flanneld && "set FLANNELD_BINARY to a flanneld"),
 }, async (t) => {
   const lab = new Lab("holdfast", ["--grace-period=2s", "--ip-masq"]);

@@ -31,7 +31,7 @@ function responds(lab: Lab, host: LabHost, pattern: RegExp, path = "/"): Promise
 
 describe("subnet hosts", { skip }, () => {
   for (const Type of ["vxlan", "host-gw"]) {
-    test(`${Type}: the interface changes in every way → the same subnet, and packets flow again`, async (t) => {
+    test(`${Type}: each kind of change to the host's interface → the same subnet, and packets flow again`, async (t) => {
       const [lab, a, b] = await network(t, { ...DUAL, Backend: { Type } }, 2);
       const { subnet } = a;
       const [from, to] = [await b.addContainer(), await a.addContainer()];
@@ -156,7 +156,7 @@ describe("subnet hosts", { skip }, () => {
     );
   });
 
-  test("stateful firewalls close the probe's port on every host → probes pass all the same", async (t) => {
+  test("stateful firewalls close the probe's port on every host → probes still pass", async (t) => {
     const lab = new Lab("holdfast", ["--grace-period=0s", "--watchdog"]);
     t.after(() => lab.close());
     await lab.startStore();

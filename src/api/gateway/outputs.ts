@@ -6,7 +6,7 @@ import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 export const JSON_HEADERS = { "content-type": "application/json" };
 
 export interface Output {
-  /** Called when there is capacity again. */
+  /** Called when the output can accept more data. */
   onDrain: () => void;
   /** A message, or a part of a large one. False: wait for `onDrain`. */
   write(text: string, endsMessage: boolean): boolean;

@@ -8,7 +8,7 @@ test("RangeBuffers: a released buffer is reused empty, and a double release asse
   buffer.byte(1);
   assert.notEqual(buffers.acquire(), buffer);
   buffers.release(buffer);
-  assert.throws(() => buffers.release(buffer), /released once/);
+  assert.throws(() => buffers.release(buffer), /released twice/);
   assert.equal(buffers.acquire(), buffer);
   assert.equal(buffer.length, 0);
 });

@@ -34,7 +34,7 @@ export class RangeBuffers {
 
   /** No view of `writer` may be used afterwards. */
   release(writer: ByteWriter): void {
-    assert(this.#inUse.delete(writer), "a buffer is released once");
+    assert(this.#inUse.delete(writer), "a buffer was released twice");
     if (this.#free.length >= FREE_MAX || writer.buffer.length > CAPACITY_BYTES) return;
     writer.reset();
     this.#free.push(writer);

@@ -145,7 +145,7 @@ export class Call implements Exchange, ServerStream {
   #write(message: Uint8Array): boolean {
     const length = message.length;
     if (!this.canSend(length)) return false;
-    assert(this.#messageBytesLeft === 0, "no message starts while another is being sent");
+    assert(this.#messageBytesLeft === 0, "the previous message must be complete");
     const { http2 } = this.#host;
     if (!this.#hasHeaders) this.#sendHeaders();
     const at = http2.reserveData(this.#stream, MESSAGE_PREFIX_BYTES + length, false);
@@ -178,7 +178,7 @@ export class Call implements Exchange, ServerStream {
   beginMessage(lengthBytes: number): boolean {
     if (this.isOver) return true;
     if (!this.canSend(lengthBytes)) return true;
-    assert(this.#messageBytesLeft === 0, "no message starts while another is being sent");
+    assert(this.#messageBytesLeft === 0, "the previous message must be complete");
     if (!this.#hasHeaders) this.#sendHeaders();
     this.#entry.stats.messagesSent += 1;
     this.#messageBytesLeft = lengthBytes;
@@ -193,7 +193,7 @@ export class Call implements Exchange, ServerStream {
     if (this.isOver) return true;
     assert(
       chunk.length <= this.#messageBytesLeft,
-      "chunks do not exceed the announced message length",
+      "chunks must not exceed the announced message length",
     );
     this.#messageBytesLeft -= chunk.length;
     const isOpen =
@@ -208,7 +208,7 @@ export class Call implements Exchange, ServerStream {
 
   end(): void {
     if (this.isOver) return;
-    assert(this.#messageBytesLeft === 0, "a call does not end in the middle of a message");
+    assert(this.#messageBytesLeft === 0, "a call must not end in the middle of a message");
     this.#finish(Code.OK, "");
   }
 

@@ -285,7 +285,7 @@ class LmdbBackend implements Backend {
 
   async openBboltSnapshot(): Promise<BboltSnapshot> {
     while (this.#isDefragmenting) await this.#defragmented;
-    assert(!this.#isClosed, "a closed backend gives no snapshot");
+    assert(!this.#isClosed, "snapshot of a closed backend");
     const file = this.#file;
     const started = startSnapshot(file.path);
     file.views += 1;
