@@ -121,7 +121,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/run.ts": "the process tests under test/ start it",
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":
-    "test/e2e/time-travel.test.ts has it start a member again",
+    "test/e2e/disk-rollback.test.ts has it start a member again",
   "src/foundation/host/print.ts": "src/programs/server/program.test.ts reads what it writes",
   "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",

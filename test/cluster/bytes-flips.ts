@@ -115,7 +115,7 @@ async function onItsWay(): Promise<Place> {
   const { cluster, written } = await lived();
   const victim = cluster.followers()[0] as ClusterNode;
   victim.crash();
-  victim.wentBack = true;
+  victim.wasRolledBack = true;
   await whileDown(victim, async ({ disk }) => {
     const wal = `${ROOT}/member/wal`;
     for (const name of await disk.list(wal)) await disk.remove(`${wal}/${name}`);
@@ -167,10 +167,10 @@ function restored({ images, victim }: Place, when: When): { cluster: Cluster; no
   for (const [at, node] of cluster.nodes.entries()) {
     node.putBack(images[at] as NodeImage);
     // All three images are from the same moment, so this is no rollback.
-    node.wentBack = false;
+    node.wasRolledBack = false;
   }
   const node = cluster.node(victim);
-  node.wentBack = true;
+  node.wasRolledBack = true;
   node.mayFail = true;
   return { cluster, node };
 }

@@ -59,7 +59,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
     const before = victim.id;
     victim.crash();
     // Tell the harness to expect a report of lost acknowledged entries.
-    victim.wentBack = true;
+    victim.wasRolledBack = true;
     await write(20);
     await whileDown(victim, lose);
     await cluster.settled(victim.start());
@@ -91,7 +91,7 @@ test("lost log: the process is killed after any segment while the log is set asi
     const victim = cluster.followers()[0] as ClusterNode;
     const before = victim.id;
     victim.crash();
-    victim.wentBack = true;
+    victim.wasRolledBack = true;
     const [path] = await cluster.settled(logFiles(victim));
     victim.disk.flip(path as string, 400, 0);
     let renamed = 0;
@@ -142,7 +142,7 @@ for (const { what, seed, options } of FORCED) {
       await cluster.run(1_000);
       const node = cluster.followers()[0] as ClusterNode;
       for (const each of cluster.nodes) each.kill();
-      node.wentBack = true;
+      node.wasRolledBack = true;
       const flip = LOSSES["a byte is flipped in the middle of it"] as (
         one: ClusterNode,
       ) => Promise<void>;

@@ -99,7 +99,7 @@ export class ClusterNode {
   /** It has lost its whole disk at least once. */
   wasWiped = false;
   /** Its disk was rolled back. */
-  wentBack = false;
+  wasRolledBack = false;
   /** An entry was misapplied on purpose; stays set until the member is repaired. */
   wasMisled = false;
   /** It has ever misapplied an entry: as leader it may have logged its wrong digest. */
@@ -278,7 +278,7 @@ export class ClusterNode {
 
   /** Whether it has an injected fault that may be detected and is not yet repaired. */
   get mayBeDamaged(): boolean {
-    return this.mayFail || this.wentBack || this.wasMisled;
+    return this.mayFail || this.wasRolledBack || this.wasMisled;
   }
 
   /* Apply faults */
@@ -356,7 +356,7 @@ export class ClusterNode {
   /** Rolls the host back to an image, crashing its process if one is running. */
   putBack({ disk, storages }: NodeImage): void {
     if (this.isRunning) this.crash();
-    this.wentBack = true;
+    this.wasRolledBack = true;
     this.#serving = undefined;
     this.disk.putBack(disk, ["witness"]);
     this.#storages.length = 0;

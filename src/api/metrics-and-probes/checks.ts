@@ -14,7 +14,7 @@ export const LIVE_CHECKS: Checks = new Map<string, Check>([["serializable_read",
 /** Readiness: a failure means that the member should get no traffic. */
 export const READY_CHECKS: Checks = new Map<string, Check>([
   ["data_corruption", dataCorruption],
-  ["time_travel", timeTravel],
+  ["time_travel", diskRollback],
   ["incarnation", incarnation],
   ["serializable_read", serializableRead],
   ["linearizable_read", linearizableRead],
@@ -35,10 +35,10 @@ function dataCorruption({ member }: Probe): string | undefined {
 }
 
 /** etcd does not have these checks, so they are listed only when they fail. */
-const OWN_CHECKS: ReadonlySet<Check> = new Set([timeTravel, incarnation]);
+const OWN_CHECKS: ReadonlySet<Check> = new Set([diskRollback, incarnation]);
 
-function timeTravel({ member }: Probe): string | undefined {
-  if (member.timeTravel === undefined) return undefined;
+function diskRollback({ member }: Probe): string | undefined {
+  if (member.rollbackEvidence === undefined) return undefined;
   const states = ["rolled-back", "rolled-back-no-quorum", "empty", "empty-no-quorum"] as const;
   const forks = ["rolled-back-forked", "diverged", "diverged-no-quorum"] as const;
   return findingsText(member, [...states, ...forks, "duplicate-member"]);

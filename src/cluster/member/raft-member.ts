@@ -104,7 +104,7 @@ export class RaftMember implements Member {
     return this.parts.repair.isQuarantined;
   }
 
-  get timeTravel(): string | undefined {
+  get rollbackEvidence(): string | undefined {
     return this.parts.rollback.quarantine;
   }
 

@@ -133,7 +133,7 @@ export interface MemberInfo {
   /** Its state is corrupt, diverged or rolled back: it serves no client until it is repaired. */
   readonly isQuarantined: boolean;
   /** The evidence of a disk rollback; undefined when there is none. */
-  readonly timeTravel: string | undefined;
+  readonly rollbackEvidence: string | undefined;
   readonly currentRevision: number;
   /** For example "3.7.0"; undefined until the leader has decided it. */
   readonly clusterVersion: string | undefined;

@@ -176,7 +176,7 @@ export class Hosts {
       if (nowMs - damage.rightSinceMs < GRACE_MS) continue;
       this.#damaged.delete(node);
       node.wasMisled = false;
-      node.wentBack = false;
+      node.wasRolledBack = false;
       this.#allow(node);
     }
   }

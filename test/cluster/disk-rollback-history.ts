@@ -48,7 +48,7 @@ export async function history(seed: number): Promise<number> {
         cluster.live.every(({ running }) => {
           const rows = running.members();
           return (
-            running.timeTravel === undefined &&
+            running.rollbackEvidence === undefined &&
             running.leader !== 0n &&
             rows.length === 3 &&
             rows.every(({ isLearner }) => !isLearner)

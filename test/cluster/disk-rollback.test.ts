@@ -7,7 +7,7 @@ import { Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-const RUNS = Number(process.env["TIME_TRAVEL_RUNS"] ?? 3);
+const RUNS = Number(process.env["ROLLBACK_RUNS"] ?? 3);
 
 async function writes(cluster: Cluster, workload: Workload, count: number): Promise<void> {
   for (let number = 0; number < count; number += 1) {
@@ -44,9 +44,12 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     old.putBack(image);
     const atMs = cluster.nowMs;
     await cluster.settled(old.start());
-    await cluster.until(() => old.member?.timeTravel !== undefined, "the finding");
+    await cluster.until(() => old.member?.rollbackEvidence !== undefined, "the finding");
     assert.ok(cluster.nowMs - atMs < 1_000, `found after ${cluster.nowMs - atMs} ms`);
-    assert.match(old.running.timeTravel ?? "", /acknowledged index \d+, but its log ends at \d+/);
+    assert.match(
+      old.running.rollbackEvidence ?? "",
+      /acknowledged index \d+, but its log ends at \d+/,
+    );
     await recovered(cluster, old, id);
     assert.ok(cluster.nowMs - atMs < 10_000, `back after ${cluster.nowMs - atMs} ms`);
     assert.equal(cluster.leader(), leader);
@@ -106,7 +109,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     await cluster.settled(old.start());
     await cluster.run(5_000);
     // These two must not form a quorum: one of them has lost entries that it acknowledged.
-    assert.match(old.running.timeTravel ?? "", /its/);
+    assert.match(old.running.rollbackEvidence ?? "", /its/);
     assert.equal(cluster.leader(), undefined);
     await cluster.settled(leader.start());
     await recovered(cluster, old, id);
@@ -130,7 +133,7 @@ test("disk rollback: the leader of five → another member leads, and the old le
   leader.crash();
   leader.putBack(image);
   await cluster.settled(leader.start());
-  await cluster.until(() => leader.member?.timeTravel !== undefined, "the finding");
+  await cluster.until(() => leader.member?.rollbackEvidence !== undefined, "the finding");
   await recovered(cluster, leader, id);
   await writes(cluster, workload, 10);
   await cluster.untilEven();
@@ -264,7 +267,7 @@ async function forgetful(
 test("disk rollback: only the dead leader knows, but there is a witness file → detected, no leader until the old one returns, nothing lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(300, { witness: true });
   await cluster.run(5_000);
-  assert.match(old.running.timeTravel ?? "", /its/);
+  assert.match(old.running.rollbackEvidence ?? "", /its/);
   assert.equal(cluster.leader(), undefined);
   const { id } = old;
   await cluster.settled(leader.start());
@@ -375,7 +378,7 @@ test("disk rollback: strict mode, the leader loses its last writes → they surv
     await cluster.settled(leader.start());
     await cluster.untilLeader();
     assert.equal(await cluster.get("a"), "2", `seed ${seed}`);
-    assert.equal(first.running.timeTravel, undefined);
+    assert.equal(first.running.rollbackEvidence, undefined);
     await cluster.close();
   }
 });
@@ -423,20 +426,20 @@ test("disk rollback: strict mode, one of five is down, and the rest restart in t
 
 test("disk rollback: the operator accepts the loss, then the old leader returns → it reports where its log diverges, and is replaced", async () => {
   const { cluster, leader, old } = await forgetful(303, { witness: true });
-  await cluster.until(() => old.running.timeTravel !== undefined, "the finding");
+  await cluster.until(() => old.running.rollbackEvidence !== undefined, "the finding");
   const id = cluster.bootstrapId(leader);
   // Two histories from here on, by an operator's choice.
   cluster.invariants.applied.clear();
   cluster.invariants.chronicle.clear();
   cluster.invariants.excused.add(leader.host);
-  leader.wentBack = true;
+  leader.wasRolledBack = true;
   await cluster.settled(old.stop());
   await cluster.settled(old.start({ acceptsRollback: true }));
   await cluster.untilLeader();
   await cluster.put("new", "history");
   await cluster.settled(leader.start());
   const reason = /log diverges at index \d+: local term 2, leader's term 3/;
-  await cluster.until(() => reason.test(leader.member?.timeTravel ?? ""), "the divergence");
+  await cluster.until(() => reason.test(leader.member?.rollbackEvidence ?? ""), "the divergence");
   await recovered(cluster, leader, id);
   await cluster.untilEven();
   await cluster.sameHash();
@@ -444,8 +447,8 @@ test("disk rollback: the operator accepts the loss, then the old leader returns 
   await cluster.close();
 });
 
-const HISTORIES = Number(process.env["TIME_TRAVEL_HISTORIES"] ?? 3);
-const CHILD = join(import.meta.dirname, "time-travel-process.ts");
+const HISTORIES = Number(process.env["ROLLBACK_HISTORIES"] ?? 3);
+const CHILD = join(import.meta.dirname, "disk-rollback-process.ts");
 
 test(`disk rollback: ${HISTORIES} random runs with clients, crashes and partitions → no acknowledged write is lost`, async (t) => {
   const seeds = Array.from({ length: HISTORIES }, (_, at) => String(1_001 + at));
