@@ -65,7 +65,7 @@ const MADE_ALREADY = new Set<unknown>([
   errors.MemberNotLearner,
 ]);
 /** Simulation steps between two yields to Node's event loop. */
-const STEPS_PER_TURN = 1_000;
+const STEPS_PER_YIELD = 1_000;
 /** Delay between a client's retries. */
 const RETRY_MS = 50;
 
@@ -260,7 +260,7 @@ export class Cluster {
           time.advance(Math.max(0, next - nowMs));
           this.#steps += 1;
           // Yield so that the test runner's timeouts and signals can fire.
-          if (this.#steps % STEPS_PER_TURN === 0) setImmediate(drained);
+          if (this.#steps % STEPS_PER_YIELD === 0) setImmediate(drained);
           else process.nextTick(drained);
         } catch (error) {
           reject(error);
@@ -319,9 +319,9 @@ export class Cluster {
   /* Clients. Each call is one attempt at one member, unless it says that it retries. */
 
   /** Rejects with the member's EtcdError, or with ProcessGone. */
-  ask<T>(node: ClusterNode, question: (member: ClusterMember, waiter: Waiter<T>) => void) {
+  ask<T>(node: ClusterNode, request: (member: ClusterMember, waiter: Waiter<T>) => void) {
     const asked = new Promise<T>((resolve, reject) => {
-      question(node.running, { done: resolve, refused: reject });
+      request(node.running, { done: resolve, refused: reject });
     });
     const answered = node.whileRunning(asked);
     // The caller may await the result late or never: avoid an unhandled rejection.

@@ -348,7 +348,7 @@ for (const { name, open } of implementations) {
           texts(subject.backend, "key", lo),
           wanted.filter((row) => row >= lo),
         );
-        for (let question = 0; question < 20; question += 1) {
+        for (let query = 0; query < 20; query += 1) {
           const key = keyOf(prng.below(next + 5));
           assert.equal(subject.backend.get("key", bytes(key))?.latin1Slice(), model.get(key));
         }

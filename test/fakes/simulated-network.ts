@@ -25,7 +25,7 @@ import {
   type OpenEndpointOptions,
   SimulatedLink,
 } from "./network-fabric.ts";
-import { askPeer, callerOf } from "./simulated-question.ts";
+import { askPeer, callerOf } from "./simulated-request.ts";
 import { sendSimulatedSnapshot } from "./simulated-snapshot.ts";
 
 export const QUIET_LINK: LinkConditions = {
@@ -402,8 +402,8 @@ class EndpointNetwork implements PeerNetwork {
   constructor(network: SimulatedNetwork, endpoint: Endpoint) {
     this.#network = network;
     this.#endpoint = endpoint;
-    const ask = <T>(id: bigint, question: (handler: PeerHandler) => T | Promise<T>) =>
-      askPeer(network, endpoint, id, question);
+    const ask = <T>(id: bigint, request: (handler: PeerHandler) => T | Promise<T>) =>
+      askPeer(network, endpoint, id, request);
     this.versions = (id) => ask(id, (peer) => peer.versions());
     this.keepAlive = (id, leaseId) => ask(id, (peer) => peer.renewForPeer(leaseId));
     this.leaseTimes = (id, leaseId, withKeys) =>

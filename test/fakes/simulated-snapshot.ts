@@ -3,7 +3,7 @@ import { TransferChecksum } from "#base";
 import type { SnapshotArrival, SnapshotSource } from "#io";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "#wire";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
-import { callerOf, reach, settledIn } from "./simulated-question.ts";
+import { callerOf, reach, settledIn } from "./simulated-request.ts";
 
 /** Connections tried before the sender is told that it failed. */
 const ATTEMPTS_MAX = 4;

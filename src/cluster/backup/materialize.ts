@@ -101,8 +101,8 @@ class Rebuild {
 
   async run(snapshotPath: string): Promise<Materialized> {
     const { disk, digests, timers, plan, target, scratch } = this.#options;
-    const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
-    const replay = await Replay.open(this.#backend, turn);
+    const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
+    const replay = await Replay.open(this.#backend, yieldToLoop);
     checkRevision(snapshotPath, replay.revision, plan.snapshot.revision);
     let revision = plan.snapshot.revision;
     for (const segment of plan.segments) {

@@ -58,7 +58,7 @@ export const UNREAD_WAITS_MAX = 5;
 /** A member counts as having readers for this long after a client's last read. */
 export const READ_LATELY_MS = 1_000;
 /** Most consecutive runs of the Ready loop before it yields to the event loop. */
-export const TURN_ROUNDS_MAX = 4;
+export const READY_RUNS_MAX = 4;
 /** Larger entries carry no state digest, since appending it copies the entry (integrity/). */
 export const ENTRY_WITH_DIGEST_BYTES_MAX = 64 * 1024;
 /** A quarantined member repeats its request for a store after this long. */

@@ -1,7 +1,12 @@
 /** State shared across the peer transport: options with their defaults, and common headers. */
 import { formatId } from "#datadir";
 import { type HttpHeaders, PEER_FEATURES } from "#io";
-import { DIAL_TIMEOUT_MS, QUESTION_MS, READ_TIMEOUT_MS, WRITE_TIMEOUT_MS } from "./limits.ts";
+import {
+  DIAL_TIMEOUT_MS,
+  REQUEST_TIMEOUT_BASE_MS,
+  READ_TIMEOUT_MS,
+  WRITE_TIMEOUT_MS,
+} from "./limits.ts";
 import type { PeerOptions } from "./types.ts";
 import { HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";
 
@@ -21,7 +26,7 @@ export function makeContext(options: PeerOptions): Context {
     readTimeoutMs: options.readTimeoutMs ?? READ_TIMEOUT_MS,
     writeTimeoutMs: options.writeTimeoutMs ?? WRITE_TIMEOUT_MS,
     dialTimeoutMs: DIAL_TIMEOUT_MS + options.electionTimeoutMs,
-    forwardTimeoutMs: QUESTION_MS + 2 * options.electionTimeoutMs,
+    forwardTimeoutMs: REQUEST_TIMEOUT_BASE_MS + 2 * options.electionTimeoutMs,
   };
 }
 

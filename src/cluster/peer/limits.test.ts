@@ -134,12 +134,12 @@ test("StreamWriter: closes a stalled stream after the write timeout, but keeps a
   const { gone, writer } = writerOn(valve);
   writer.send(small);
   writer.flush();
-  writer.pulse(1000);
-  writer.pulse(1090);
+  writer.tick(1000);
+  writer.tick(1090);
   valve.bufferedBytes -= 1;
-  writer.pulse(1110);
+  writer.tick(1110);
   assert.deepEqual(gone, []);
-  writer.pulse(1220);
+  writer.tick(1220);
   assert.deepEqual(gone, ["write blocked for 100 ms"]);
   assert.equal(valve.isDestroyed, true);
   assert.equal(writer.send(small), false);
@@ -179,7 +179,7 @@ test("StreamWriter: an append that outlasts the write timeout survives if it mak
   for (let nowMs = 0; nowMs < 2_000; nowMs += 20) {
     link.take(100 * 1024);
     later.shift()?.();
-    writer.pulse(nowMs);
+    writer.tick(nowMs);
     assert.deepEqual(gone, [], `after ${nowMs} ms`);
   }
 });

@@ -12,7 +12,7 @@ export const FLUSH_BYTES = 64 * 1024;
  */
 export const WRITE_BYTES_MAX = 256 * 1024;
 /** Bytes sent from a queue before yielding to the event loop. */
-export const TURN_BYTES = 1024 * 1024;
+export const YIELD_BYTES = 1024 * 1024;
 /** Concurrent message POSTs to one member (PE-36). */
 export const PIPELINE_WORKERS = 4;
 /** Messages that wait for one of them. Beyond: dropped, and reported unreachable. */
@@ -61,7 +61,7 @@ export const REMOTES_MAX = 64;
 /** Time allowed for sending queued messages when the transport closes. */
 export const CLOSE_MS = 200;
 /** The timeout of a peer RPC is this plus two election timeouts, like etcd's request timeout. */
-export const QUESTION_MS = 5_000;
+export const REQUEST_TIMEOUT_BASE_MS = 5_000;
 /**
  * Concurrent peer RPCs to one member, each on its own connection. Beyond: they wait, because the
  * peer accepts a limited number of connections and Raft needs some of them.

@@ -37,7 +37,7 @@ export class Peer {
   readonly picker: UrlPicker;
   readonly metrics: TransportMetrics;
   readonly processes: ProcessCheck;
-  readonly questions: ForwardedRequests;
+  readonly requests: ForwardedRequests;
   /** Monotonic time since which at least one inbound stream has been up. */
   activeSinceMs: number | undefined;
   /** Undefined until a stream has been established. */
@@ -71,7 +71,7 @@ export class Peer {
     const metrics = new TransportMetrics(id);
     const { onRemoved } = events;
     this.picker = picker;
-    this.questions = new ForwardedRequests(context, picker);
+    this.requests = new ForwardedRequests(context, picker);
     this.metrics = metrics;
     this.processes = new ProcessCheck(context, {
       id,
@@ -225,9 +225,9 @@ export class Peer {
     });
   }
 
-  pulse(nowMs: number): void {
-    this.#msgapp?.pulse(nowMs);
-    this.#message?.pulse(nowMs);
+  tick(nowMs: number): void {
+    this.#msgapp?.tick(nowMs);
+    this.#message?.tick(nowMs);
   }
 
   probe(): void {

@@ -64,7 +64,7 @@ class Network implements PeerNetwork {
     this.#timers = [
       timers.every(readTimeoutMs / 3, () => {
         const nowMs = clock.monotonicMs();
-        for (const peer of this.#peers.values()) peer.pulse(nowMs);
+        for (const peer of this.#peers.values()) peer.tick(nowMs);
       }),
       timers.every(PROBE_PERIOD_MS, () => {
         for (const peer of this.#peers.values()) peer.probe();
@@ -210,7 +210,7 @@ class Network implements PeerNetwork {
   #requestsTo(id: bigint): ForwardedRequests {
     const peer = this.#peers.get(id);
     if (peer === undefined) throw new Error(`member ${formatId(id)} is not known`);
-    return peer.questions;
+    return peer.requests;
   }
 
   async close(): Promise<void> {

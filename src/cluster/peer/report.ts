@@ -29,7 +29,7 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
   const { clusterId, members, headers } = await fetchCluster(options, [url]);
   const id = parseId(headers[HEADER.memberId]);
   const leaderHeader = headers[HEADER.leader];
-  // etcd does not respond to the question while it has no leader.
+  // etcd does not respond to this request while it has no leader.
   const isLeader =
     leaderHeader === undefined
       ? await fetchIsLeader(options, url).catch(() => false)

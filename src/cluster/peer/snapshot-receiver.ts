@@ -9,7 +9,7 @@ import { SNAPSHOT_MESSAGE_BYTES_MAX, SNAPSHOT_SILENCE_MS } from "./limits.ts";
 import type { TransportMetrics } from "./metrics.ts";
 import { HEADER, parseId, STORE_FORMAT } from "./versions.ts";
 
-interface Arriving {
+interface IncomingSnapshot {
   readonly body: HttpBody;
   readonly settled: Promise<void>;
 }
@@ -17,7 +17,7 @@ interface Arriving {
 export class SnapshotReceiver {
   readonly #context: Context;
   readonly #metricsOf: (id: bigint) => TransportMetrics | undefined;
-  readonly #arriving = new Map<bigint, Arriving>();
+  readonly #arriving = new Map<bigint, IncomingSnapshot>();
 
   constructor(context: Context, metricsOf: (id: bigint) => TransportMetrics | undefined) {
     this.#context = context;

@@ -148,7 +148,7 @@ export class SnapshotSender {
       ...(source.isCold === true ? { [HEADER.snapshotCold]: "1" } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),
     };
-    const reading = new Reading(bodyOf(message, transfer, offset), metrics.sentBytes);
+    const reading = new SnapshotRead(bodyOf(message, transfer, offset), metrics.sentBytes);
     let answer: HttpClientResponse;
     try {
       answer = await http.request({
@@ -228,7 +228,7 @@ async function* bodyOf(
 }
 
 /** One pass over the snapshot file. It must finish before the file is reread or closed. */
-class Reading {
+class SnapshotRead {
   readonly #source: AsyncIterable<Buffer>;
   readonly #count: Counter;
   readonly #over = Promise.withResolvers<void>();

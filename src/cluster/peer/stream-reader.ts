@@ -21,7 +21,7 @@ import {
 } from "./limits.ts";
 import { skewError } from "./release.ts";
 import type { UrlPicker } from "./url-picker.ts";
-import { HEADER, speaksStreams } from "./versions.ts";
+import { HEADER, supportsStreams } from "./versions.ts";
 
 export interface StreamReaderEvents {
   onUp(reader: StreamReader): void;
@@ -124,7 +124,7 @@ export class StreamReader {
       if (headers[HEADER.duplicate] !== undefined) this.#options.events.onDuplicate();
       throw new Refusal(`status ${status}: ${text.trim().slice(0, 200)}`, status === 410);
     }
-    const mismatch = speaksStreams(headers, serverVersion)
+    const mismatch = supportsStreams(headers, serverVersion)
       ? skewError(holdfastVersion, headers)
       : `version ${headers[HEADER.serverVersion]} does not support Raft streams`;
     if (mismatch !== undefined) {

@@ -13,7 +13,7 @@ import {
   FLUSH_BYTES,
   STREAM_QUEUE_BYTES_MAX,
   STREAM_QUEUE_MESSAGES_MAX,
-  TURN_BYTES,
+  YIELD_BYTES,
   WRITE_BYTES_MAX,
   WRITE_TIMEOUT_MS,
 } from "./limits.ts";
@@ -48,7 +48,7 @@ export class StreamWriter {
   #queueMessages = 0;
   #isBlocked = false;
   /** Bytes sent from the queue since last yielding to the event loop. */
-  #turnBytes = 0;
+  #bytesSinceYield = 0;
   #isClosed = false;
   /** The connection's buffered bytes at the last check, and since when they are unchanged. */
   #stuckBytes = 0;
@@ -110,12 +110,12 @@ export class StreamWriter {
     if (!this.#options.response.write(bytes)) this.#isBlocked = true;
   }
 
-  /** Yields after TURN_BYTES, so that a fast connection cannot starve the event loop. */
+  /** Yields after YIELD_BYTES, so that a fast connection cannot starve the event loop. */
   #onDrain(): void {
     this.#stuckSinceMs = undefined;
-    if (this.#turnBytes < TURN_BYTES) return this.#writeQueued();
+    if (this.#bytesSinceYield < YIELD_BYTES) return this.#writeQueued();
     this.#options.soon(() => {
-      this.#turnBytes = 0;
+      this.#bytesSinceYield = 0;
       this.#writeQueued();
     });
   }
@@ -128,15 +128,15 @@ export class StreamWriter {
       const batch = this.#queue[count++] as Batch;
       this.#queueBytes -= batch.bytes.length;
       this.#queueMessages -= batch.messages;
-      this.#turnBytes += batch.bytes.length;
+      this.#bytesSinceYield += batch.bytes.length;
       this.#write(batch);
     }
     if (count > 0) this.#queue.splice(0, count);
-    else this.#turnBytes = 0;
+    else this.#bytesSinceYield = 0;
   }
 
   /** Called a few times per timeout. Sends a link heartbeat, or closes a stalled stream. */
-  pulse(nowMs: number): void {
+  tick(nowMs: number): void {
     if (this.#isClosed) return;
     if (this.#isBlocked) return this.#checkProgress(nowMs);
     this.#encoder.encodeLinkHeartbeat(this.#writer);

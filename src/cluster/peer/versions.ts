@@ -80,7 +80,7 @@ export function areCompatible(headers: HttpHeaders, serverVersion: string): bool
 }
 
 /** Whether a dialed peer supports Raft streams. Older versions must be known to support them. */
-export function speaksStreams(headers: HttpHeaders, serverVersion: string): boolean {
+export function supportsStreams(headers: HttpHeaders, serverVersion: string): boolean {
   const theirs = parseVersion(headers[HEADER.serverVersion] ?? DEFAULT_VERSION);
   const ours = parseVersion(serverVersion);
   if (!theirs || !ours) return false;

@@ -30,7 +30,7 @@ const KEEP_ALIVE_DELAY_MS = 10_000;
 const IDLE_CONNECTIONS_MAX = 64;
 
 /** Bytes of a streamed body that are sent before yielding to the event loop. */
-const TURN_BYTES = 256 * 1024;
+const YIELD_BYTES = 256 * 1024;
 
 /** Node hands these through to `createConnection`. */
 interface ConnectArgs extends ClientRequestArgs {
@@ -233,23 +233,23 @@ async function pump(
   { trailers, writeTimeoutMs }: HttpClientRequest,
   isAnswered: () => boolean,
 ): Promise<void> {
-  let turnBytes = 0;
+  let bytesSinceYield = 0;
   for await (const chunk of body) {
     if (outgoing.destroyed || isAnswered()) return;
-    turnBytes += chunk.length;
+    bytesSinceYield += chunk.length;
     const isSmall = chunk.length < outgoing.writableHighWaterMark;
     const isTaken = outgoing.write(isSmall ? Buffer.from(chunk) : chunk);
     if (!isTaken) await drained(outgoing, writeTimeoutMs);
-    if (turnBytes < TURN_BYTES) continue;
-    turnBytes = 0;
-    await nextTurn();
+    if (bytesSinceYield < YIELD_BYTES) continue;
+    bytesSinceYield = 0;
+    await yieldToLoop();
   }
   if (outgoing.destroyed) return;
   if (trailers) outgoing.addTrailers(trailers());
   outgoing.end();
 }
 
-function nextTurn(): Promise<void> {
+function yieldToLoop(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }
 

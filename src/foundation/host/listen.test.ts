@@ -70,7 +70,7 @@ async function running(t: TestContext, options: Partial<ListenOptions>): Promise
   return { urls: listeners.map((listener) => listener.url), gate, connections };
 }
 
-function nextTurn(): Promise<void> {
+function yieldToLoop(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }
 
@@ -173,7 +173,7 @@ test("listen: a client that half-closes after its request, like `printf ... | nc
   socket.end("GET /health HTTP/1.0\r\n\r\n");
   await once(socket, "finish");
   // Run a few event-loop iterations, so that the client's FIN arrives before the response.
-  for (let turn = 0; turn < 5; turn += 1) await nextTurn();
+  for (let turn = 0; turn < 5; turn += 1) await yieldToLoop();
   answered.resolve();
   await once(socket, "end");
   assert.match(text, /^HTTP\/1\.1 200 OK[^]*GET \/health/);
@@ -184,7 +184,7 @@ test("listen: a client that half-closes after its request, like `printf ... | nc
     idle.end(begun);
     await once(idle, "close");
   }
-  while (gate.openCount > 0) await nextTurn();
+  while (gate.openCount > 0) await yieldToLoop();
 });
 
 test("listen: bad HTTP/1.1 → 400 and closed, and the next connection is served", async (t) => {

@@ -1,7 +1,7 @@
 /** Checks that the survivors have the same data at the highest revision that they all have. */
 import { type Backend, openStoreReadOnly } from "#backend";
 import { hashRows } from "#mvcc";
-import { type Survivor, turn } from "./survivor.ts";
+import { type Survivor, yieldToLoop } from "./survivor.ts";
 import { divergentIn, type HashDisagreement, isIntact } from "./verdict.ts";
 
 const SCAN_ROWS = 1_000;
@@ -56,6 +56,6 @@ async function* records(backend: Backend) {
     if (last === undefined) return;
     yield rows;
     lo = Buffer.concat([last.key, Buffer.alloc(1)]);
-    await turn();
+    await yieldToLoop();
   }
 }

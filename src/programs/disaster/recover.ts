@@ -52,7 +52,7 @@ import { createWal, readWal, SEGMENT_BYTES } from "#wal";
 import { emptyConfState, encodeStateDigest } from "#wire";
 import { copyStore } from "./copy-store.ts";
 import { putMark } from "./mark.ts";
-import { type Place, turn } from "./survivor.ts";
+import { type Place, yieldToLoop } from "./survivor.ts";
 import type { IntactSurvivor } from "./verdict.ts";
 
 /**
@@ -168,7 +168,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   const backend = await openBackend(paths.store);
   try {
     onStep("replaying the WAL");
-    const replay = await Replay.open(backend, turn);
+    const replay = await Replay.open(backend, yieldToLoop);
     const reader = await readWal(disk, own.wal, backend.applied);
     for await (const batch of reader.batches()) await replay.apply(batch);
     onStep("creating the single-member cluster");

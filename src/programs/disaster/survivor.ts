@@ -104,7 +104,7 @@ const NOTHING_KNOWN: RepairFacts = {
   isRejoining: false,
 };
 
-export async function turn(): Promise<void> {
+export async function yieldToLoop(): Promise<void> {
   await new Promise<void>((resolve) => systemTimers.soon(resolve));
 }
 
@@ -222,7 +222,7 @@ class Inspection {
     const backend = await openStoreReadOnly(directory);
     try {
       this.#readMembers(backend);
-      const store = await openStore(backend, { yieldToLoop: turn });
+      const store = await openStore(backend, { yieldToLoop });
       const outcome = await store.hashKv(0);
       const alarms = openAlarms(backend);
       for (const id of alarms.scoped) this.#divergent.add(id);

@@ -24,8 +24,8 @@ export async function openBboltSnapshot(
     const snapshot = await backend.openBboltSnapshot();
     return { snapshot, applied: snapshot.applied };
   }
-  const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
-  const snapshot = await snapshotOfView(backend.openReadView(), turn);
+  const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
+  const snapshot = await snapshotOfView(backend.openReadView(), yieldToLoop);
   return { snapshot, applied: snapshot.applied };
 }
 
@@ -44,8 +44,8 @@ export async function openSnapshotForEtcd(
     opened.snapshot.close();
   }
   await backend.commit();
-  const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
-  const snapshot = await snapshotOfView(withoutHiddenAlarms(backend.openReadView()), turn);
+  const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
+  const snapshot = await snapshotOfView(withoutHiddenAlarms(backend.openReadView()), yieldToLoop);
   return { snapshot, applied: snapshot.applied };
 }
 

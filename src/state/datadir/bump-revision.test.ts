@@ -4,18 +4,18 @@ import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore } from "#mvcc";
 import { bumpRevision } from "./bump-revision.ts";
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const yieldToLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test("bumpRevision: the store opens at the new revision, with earlier ones compacted (UT-04)", async () => {
   const backend = new MemoryBackend();
-  const before = await openStore(backend, { yieldToLoop: turn });
+  const before = await openStore(backend, { yieldToLoop });
   const tx = before.begin();
   tx.put("k", Buffer.from("v"), 0n);
   tx.end();
   assert.equal(before.currentRevision, 2);
   bumpRevision(backend, 1_000_000_002);
   await backend.commit();
-  const store = await openStore(backend, { yieldToLoop: turn });
+  const store = await openStore(backend, { yieldToLoop });
   assert.equal(store.currentRevision, 1_000_000_002);
   assert.equal(store.compactRevision, 1_000_000_002);
   assert.equal(store.changesFrom(3, 10), "compacted");

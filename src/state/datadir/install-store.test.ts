@@ -72,8 +72,8 @@ async function install(disk: Disk, format: SnapshotFormat): Promise<void> {
   const options = { disk, snapshotPath: SNAPSHOT, directory, openBackend, point: NEW };
   if (format === "bbolt") await importStore({ ...options, timers });
   else {
-    const turn = () => Promise.resolve();
-    await takeStore({ ...options, turn, digest: undefined, areRecordsChecked: false });
+    const yieldToLoop = () => Promise.resolve();
+    await takeStore({ ...options, yieldToLoop, digest: undefined, areRecordsChecked: false });
   }
   const reader = await readWal(disk, PATHS.wal, OLD);
   await reader.drain();

@@ -14,7 +14,7 @@ import {
 } from "#wire";
 import { Replay } from "./replay.ts";
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const yieldToLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function normal(index: number, operation: RaftOperation): Entry {
   const data = marshalRaftRequest({
@@ -62,7 +62,7 @@ const LOG: readonly Entry[] = [
 
 test("Replay: applies requests and configuration changes, and commits the applied point", async () => {
   const backend = new MemoryBackend();
-  const replay = await Replay.open(backend, turn);
+  const replay = await Replay.open(backend, yieldToLoop);
   await replay.apply(LOG);
   assert.equal(replay.revision, 4);
   assert.deepEqual(backend.durable, { index: 12, term: 2 });
@@ -79,10 +79,10 @@ test("Replay: applies requests and configuration changes, and commits the applie
 
 test("Replay: skips entries that an interrupted replay already applied", async () => {
   const storage = new StableStorage();
-  const first = await Replay.open(new MemoryBackend({ storage }), turn);
+  const first = await Replay.open(new MemoryBackend({ storage }), yieldToLoop);
   await first.apply(LOG.slice(0, 4));
   const backend = new MemoryBackend({ storage });
-  const second = await Replay.open(backend, turn);
+  const second = await Replay.open(backend, yieldToLoop);
   assert.equal(second.revision, 3);
   await second.apply(LOG);
   assert.equal(second.revision, 4);
@@ -91,7 +91,7 @@ test("Replay: skips entries that an interrupted replay already applied", async (
 });
 
 test("Replay: rejects an entry that cannot be decoded instead of diverging", async () => {
-  const replay = await Replay.open(new MemoryBackend(), turn);
+  const replay = await Replay.open(new MemoryBackend(), yieldToLoop);
   const entry = { type: EntryType.NORMAL, term: 1, index: 1, data: Buffer.from("no request") };
   await assert.rejects(replay.apply([entry]), /cannot apply log entry 1/);
 });

@@ -38,19 +38,24 @@ export class Replay {
   readonly #yieldToLoop: () => Promise<void>;
 
   /** Reads the whole store. Throws like openStore if it is corrupt. */
-  static async open(backend: Backend, turn: () => Promise<void>): Promise<Replay> {
+  static async open(backend: Backend, yieldToLoop: () => Promise<void>): Promise<Replay> {
     migrateAuthMode(backend);
     const lessor = openLessor(backend);
-    const store = await openStore(backend, { yieldToLoop: turn });
+    const store = await openStore(backend, { yieldToLoop });
     const machine = createMachine({ backend, store, lessor, alarms: openAlarms(backend) });
-    return new Replay(backend, store, machine, turn);
+    return new Replay(backend, store, machine, yieldToLoop);
   }
 
-  private constructor(backend: Backend, store: Store, machine: Machine, turn: () => Promise<void>) {
+  private constructor(
+    backend: Backend,
+    store: Store,
+    machine: Machine,
+    yieldToLoop: () => Promise<void>,
+  ) {
     this.backend = backend;
     this.store = store;
     this.#machine = machine;
-    this.#yieldToLoop = turn;
+    this.#yieldToLoop = yieldToLoop;
   }
 
   get revision(): number {

@@ -16,7 +16,7 @@ import { takeStore, type TakeStoreOptions } from "./take-store.ts";
 
 const POINT = { index: 500, term: 7 };
 const ROWS = 3000;
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const yieldToLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const openLmdb = (directory: string): Promise<Backend> => openLmdbBackend({ directory });
 
 interface Stage {
@@ -40,7 +40,7 @@ async function stageOf(t: TestContext, hasCheckpoint = true): Promise<Stage> {
   await source.commit();
   if (hasCheckpoint) {
     const checkpoint = { disk, directory };
-    const store = await openStore(source, { yieldToLoop: turn, checkpoint });
+    const store = await openStore(source, { yieldToLoop, checkpoint });
     assert.equal(await store.checkpoint(), true);
   }
   return {
@@ -67,7 +67,7 @@ async function snapshotOf({ source, directory }: Stage, offset = 0): Promise<Buf
 
 function optionsOf({ snapshotPath, incoming: directory }: Stage, point = POINT): TakeStoreOptions {
   const checks = { digest: undefined, areRecordsChecked: false };
-  return { disk, snapshotPath, directory, openBackend: openLmdb, point, turn, ...checks };
+  return { disk, snapshotPath, directory, openBackend: openLmdb, point, yieldToLoop, ...checks };
 }
 
 test("takeStore: builds a complete store with the same rows, without the sender's local ones (PE-04, SN-02)", async (t) => {
@@ -99,7 +99,7 @@ test("takeStore: with the sender's key index, the store opens without reading re
       child: () => logger,
     };
     const checkpoint = { disk, directory: stage.incoming };
-    const store = await openStore(backend, { yieldToLoop: turn, checkpoint, logger });
+    const store = await openStore(backend, { yieldToLoop, checkpoint, logger });
     assert.equal(lines[0]?.["records-read"], hasCheckpoint ? 0 : ROWS);
     assert.equal(lines[0]?.["keys"], ROWS);
     assert.equal(store.currentRevision, ROWS + 1);
@@ -179,7 +179,9 @@ test("takeStore: the sender's import marker does not make the store complete", a
   await stage.source.commit();
   await writeFile(stage.snapshotPath, await snapshotOf(stage));
   const failing = optionsOf(stage, { index: 600, term: 7 });
-  await assert.rejects(takeStore({ ...failing, turn: () => Promise.reject(new Error("cut")) }));
+  await assert.rejects(
+    takeStore({ ...failing, yieldToLoop: () => Promise.reject(new Error("cut")) }),
+  );
   const backend = await openLmdb(stage.incoming);
   assert.deepEqual(backend.applied, { index: 600, term: 7 });
   assert.equal(importedPoint(backend), undefined);
@@ -206,7 +208,7 @@ test("takeStore: with a corrupt key index, the store opens by reading all record
   assert.ok((await readFile(join(stage.incoming, "index-1.ckpt"))).length > 1000);
   const backend = await openLmdb(stage.incoming);
   const checkpoint = { disk, directory: stage.incoming };
-  const store = await openStore(backend, { yieldToLoop: turn, checkpoint });
+  const store = await openStore(backend, { yieldToLoop, checkpoint });
   assert.equal(store.currentRevision, ROWS + 1);
   assert.deepEqual(
     (await readdir(stage.incoming)).filter((name) => name.endsWith(".ckpt")),

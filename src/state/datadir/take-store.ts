@@ -37,7 +37,7 @@ export interface TakeStoreOptions {
   readonly digest: StateDigest | undefined;
   /** Also checks every key record, at about half a million per second. */
   readonly areRecordsChecked: boolean;
-  readonly turn: () => Promise<void>;
+  readonly yieldToLoop: () => Promise<void>;
 }
 
 /** Resolves when the store is complete and durable. Rejects like importStore. */
@@ -154,7 +154,7 @@ async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<v
       const last = rows.at(-1);
       if (last === undefined) break;
       lo = Buffer.concat([last.key, ZERO]);
-      await options.turn();
+      await options.yieldToLoop();
     }
   }
 }

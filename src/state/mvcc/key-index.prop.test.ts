@@ -142,7 +142,7 @@ function check(
   model: Model,
   bounds: { compacted: number; revision: number; span: number },
 ): void {
-  for (let question = 0; question < 6; question += 1) {
+  for (let query = 0; query < 6; query += 1) {
     const at = bounds.compacted + prng.below(bounds.revision - bounds.compacted + 1);
     const lo = prng.chance(0.2) ? "" : randomKey(prng, bounds.span);
     const hi = prng.chance(0.2) ? undefined : randomKey(prng, bounds.span);

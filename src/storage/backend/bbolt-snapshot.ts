@@ -18,16 +18,16 @@ const SLICE_BYTES = 256 * 1024;
 const NOTHING = Buffer.alloc(0);
 const ZERO = Buffer.alloc(1);
 
-/** Takes ownership of `view`. `turn` yields to the event loop between slices. */
+/** Takes ownership of `view`. `yieldToLoop` yields to the event loop between slices. */
 export async function snapshotOfView(
   view: ReadView,
-  turn: () => Promise<void>,
+  yieldToLoop: () => Promise<void>,
 ): Promise<BboltSnapshot> {
   try {
     const planner = new BboltPlanner();
     for (const table of BUCKETS) {
       planner.beginBucket(table);
-      for await (const rows of slices(view, table, turn)) {
+      for await (const rows of slices(view, table, yieldToLoop)) {
         for (const { key, value } of rows) planner.row(key.length, value.length);
       }
     }
@@ -35,7 +35,7 @@ export async function snapshotOfView(
     return {
       applied: view.applied,
       sizeBytes: plan.sizeBytes,
-      read: (offset) => chunksFrom(offset, fileOf(view, plan, turn)),
+      read: (offset) => chunksFrom(offset, fileOf(view, plan, yieldToLoop)),
       close: () => view.close(),
     };
   } catch (error) {
@@ -47,12 +47,12 @@ export async function snapshotOfView(
 async function* fileOf(
   view: ReadView,
   plan: BboltPlan,
-  turn: () => Promise<void>,
+  yieldToLoop: () => Promise<void>,
 ): AsyncGenerator<Buffer, void, void> {
   const writer = new BboltWriter(plan, SNAPSHOT_CHUNK_BYTES);
   for (const table of BUCKETS) {
     writer.beginBucket(table);
-    for await (const rows of slices(view, table, turn)) {
+    for await (const rows of slices(view, table, yieldToLoop)) {
       for (const { key, value } of rows) writer.row(key, value);
       yield* writer.takeFull();
     }
@@ -60,14 +60,14 @@ async function* fileOf(
   yield* writer.finish();
 }
 
-async function* slices(view: ReadView, table: Table, turn: () => Promise<void>) {
+async function* slices(view: ReadView, table: Table, yieldToLoop: () => Promise<void>) {
   if (table === "meta") {
     const rows = view.scan(table, NOTHING, undefined, Number.POSITIVE_INFINITY);
     yield withStorageVersion(rows, view.get("cluster", CLUSTER_VERSION_KEY));
     return;
   }
   for (let lo = NOTHING; ; ) {
-    await turn();
+    await yieldToLoop();
     const rows = view.scan(table, lo, undefined, SLICE_ROWS, SLICE_BYTES);
     const last = rows.at(-1);
     if (last === undefined) return;

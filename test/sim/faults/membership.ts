@@ -38,7 +38,7 @@ export function replaceMember(run: FaultRun): void {
 
 async function ask(
   { cluster, prng, done, later }: FaultRun,
-  question: (member: ClusterMember, waiter: Waiter<MembershipChange>) => void,
+  request: (member: ClusterMember, waiter: Waiter<MembershipChange>) => void,
 ): Promise<MembershipChange | undefined> {
   const { live } = cluster;
   if (live.length === 0) return undefined;
@@ -46,7 +46,7 @@ async function ask(
   // Keep the run going for a limited time, so that the response can arrive.
   later(ANSWER_MAX_MS, () => undefined);
   try {
-    const change = await cluster.ask<MembershipChange>(node, question);
+    const change = await cluster.ask<MembershipChange>(node, request);
     done.membershipChanges += 1;
     return change;
   } catch (error) {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
-import { TURN_ROUNDS_MAX } from "../limits.ts";
+import { READY_RUNS_MAX } from "../limits.ts";
 import { ReadyScheduler } from "./ready-scheduler.ts";
 
 function setUp(during: (scheduler: ReadyScheduler) => void = () => undefined) {
@@ -44,8 +44,8 @@ test("ReadyScheduler: yields to the event loop under endless wake-ups, and is id
   const { scheduler, seen, planned } = setUp((own) => own.wake());
   scheduler.wake();
   planned[0]?.();
-  assert.deepEqual([seen.works, planned.length], [TURN_ROUNDS_MAX, 2]);
+  assert.deepEqual([seen.works, planned.length], [READY_RUNS_MAX, 2]);
   scheduler.stop();
   planned[1]?.();
-  assert.deepEqual([seen.works, planned.length], [TURN_ROUNDS_MAX, 2]);
+  assert.deepEqual([seen.works, planned.length], [READY_RUNS_MAX, 2]);
 });

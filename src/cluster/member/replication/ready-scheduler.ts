@@ -6,9 +6,9 @@
  */
 import { afterCallback } from "#base";
 import type { Timers } from "#io";
-import { TURN_ROUNDS_MAX } from "../limits.ts";
+import { READY_RUNS_MAX } from "../limits.ts";
 
-export interface TurnsOptions {
+export interface ReadySchedulerOptions {
   readonly timers: Timers;
   /** Must not throw. */
   readonly work: () => void;
@@ -17,14 +17,14 @@ export interface TurnsOptions {
 }
 
 export class ReadyScheduler {
-  readonly #options: TurnsOptions;
+  readonly #options: ReadySchedulerOptions;
   #isScheduled = false;
   #isHurried = false;
   /** There was a wake-up since the last `work` began. */
   #hasWork = false;
   #isStopped = false;
 
-  constructor(options: TurnsOptions) {
+  constructor(options: ReadySchedulerOptions) {
     this.#options = options;
   }
 
@@ -59,7 +59,7 @@ export class ReadyScheduler {
 
   /** Wake-ups that `work` itself causes are handled in the same pass, up to a limit. */
   readonly #runPass = (): void => {
-    for (let round = 0; round < TURN_ROUNDS_MAX; round += 1) {
+    for (let round = 0; round < READY_RUNS_MAX; round += 1) {
       if (!this.#hasWork || this.#isStopped) break;
       this.#hasWork = false;
       this.#options.work();

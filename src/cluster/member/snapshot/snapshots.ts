@@ -317,9 +317,9 @@ export class Snapshots {
     const options = { disk, snapshotPath: path, directory: paths.incoming, openBackend, point };
     if (format === "bbolt") await importStore({ ...options, timers });
     else {
-      const turn = (): Promise<void> => new Promise((resolve) => timers.soon(resolve));
+      const yieldToLoop = (): Promise<void> => new Promise((resolve) => timers.soon(resolve));
       const areRecordsChecked = context.equals(RESYNC);
-      await takeStore({ ...options, turn, digest, areRecordsChecked });
+      await takeStore({ ...options, yieldToLoop, digest, areRecordsChecked });
     }
   }
 

@@ -129,12 +129,12 @@ interface Query<T> {
 async function queryAll<T>(
   context: Context,
   endpoints: readonly string[],
-  question: Query<T>,
+  query: Query<T>,
 ): Promise<{ readonly found: readonly At<T>[]; readonly failure: Error | undefined }> {
   const client = await context.client();
   const { timeoutMs } = context;
   const results = await Promise.allSettled(
-    endpoints.map((endpoint) => question.ask(client, endpoint, { timeoutMs })),
+    endpoints.map((endpoint) => query.ask(client, endpoint, { timeoutMs })),
   );
   const found: At<T>[] = [];
   let failure: Error | undefined;
@@ -142,7 +142,7 @@ async function queryAll<T>(
     const endpoint = endpoints[at] as string;
     if (result.status === "fulfilled") return void found.push({ endpoint, answer: result.value });
     failure = result.reason as Error;
-    const { what } = question;
+    const { what } = query;
     context.err(`Failed to get the ${what} of endpoint ${endpoint} (${failure.message})\n`);
   });
   return { found, failure };

@@ -8,11 +8,11 @@ export async function askPeer<T>(
   network: NetworkFabric,
   from: Endpoint,
   id: bigint,
-  question: (handler: PeerHandler) => T | Promise<T>,
+  request: (handler: PeerHandler) => T | Promise<T>,
 ): Promise<T> {
   const urls = from.peers.get(id);
   if (urls === undefined) throw new Error(`member ${id.toString(16)} is not known here`);
-  const answered = travel(network, from, urls, question);
+  const answered = roundTrip(network, from, urls, request);
   answered.catch(() => undefined);
   let timer: { cancel(): void } | undefined;
   const late = new Promise<never>((_, reject) => {
@@ -27,17 +27,17 @@ export async function askPeer<T>(
   }
 }
 
-async function travel<T>(
+async function roundTrip<T>(
   network: NetworkFabric,
   from: Endpoint,
   urls: readonly string[],
-  question: (handler: PeerHandler) => T | Promise<T>,
+  request: (handler: PeerHandler) => T | Promise<T>,
 ): Promise<T> {
   const target = await reach(network, from, urls);
   return network.exchange(from, target, async () => {
     const answer = await settledIn(target, (handler) => {
       if (!handler.admits(callerOf(from))) throw new Error("incarnation mismatch");
-      return question(handler);
+      return request(handler);
     });
     await network.sleep(network.delayMs(network.link(target.host, from.host)));
     if (answer instanceof Error) throw answer;
@@ -72,14 +72,14 @@ export async function reach(
   return target;
 }
 
-/** Runs `question` in the target's process, and resolves with its result or its error. */
+/** Runs `request` in the target's process, and resolves with its result or its error. */
 export function settledIn<T>(
   target: Endpoint,
-  question: (handler: PeerHandler) => T | Promise<T>,
+  request: (handler: PeerHandler) => T | Promise<T>,
 ): Promise<{ value: T } | Error> {
   return new Promise((resolve) => {
     target.process.enter(() => {
-      const asked = async (): Promise<T> => question(target.handler);
+      const asked = async (): Promise<T> => request(target.handler);
       asked().then(
         (value) => resolve({ value }),
         (error: unknown) => resolve(error instanceof EtcdError ? error : new Error(String(error))),
