@@ -64,7 +64,7 @@ const MEMBERS = [{ name: "default", peerUrls: ["http://localhost:2380"] }];
 
 const refuse = () => Promise.reject(new Error("there is no other member"));
 /** The network of a cluster of one. */
-const LONELY: PeerNetwork = {
+const NO_PEERS: PeerNetwork = {
   add: () => undefined,
   update: () => undefined,
   remove: () => undefined,
@@ -156,7 +156,7 @@ export class Service {
         digests: systemDigests,
         logger: this.#options.logger ?? SILENT,
         openBackend: () => Promise.resolve(this.backend),
-        openNetwork: () => LONELY,
+        openNetwork: () => NO_PEERS,
         onFatal: (error) => this.fatal.push(error),
         onRemoved: () => undefined,
       }),

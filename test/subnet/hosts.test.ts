@@ -65,7 +65,7 @@ describe("subnet hosts", { skip }, () => {
         `ip link set eth0 name lan0; ip link set lan0 up; ip address add fd00::78/64 dev lan0 nodad; ${route}`,
         "192.168.0.77 fd00::78",
       );
-      // The interface is deleted and made anew, as when a VPN restarts, with a multipath route.
+      // The interface is deleted and recreated, as when a VPN restarts, with a multipath route.
       a.space.sh("ip link del lan0");
       lab.switch.sh(
         `ip link add name port9 master br0 up type veth peer name eth1 netns ${a.space.name}`,

@@ -86,7 +86,7 @@ export class Access {
   }
 
   /** Authentication is on, and the call has no credentials. */
-  isStranger(call: ServerCall): boolean {
+  isAnonymous(call: ServerCall): boolean {
     return this.#auth.store.isEnabled && this.callerOf(call) === ANONYMOUS;
   }
 

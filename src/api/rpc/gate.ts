@@ -16,7 +16,7 @@ const ELECTIONS_WITHOUT_LEADER = 3;
  * Election timeouts for which new streams are still admitted after the leader is lost. etcd's
  * followers take up to as long to notice, and the dead leader's watches move to them meanwhile.
  */
-const ELECTIONS_OF_GRACE = 2;
+const GRACE_ELECTION_TIMEOUTS = 2;
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 const STATE_SERVICES = ["/etcdserverpb.KV/", "/etcdserverpb.Lease/", "/etcdserverpb.Watch/"];
@@ -102,7 +102,7 @@ export class Gate {
     const { timers, electionTimeoutMs } = this.#options;
     const delayMs = ELECTIONS_WITHOUT_LEADER * electionTimeoutMs;
     this.#noLeaderTimer = timers.after(delayMs, () => this.#end(errors.NoLeader, wantsLeader));
-    this.#grace = timers.after(ELECTIONS_OF_GRACE * electionTimeoutMs, () => this.#endGrace());
+    this.#grace = timers.after(GRACE_ELECTION_TIMEOUTS * electionTimeoutMs, () => this.#endGrace());
   }
 
   #endGrace(): void {

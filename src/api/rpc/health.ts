@@ -11,18 +11,18 @@ import {
 } from "#wire";
 
 export class HealthService {
-  readonly #isSound: () => boolean;
+  readonly #isHealthy: () => boolean;
   #isStopped = false;
   /** Watch streams of the known service, each with the last status sent. */
   readonly #watchers = new Map<ServerStream, ServingStatus>();
 
-  /** `isSound`: whether the member believes that it can serve clients. */
-  constructor(isSound: () => boolean) {
-    this.#isSound = isSound;
+  /** `isHealthy`: whether the member believes that it can serve clients. */
+  constructor(isHealthy: () => boolean) {
+    this.#isHealthy = isHealthy;
   }
 
   get #status(): ServingStatus {
-    const isServing = !this.#isStopped && this.#isSound();
+    const isServing = !this.#isStopped && this.#isHealthy();
     return isServing ? ServingStatus.SERVING : ServingStatus.NOT_SERVING;
   }
 

@@ -186,7 +186,7 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 
 function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
   const { access, member } = context;
-  if (access.isStranger(call) && !namesKey(request)) {
+  if (access.isAnonymous(call) && !namesKey(request)) {
     // Nested empty transactions need no permission in etcd. They succeed, but stay out of the log.
     const respond = (): void =>
       respondTxn(context, call, { ...emptyResponseTo(request), revision: member.currentRevision });

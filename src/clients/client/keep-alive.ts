@@ -66,7 +66,7 @@ class Keeper implements LeaseKeeper {
   }
 
   /** Makes a renewal due at once. Called for each new stream. */
-  askAnew(nowMs: number): void {
+  renewNow(nowMs: number): void {
     this.askMs = nowMs;
     this.isOwed = false;
   }
@@ -165,7 +165,7 @@ export class KeepAliveHub {
       this.#sentMs = new Map();
       const nowMs = this.#core.clock.monotonicMs();
       for (const keepers of this.#keepers.values()) {
-        for (const keeper of keepers) keeper.askAnew(nowMs);
+        for (const keeper of keepers) keeper.renewNow(nowMs);
       }
       this.#tick();
       for await (const response of stream) {

@@ -11,7 +11,7 @@ import { Neighbors } from "./host/neighbors.ts";
 import { type HostState, HostStorage } from "./host/storage.ts";
 import { LocalMember, parseId } from "./local-member.ts";
 import { Manager } from "./manager.ts";
-import { Observer, type Scene } from "./observer.ts";
+import { Observer, type ObserverInput } from "./observer.ts";
 import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
 import { plan } from "./plan/plan.ts";
 import { type AgentOptions, type HostedMember, NothingToResume, type Start } from "./ports.ts";
@@ -128,15 +128,15 @@ export class Agent {
   }
 
   /** The reports of all hosts that respond, this one first. */
-  hosts(): Scene["hosts"] {
+  hosts(): ObserverInput["hosts"] {
     return [this.report(), ...this.#neighbors.reports()];
   }
 
   /** The fleet's status as this host sees it. */
   localStatus(): FleetStatus {
-    const scene = this.#scene();
-    const { hosts, local } = scene;
-    const view = this.#observer.view(scene);
+    const input = this.#observerInput();
+    const { hosts, local } = input;
+    const view = this.#observer.view(input);
     if (view === undefined) return statusWithoutMembers(hosts[0], hosts);
     const next = view.leader === undefined ? NO_LEADER : plan(view, this.#options.settings.size);
     const lagOf = (host: HostReport) => (local?.leaderTerm ? this.#observer.lag(host) : undefined);
@@ -179,7 +179,7 @@ export class Agent {
     return this.#options.entropy.bytes(8).toString("hex");
   }
 
-  #scene(): Scene {
+  #observerInput(): ObserverInput {
     return { local: this.#running?.local, hosts: this.hosts() };
   }
 
@@ -211,9 +211,9 @@ export class Agent {
 
   #tick(): void {
     void this.#poll();
-    const scene = this.#scene();
-    this.#observer.tick(scene);
-    this.#duplicates.update(scene.hosts, this.#options.clock.monotonicMs());
+    const input = this.#observerInput();
+    this.#observer.tick(input);
+    this.#duplicates.update(input.hosts, this.#options.clock.monotonicMs());
     this.#running?.local.followAddresses(this.#neighbors.reports());
     this.#running?.manager.tick();
     if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
@@ -244,11 +244,11 @@ export class Agent {
     const [self, ...others] = this.hosts();
     const decision = decideHost(self, others, this.#state.pledge);
     this.#setNote(decision.kind === "wait" ? decision.reason : undefined);
-    await this.#carryOut(decision);
+    await this.#execute(decision);
     if (this.#running === undefined) await this.#options.host.standBy();
   }
 
-  async #carryOut(decision: HostDecision): Promise<void> {
+  async #execute(decision: HostDecision): Promise<void> {
     const { host, logger } = this.#options;
     switch (decision.kind) {
       case "none":
@@ -301,9 +301,9 @@ export class Agent {
     }
     const local = new LocalMember(hosted.member);
     const view = () => {
-      const scene = this.#scene();
-      const { isServing, record } = scene.hosts[0].member ?? {};
-      return scene.local === local && isServing && record ? this.#observer.view(scene) : undefined;
+      const input = this.#observerInput();
+      const { isServing, record } = input.hosts[0].member ?? {};
+      return input.local === local && isServing && record ? this.#observer.view(input) : undefined;
     };
     const fail = this.#fail;
     const manager = new Manager({ local, view, initialSize: settings.size, clock, logger, fail });

@@ -25,7 +25,7 @@ export interface ObserverOptions {
 }
 
 /** This host's member, if it runs, and the reports of all responding hosts with this one first. */
-export interface Scene {
+export interface ObserverInput {
   readonly local: LocalMember | undefined;
   readonly hosts: readonly [HostReport, ...HostReport[]];
 }
@@ -43,13 +43,13 @@ export class Observer {
     this.#options = options;
   }
 
-  tick(scene: Scene): void {
+  tick(input: ObserverInput): void {
     const { clock, electionTimeoutMs } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (scene.local === undefined) this.#samples = [];
-    else this.#samples.push({ atMs: nowMs, committed: scene.local.committed });
+    if (input.local === undefined) this.#samples = [];
+    else this.#samples.push({ atMs: nowMs, committed: input.local.committed });
     this.#samples = this.#samples.slice(-SAMPLES_MAX);
-    const view = scene.local && this.view(scene);
+    const view = input.local && this.view(input);
     if (view?.leader === undefined) return;
     const isFresh = nowMs - this.#hadLeaderAtMs > LEADERLESS_TIMEOUTS * electionTimeoutMs;
     this.#hadLeaderAtMs = nowMs;
@@ -73,7 +73,7 @@ export class Observer {
   /**
    * The view of this host's member, or else of the best informed one. Undefined if none responds.
    */
-  view({ local, hosts }: Scene): FleetView | undefined {
+  view({ local, hosts }: ObserverInput): FleetView | undefined {
     const [self] = hosts;
     const own = hosts.filter((host) => isSameCluster(host.cluster, self.cluster));
     const source = self.member ?? (leaderAmong(own) ?? own.find((host) => host.member))?.member;

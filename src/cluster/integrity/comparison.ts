@@ -5,7 +5,7 @@
 import type { StateDigest } from "#wire";
 import type { DivergenceRange } from "./divergence.ts";
 import type { StateChain } from "./state-chain.ts";
-import type { Standing } from "./verdict.ts";
+import type { PeerAgreement } from "./verdict.ts";
 
 /** Reports kept per member. */
 const REPORTS_MAX = 32;
@@ -89,7 +89,7 @@ export class Comparison {
    * A member's input to the verdict. A match counts only at or after the index of every known
    * mismatch, since an earlier one does not show which side the member is on.
    */
-  standing(id: bigint, isVoter: boolean): Standing {
+  agreementOf(id: bigint, isVoter: boolean): PeerAgreement {
     const { agrees, agreedAt, differedAt, reports } = this.#members.get(id) ?? UNKNOWN;
     if (differedAt !== undefined) {
       return { id, isVoter, agrees, reports: reports.filter(({ index }) => index >= differedAt) };

@@ -27,7 +27,7 @@ function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBac
     isAllStopped: () => state.isAllStopped,
     resume: () => void state.done.push("resume"),
     raise: (id) => void state.done.push(`raise ${id}`),
-    handOver: (to) => void state.done.push(`hand over ${to.join()}`),
+    transferLeadership: (to) => void state.done.push(`hand over ${to.join()}`),
     resync: (id) => void state.done.push(`resync ${id}`),
     diverged: (id, { after, upTo }) => void state.done.push(`note ${id} in ${after} to ${upTo}`),
     note: ({ kind }) => void state.done.push(`note ${kind}`),
@@ -247,7 +247,7 @@ test("Consistency: a divergent follower gets its own alarm, and is sent the stor
   assert.deepEqual(actions(state.done), ["raise 3", "resync 3", "resync 3"]);
   state.quarantined = [];
   consistency.tick(20_000);
-  assert.deepEqual(actions(state.done), ["raise 3", "resync 3", "resync 3"], "compared anew");
+  assert.deepEqual(actions(state.done), ["raise 3", "resync 3", "resync 3"], "compared again");
   consistency.reported(3n, state.chain.current);
   consistency.tick(20_050);
   assert.equal(actions(state.done).length, 3);

@@ -15,7 +15,7 @@ import type { DivergenceRange } from "./divergence.ts";
 import { type UnresolvedMismatches, SOME_LEADER } from "./unresolved-mismatches.ts";
 import type { RepairEvent } from "./event-log.ts";
 import { formatDigest, type StateChain } from "./state-chain.ts";
-import { areKnownToDiffer, type Standing, type Verdict, verdictOf } from "./verdict.ts";
+import { areKnownToDiffer, type PeerAgreement, type Verdict, verdictOf } from "./verdict.ts";
 
 /** Append responses report digests at multiples of this index, so that they are comparable. */
 export const REPORT_ENTRIES = 64;
@@ -52,7 +52,7 @@ export interface ConsistencyOptions {
   /** Clears the cluster-wide alarm. May be called repeatedly. */
   readonly resume: () => void;
   /** Transfers leadership to one of `to`, which form the majority. May be called repeatedly. */
-  readonly handOver: (to: readonly bigint[]) => void;
+  readonly transferLeadership: (to: readonly bigint[]) => void;
   /** Sends this member's store to `id`. */
   readonly resync: (id: bigint) => void;
   readonly note: (event: RepairEvent) => void;
@@ -183,7 +183,7 @@ export class Consistency {
   areKnownToDiffer(ids: readonly bigint[]): boolean {
     const { id: self, quarantined } = this.#options;
     const counts = (id: bigint): boolean => ids.includes(id) && !quarantined().includes(id);
-    const others = this.#standings().others.filter(({ id }) => counts(id));
+    const others = this.#agreements().others.filter(({ id }) => counts(id));
     return areKnownToDiffer(others, counts(self));
   }
 
@@ -195,7 +195,7 @@ export class Consistency {
 
   #updateMismatches(): void {
     this.#comparison.review();
-    const { others } = this.#standings();
+    const { others } = this.#agreements();
     const quarantined = this.#options.quarantined();
     const unresolvedMismatches = this.#options.unresolvedMismatches();
     for (const { id, agrees } of others) {
@@ -260,7 +260,7 @@ export class Consistency {
    */
   #establishDigest(): void {
     const chain = this.#options.chain();
-    const { others } = this.#standings();
+    const { others } = this.#agreements();
     if (!others.every(({ id, isVoter }) => !isVoter || this.#comparison.hasAnswered(id))) return;
     const knowing = others.filter(({ reports }) => reports.length > 0);
     const witnesses = knowing.filter(({ id }) => !this.#quarantined.includes(id));
@@ -296,19 +296,19 @@ export class Consistency {
     this.#quarantined = now;
   }
 
-  #standings(): { readonly others: Standing[]; readonly isVoter: boolean } {
+  #agreements(): { readonly others: PeerAgreement[]; readonly isVoter: boolean } {
     const { id, members } = this.#options;
     const all = members();
     return {
       others: all
         .filter((member) => member.id !== id)
-        .map((member) => this.#comparison.standing(member.id, member.isVoter)),
+        .map((member) => this.#comparison.agreementOf(member.id, member.isVoter)),
       isVoter: all.some((member) => member.id === id && member.isVoter),
     };
   }
 
   #verdict(): Verdict {
-    const { others, isVoter } = this.#standings();
+    const { others, isVoter } = this.#agreements();
     return verdictOf(others, isVoter);
   }
 
@@ -356,7 +356,7 @@ export class Consistency {
     }
     // The alarm makes the next leader send this member a store without comparing digests first.
     if (!this.#quarantined.includes(this.#options.id)) this.#options.raise(this.#options.id);
-    this.#options.handOver(right);
+    this.#options.transferLeadership(right);
   }
 
   #stopAll(why: string): void {
@@ -378,7 +378,7 @@ export class Consistency {
     const { id, chain } = this.#options;
     const own = chain().current;
     const texts = [`${id.toString(16)} (local) has ${formatDigest(own)} at ${own.index}`];
-    for (const { id: other, reports, agrees } of this.#standings().others) {
+    for (const { id: other, reports, agrees } of this.#agreements().others) {
       const last = reports.at(-1);
       const said = last === undefined ? "no digest yet" : `${formatDigest(last)} at ${last.index}`;
       const relation = agrees === undefined ? "" : agrees ? " (matches)" : " (differs)";

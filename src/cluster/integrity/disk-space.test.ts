@@ -19,7 +19,7 @@ function setUp(totalBytes: number, wasLow = false) {
     timers: time,
     wasLow,
     onLow: (path, free, reserve) => void state.told.push(`${path} ${free / MIB} ${reserve / MIB}`),
-    onBack: () => void state.told.push("back"),
+    onRecovered: () => void state.told.push("back"),
   });
   const check = async (freeMib: number) => {
     state.freeBytes = freeMib * MIB;

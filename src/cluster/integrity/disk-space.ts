@@ -17,12 +17,12 @@ export interface DiskSpaceOptions {
   /** The WAL and store directories, which may be on different disks. */
   readonly paths: readonly string[];
   readonly timers: Timers;
-  /** Space may have been low before the restart: call `onBack` once there is enough. */
+  /** Space may have been low before the restart: call `onRecovered` once there is enough. */
   readonly wasLow: boolean;
   /** Called on every check for each path whose free space is below the reserve. */
   readonly onLow: (path: string, freeBytes: number, reserveBytes: number) => void;
   /** Called once when space has recovered after `onLow` or `wasLow`. */
-  readonly onBack: () => void;
+  readonly onRecovered: () => void;
 }
 
 export class DiskSpace {
@@ -49,7 +49,7 @@ export class DiskSpace {
 
   /** Never rejects. Free space that cannot be read counts as neither low nor recovered. */
   async #check(): Promise<void> {
-    const { disk, paths, onLow, onBack } = this.#options;
+    const { disk, paths, onLow, onRecovered } = this.#options;
     let hasRecovered = true;
     for (const path of paths) {
       const found = await disk.space(path).catch(() => undefined);
@@ -65,7 +65,7 @@ export class DiskSpace {
     }
     if (this.#isLow && hasRecovered && !this.#isClosed) {
       this.#isLow = false;
-      onBack();
+      onRecovered();
     }
     this.#schedule();
   }

@@ -95,7 +95,7 @@ class Host {
         this.detector.watermarks.isDirty = false;
         return Promise.resolve(true);
       },
-      reborn: (other) => {
+      onNewBootEpoch: (other) => {
         if (!isMutant) this.node.forgetPromises(other);
       },
       proven: () => {
@@ -105,10 +105,10 @@ class Host {
     if (!isMutant) return;
     // The mutant accepts messages from stale boot epochs.
     const { watermarks } = this.detector;
-    const sighted = watermarks.sighted.bind(watermarks);
-    watermarks.sighted = (from, bootEpoch) => {
-      const sighting = sighted(from, bootEpoch);
-      return sighting === "stale" ? "known" : sighting;
+    const observeEpoch = watermarks.observeEpoch.bind(watermarks);
+    watermarks.observeEpoch = (from, bootEpoch) => {
+      const comparison = observeEpoch(from, bootEpoch);
+      return comparison === "stale" ? "known" : comparison;
     };
   }
 

@@ -30,7 +30,7 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
       isRemoved,
       send: deliver,
       save: () => Promise.resolve(true),
-      reborn: () => undefined,
+      onNewBootEpoch: () => undefined,
       proven: () => undefined,
     });
     members.set(id, detector);

@@ -25,7 +25,13 @@ import {
   MessageType,
   type PeerNote,
 } from "#wire";
-import { earlierLossOf, Watermarks, lossOf, MEMBERS_MAX, type Sighting } from "./watermarks.ts";
+import {
+  earlierLossOf,
+  Watermarks,
+  lossOf,
+  MEMBERS_MAX,
+  type EpochComparison,
+} from "./watermarks.ts";
 
 /** `detect` waits for unreachable peers only for `waitMs`. `strict` has no timeout. */
 export type RollbackProtection = "detect" | "strict";
@@ -65,7 +71,7 @@ export interface RollbackDetectorOptions {
   /** Persists the watermarks and resolves to whether that succeeded. Never rejects. */
   readonly save: () => Promise<boolean>;
   /** `id` has a new boot epoch: what it acknowledged in earlier epochs must no longer count. */
-  readonly reborn: (id: bigint) => void;
+  readonly onNewBootEpoch: (id: bigint) => void;
   /** This member has lost Raft state. Called at most once. */
   readonly proven: (loss: Loss) => void;
 }
@@ -313,10 +319,10 @@ export class RollbackDetector {
       message.note === undefined || isRepeated ? undefined : decodePeerNote(message.note);
     if (note !== undefined) {
       if (this.#holdfastPeers.size < MEMBERS_MAX) this.#holdfastPeers.add(from);
-      const sighting = this.#learn(message, note);
+      const comparison = this.#learn(message, note);
       if (type === HELLO) void this.#answer(from);
-      if (sighting === "new" && !this.#isQuarantined) this.#sendHandshake(HELLO, from);
-      if (sighting === "stale") return false;
+      if (comparison === "new" && !this.#isQuarantined) this.#sendHandshake(HELLO, from);
+      if (comparison === "stale") return false;
     }
     if (type === HELLO || type === HELLO_RESP || this.#isQuarantined) return false;
     if (GUARDED.has(type) && this.#holdfastPeers.has(from) && !this.#compared.has(from))
@@ -335,16 +341,16 @@ export class RollbackDetector {
     return true;
   }
 
-  #learn(message: Message, note: PeerNote): Sighting {
-    const { id: self, reborn, isRemoved } = this.#options;
+  #learn(message: Message, note: PeerNote): EpochComparison {
+    const { id: self, onNewBootEpoch, isRemoved } = this.#options;
     const { from } = message;
     const before = this.watermarks.of(from).epoch;
     const { acceptedLosses } = this.watermarks;
-    const sighting = this.watermarks.sighted(from, note.bootEpoch);
-    if (sighting === "new") {
+    const comparison = this.watermarks.observeEpoch(from, note.bootEpoch);
+    if (comparison === "new") {
       this.#ackNote = undefined;
       this.#compared.delete(from);
-      if (before > 0) reborn(from);
+      if (before > 0) onNewBootEpoch(from);
     }
     for (const watermark of note.watermarks) {
       if (watermark.id === self) this.#checkOwnWatermark(message, watermark);
@@ -358,17 +364,17 @@ export class RollbackDetector {
     if (this.watermarks.acceptedLosses > acceptedLosses) {
       this.#acceptedAtCommit = this.#options.view().committed;
     }
-    if (note.watermarks.length === 0 && sighting !== "stale" && this.#holdfastPeers.has(from)) {
+    if (note.watermarks.length === 0 && comparison !== "stale" && this.#holdfastPeers.has(from)) {
       const { epochsVersion } = this.watermarks;
       const bytes = Buffer.from(message.note as Buffer);
       this.#heard.set(from, { note: bytes, epochsVersion, atMs: this.#nowMs });
     }
-    return sighting;
+    return comparison;
   }
 
   #epochRaised(id: bigint): void {
     this.#ackNote = undefined;
-    this.#options.reborn(id);
+    this.#options.onNewBootEpoch(id);
   }
 
   /** Any watermark can prove a loss, but only one of this boot epoch completes the handshake. */

@@ -71,10 +71,10 @@ export class Scrubber {
     const { clock } = this.#options;
     const beganMs = clock.monotonicMs();
     this.#sliceBeganMs = beganMs;
-    const isSound = (await this.#verifyStore()) && (await this.#verifyWal());
-    if (isSound && !this.#isClosed) this.passes += 1;
+    const isIntact = (await this.#verifyStore()) && (await this.#verifyWal());
+    if (isIntact && !this.#isClosed) this.passes += 1;
     const tookMs = clock.monotonicMs() - beganMs;
-    this.#schedule(isSound ? Math.max(RETRY_MS, PERIOD_MS - tookMs) : RETRY_MS);
+    this.#schedule(isIntact ? Math.max(RETRY_MS, PERIOD_MS - tookMs) : RETRY_MS);
   }
 
   async #verifyStore(): Promise<boolean> {

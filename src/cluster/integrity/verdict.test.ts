@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { StateDigest } from "#wire";
-import { type Standing, verdictOf } from "./verdict.ts";
+import { type PeerAgreement, verdictOf } from "./verdict.ts";
 
 const RIGHT = { index: 64, a: 1, b: 1 };
 const WRONG = { index: 64, a: 2, b: 2 };
@@ -12,7 +12,7 @@ function member(
   agrees: boolean | undefined,
   reports: readonly StateDigest[] = [],
   isVoter = true,
-): Standing {
+): PeerAgreement {
   return { id: BigInt(id), isVoter, agrees, reports };
 }
 

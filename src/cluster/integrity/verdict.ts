@@ -9,7 +9,7 @@ import type { StateDigest } from "#wire";
 import { sameDigest } from "./state-chain.ts";
 
 /** What is known of one other member. */
-export interface Standing {
+export interface PeerAgreement {
   readonly id: bigint;
   readonly isVoter: boolean;
   /** Whether its digest matches the local one; undefined if not compared yet. */
@@ -31,7 +31,7 @@ export type Verdict =
   | { readonly kind: "split" };
 
 /** `isVoter` says whether the local member is a voter. */
-export function verdictOf(others: readonly Standing[], isVoter: boolean): Verdict {
+export function verdictOf(others: readonly PeerAgreement[], isVoter: boolean): Verdict {
   const wrong = others.filter(({ agrees }) => agrees === false);
   if (wrong.length === 0) return { kind: "alike" };
   const voters = others.filter((other) => other.isVoter);
@@ -48,7 +48,7 @@ export function verdictOf(others: readonly Standing[], isVoter: boolean): Verdic
 }
 
 /** Whether any two of `others`, plus the local member if `isIncluded`, are known to differ. */
-export function areKnownToDiffer(others: readonly Standing[], isIncluded: boolean): boolean {
+export function areKnownToDiffer(others: readonly PeerAgreement[], isIncluded: boolean): boolean {
   const differing = others.filter(({ agrees }) => agrees === false);
   if (differing.length === 0) return false;
   if (isIncluded || others.some(({ agrees }) => agrees === true)) return true;
@@ -56,7 +56,7 @@ export function areKnownToDiffer(others: readonly Standing[], isIncluded: boolea
 }
 
 /** IDs of the largest group of members that reported the same digest at the same index. */
-function largestGroup(members: readonly Standing[]): bigint[] {
+function largestGroup(members: readonly PeerAgreement[]): bigint[] {
   let largest: bigint[] = [];
   for (const { reports } of members) {
     for (const report of reports) {
@@ -70,7 +70,7 @@ function largestGroup(members: readonly Standing[]): bigint[] {
 }
 
 /** Whether there is an index at which all disagreeing members reported a digest. */
-function areComparable(voters: readonly Standing[]): boolean {
+function areComparable(voters: readonly PeerAgreement[]): boolean {
   const differing = voters.filter(({ agrees }) => agrees === false);
   return (differing[0]?.reports ?? []).some(({ index }) =>
     differing.every(({ reports }) => reports.some((report) => report.index === index)),

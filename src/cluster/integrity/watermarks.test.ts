@@ -1,15 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Watermark } from "#wire";
-import { Watermarks, type Holdings, lossOf, MEMBERS_MAX } from "./watermarks.ts";
+import { Watermarks, type DurableState, lossOf, MEMBERS_MAX } from "./watermarks.ts";
 
 const BOOT_EPOCH = { epoch: 3, nonce: 30, base: 0 };
-const HOLDINGS: Holdings = { bootEpoch: BOOT_EPOCH, term: 5, votedTerm: 4, lastIndex: 100 };
+const DURABLE: DurableState = { bootEpoch: BOOT_EPOCH, term: 5, votedTerm: 4, lastIndex: 100 };
 const NOTHING = { term: 0, votedTerm: 0, ackTerm: 0, match: 0, stable: 0 };
 const WATERMARK: Watermark = { id: 1n, epoch: 2, nonce: 20, base: 0, ...NOTHING };
 
-function loss(watermark: Partial<Watermark>, holdings: Partial<Holdings> = {}): string | undefined {
-  return lossOf({ ...HOLDINGS, ...holdings }, { ...WATERMARK, ...watermark });
+function loss(
+  watermark: Partial<Watermark>,
+  durable: Partial<DurableState> = {},
+): string | undefined {
+  return lossOf({ ...DURABLE, ...durable }, { ...WATERMARK, ...watermark });
 }
 
 test("lossOf: an intact disk shows no loss", () => {
@@ -42,7 +45,7 @@ test("Watermarks: promises from before an accepted loss do not count", () => {
     /index 500/,
   );
   const watermarks = new Watermarks([{ ...WATERMARK, stable: 500 }]);
-  assert.equal(watermarks.sighted(1n, bootEpoch), "new");
+  assert.equal(watermarks.observeEpoch(1n, bootEpoch), "new");
   assert.deepEqual(watermarks.of(1n), { ...WATERMARK, ...bootEpoch, stable: 0 });
   assert.equal(watermarks.merge({ ...WATERMARK, stable: 600 }), false, "others know of before");
   assert.equal(watermarks.of(1n).stable, 0);
@@ -50,13 +53,21 @@ test("Watermarks: promises from before an accepted loss do not count", () => {
 
 test("Watermarks: a sender's boot epoch is classified as known, new or stale", () => {
   const watermarks = new Watermarks();
-  assert.equal(watermarks.sighted(1n, { epoch: 2, nonce: 20, base: 0 }), "new");
-  assert.equal(watermarks.sighted(1n, { epoch: 2, nonce: 20, base: 0 }), "known");
-  assert.equal(watermarks.sighted(1n, { epoch: 2, nonce: 21, base: 0 }), "stale", "a copy of it");
-  assert.equal(watermarks.sighted(1n, { epoch: 1, nonce: 10, base: 0 }), "stale", "an old message");
+  assert.equal(watermarks.observeEpoch(1n, { epoch: 2, nonce: 20, base: 0 }), "new");
+  assert.equal(watermarks.observeEpoch(1n, { epoch: 2, nonce: 20, base: 0 }), "known");
+  assert.equal(
+    watermarks.observeEpoch(1n, { epoch: 2, nonce: 21, base: 0 }),
+    "stale",
+    "a copy of it",
+  );
+  assert.equal(
+    watermarks.observeEpoch(1n, { epoch: 1, nonce: 10, base: 0 }),
+    "stale",
+    "an old message",
+  );
   assert.equal(watermarks.raise({ id: 1n, epoch: 3 }), true, "another has seen it");
-  assert.equal(watermarks.sighted(1n, { epoch: 2, nonce: 20, base: 0 }), "stale");
-  assert.equal(watermarks.sighted(1n, { epoch: 3, nonce: 30, base: 0 }), "new");
+  assert.equal(watermarks.observeEpoch(1n, { epoch: 2, nonce: 20, base: 0 }), "stale");
+  assert.equal(watermarks.observeEpoch(1n, { epoch: 3, nonce: 30, base: 0 }), "new");
 });
 
 test("Watermarks: each field keeps its maximum, and acknowledgements are ordered by term first", () => {

@@ -20,7 +20,7 @@ export interface Promised {
 }
 
 /** What a member has on its disk now. */
-export interface Holdings {
+export interface DurableState {
   readonly bootEpoch: BootEpoch;
   readonly term: number;
   readonly votedTerm: number;
@@ -28,7 +28,7 @@ export interface Holdings {
 }
 
 /** How a message's boot epoch compares. `stale`: from an earlier boot, or from a running clone. */
-export type Sighting = "known" | "new" | "stale";
+export type EpochComparison = "known" | "new" | "stale";
 
 /** Limit on tracked members, far above the size of any real cluster. */
 export const MEMBERS_MAX = 255;
@@ -93,7 +93,7 @@ export class Watermarks {
   }
 
   /** Records a sender's boot epoch. A higher base epoch (accepted loss) resets its watermark. */
-  sighted(id: bigint, bootEpoch: BootEpoch): Sighting {
+  observeEpoch(id: bigint, bootEpoch: BootEpoch): EpochComparison {
     const row = this.of(id);
     if (bootEpoch.epoch === row.epoch && bootEpoch.nonce === row.nonce) return "known";
     // The epoch was already learned from other peers, without its nonce.
@@ -187,9 +187,9 @@ function sameWatermark(one: Watermark, other: Watermark): boolean {
   );
 }
 
-/** Describes, for operators, what `holdings` lacks of the watermark; undefined if nothing. */
-export function lossOf(holdings: Holdings, watermark: Watermark): string | undefined {
-  const { bootEpoch, term, votedTerm, lastIndex } = holdings;
+/** Describes, for operators, what `durable` lacks of the watermark; undefined if nothing. */
+export function lossOf(durable: DurableState, watermark: Watermark): string | undefined {
+  const { bootEpoch, term, votedTerm, lastIndex } = durable;
   // A watermark with an older base predates a loss that an operator accepted.
   const isCurrent = watermark.base >= bootEpoch.base;
   if (watermark.epoch > bootEpoch.epoch) {

@@ -52,11 +52,11 @@ export const CLOSE_WAIT_MS = 2_000;
 /** A store that a snapshot has replaced is kept open this long for the reads under way. */
 export const OLD_STORE_KEPT_MS = 10_000;
 /** A new commit index waits this long for an append to carry it. */
-export const SHARE_COMMIT_MS = 2;
-/** Most consecutive delays of `SHARE_COMMIT_MS` for a lazy follower that no client reads from. */
+export const COMMIT_NOTIFY_DELAY_MS = 2;
+/** Most consecutive such delays for a lazy follower that no client reads from. */
 export const UNREAD_WAITS_MAX = 5;
 /** A member counts as having readers for this long after a client's last read. */
-export const READ_LATELY_MS = 1_000;
+export const RECENT_READ_MS = 1_000;
 /** Most consecutive runs of the Ready loop before it yields to the event loop. */
 export const READY_RUNS_MAX = 4;
 /** Larger entries carry no state digest, since appending it copies the entry (integrity/). */

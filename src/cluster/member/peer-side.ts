@@ -46,7 +46,7 @@ export interface PeerServices {
   readonly snapshots: Pick<Snapshots, "offset" | "receive" | "sent">;
   readonly cluster: Pick<
     ClusterService,
-    "elections" | "promote" | "removalBlockers" | "toldOfRemoval"
+    "elections" | "promote" | "removalBlockers" | "removalReported"
   >;
   readonly rollback: Pick<RollbackRecovery, "duplicated">;
   readonly leases: Pick<LeaseService, "renewHere" | "timesHere">;
@@ -210,6 +210,6 @@ export class PeerSide implements PeerHandler {
 
   removedByPeers(): void {
     const { incarnations, cluster } = this.#services;
-    incarnations.checkRemoval(() => cluster.toldOfRemoval());
+    incarnations.checkRemoval(() => cluster.removalReported());
   }
 }

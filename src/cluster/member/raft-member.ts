@@ -254,8 +254,8 @@ export class RaftMember implements Member {
   /* Shutdown */
 
   /** If this member leads, transfers the leadership to the most up-to-date follower. */
-  stepAside(): Promise<void> {
-    return this.parts.cluster.stepAside();
+  tryTransferLeadership(): Promise<void> {
+    return this.parts.cluster.tryTransferLeadership();
   }
 
   /** Transfers leadership, completes pending requests, flushes the store and closes all files. */
@@ -267,7 +267,7 @@ export class RaftMember implements Member {
   async #close(): Promise<void> {
     const { parts } = this;
     const { lifecycle, cluster } = parts;
-    if (!lifecycle.hasFailed && !cluster.isRemoved) await this.stepAside();
+    if (!lifecycle.hasFailed && !cluster.isRemoved) await this.tryTransferLeadership();
     lifecycle.beginClose();
     parts.incarnations.close();
     parts.leases.close();

@@ -14,8 +14,8 @@ import type { ServerConfig } from "./config/config.ts";
 import { endProcess } from "./process/end-process.ts";
 import { applyFileRules } from "./config/file-rules.ts";
 import { USAGE } from "./config/help.ts";
-import { keepWatchdogQuiet, notifySystemd } from "./process/notify-systemd.ts";
-import { letThreadsLimitTheirHeaps, tuneRuntime } from "./process/runtime-flags.ts";
+import { startWatchdogPings, notifySystemd } from "./process/notify-systemd.ts";
+import { enableWorkerHeapLimits, tuneRuntime } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "#host/print";
@@ -97,9 +97,9 @@ function logStart(config: ServerConfig, logger: Logger): void {
 
 async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger): Promise<void> {
   const { execInstalled, startAgent } = await import("./agent/start-agent.ts");
-  letThreadsLimitTheirHeaps();
+  enableWorkerHeapLimits();
   // After a restart in place the watchdog is already running.
-  keepWatchdogQuiet(process.env, process.pid, systemTimers);
+  startWatchdogPings(process.env, process.pid, systemTimers);
   const agent = await startAgent(config, logger, isAddressDerived);
   let isStopping = false;
   stopAtSignal((signal) => {
@@ -125,7 +125,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     import("./startup/start-member.ts"),
     import("./startup/running-member.ts"),
   ]);
-  letThreadsLimitTheirHeaps();
+  enableWorkerHeapLimits();
   const member = await startMember(config, logger);
   stopAtSignal((signal) => {
     logger.info("received signal; shutting down", { signal });
@@ -134,7 +134,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   void member.serving.then(() => {
     tuneRuntime();
     notifySystemd(process.env, "READY=1");
-    keepWatchdogQuiet(process.env, process.pid, systemTimers);
+    startWatchdogPings(process.env, process.pid, systemTimers);
     // Tools that parse JSON logs run the server under a pseudo-terminal too.
     if (config.log.format === "console" && process.stdout.isTTY)
       print(STDOUT, firstSteps(config, member));

@@ -45,23 +45,23 @@ export function decideCopy(
 
   const newest = newestMember([self, ...own]);
   const listedUrls = newest?.members.find((row) => row.id === id)?.peerUrls ?? storedUrls;
-  const keeper = preferredHost([self, ...rivals], listedUrls) ?? self;
+  const preferred = preferredHost([self, ...rivals], listedUrls) ?? self;
   const reasonFor = ({ name, peerUrls }: HostReport): string =>
     `${name} at ${peerUrls.join(",")} also has the data of member ${id}, which can run on one ` +
     "host only; on the clone, stop the agent, empty the data directory and set --host-id";
-  if (keeper === self) {
+  if (preferred === self) {
     const running = self.member === undefined ? rivals.find(({ member }) => member) : undefined;
     return running && { kind: "wait", reason: reasonFor(running) };
   }
-  const reason = reasonFor(keeper);
+  const reason = reasonFor(preferred);
   if (self.member !== undefined) {
     // Two copies of a single voter may both have accepted writes. Only an operator can choose.
-    return isLeader(self) && isLeader(keeper) ? undefined : { kind: "suspend", reason };
+    return isLeader(self) && isLeader(preferred) ? undefined : { kind: "suspend", reason };
   }
-  const { isServing, leader, members = [] } = keeper.member ?? {};
+  const { isServing, leader, members = [] } = preferred.member ?? {};
   const mayHaveOwnWrites =
     sharesUrl(self.peerUrls, storedUrls) && members.filter((row) => !row.isLearner).length < 2;
-  const isSettled = isServing && leader !== undefined && sharesUrl(keeper.peerUrls, listedUrls);
+  const isSettled = isServing && leader !== undefined && sharesUrl(preferred.peerUrls, listedUrls);
   return isSettled && !mayHaveOwnWrites ? { kind: "give-up-copy" } : { kind: "wait", reason };
 }
 

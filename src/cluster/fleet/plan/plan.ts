@@ -135,8 +135,8 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | und
     const failure = isLearner ? { failedHost: hostId } : undefined;
     if (isLost) return step(`remove ${name}: its host has lost its data`, remove, failure);
     if (isDrained && (isLearner || !isActive)) return step(`remove ${name}: it is drained`, remove);
-    const isSpare = all.length > VOTERS_KEPT || staying.length >= view.record.size;
-    if (isLearner ? isDead(member, view) : dead.includes(member) && isSpare) {
+    const isRemovable = all.length > VOTERS_KEPT || staying.length >= view.record.size;
+    if (isLearner ? isDead(member, view) : dead.includes(member) && isRemovable) {
       return step(
         `remove ${name}: down for more than ${seconds(view.deadAfterMs)}`,
         remove,

@@ -185,7 +185,7 @@ export class ClusterService implements MemberCluster {
     };
     if (id !== self || !driver.isLeader) return this.changes.remove(id, confirming);
     // A leader that removes itself leaves the others without one for an election timeout.
-    void this.stepAside().then(() => this.changes.remove(id, confirming));
+    void this.tryTransferLeadership().then(() => this.changes.remove(id, confirming));
   }
 
   /** Undefined if there is nothing to wait for. */
@@ -240,7 +240,7 @@ export class ClusterService implements MemberCluster {
   }
 
   /** If this member is leader, transfers leadership to the most up-to-date connected voter. */
-  stepAside(): Promise<void> {
+  tryTransferLeadership(): Promise<void> {
     const target = this.#bestFollower();
     if (target === undefined) return Promise.resolve();
     return new Promise((resolve) => {
@@ -322,7 +322,7 @@ export class ClusterService implements MemberCluster {
   }
 
   /** A remaining member has applied this member's removal. Pending changes are answered first. */
-  toldOfRemoval(): void {
+  removalReported(): void {
     this.#isRemovalReported = true;
     if (!this.#options.driver.isChangeWaiting) this.removed();
   }
@@ -356,7 +356,7 @@ export class ClusterService implements MemberCluster {
 
   /** Times out changes requested before `deadlineMs`, and overdue leadership transfers. */
   tick(nowMs: number, deadlineMs: number): void {
-    if (this.#isRemovalReported) this.toldOfRemoval();
+    if (this.#isRemovalReported) this.removalReported();
     this.changes.expire(deadlineMs);
     this.#transfers.tick(nowMs);
   }

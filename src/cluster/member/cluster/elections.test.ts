@@ -105,7 +105,7 @@ test("Elections: without a winner it campaigns four times, then leaves it to the
   driver.leader = 3n;
   elections.processGone(3n);
   time.advance(30);
-  assert.equal(steps.filter((step) => step === "campaign").length, 5, "the next time anew");
+  assert.equal(steps.filter((step) => step === "campaign").length, 5, "and again the next time");
 });
 
 test("Elections: the exit of a non-leader is ignored, and a learner never campaigns", () => {

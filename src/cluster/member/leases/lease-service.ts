@@ -2,7 +2,7 @@
 import { Code, EtcdError, errors } from "#errors";
 import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "#io";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
-import { LeaseKeeper } from "./lease-keeper.ts";
+import { LeaderLeases } from "./leader-leases.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -33,20 +33,20 @@ export interface LeaseServiceOptions {
 
 export class LeaseService implements MemberLeases {
   readonly #options: LeaseServiceOptions;
-  readonly #keeper: LeaseKeeper;
+  readonly #leaderLeases: LeaderLeases;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
     const { state, clock, timers, proposer } = options;
-    this.#keeper = new LeaseKeeper({ state, clock, timers, proposer });
+    this.#leaderLeases = new LeaderLeases({ state, clock, timers, proposer });
   }
 
-  get stats(): LeaseKeeper["stats"] {
-    return this.#keeper.stats;
+  get stats(): LeaderLeases["stats"] {
+    return this.#leaderLeases.stats;
   }
 
   close(): void {
-    this.#keeper.close();
+    this.#leaderLeases.close();
   }
 
   list(): bigint[] {
@@ -89,7 +89,7 @@ export class LeaseService implements MemberLeases {
       this.#renewInRound(leaseId, waiter);
       return true;
     }
-    this.#keeper.keepAlive(leaseId, {
+    this.#leaderLeases.keepAlive(leaseId, {
       // A leader that was deposed without knowing it has missed later grants and renewals.
       done: (ttlSeconds) => {
         if (ttlSeconds > 0) waiter.done(ttlSeconds);
@@ -105,7 +105,7 @@ export class LeaseService implements MemberLeases {
     const { barrier } = this.#options;
     barrier.readIndex({
       done: () => {
-        if (barrier.isPrimary) this.#keeper.keepAlive(leaseId, waiter);
+        if (barrier.isPrimary) this.#leaderLeases.keepAlive(leaseId, waiter);
         else waiter.refused(errors.NotPrimaryLessor);
       },
       refused: () => waiter.refused(errors.NotPrimaryLessor),

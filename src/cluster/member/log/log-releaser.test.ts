@@ -67,8 +67,8 @@ test("LogReleaser: writes a snapshot record, compacts the Raft log, then purges 
 
 test("LogReleaser: an unreadable log is cut, and old segments go once the store covers them", async () => {
   const { releaser, calls } = newWorld();
-  await releaser.forsake();
-  await releaser.forsake();
+  await releaser.discardUnreadable();
+  await releaser.discardUnreadable();
   releaser.durable({ index: 139, term: 2 });
   await releaser.idle();
   const released = ["record 139 of term 2", "raft 109", "wal 109", "purge 5"];

@@ -65,7 +65,7 @@ export class LogReleaser {
    * Call it when part of the log is unreadable. Cuts a new segment, and removes the older ones once
    * the store holds an entry of the new one. Followers that needed them get a snapshot.
    */
-  async forsake(): Promise<void> {
+  async discardUnreadable(): Promise<void> {
     if (this.#unreadableBefore !== undefined) return;
     this.#unreadableBefore = await this.#options.wal.cut();
   }

@@ -5,7 +5,7 @@ import { isDamage } from "#integrity";
 import { type EtcdError, errors } from "#errors";
 import type { RangeCursor, RangeQuery } from "#mvcc";
 import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
-import { READ_LATELY_MS } from "../limits.ts";
+import { RECENT_READ_MS } from "../limits.ts";
 import type { WatchSink, WatchStream } from "#watch";
 import type { MemberKv } from "../types.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -20,7 +20,7 @@ export interface LocalReadsOptions {
 export class LocalReads implements MemberKv {
   /** Range requests served since startup. */
   ranges = 0;
-  /** A client has read within the last `READ_LATELY_MS`. */
+  /** A client has read within the last `RECENT_READ_MS`. */
   isRecent = false;
   readonly #options: LocalReadsOptions;
   #nowMs = 0;
@@ -32,7 +32,7 @@ export class LocalReads implements MemberKv {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (nowMs - this.#lastAtMs > READ_LATELY_MS) this.isRecent = false;
+    if (nowMs - this.#lastAtMs > RECENT_READ_MS) this.isRecent = false;
   }
 
   range(request: RangeRequest): RangeResponse | EtcdError {

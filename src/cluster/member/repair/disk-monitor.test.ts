@@ -44,7 +44,7 @@ function setUp(before: { kind: string }[] = []) {
     } as unknown as AlarmRaiser,
     hasQuota: () => state.hasQuota,
     isDispensable: () => state.isDispensable,
-    stepAside: () => Promise.resolve(void state.done.push("step aside")),
+    tryTransferLeadership: () => Promise.resolve(void state.done.push("transfer leadership")),
     isAlone: () => state.isAlone,
     electionTimeoutMs: 1_000,
     eventLog: {
@@ -90,7 +90,7 @@ test("DiskMonitor: if a quorum remains without this member, the alarm is member-
   const { monitor, space, check, state } = setUp();
   state.isDispensable = true;
   space.freeBytes = 0;
-  assert.deepEqual(await check(), ["space", "raise for one", "step aside"]);
+  assert.deepEqual(await check(), ["space", "raise for one", "transfer leadership"]);
   assert.deepEqual(await check(), ["raise for one"]);
   state.isDispensable = false;
   assert.deepEqual(await check(), ["raise"], "another one is gone");
@@ -171,7 +171,7 @@ test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers l
   monitor.tick(1_900);
   assert.deepEqual(state.done, []);
   monitor.tick(2_100);
-  assert.deepEqual(state.done.splice(0), ["slow disk", "step aside"]);
+  assert.deepEqual(state.done.splice(0), ["slow disk", "transfer leadership"]);
   monitor.tick(4_000);
   assert.deepEqual(state.done, [], "the others' disks may be the same one");
   driver.ownMatch = 20;
@@ -179,7 +179,7 @@ test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers l
   driver.committed = 30;
   monitor.tick(71_000);
   monitor.tick(74_000);
-  assert.deepEqual(state.done, ["slow disk", "step aside"]);
+  assert.deepEqual(state.done, ["slow disk", "transfer leadership"]);
   monitor.close();
 });
 
@@ -194,7 +194,7 @@ test("DiskMonitor: a leader whose disk blocks client requests transfers leadersh
   monitor.tick(2_900);
   assert.deepEqual(state.done, []);
   monitor.tick(3_000);
-  assert.deepEqual(state.done, ["slow disk", "step aside"]);
+  assert.deepEqual(state.done, ["slow disk", "transfer leadership"]);
   monitor.close();
 });
 

@@ -25,7 +25,7 @@ export interface DiskMonitorOptions {
   readonly hasQuota: () => boolean;
   /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
-  readonly stepAside: () => Promise<void>;
+  readonly tryTransferLeadership: () => Promise<void>;
   /** Whether there is no other voter to transfer leadership to. */
   readonly isAlone: () => boolean;
   readonly electionTimeoutMs: number;
@@ -59,7 +59,7 @@ export class DiskMonitor {
       // Assume so, because a full disk may have kept the event out of the event log.
       wasLow: true,
       onLow: (path, freeBytes, reserveBytes) => this.#onLowSpace(path, freeBytes, reserveBytes),
-      onBack: () => this.#onSpaceRecovered(),
+      onRecovered: () => this.#onSpaceRecovered(),
     });
   }
 
@@ -106,7 +106,7 @@ export class DiskMonitor {
 
   #transferLeadership(): void {
     this.#transferredAtMs = this.#nowMs;
-    void this.#options.stepAside();
+    void this.#options.tryTransferLeadership();
   }
 
   /** Since when this leader's WAL has been stalled behind the commit index; else `nowMs`. */

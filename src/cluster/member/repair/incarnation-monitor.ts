@@ -190,10 +190,7 @@ export class IncarnationMonitor {
   }
 
   /** The cluster that this member should be in, if it has no data. */
-  #rightfulCluster(
-    reports: readonly PeerReport[],
-    urls: readonly string[],
-  ): PeerReport | undefined {
+  #clusterToJoin(reports: readonly PeerReport[], urls: readonly string[]): PeerReport | undefined {
     const { id, clusterId, own, origin, state } = this.#options;
     const awaits = (one: PeerReport): boolean =>
       one.origin === "restored" && this.#isRelated(one) && isRestoredAndAwaits(one, urls);
@@ -214,7 +211,7 @@ export class IncarnationMonitor {
   async #rejoinIfEmpty(reports: readonly PeerReport[], urls: readonly string[]): Promise<void> {
     const { id, own, dataDirectory, disk, clock, logger } = this.#options;
     if (this.#isDone || this.#options.isBeingReplaced() || !this.#isEmpty()) return;
-    const report = this.#rightfulCluster(reports, urls);
+    const report = this.#clusterToJoin(reports, urls);
     const row = report && rowAt(report, urls);
     if (report === undefined || row === undefined) return;
     // A write that arrives before the member has closed is moved aside, and never removed.
@@ -247,7 +244,7 @@ export class IncarnationMonitor {
   }
 
   /** The peers of the last survey whose history differs from one that this member holds. */
-  #opponents(): PeerReport[] {
+  #conflictingPeers(): PeerReport[] {
     const { own, state, driver } = this.#options;
     if (own() !== undefined) {
       // The survey may be from before this member applied its own.
@@ -268,7 +265,7 @@ export class IncarnationMonitor {
   /** One for each other incarnation that responded to the last survey. */
   conflicts(): IncarnationConflict[] {
     if (this.#foreign.length === 0) return [];
-    const foreign = this.#opponents();
+    const foreign = this.#conflictingPeers();
     const { id, name, own, state, driver, discovery } = this.#options;
     const { store, machine } = state.current;
     const members = machine.members();

@@ -27,11 +27,11 @@ export interface MemberRepairOptions {
   readonly id: bigint;
   readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota">;
   readonly driver: Driver;
-  readonly cluster: Pick<ClusterService, "stepAside" | "voters">;
+  readonly cluster: Pick<ClusterService, "tryTransferLeadership" | "voters">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs" | "isHoldfast">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly alarms: AlarmRaiser;
-  readonly releaser: Pick<LogReleaser, "forsake">;
+  readonly releaser: Pick<LogReleaser, "discardUnreadable">;
   readonly stateRepair: StateRepair;
   readonly rollback: { readonly quarantine: string | undefined };
   readonly wal: GrowingLog;
@@ -79,7 +79,7 @@ export class MemberRepair {
       paths: options.diskPaths,
       hasQuota: () => state.current.quota.admits(1, clock.monotonicMs()),
       isDispensable: () => this.#isDispensable(),
-      stepAside: () => cluster.stepAside(),
+      tryTransferLeadership: () => cluster.tryTransferLeadership(),
       isAlone: () => this.#isAlone(),
       electionTimeoutMs: settings.electionTimeoutMs,
     });
@@ -138,7 +138,7 @@ export class MemberRepair {
       done: "starting a new WAL segment; the old ones are purged once the store covers them",
     });
     try {
-      await releaser.forsake();
+      await releaser.discardUnreadable();
       proposer.propose({ kind: "leaseCheckpoint", checkpoints: [] }, IGNORE_RESULT);
     } catch (reason) {
       onFatal(toError(reason));

@@ -111,7 +111,7 @@ export class RollbackRecovery {
       isRemoved: (other) => options.state.current.machine.isRemovedMember(other),
       send: (message) => this.#send(message),
       save: () => this.#watermarks.save(),
-      reborn: (other) => driver.forgetPromises(other),
+      onNewBootEpoch: (other) => driver.forgetPromises(other),
       proven: (loss) => this.#lossFound(loss),
     });
     this.detector = detector;

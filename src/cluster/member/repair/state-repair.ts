@@ -82,7 +82,7 @@ export class StateRepair {
           .list()
           .some((row) => row.memberId === 0n && row.alarm === AlarmType.CORRUPT),
       resume: () => alarms.allAgree(),
-      handOver: (to) => this.#transferLeadership(to),
+      transferLeadership: (to) => this.#transferLeadership(to),
       resync,
       note: (event) => eventLog.note(event),
       diverged: (member, range) => void this.#writeDivergence(member, range),

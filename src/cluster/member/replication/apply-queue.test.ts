@@ -28,7 +28,7 @@ function entriesOf(count: number, from = 1): Entry[] {
 
 function setUp(
   apply: (index: number) => Applying = () => ({ kind: "leaseCheckpoint" }),
-  isHealable = () => false,
+  isRepairable = () => false,
 ) {
   const time = new ManualTime();
   const proposals = new Proposals(1);
@@ -50,7 +50,7 @@ function setUp(
       pass: ({ index }) => void steps.push(`pass ${index}`),
       appliedTo: (index) => void steps.push(`to ${index}`),
     },
-    isHealable,
+    isRepairable,
     onSlice: () => undefined,
     ensureCommit: (index) => store.durableCommit >= index,
     isHeldBack: () => store.isBehind,
@@ -219,14 +219,14 @@ test("ApplyQueue: stop discards the queued entries", () => {
   assert.equal(queue.isEmpty, true);
 });
 
-test("ApplyQueue: passOver completes queued batches without applying them", () => {
+test("ApplyQueue: skipQueued completes queued batches without applying them", () => {
   const { queue, steps, store } = setUp();
   store.isBehind = true;
   let isDone = false;
   queue.push(entriesOf(3), () => {
     isDone = true;
   });
-  queue.passOver();
+  queue.skipQueued();
   assert.equal(isDone, true);
   assert.equal(queue.isEmpty, true);
   assert.deepEqual(steps, []);

@@ -10,7 +10,7 @@ import { type Entry, EntryType, type RaftRequest } from "#wire";
 import { APPLY_SLICE_ENTRIES } from "../limits.ts";
 import type { Proposal, Proposals } from "./proposals.ts";
 
-/** Applies committed entries. Throws only if the store is broken; see `isHealable`. */
+/** Applies committed entries. Throws only if the store is broken; see `isRepairable`. */
 export interface Applier {
   /** `isWaited`: a client of this member waits for the outcome. */
   applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying;
@@ -48,7 +48,7 @@ export interface ApplyQueueOptions {
   /** Whether the commit of `index` is durable. If not, starts that write; `wake` follows it. */
   readonly ensureCommit: (index: number) => boolean;
   /** True if the store is corrupt and will be replaced. The entry is then applied again. */
-  readonly isHealable: (error: Error) => boolean;
+  readonly isRepairable: (error: Error) => boolean;
   /** A slice of a large entry was applied, and more follow. */
   readonly onSlice: () => void;
   readonly onBroken: (error: unknown) => void;
@@ -95,7 +95,7 @@ export class ApplyQueue {
   }
 
   /** Completes the queued batches without applying them: an incoming snapshot covers them. */
-  passOver(): void {
+  skipQueued(): void {
     assert(!this.isWithinEntry, "a partly applied entry must be finished first");
     const passed = this.#batches;
     this.#batches = [];
@@ -128,7 +128,7 @@ export class ApplyQueue {
     try {
       this.#applySlice();
     } catch (error) {
-      if (!(error instanceof Error) || !this.#options.isHealable(error)) {
+      if (!(error instanceof Error) || !this.#options.isRepairable(error)) {
         this.stop();
         this.#options.onBroken(error);
       }

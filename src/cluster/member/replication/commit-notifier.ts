@@ -5,7 +5,7 @@
 import type { RawNode } from "#raft";
 import type { Timers } from "#io";
 import type { Message } from "#wire";
-import { SHARE_COMMIT_MS } from "../limits.ts";
+import { COMMIT_NOTIFY_DELAY_MS } from "../limits.ts";
 
 export interface CommitNotifierOptions {
   readonly node: RawNode;
@@ -56,7 +56,7 @@ export class CommitNotifier {
       node.shareCommit();
     } else if (!this.#isSharePlanned) {
       this.#isSharePlanned = true;
-      timers.after(SHARE_COMMIT_MS, () => {
+      timers.after(COMMIT_NOTIFY_DELAY_MS, () => {
         this.#isSharePlanned = false;
         node.shareCommit(committed);
         // Under steady writes the appends already carried it, so there is no Ready to process.

@@ -26,21 +26,21 @@ function setUp() {
     proposals.add({ data, request, waiter, atMs: 0, isLeaders: false, term: 0 });
     return data;
   };
-  const handOver = (): void => {
+  const transferLeadership = (): void => {
     const batch = proposals.take(false, {} as EtcdError);
     assert.ok(batch !== undefined);
-    proposals.handedOver(batch, 3);
+    proposals.submitted(batch, 3);
   };
   const replaced = (): void => answerCovered(driver, time, HEARTBEAT_MS);
-  return { proposals, driver, time, answers, add, handOver, replaced };
+  return { proposals, driver, time, answers, add, transferLeadership, replaced };
 }
 
 // Regression: a joining member received a snapshot that contained its own attributes entry. It
 // waited 7 s for that entry to be applied before it opened its client port.
 test("answerCovered: submitted proposals time out soon after a snapshot, and queued ones stay", () => {
-  const { proposals, time, answers, add, handOver, replaced } = setUp();
+  const { proposals, time, answers, add, transferLeadership, replaced } = setUp();
   add(1);
-  handOver();
+  transferLeadership();
   add(2);
   replaced();
   assert.deepEqual(answers, []);
@@ -50,10 +50,10 @@ test("answerCovered: submitted proposals time out soon after a snapshot, and que
 });
 
 test("answerCovered: waits until the committed entries are applied", () => {
-  const { proposals, driver, time, answers, add, handOver, replaced } = setUp();
+  const { proposals, driver, time, answers, add, transferLeadership, replaced } = setUp();
   const first = add(1);
   add(2);
-  handOver();
+  transferLeadership();
   driver.committed = 20;
   replaced();
   time.advance(HEARTBEAT_MS);

@@ -163,7 +163,7 @@ export class Driver {
     });
     const sending = { node: this.#node, timers, wake: () => this.wake() };
     this.#commits = new CommitNotifier(sending);
-    this.#lazy = new LazyFollowers({ ...sending, isNewsAwaited: () => this.#commits.isAwaited });
+    this.#lazy = new LazyFollowers({ ...sending, isCommitAwaited: () => this.#commits.isAwaited });
     this.#changes = new PendingConfChanges(this.#node);
     this.proposals = new Proposals(Number(id & 0xffffn));
     this.reads = new ReadRounds({
@@ -194,7 +194,7 @@ export class Driver {
       applier: host.applier,
       isHeldBack: () => host.isHeldBack() || host.isApplyHeld(),
       ensureCommit: (index) => this.#ensureCommit(index),
-      isHealable: (error) => host.events.damaged(error),
+      isRepairable: (error) => host.events.damaged(error),
       onSlice: () => this.reads.sliceApplied(),
       onBroken: (error) => this.#broken(error),
     });
@@ -353,7 +353,7 @@ export class Driver {
     } else {
       this.#node.step(message);
     }
-    if (isOfSingleWrite(message)) this.#scheduler.hurry();
+    if (isOfSingleWrite(message)) this.#scheduler.wakeNow();
     else this.wake();
     return "taken";
   }
@@ -410,7 +410,7 @@ export class Driver {
     this.#isSnapshotRecorded = true;
     this.#applyQueue.wake();
     while (!this.#applyQueue.isEmpty && !this.#isStopped) {
-      if (isVoid() && !this.#applyQueue.isWithinEntry) this.#applyQueue.passOver();
+      if (isVoid() && !this.#applyQueue.isWithinEntry) this.#applyQueue.skipQueued();
       else await new Promise<void>((resolve) => void this.#options.timers.after(1, resolve));
     }
     this.#isSnapshotRecorded = false;
@@ -465,8 +465,8 @@ export class Driver {
       this.#lazy.choose();
     }
     const result: StepResult = this.#node.proposeBatch(batch.data);
-    if (result !== "ok") return this.proposals.giveBack(batch);
-    this.proposals.handedOver(batch, term);
+    if (result !== "ok") return this.proposals.requeue(batch);
+    this.proposals.submitted(batch, term);
     // A member is silent while it applies a slow entry. If all members apply it at the same time,
     // no follower times out on the leader.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
@@ -527,7 +527,7 @@ export class Driver {
   #written(responses: readonly Message[]): void {
     this.#deliver(responses);
     if (this.proposals.isWaiting) this.wake();
-    else this.#scheduler.hurry();
+    else this.#scheduler.wakeNow();
     this.#commits.durable(this.#storageQueue.durableCommit);
     if (this.#isChangeWaiting) this.#applyQueue.wake();
   }

@@ -14,11 +14,11 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
   node.shareCommit();
   cluster.settle();
   const time = new ManualTime();
-  const state = { isNewsAwaited: false };
+  const state = { isCommitAwaited: false };
   const lazy = new LazyFollowers({
     node,
     timers: time,
-    isNewsAwaited: () => state.isNewsAwaited,
+    isCommitAwaited: () => state.isCommitAwaited,
     wake: () => undefined,
   });
   const sent = (from: number): string[] =>
@@ -90,7 +90,7 @@ test("LazyFollowers: with five voters and a learner, only two followers are serv
 
 test("LazyFollowers: defers nobody while a commit is awaited, or in a two-member cluster", () => {
   const { state, write } = setUp([1n, 2n, 3n]);
-  state.isNewsAwaited = true;
+  state.isCommitAwaited = true;
   assert.deepEqual(write("a"), ["2:a", "3:a"]);
   assert.deepEqual(setUp([1n, 2n]).write("a"), ["2:a"]);
 });

@@ -7,11 +7,11 @@
 import type { Progress } from "#raft";
 import type { Message } from "#wire";
 import type { CommitNotifierOptions } from "./commit-notifier.ts";
-import { SHARE_COMMIT_MS, UNREAD_WAITS_MAX } from "../limits.ts";
+import { COMMIT_NOTIFY_DELAY_MS, UNREAD_WAITS_MAX } from "../limits.ts";
 
 export interface LazyFollowersOptions extends CommitNotifierOptions {
   /** A commit must be announced at once, so no follower may be deferred. */
-  readonly isNewsAwaited: () => boolean;
+  readonly isCommitAwaited: () => boolean;
 }
 
 interface Follower {
@@ -47,10 +47,10 @@ export class LazyFollowers {
 
   /** Chooses the followers to defer. Call it before proposing entries. */
   choose(): void {
-    const { node, isNewsAwaited } = this.#options;
+    const { node, isCommitAwaited } = this.#options;
     const { id: self, log, tracker } = node.raft;
     this.#hasProposed = true;
-    if (isNewsAwaited()) return this.#asking.clear();
+    if (isCommitAwaited()) return this.#asking.clear();
     let needed = tracker.quorumSize - (tracker.isVoter(self) ? 1 : 0);
     const others: Follower[] = [];
     for (const id of tracker.ids) {
@@ -83,7 +83,7 @@ export class LazyFollowers {
     const { committed } = log;
     this.#isWaiting = true;
     this.#hasProposed = false;
-    timers.after(SHARE_COMMIT_MS, () => {
+    timers.after(COMMIT_NOTIFY_DELAY_MS, () => {
       this.#isWaiting = false;
       const mayWait = this.#hasProposed && log.committed > committed && count < UNREAD_WAITS_MAX;
       for (const id of tracker.ids) {

@@ -61,7 +61,7 @@ test("Proposals: a batch that is given back goes before later proposals", () => 
   const batch = take() as ProposalBatch;
   add(2);
   proposals.addForwarded(Buffer.from("g"), 0);
-  proposals.giveBack(batch);
+  proposals.requeue(batch);
   const again = take();
   assert.deepEqual(sequences(again), [1, 2]);
   assert.deepEqual(again?.data.slice(2).map(String), ["f", "g"]);
@@ -86,7 +86,7 @@ test("Proposals: forwarded bytes over the limit are refused until a batch is tak
   assert.equal(proposals.addForwarded(Buffer.alloc(1), 0), false);
   const batch = take() as ProposalBatch;
   assert.equal(proposals.addForwarded(Buffer.alloc(1), 0), true);
-  proposals.giveBack(batch);
+  proposals.requeue(batch);
   assert.equal(proposals.addForwarded(half, 0), false, "what is given back counts again");
 });
 
@@ -109,7 +109,7 @@ test("Proposals: expire times out the oldest first, and their entries are no lon
   const data = add(1, 100);
   add(2, 200);
   add(3, 300);
-  proposals.handedOver(take() as ProposalBatch, 5);
+  proposals.submitted(take() as ProposalBatch, 5);
   proposals.expire(200, () => errors.Timeout);
   assert.deepEqual(answers, ["1: Timeout", "2: Timeout"]);
   assert.equal(proposals.size, 1);
@@ -143,9 +143,9 @@ test("Proposals: expire drops old forwarded proposals and keeps newer ones", () 
 test("Proposals: abandonBefore fails those submitted in earlier terms and keeps queued ones", () => {
   const { proposals, answers, add, take } = setUp();
   add(1);
-  proposals.handedOver(take() as ProposalBatch, 4);
+  proposals.submitted(take() as ProposalBatch, 4);
   add(2);
-  proposals.handedOver(take() as ProposalBatch, 5);
+  proposals.submitted(take() as ProposalBatch, 5);
   add(3);
   proposals.abandonBefore(5, errors.TimeoutDueToLeaderFail);
   assert.deepEqual(answers, ["1: TimeoutDueToLeaderFail"]);
@@ -164,7 +164,7 @@ test("Proposals: leader-only proposals are never forwarded (LE-09)", () => {
 test("Proposals: refuseAll answers each proposal once and leaves none", () => {
   const { proposals, answers, add, take } = setUp();
   add(1);
-  proposals.handedOver(take() as ProposalBatch, 4);
+  proposals.submitted(take() as ProposalBatch, 4);
   add(2);
   proposals.addForwarded(Buffer.from("f"), 0);
   proposals.refuseAll(errors.Stopped);

@@ -96,7 +96,7 @@ export class Proposals {
     return true;
   }
 
-  /** The next batch, or undefined if there is none. If Raft drops it, call `giveBack`. */
+  /** The next batch, or undefined if there is none. If Raft drops it, call `requeue`. */
   take(isLeader: boolean, refusal: EtcdError): ProposalBatch | undefined {
     const data: Buffer[] = [];
     const own: Proposal[] = [];
@@ -127,11 +127,11 @@ export class Proposals {
   }
 
   /** The batch was submitted to Raft in `term`. */
-  handedOver(batch: ProposalBatch, term: number): void {
+  submitted(batch: ProposalBatch, term: number): void {
     for (const proposal of batch.own) proposal.term = term;
   }
 
-  giveBack(batch: ProposalBatch): void {
+  requeue(batch: ProposalBatch): void {
     this.#waiting = [...batch.own, ...this.#waiting];
     this.#forwarded = [...batch.forwarded, ...this.#forwarded];
     for (const { data } of batch.forwarded) this.#forwardedBytes += data.length;

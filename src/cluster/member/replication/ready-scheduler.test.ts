@@ -24,15 +24,15 @@ const callbackEnd = () => new Promise((resolve) => void setImmediate(resolve));
 
 test("ReadyScheduler: a single hurry runs the work right after the current callback", async () => {
   const { scheduler, seen, planned } = setUp();
-  scheduler.hurry();
+  scheduler.wakeNow();
   await callbackEnd();
   assert.deepEqual([seen, planned.length], [{ works: 1, ends: 1 }, 0]);
 });
 
 test("ReadyScheduler: further wake-ups defer the work to the end of the iteration", async () => {
   const { scheduler, seen, planned } = setUp();
-  scheduler.hurry();
-  scheduler.hurry();
+  scheduler.wakeNow();
+  scheduler.wakeNow();
   scheduler.wake();
   await callbackEnd();
   assert.deepEqual([seen.works, planned.length], [0, 1]);

@@ -39,7 +39,7 @@ export class ReadyScheduler {
    * Like `wake`, but runs right after the current callback. A second wake-up before then indicates
    * load, so the pass is deferred to the end of the event-loop iteration.
    */
-  hurry(): void {
+  wakeNow(): void {
     if (this.#isScheduled || this.#isHurried) return this.wake();
     this.#hasWork = true;
     this.#isHurried = true;

@@ -6,7 +6,7 @@ import { encodeConfChange, type Entry, EntryType, marshal } from "#wire";
 import type { StartMode, BootstrapMember } from "./start-mode.ts";
 import { planBootstrapMember } from "../cluster/membership.ts";
 
-export interface BeginLogOptions {
+export interface CreateLogOptions {
   readonly walDirectory: string;
   readonly name: string;
   readonly clusterToken: string;
@@ -17,7 +17,7 @@ export interface BeginLogOptions {
   readonly logger: Logger;
 }
 
-export async function beginLog(options: BeginLogOptions): Promise<void> {
+export async function createLog(options: CreateLogOptions): Promise<void> {
   const { startMode, disk, walDirectory, walOptions, logger } = options;
   const { metadata, bootstrap } =
     startMode.kind === "join"
@@ -36,7 +36,7 @@ export async function beginLog(options: BeginLogOptions): Promise<void> {
 /** All bootstrap members write the same entries: one per member, by ID, as committed (RA-06). */
 function planBootstrap(
   members: readonly BootstrapMember[],
-  { name, clusterToken, digests }: BeginLogOptions,
+  { name, clusterToken, digests }: CreateLogOptions,
 ): { metadata: WalMetadata; bootstrap: NonNullable<CreateWalOptions["bootstrap"]> } {
   const records = members.map((member) => ({
     id: deriveMemberId(member.peerUrls, clusterToken, digests),

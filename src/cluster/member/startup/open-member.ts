@@ -45,7 +45,7 @@ import { type WalOptions, walExists } from "#wal";
 import { type ConfState, emptyConfState } from "#wire";
 import type { StartMode } from "./start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
-import { beginLog } from "./create-log.ts";
+import { createLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
 import type { BootState } from "../repair/rollback-recovery.ts";
 import { LocalStore } from "../store/local-store.ts";
@@ -276,7 +276,7 @@ async function createWalIfMissing(
     if (loss === undefined && backend.applied.index > 0) return [];
     return (await readPeers(options.disk, paths))?.members ?? [];
   }
-  await beginLog({
+  await createLog({
     ...options,
     walDirectory: paths.wal,
     startMode,

@@ -16,7 +16,7 @@ export interface IndexCheckpointerOptions {
 }
 
 /** Before a snapshot for a member, or a stop, a checkpoint is due sooner and is not throttled. */
-type Occasion = "routine" | "member" | "stop";
+type Trigger = "routine" | "member" | "stop";
 
 export class IndexCheckpointer {
   readonly #options: IndexCheckpointerOptions;
@@ -52,29 +52,29 @@ export class IndexCheckpointer {
   }
 
   /** Waits for the running write, then writes a checkpoint if one is still due. */
-  async #writeDue(occasion: Occasion): Promise<void> {
+  async #writeDue(trigger: Trigger): Promise<void> {
     await this.#running;
-    this.#check(occasion);
+    this.#check(trigger);
     await this.#running;
   }
 
-  #check(occasion: Occasion): void {
+  #check(trigger: Trigger): void {
     if (
       this.#isStopped ||
       this.#running !== undefined ||
-      !this.#options.store.isCheckpointDue(occasion !== "routine")
+      !this.#options.store.isCheckpointDue(trigger !== "routine")
     )
       return;
-    this.#running = this.#write(occasion).finally(() => {
+    this.#running = this.#write(trigger).finally(() => {
       this.#running = undefined;
     });
   }
 
   /** A start without a checkpoint is only slower, so a failure is logged and retried later. */
-  async #write(occasion: Occasion): Promise<void> {
+  async #write(trigger: Trigger): Promise<void> {
     const { store, clock, timers } = this.#options;
     try {
-      await store.checkpoint(occasion === "routine" ? dutyCycle(clock, timers) : undefined);
+      await store.checkpoint(trigger === "routine" ? dutyCycle(clock, timers) : undefined);
     } catch (error) {
       this.#options.logger.warn("failed to write the key index checkpoint", {
         error: errorText(error),

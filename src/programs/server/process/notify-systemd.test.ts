@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { listenAsSystemd, notifySocketMissing } from "../../../../test/harness/notify-socket.ts";
 import { ManualTime } from "#fakes";
-import { keepWatchdogQuiet, notifySystemd } from "./notify-systemd.ts";
+import { startWatchdogPings, notifySystemd } from "./notify-systemd.ts";
 
 const skip = notifySocketMissing();
 
 test("systemd: without NOTIFY_SOCKET, or with another process's watchdog, nothing is sent", () => {
   assert.equal(notifySystemd({}, "READY=1"), false);
   const other = { NOTIFY_SOCKET: "@unused", WATCHDOG_USEC: "30000000", WATCHDOG_PID: "8" };
-  assert.equal(keepWatchdogQuiet(other, 7, new ManualTime()), undefined);
+  assert.equal(startWatchdogPings(other, 7, new ManualTime()), undefined);
 });
 
 test("systemd: a watchdog of 30 s is pinged every 10 s", { skip }, async (t) => {
@@ -17,7 +17,7 @@ test("systemd: a watchdog of 30 s is pinged every 10 s", { skip }, async (t) => 
   const systemd = await listenAsSystemd(t, address);
   const env = { NOTIFY_SOCKET: address, WATCHDOG_USEC: "30000000", WATCHDOG_PID: "7" };
   const time = new ManualTime();
-  keepWatchdogQuiet(env, 7, time);
+  startWatchdogPings(env, 7, time);
   time.advance(9_999);
   notifySystemd(env, "READY=1");
   time.advance(10_001);

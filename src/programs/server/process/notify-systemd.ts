@@ -19,7 +19,7 @@ export function notifySystemd(environment: NodeJS.ProcessEnv, state: string): bo
  * Pings systemd's watchdog for as long as the event loop runs, so that a process that hangs is
  * restarted. Undefined if systemd expects no pings from this process.
  */
-export function keepWatchdogQuiet(
+export function startWatchdogPings(
   environment: NodeJS.ProcessEnv,
   pid: number,
   timers: Timers,

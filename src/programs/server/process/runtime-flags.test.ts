@@ -11,9 +11,9 @@ test("RUNTIME_FLAGS: V8 accepts every flag", () => {
 });
 
 // Regression: the writer thread asked for a small young generation and got the main thread's.
-test("letThreadsLimitTheirHeaps: a worker's resourceLimits override --max-semi-space-size", () => {
+test("enableWorkerHeapLimits: a worker's resourceLimits override --max-semi-space-size", () => {
   const path = JSON.stringify(`${import.meta.dirname}/runtime-flags.ts`);
-  const code = `require(${path}).letThreadsLimitTheirHeaps();
+  const code = `require(${path}).enableWorkerHeapLimits();
     new worker_threads.Worker("console.log(require('v8').getHeapStatistics().heap_size_limit)", {
       eval: true, resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 } });`;
   const limitWith = (...flags: string[]): number =>

@@ -63,6 +63,6 @@ function watchExternalMemory(): void {
  * The young generation size set by `bin/holdfast` is meant for the main thread only. Reset it, or
  * V8 would apply it to every worker, ignoring `resourceLimits` (docs/design/runtime.md).
  */
-export function letThreadsLimitTheirHeaps(): void {
+export function enableWorkerHeapLimits(): void {
   setFlagsFromString("--max-semi-space-size=0");
 }

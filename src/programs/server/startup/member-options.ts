@@ -14,7 +14,7 @@ import type { MemberSettings, OpenMemberOptions } from "#member";
 import { openPeers, type Peers } from "#peer";
 import type { Logger, PeerHandler } from "#io";
 import { adoptKeptVersion } from "./etcd-import.ts";
-import { beginCluster, discoveryOf } from "./start-mode.ts";
+import { decideStartMode, discoveryOf } from "./start-mode.ts";
 import { advertised, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
@@ -48,7 +48,7 @@ export function memberOptions(
     name: config.name,
     clientUrls: advertised(config.advertiseClientUrls, ports.clients.clientUrls),
     startMode: () =>
-      beginCluster({
+      decideStartMode({
         config,
         http: ports.peers.http,
         callers: ports.callers,

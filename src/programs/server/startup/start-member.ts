@@ -147,7 +147,7 @@ async function start(
     failed: failure.promise,
     close: async () => {
       // While clients are still served, so that their writes go on through the next leader.
-      await member.stepAside();
+      await member.tryTransferLeadership();
       await ports.stopAccepting();
       await api.close();
       await ports.close();

@@ -4,7 +4,7 @@ import { deriveMemberId } from "#datadir";
 import { systemDigests as digests } from "#host";
 import type { StartMode } from "#member";
 import type { HttpClient } from "#io";
-import { beginCluster, type StartModeParts } from "./start-mode.ts";
+import { decideStartMode, type StartModeParts } from "./start-mode.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
 
 const A = "http://10.0.0.1:2380";
@@ -69,7 +69,7 @@ function begin(
 ): Promise<StartMode> {
   const silent = { debug() {}, info() {}, warn() {}, error() {}, isEnabled: () => false };
   const logger = { ...silent, child: () => logger };
-  return beginCluster({
+  return decideStartMode({
     config: {
       name: "c",
       dataDirectory: "/data",
@@ -96,7 +96,7 @@ const ROWS: readonly Row[] = [
 ];
 const ALL = `a=${A},b=${B},c=${C}`;
 
-test("beginCluster: bootstrap uses the configured members, whichever of them are up (RA-06)", async () => {
+test("decideStartMode: bootstrap uses the configured members, whichever of them are up (RA-06)", async () => {
   const wanted = {
     kind: "bootstrap",
     members: [
@@ -111,7 +111,7 @@ test("beginCluster: bootstrap uses the configured members, whichever of them are
   assert.deepEqual(await begin(ALL, { [A]: { rows: [young] } }, bootstrap), wanted);
 });
 
-test("beginCluster: an already bootstrapped member without data is refused among etcd members", async () => {
+test("decideStartMode: an already bootstrapped member without data is refused among etcd members", async () => {
   const id = deriveMemberId([C], "token", digests);
   const remote = { rows: [{ id, url: C, clientUrl: "http://10.0.0.3:2379" }] };
   await assert.rejects(
@@ -120,7 +120,7 @@ test("beginCluster: an already bootstrapped member without data is refused among
   );
 });
 
-test("beginCluster: a joining member takes the IDs from the first peer that responds (PV-04, PV-05)", async () => {
+test("decideStartMode: a joining member takes the IDs from the first peer that responds (PV-04, PV-05)", async () => {
   const mode = await begin(ALL, { [B]: { rows: ROWS } });
   assert.equal(mode.kind, "join");
   assert.ok(mode.kind === "join");
@@ -132,12 +132,12 @@ test("beginCluster: a joining member takes the IDs from the first peer that resp
   );
 });
 
-test("beginCluster: peer URLs are compared after DNS resolution (PV-04)", async () => {
+test("decideStartMode: peer URLs are compared after DNS resolution (PV-04)", async () => {
   const mode = await begin(`a=${A},b=${B},c=http://c.example:2380`, { [A]: { rows: ROWS } });
   assert.ok(mode.kind === "join" && mode.id === 7n);
 });
 
-test("beginCluster: a member list that differs from the cluster's is refused with etcd's messages (PV-04)", async () => {
+test("decideStartMode: a member list that differs from the cluster's is refused with etcd's messages (PV-04)", async () => {
   const remotes = { [A]: { rows: ROWS } };
   await assert.rejects(begin(`a=${A},c=${C}`, remotes), (error: Error) => {
     assert.match(
@@ -159,7 +159,7 @@ test("beginCluster: a member list that differs from the cluster's is refused wit
   await assert.rejects(begin(`a=${A}`, remotes), /couldn't find local name "c"/);
 });
 
-test("beginCluster: an older member can join a newer cluster only during a downgrade (PV-03, PV-04)", async () => {
+test("decideStartMode: an older member can join a newer cluster only during a downgrade (PV-03, PV-04)", async () => {
   const newer = { rows: ROWS, version: "3.7.0" };
   await assert.rejects(
     begin(ALL, { [A]: newer }, { minorVersion: 6 }),
@@ -172,7 +172,7 @@ test("beginCluster: an older member can join a newer cluster only during a downg
   await assert.rejects(begin(ALL, { [A]: young }), /no member reported the cluster version/);
 });
 
-test("beginCluster: a cluster with more learners than --max-learners is refused (CL-03)", async () => {
+test("decideStartMode: a cluster with more learners than --max-learners is refused (CL-03)", async () => {
   const rows = ROWS.map((row) => ({ ...row, isLearner: row.id !== 1n }));
   await assert.rejects(begin(ALL, { [A]: { rows } }), /too many learner members in cluster/);
   assert.equal(
@@ -182,7 +182,7 @@ test("beginCluster: a cluster with more learners than --max-learners is refused 
 });
 
 /** Regression: etcd 3.4 members crashed on Holdfast's first entry, and again at every restart. */
-test("beginCluster: joining etcd 3.4 is refused, with upgrade advice (PV-04)", async () => {
+test("decideStartMode: joining etcd 3.4 is refused, with upgrade advice (PV-04)", async () => {
   const old = { rows: ROWS, version: "3.4.0", etcd: "3.4.23" };
   await assert.rejects(
     begin(ALL, { [A]: old }),

@@ -59,7 +59,7 @@ export function discoveryOf(parts: Pick<StartModeParts, "callers" | "config" | "
 }
 
 /** Rejects with ConfigError. */
-export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
+export async function decideStartMode(parts: StartModeParts): Promise<StartMode> {
   const { config, resolve } = parts;
   await checkInitialCluster(config, resolve);
   const isNew = config.initialClusterState === "new";

@@ -13,22 +13,22 @@ import type { CurrentState } from "../store/state-ref.ts";
 import { IGNORE_RESULT } from "../waiter.ts";
 import { systemCaller } from "../auth/auth-service.ts";
 
-export interface LeaseKeeperOptions {
+export interface LeaderLeasesOptions {
   readonly state: CurrentState<"lessor" | "machine">;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly proposer: Pick<Proposer, "proposeAsLeader">;
 }
 
-export class LeaseKeeper {
-  readonly #state: LeaseKeeperOptions["state"];
+export class LeaderLeases {
+  readonly #state: LeaderLeasesOptions["state"];
   readonly #clock: Clock;
-  readonly #proposer: LeaseKeeperOptions["proposer"];
+  readonly #proposer: LeaderLeasesOptions["proposer"];
   readonly #timer: Timer;
   #expired = 0;
   #renewed = 0;
 
-  constructor(options: LeaseKeeperOptions) {
+  constructor(options: LeaderLeasesOptions) {
     this.#state = options.state;
     this.#clock = options.clock;
     this.#proposer = options.proposer;
