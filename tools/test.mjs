@@ -21,7 +21,7 @@ import {
   setUpPackages,
 } from "./setup.mjs";
 import { summarizeSkips } from "./skips.mjs";
-import { isUnitTest } from "./unit-tests.mjs";
+import { batchTests, isUnitTest } from "./test-files.mjs";
 
 /** Numbers of random runs in the long suite, which `--scale` multiplies. */
 const LONG_RUNS = {
@@ -101,7 +101,7 @@ process.chdir(ROOT);
 if (values.unit) setUpPackages();
 const built = !values.unit && setUp();
 
-// Each file has a process of its own, and many start servers: what one has compiled serves others.
+// The tests start many processes: what one has compiled serves the others.
 const env = { NODE_COMPILE_CACHE: join(ROOT, ".cache", "compiled"), ...process.env };
 // Tests start the program that ships, which also takes half the CPU time to start.
 if (built) env.HOLDFAST_UNDER_TEST ??= join(ROOT, "dist", "program", "main.js");
@@ -137,7 +137,10 @@ const reporters = [
   ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
   ...["--test-reporter=./tools/skip-reporter.mjs", `--test-reporter-destination=${skipFile}`],
 ];
-const args = ["--test", ...limits, ...reporters, ...names, ...files];
+const batches = join(".cache", `batches-${process.pid}`);
+// In the long suite a single file can take minutes.
+const runnerFiles = values.long ? files : batchTests(files, batches);
+const args = ["--test", ...limits, ...reporters, ...names, ...runnerFiles];
 let timer;
 if (values.minutes !== undefined) {
   const minutes = Number(values.minutes);
@@ -156,6 +159,7 @@ if (code === 0 && values.long && env.COMPARE_WITH === undefined && compared.leng
   code = await runInForeground(nodePath(), again, { ...env, COMPARE_WITH: "3.4" });
 }
 clearTimeout(timer);
+rmSync(batches, { recursive: true, force: true });
 
 const skipLines = existsSync(skipFile) ? readFileSync(skipFile, "utf8").split("\n") : [];
 rmSync(skipFile, { force: true });
