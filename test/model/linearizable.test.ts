@@ -137,7 +137,7 @@ test("linearizability check: an unrequested deletion → reported, unless it is 
   assert.match(run.judge()[0]?.text ?? "", /revision 6 is delete a=, which nobody asked for/);
 });
 
-test("linearizability check: thousands of calls, many of unknown outcome → done within 5 s", () => {
+test("linearizability check: thousands of calls, many of unknown outcome → done in 5 s of CPU time", () => {
   const run = new RunOfHand();
   for (let number = 0; number < 2_000; number += 1) {
     if (number % 5 === 0) {
@@ -149,7 +149,7 @@ test("linearizability check: thousands of calls, many of unknown outcome → don
     }
     run.readNow("a");
   }
-  const startedMs = performance.now();
+  const before = process.cpuUsage();
   assert.deepEqual(run.judge(), []);
-  assert.ok(performance.now() - startedMs < 5_000);
+  assert.ok(process.cpuUsage(before).user < 5_000_000);
 });

@@ -65,9 +65,9 @@ test("interval tree: intervals added in order do not make it deep", () => {
   const nameOf = (at: number) => String(at).padStart(6, "0");
   for (let at = 0; at < 50_000; at += 1) tree.set(nameOf(at), nameOf(at + 1), at);
   const out: number[] = [];
-  const from = performance.now();
+  const before = process.cpuUsage();
   for (let at = 0; at < 10_000; at += 1) tree.stab(nameOf(at * 5), out);
   assert.equal(out.length, 10_000);
   // A degenerate tree would need some 10^8 comparisons, a balanced one 10^5.
-  assert.ok(performance.now() - from < 2_000);
+  assert.ok(process.cpuUsage(before).user < 2_000_000);
 });

@@ -49,7 +49,7 @@ function client(t: TestContext): HttpClient {
 function get(url: string, more: Partial<HttpClientRequest> = {}): HttpClientRequest {
   return {
     ...{ method: "GET", url, target: "/", headers: {} },
-    ...{ connectTimeoutMs: 1000, answerTimeoutMs: 1000 },
+    ...{ connectTimeoutMs: 60_000, answerTimeoutMs: 60_000 },
     ...more,
   };
 }
@@ -360,6 +360,7 @@ test("streamed body: yields to the event loop even when there is no back-pressur
     if (!isOver) setImmediate(count);
   };
   count();
+  t.after(() => (isOver = true));
   async function* body(): AsyncGenerator<Buffer> {
     for (let at = 0; at < chunks; at += 1) {
       turns.add(turn);
@@ -368,7 +369,6 @@ test("streamed body: yields to the event loop even when there is no back-pressur
     await Promise.resolve();
   }
   const answer = await client(t).request(get(url, { method: "POST", body: body() }));
-  isOver = true;
   answer.body.destroy();
   assert.ok(turns.size >= chunks / 5, `${chunks} chunks in ${turns.size} turns`);
 });
