@@ -85,7 +85,7 @@ test("deploy: every --flag and ETCD_ variable in deploy/ exists, and does someth
   for (const [path, name] of named) assert.ok(working.has(name), `${path}: ${name}`);
 });
 
-/** Whoever may ask for health and metrics is decided by the network. */
+/** Access to health and metrics is left to the network. */
 const PLAIN_METRICS = /^the scheme of http:\/\/[\d.]+:2381 is http: it is served without TLS/;
 
 function checkWarnings(warnings: readonly string[]): void {
@@ -147,7 +147,7 @@ test("deploy: the StatefulSet's arguments are a valid configuration without warn
     if (value === undefined) assert.ok(values.has(name), name);
     else values.set(name, expand(value));
   }
-  // A setting that the image makes and the manifest as well would end each start.
+  // A setting made by both the image and the manifest would make every start fail.
   const image = [...textOf(DOCKERFILE).matchAll(/^ENV (\w+)=(.*)$/gm)].map((found) =>
     found.slice(1),
   );

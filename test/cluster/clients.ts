@@ -42,7 +42,7 @@ export class Workload {
     }
   }
 
-  /** No new operations; waits for those that are under way. Moves time. */
+  /** No new operations; waits for those that are under way. Advances simulated time. */
   async finish(): Promise<void> {
     this.isOver = true;
     await this.cluster.settled(Promise.all(this.#running));

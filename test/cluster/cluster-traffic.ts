@@ -70,12 +70,12 @@ export class ClusterTraffic {
     this.traffic.start();
   }
 
-  /** No new calls; waits for those under way. Moves time. */
+  /** No new calls; waits for those under way. Advances simulated time. */
   stop(): Promise<void> {
     return this.#cluster.settled(this.traffic.stop());
   }
 
-  /** On a healed cluster: gives leases and watches the time that they need. Moves time. */
+  /** On a healed cluster, advances simulated time until leases and watches have settled. */
   async finish(): Promise<void> {
     const cluster = this.#cluster;
     const { electionTimeoutMs } = cluster.settings;

@@ -428,7 +428,7 @@ test("disk rollback: the operator accepts the loss, then the old leader returns 
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.rollbackEvidence !== undefined, "the finding");
   const id = cluster.bootstrapId(leader);
-  // Two histories from here on, by an operator's choice.
+  // From here on there are two histories, because the operator chose so.
   cluster.invariants.applied.clear();
   cluster.invariants.chronicle.clear();
   cluster.invariants.excused.add(leader.host);

@@ -37,7 +37,7 @@ test("apply: a transaction hits a corrupt record midway → no partial effects a
   await cluster.settled(node.start());
   await cluster.untilEven();
   for (const { running } of cluster.live) {
-    // The transaction, and what `untilEven` puts.
+    // One revision for the transaction, and one for the put of `untilEven`.
     assert.equal(running.currentRevision, currentRevision + 2);
   }
   await cluster.sameHash();

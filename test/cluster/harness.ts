@@ -353,7 +353,7 @@ export class Cluster {
     return readKey(node.running, key);
   }
 
-  /** Retries, at one member after the other, until it is acknowledged. Moves time. */
+  /** Retries on one member after another until it is acknowledged. Advances simulated time. */
   put(key: string, value: string, lease = 0n): Promise<number> {
     return this.retried((node) => this.putOn(node, key, value, lease));
   }
@@ -383,7 +383,7 @@ export class Cluster {
 
   /* Membership */
 
-  /** Adds a member on a new host and starts it. Retries; moves time. */
+  /** Adds a member on a new host and starts it. Retries, and advances simulated time. */
   async join(name: string, options: { isLearner?: boolean } = {}): Promise<ClusterNode> {
     const node = this.addHost(name);
     await this.changed((at) =>
@@ -403,7 +403,7 @@ export class Cluster {
     return node;
   }
 
-  /** Retries a membership change until it has taken effect. Moves time. */
+  /** Retries a membership change until it has taken effect. Advances simulated time. */
   async changed(attempt: (node: ClusterNode) => Promise<MembershipChange>): Promise<void> {
     await this.retried(async (node) => {
       try {
@@ -427,7 +427,7 @@ export class Cluster {
     );
   }
 
-  /* The end of a run */
+  /* Final checks of a run */
 
   /** Ends all faults, starts all hosts, and waits until the members have converged. */
   async heal(): Promise<void> {

@@ -42,7 +42,7 @@ for (const operation of OPERATIONS) {
     await cluster.settled(node.start());
     await cluster.untilEven();
     for (const each of cluster.live) {
-      // The entry, and what `untilEven` puts.
+      // One revision for the entry, and one for the put of `untilEven`.
       assert.equal(each.running.parts.state.current.store.currentRevision, currentRevision + 2);
       assert.equal(cluster.read(each, "k0"), undefined);
     }

@@ -7,7 +7,7 @@
 export interface Operation {
   readonly kind: "read" | "write";
   readonly key: string;
-  /** Written, or read; undefined = the key was not there. */
+  /** The value written or read; undefined if the key did not exist. */
   value: string | undefined;
   /** Position of the call and of the answer among all calls and answers. */
   readonly calledAt: number;
@@ -59,7 +59,7 @@ interface Step {
   readonly value: string | undefined;
 }
 
-/** For operations on one key that is not there at first. */
+/** Checks the operations on one key, which does not exist initially. */
 export function isLinearizable(history: readonly Operation[]): boolean {
   const operations = [...history].sort((a, b) => a.calledAt - b.calledAt);
   const wanted = operations.reduce(

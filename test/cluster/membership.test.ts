@@ -8,7 +8,7 @@ import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** A cluster with clients at work. */
+/** A cluster under client load. */
 async function busy(
   options: Partial<ClusterOptions> & { seed: number },
 ): Promise<{ cluster: Cluster; workload: Workload }> {

@@ -60,7 +60,7 @@ export interface StartOptions {
   readonly forceNewCluster?: boolean;
   readonly acceptsRollback?: boolean;
   readonly joinIncarnation?: string;
-  /** With --rollback-protection=detect, whatever the cluster's settings say. */
+  /** Start with --rollback-protection=detect, whatever the cluster's settings say. */
   readonly detects?: boolean;
 }
 
@@ -79,7 +79,7 @@ const STORE = `${DATA}/member/store`;
 
 export class ClusterNode {
   readonly host: string;
-  /** Where it listens from the next start on. */
+  /** The URLs on which the node listens from its next start on. */
   peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly disk: SimulatedDisk;
@@ -108,7 +108,7 @@ export class ClusterNode {
   isArmed = false;
   /** A directory on a separate volume, which is not rolled back with the rest. */
   witnessDirectory: string | undefined;
-  /** How much the wall clock of this host is wrong. */
+  /** The skew of this host's wall clock. */
   wallOffsetMs = 0;
   /** Maximum latency of a disk operation; may be changed at any time. */
   diskDelayMaxMs: number;

@@ -246,7 +246,7 @@ describe("ctl cluster commands: the same output as etcdctl", { skip, timeout: 12
     }
     await removeAdded();
     for (const format of ["simple", "json"]) {
-      // Each removes a member of its own.
+      // Each program removes a different member.
       const results = [];
       for (const program of [theirs, ours]) {
         await addOne();

@@ -452,7 +452,7 @@ describe("ctl: the same output as etcdctl", { skip, concurrency: false }, () => 
         etcdctl(shared, ["watch", "-i"], { input }),
         ctl([COMPAT, "--endpoints", shared.address, "watch", "-i"], { input }),
       ]);
-      // 3.5 and later begin with a small letter.
+      // From 3.5 on, the message begins with a lower-case letter.
       const stderr = their.stderr.replace("Error: Error reading", "Error: error reading");
       same({ ...their, stderr }, our, `watch -i: ${input}`);
     }

@@ -10,7 +10,7 @@ const IS_LONG = process.env["LONG_SUITE"] === "1";
 const REQUESTS = numberFromEnv("GATEWAY_REQUESTS", IS_LONG ? 10_000 : 600);
 const SEED = numberFromEnv("GATEWAY_SEED", 1);
 const LEASES = ["11", "12", "7587848875341262341"];
-/** Only their presence is compared. */
+/** Fields whose values differ between servers, so only their presence is compared. */
 const VOLATILE = new Set(["cluster_id", "member_id", "raft_term", "TTL"]);
 
 async function startBoth(t: TestContext, series: "3.4" | "3.7"): Promise<string[]> {
@@ -28,7 +28,7 @@ function comparable(json: Json): Json {
 class Requests {
   readonly #prng = new Prng(SEED);
   revision = 1;
-  /** As the last successful campaign returned it. */
+  /** The leader key that the last successful campaign returned. */
   leader: Json;
 
   #some(fields: Record<string, Json>): Json {

@@ -24,7 +24,7 @@ export type Operation =
   /** Waits for every event that is due, and compares them. */
   | { readonly kind: "settle" };
 
-/** What a generator may know of the store: both sides agree on it. */
+/** The store's state that the request generator may use. Both servers agree on it. */
 export interface Known {
   readonly revision: bigint;
   /** -1 when nothing was compacted. */

@@ -15,7 +15,7 @@ interface SeenEvent {
 
 interface Watch {
   readonly request: Part<m.WatchCreateRequest>;
-  /** First revision it is to report. */
+  /** The first revision that the watch must report. */
   readonly from: bigint;
   isCancelled: boolean;
 }

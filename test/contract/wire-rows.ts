@@ -604,7 +604,7 @@ const raftRows: Row[] = [
       context: make.bytes(prng),
       vote: make.bigUint(prng),
     }),
-    // Responses never leave a member.
+    // These Raft responses are local, and are never sent to a peer.
     omits: (fieldNumber) => fieldNumber === 14,
     encode: wire.encodeRaftMessage,
     decode: wire.decodeRaftMessage,

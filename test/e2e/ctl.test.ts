@@ -64,7 +64,7 @@ describe("CT ctl", { concurrency: false }, () => {
     assert.equal(await watch.end("SIGINT"), 130);
   });
 
-  test("CT bin/holdfast: run through a symlink named etcdctl → acts as etcdctl", async () => {
+  test("bin/holdfast: run through a symlink named etcdctl → acts as etcdctl", async () => {
     const link = join(temporaryDirectory("link"), "etcdctl");
     symlinkSync(join(ROOT, "bin", "holdfast"), link);
     const { stdout, stderr } = await run(link, ["version"]);

@@ -20,13 +20,13 @@ import {
 
 export const VOTERS = [1n, 2n, 3n];
 
-/** Something that happens to one member. */
+/** An input to one member: one step of the exploration. */
 export type Input =
   | { readonly kind: "campaign" | "beat" | "persist" | "crash" }
   | { readonly kind: "propose"; readonly data: string }
   | { readonly kind: "deliver"; readonly message: Message };
 
-/** What can be seen of a member from outside. */
+/** A member's externally visible state. */
 export interface View {
   readonly role: string;
   readonly term: number;

@@ -31,7 +31,7 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   const ids = async () => (await client.cluster.memberList()).members.map(({ id }) => id);
   const before = await ids();
 
-  // Its flags would let it bootstrap alone.
+  // The new host's flags would let it bootstrap alone.
   await fleet
     .host(4)
     .start({ flags: ["--bootstrap-expect=1"] })
@@ -46,7 +46,7 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   assert.deepEqual(await ids(), before);
   assert.deepEqual(withRole(status, "standby"), ["h4"]);
 
-  // One member goes back, and applies entries that carry the fleet record.
+  // One member reverts to a plain server, and still applies entries that carry the fleet record.
   const follower = fleet.host(withRole(status, "voter")[0]);
   await follower.server?.stop();
   await ready(follower.start(asServer));

@@ -21,7 +21,7 @@ const WAIT_MS_MAX = 120_000;
 
 export interface Launch {
   readonly flags?: readonly string[];
-  /** In place of this checkout's `holdfast agent` and the fleet's flags. */
+  /** A command to run instead of this checkout's `holdfast agent` with the fleet's flags. */
   readonly command?: readonly string[];
 }
 
@@ -154,7 +154,7 @@ export class Fleet {
     return last as FleetStatus;
   }
 
-  /** Exactly so many voters, all healthy and all on hosts that run. */
+  /** Waits for exactly this many voters, all healthy and all on running hosts. */
   settled(voters: number, standbys = 0): Promise<FleetStatus> {
     return this.until(`${voters} voters and ${standbys} standbys`, (status) => {
       const members = status.hosts.filter(({ memberId }) => memberId !== undefined);

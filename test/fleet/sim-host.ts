@@ -155,7 +155,7 @@ export class SimulatedHost {
     this.node.crash();
   }
 
-  /** It is down, and gets a new disk. */
+  /** Gives the stopped host a new disk. */
   wipe(): void {
     const { peerUrls } = this.node;
     this.#world.cluster.forget(this.node);
@@ -163,7 +163,7 @@ export class SimulatedHost {
     this.node.peerUrls = peerUrls;
   }
 
-  /** It is down, and gets another address. */
+  /** Gives the stopped host another address. */
   move(): void {
     this.#moves += 1;
     this.node.peerUrls = [`http://${this.name}:${2380 + this.#moves}`];

@@ -171,7 +171,7 @@ export class SimulatedFleet implements World {
     assert.ok(voters.length === 0 || this.#hasQuorum(voters), `too few of ${voters} have data`);
   }
 
-  /** Samples are closer together than the steps that bring a host in. */
+  /** Checks a sampled member list. Samples are more frequent than the steps that add a host. */
   #adopt(applied: number, rows: readonly Row[]): void {
     assert.ok(rows.filter(({ isLearner }) => isLearner).length <= 1, "two learners at once");
     const known = new Set(this.#config.rows.map(({ id }) => id));
@@ -189,7 +189,10 @@ export class SimulatedFleet implements World {
     return voters.filter((id) => held.includes(id)).length >= quorumSize(voters.length);
   }
 
-  /** The present voters survive it, and so do those of any change that may be under way. */
+  /**
+   * The present voters keep a quorum after this fault, and so do those of any change that may be
+   * under way.
+   */
   #mayLose(host: SimulatedHost): boolean {
     if (this.#unaware.size + 1 >= this.settings.bootstrapExpect) return false;
     const voters = this.#voters();

@@ -47,7 +47,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     await server?.dispose();
   });
 
-  /** In this process, for commands that start no other. */
+  /** Runs a guard command in this process, for commands that start no child. */
   async function inProcess(...words: string[]) {
     const result = { stdout: "", stderr: "", code: 0 };
     const stdout = (text: string | Uint8Array): void => void (result.stdout += String(text));

@@ -162,7 +162,7 @@ export class SimulatedHost implements GuardRuntime {
   lagMs = 0;
   latencyMs = 5;
   wallStepMs = 0;
-  /** Timers and responses wait until then, as for a stopped process. */
+  /** Timers and responses are delayed until this time, as for a stopped process. */
   pausedUntilMs = 0;
   readonly clock: Clock;
   readonly timers: GuardRuntime["timers"];

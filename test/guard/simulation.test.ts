@@ -23,7 +23,7 @@ class Scenario {
   readonly #store: SimulatedStore;
   readonly #hosts: SimulatedHost[] = [];
   readonly #guards: SimulatedGuard[] = [];
-  /** No command may have a lower value. */
+  /** No command may run with a lower value than this. */
   #floor = 0;
   #lastValue = 0;
   #hasBeenReset = false;
@@ -85,7 +85,7 @@ class Scenario {
   }
 
   #reset(): void {
-    // The worst case: a guard cannot hear of it.
+    // The worst case: a guard cannot learn of the change.
     const { host } = this.#random.pick(this.#guards);
     host.isCut = true;
     this.#time.after(8_000, () => (host.isCut = false));

@@ -97,7 +97,7 @@ export class AuthClient {
     return tokenIn(await this.must(loginRequest(name, `${name}-secret`)));
   }
 
-  /** With a role of the same name. */
+  /** Adds a user, with a role of the same name. */
   async addUser(name: string, token?: string): Promise<void> {
     await this.must(authRequest({ type: "userAdd", name, password: `${name}-secret` }), token);
     await this.must(authRequest({ type: "roleAdd", name }), token);

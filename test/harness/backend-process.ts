@@ -4,7 +4,7 @@ import { openLmdbBackend, TABLES } from "#backend";
 
 const [mode, directory] = process.argv.slice(2) as [string, string];
 
-/** Prints a digest of everything, or `error` and why. */
+/** Prints a digest of the store's contents, or `error` and the reason. */
 async function read(): Promise<void> {
   const backend = await openLmdbBackend({ directory });
   const digest = createHash("sha256");

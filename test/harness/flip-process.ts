@@ -30,7 +30,7 @@ function rowsIn({ tables }: Environment, table: Table): Row[] {
   return rows;
 }
 
-/** Everything in it, read in order and each row by its key; then something is written. */
+/** Reads the whole store, in order and by key, and then writes to it. */
 async function contentOf(path: string): Promise<string> {
   checkFile(path, "whole");
   const environment = openEnvironment(path);

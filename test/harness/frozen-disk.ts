@@ -71,7 +71,7 @@ export class FrozenDisk {
 
   /** Stalls all writes until `run` settles. */
   async whileFrozen(run: () => Promise<void>): Promise<void> {
-    // It thaws when its input closes, so also when this process is killed.
+    // The helper thaws the disk when its stdin closes, so also if this process is killed.
     const script = `fsfreeze --freeze "$1" && echo frozen && { cat; fsfreeze --unfreeze "$1"; }`;
     const child = spawn("sh", ["-c", script, "sh", this.path], { detached: true });
     const ended = once(child, "exit");

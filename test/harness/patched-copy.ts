@@ -10,7 +10,7 @@ import { ROOT } from "./process.ts";
 export interface Patch {
   /** From the root of the repository. */
   readonly file: string;
-  /** Must be there exactly once. */
+  /** The text to replace, which must occur exactly once. */
   readonly search: string;
   readonly replace: string;
 }

@@ -19,7 +19,7 @@ export interface Field {
 /** `T` has every field as it is after decoding; encoding takes any part of it. */
 export interface Schema<T extends object> {
   readonly fields: readonly Field[];
-  /** Only carries the type. */
+  /** Exists only to carry the type. */
   readonly type?: T;
 }
 

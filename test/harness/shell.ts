@@ -10,7 +10,7 @@ import { atExit, cleanEnv, type CommandResult, holdfastCommand, run } from "./pr
 const RUN_MS_MAX = 60_000;
 
 export class Shell {
-  /** Commands run here. */
+  /** The working directory of the commands. */
   readonly directory: string;
   readonly #env: Record<string, string>;
   readonly #children = new Set<ChildProcess>();

@@ -103,7 +103,7 @@ test("linearizability check: ambiguous transactions of unknown outcome → the c
     isSerializable: false,
   });
   run.putNow("a", "1");
-  // Either would delete; only one of them can put "3" afterwards.
+  // Either transaction would delete the key, but only one of them can put "3" afterwards.
   run.call(onlyIf("2", "3"));
   run.call(onlyIf("9", "9"));
   run.delete("a");

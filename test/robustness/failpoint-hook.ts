@@ -11,7 +11,7 @@ function failpoint(name: string): void {
   try {
     renameSync(path, `${path}.met`);
   } catch {
-    // Another member was quicker.
+    // Another member hit the failpoint first.
     return;
   }
   process.kill(process.pid, "SIGKILL");

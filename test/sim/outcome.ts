@@ -23,7 +23,7 @@ export interface Failure {
 }
 
 export interface FaultFigures {
-  /** How often it was injected. */
+  /** How often this kind of fault was injected. */
   readonly injected: number;
   /** How often one of its expected effects followed (see faults/kinds.ts). */
   readonly effective: number;

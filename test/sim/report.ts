@@ -64,7 +64,7 @@ export class Totals {
   }
 }
 
-/** One run in one line. */
+/** Formats one run as one line. */
 export function oneLine({ seed, plan, ok, failure, figures, digest }: Outcome): string {
   const { simulatedMs, wallMs, answered } = figures;
   return (

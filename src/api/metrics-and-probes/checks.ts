@@ -79,7 +79,7 @@ export interface CheckPage {
   readonly counts: CheckCounts;
 }
 
-/** All checks of a page but the excluded ones. */
+/** Runs all checks of a page except the excluded ones. */
 export async function runChecks(
   probe: Probe,
   { type, checks, counts }: CheckPage,

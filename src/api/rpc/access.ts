@@ -19,7 +19,7 @@ import {
 type Requirement = "handler" | "user" | "root";
 type Range = Pick<RangeRequest, "key" | "rangeEnd">;
 
-/** By method, or by service with a trailing slash. Whatever is missing here needs root. */
+/** The access level by method, or by service with a trailing slash. Unlisted methods need root. */
 const REQUIREMENTS: ReadonlyMap<string, Requirement> = new Map([
   ["/etcdserverpb.KV/Range", "handler"],
   ["/etcdserverpb.KV/RangeStream", "handler"],
@@ -53,7 +53,7 @@ export class Access {
     this.#trustsCertificates = trustsCertificates;
   }
 
-  /** Undefined when `callerOf` can answer now; otherwise it can once this has resolved. */
+  /** Returns undefined if `callerOf` can be called now, or else a promise to wait for first. */
   prepare(call: ServerCall): Promise<void> | undefined {
     const token = tokenOf(call);
     return token === undefined ? undefined : this.#auth.prepare(token);
@@ -103,7 +103,7 @@ export class Access {
     this.#deny(call, caller, denial ?? this.#checkRevision(caller));
   }
 
-  /** For a transaction that only reads. */
+  /** Checks the permissions of a read-only transaction. */
   requireTxn(call: ServerCall, txn: TxnRequest): void {
     const caller = this.callerOf(call);
     const denial = this.#auth.authorizer.checkKeys(caller, { kind: "txn", txn });
@@ -132,7 +132,7 @@ export class Access {
     return caller;
   }
 
-  /** The caller may read each of these keys, which are attached to a lease (LE-05). */
+  /** Checks that the caller may read each of a lease's attached keys (LE-05). */
   requireKeys(call: ServerCall, keys: readonly Key[]): void {
     const { authorizer } = this.#auth;
     const caller = this.requireUser(call);
@@ -141,7 +141,7 @@ export class Access {
       this.#deny(call, caller, authorizer.checkRange(caller, "read", key, ""));
   }
 
-  /** The caller may read, or write, every key of these leases (LE-06, LE-12). */
+  /** Checks that the caller may read, or write, every key of these leases (LE-06, LE-12). */
   requireLeases(call: ServerCall, access: "read" | "write", ids: readonly bigint[]): void {
     const caller = this.requireUser(call);
     const { authorizer } = this.#auth;

@@ -11,7 +11,7 @@ const VERSIONS_MAX = 64;
 const OTHER = "other";
 
 export class ClientVersions {
-  /** By "unary 3.7" or "stream unknown". */
+  /** Call counts by type and client API version, such as "unary 3.7" or "stream unknown". */
   readonly counts = new Map<string, Counter>();
   readonly #unary = new Map<string, Counter>();
   readonly #stream = new Map<string, Counter>();

@@ -26,7 +26,7 @@ export interface RpcOptions {
   readonly electionTimeoutMs: number;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;
-  /** Served behind the same guards. With authentication on they need root. */
+  /** Extra methods, with the same checks as the others. With authentication on they need root. */
   readonly moreMethods?: MethodTable | undefined;
 }
 

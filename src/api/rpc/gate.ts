@@ -21,7 +21,7 @@ const STATUS = "/etcdserverpb.Maintenance/Status";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 const STATE_SERVICES = ["/etcdserverpb.KV/", "/etcdserverpb.Lease/", "/etcdserverpb.Watch/"];
 const RANGE = "/etcdserverpb.KV/Range";
-/** Streams that only their client would end. */
+/** Streams that stay open until their client ends them. */
 const ENDLESS: ReadonlySet<string> = new Set([
   "/etcdserverpb.Watch/Watch",
   "/etcdserverpb.Lease/LeaseKeepAlive",

@@ -72,7 +72,7 @@ class WriteCall implements Waiter<ApplyResponse> {
     this.#call = call;
   }
 
-  /** As `answering` does, without a closure for each write. */
+  /** Handles errors as `answering` does, but without allocating a closure for each write. */
   done(response: ApplyResponse): void {
     try {
       this.#respond(response);

@@ -52,7 +52,7 @@ class LargeRange {
   readonly #headerRevision: number;
   /** The revision that is read, fixed so that both walks see the same records. */
   readonly #revision: number;
-  /** Most records that are sent. */
+  /** The maximum number of records to send. */
   readonly #limit: number;
   #cursor: RangeCursor | undefined;
   /** The start of the response, encoded. Each buffer is released when it is sent. */
@@ -60,7 +60,7 @@ class LargeRange {
   /** The size of the response so far. */
   #bytes = 0;
   #records = 0;
-  /** Measured, and still to be encoded. */
+  /** Records whose size was counted, but which are not encoded yet. */
   #recordsUnsent = 0;
 
   constructor(

@@ -90,7 +90,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
   const { member, writer } = context;
   let pending = 0;
   let isHalfClosed = false;
-  /** The client does not read its answers. */
+  /** Set while the client is not reading its responses. */
   let isFull = false;
   const resumeIfReady = () => {
     if (!isFull && pending < KEEP_ALIVES_PENDING_MAX) call.resumeMessages();

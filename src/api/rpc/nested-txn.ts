@@ -22,7 +22,7 @@ export function emptyResponseTo({ success }: TxnRequest): TxnResponse {
 
 /**
  * Whether a member might refuse writes that the others apply. With the default `--max-txn-ops`, a
- * path that goes so deep has no space for a write, so the members' states stay equal.
+ * transaction nested this deeply cannot hold a write, so the members' states stay equal.
  */
 export function isTooDeepForSomeMember(
   { member, txnOpsMax }: RpcContext,

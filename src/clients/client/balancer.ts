@@ -178,7 +178,7 @@ export class Balancer implements LinkEvents {
     for (const waiter of this.#waiters) {
       if (waiter.endpoint === undefined ? !isOwn : waiter.endpoint !== link.endpoint) continue;
       this.#waiters.delete(waiter);
-      // Others may be connected too by now.
+      // Other endpoints may have connected in the meantime.
       waiter.connected(this.pick(waiter.endpoint) ?? link);
     }
   }

@@ -226,7 +226,7 @@ export class Client {
   /** Ends all calls and closes all connections. */
   close(): void {
     this.#core.close();
-    // Their work may still be stopping, so their registrations are left to expire.
+    // The guards' work may still be stopping, so their registrations are left to expire.
     for (const guard of this.#guards) void guard.close();
   }
 

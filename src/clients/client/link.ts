@@ -24,7 +24,7 @@ export interface Keepalive {
 /** A connection that delivers no data until `start` is called. */
 export type Opened = Connection & { start(): void };
 
-/** What links share. */
+/** The state and dependencies that all links share. */
 export interface LinkOptions {
   readonly group: ClientGroup;
   readonly clock: Clock;

@@ -168,7 +168,7 @@ export class Subscription implements Watch {
     this.fail(new ClientError(Code.CANCELLED, "context canceled"));
   }
 
-  /* From the stream */
+  /* Called by the stream */
 
   accepted(header: ResponseHeader): void {
     this.history.advance(header.revision);
@@ -271,7 +271,7 @@ export class Subscription implements Watch {
     else reader.reject(error);
   }
 
-  /* From the reader */
+  /* Called by the reader */
 
   next(): Promise<IteratorResult<WatchBatch, undefined>> {
     return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** Selects the states defined in diagnosis/ that apply to the status collected from a cluster. */
+/** Selects the states defined in runbook/ that apply to the status collected from a cluster. */
 import { diagnose, type Finding } from "#runbook";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import type { MetricsPage } from "./metrics-page.ts";
@@ -49,7 +49,7 @@ function quorumFindings({ failureTolerance, voters, hasMissing, hasLeader }: Vot
     return [diagnose("no-quorum", { name, missing: -failureTolerance, voters })];
   return [
     ...(hasLeader ? [] : [diagnose("no-leader", { name })]),
-    // Two healthy voters tolerate no failure either, but then nobody is missing.
+    // Two healthy voters tolerate no failure either, but that is not a problem to report.
     ...(failureTolerance === 0 && hasMissing ? [diagnose("no-fault-tolerance", { name })] : []),
   ];
 }

@@ -8,11 +8,11 @@ export type Role =
   | "learner"
   | "no leader"
   | "unstarted"
-  /** It runs, and takes no part in Raft until it has been repaired. */
+  /** The member runs, but takes no part in Raft until it has been repaired. */
   | "recovering"
-  /** It does not respond. */
+  /** The member does not respond. */
   | "silent"
-  /** It runs, but the TLS handshake fails. */
+  /** The member runs, but the TLS handshake with it fails. */
   | "unknown";
 
 export interface MemberRow {

@@ -11,7 +11,7 @@ export const GRACE_KEY = "_meta/grace";
 /** Names one unbroken history of the store. Whoever notices a data loss starts a new epoch. */
 export interface Epoch {
   readonly id: string;
-  /** Above that of every epoch its writer knew; 0 if the writer remembered none. */
+  /** Higher than the generation of every epoch that its writer knew; 0 if it knew none. */
   readonly generation: number;
   /** The server's incarnation when the epoch began, if it reports one. */
   readonly incarnation?: string | undefined;

@@ -178,7 +178,7 @@ class Rebuild {
       );
     }
     const known = this.#backend.get("cluster", CLUSTER_INCARNATION)?.toString() ?? "";
-    // A cluster that had none may have been given one in between.
+    // A cluster that had no incarnation may have been given one in between.
     if (note.incarnation !== known && note.incarnation !== "" && known !== "") {
       throw new BackupRefused(
         `backup ${file.path} belongs to incarnation "${note.incarnation}" of a cluster, ` +
@@ -231,7 +231,7 @@ class Rebuild {
     );
   }
 
-  /** Two logs that agree on the term of an entry agree on all before it. */
+  /** If two logs have the same term at an index, they are identical up to that index. */
   #checkSameTerm(file: OpenFile, { index, term }: LogPoint): void {
     const { applied } = this.#backend;
     if (index !== applied.index || term === applied.term) return;

@@ -26,7 +26,7 @@ export interface WriteSnapshotOptions {
   readonly disk: Disk;
   readonly digests: Digests;
   readonly pace: Pick<Pace, "spend">;
-  /** Replaced when it exists. */
+  /** The file is replaced if it exists. */
   readonly path: string;
 }
 

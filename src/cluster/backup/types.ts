@@ -6,7 +6,7 @@ import type { Clock, Digests, Disk, Logger, SnapshotSource, Timers } from "#io";
 import type { Entry } from "#wire";
 import type { SnapshotReader } from "./snapshot-reader.ts";
 
-/** A member, as backups see it; RaftMember is one. */
+/** The part of a member that backups use. RaftMember implements it. */
 export interface BackupSource {
   readonly id: bigint;
   readonly clusterId: bigint;

@@ -66,7 +66,8 @@ test("IncarnationFilter: appends are still accepted if the incarnation is applie
   assert.equal(filter.takes(message(HEARTBEAT, leader)), true);
 });
 
-// A survivor still took a wiped member for its leader, and forwarded a write to the new cluster.
+// Regression: a survivor took a wiped member for its leader, and forwarded a write to the new
+// cluster.
 test("IncarnationFilter: a member without an incarnation accepts forwarded writes only from one proposed in its log", () => {
   const survivor = member(OLD);
   for (const [log, isTaken] of [

@@ -28,7 +28,7 @@ const CLAIMING: ReadonlySet<number> = new Set([
   PRE_VOTE,
   PRE_VOTE_RESP,
 ]);
-/** Messages by which the sender leads the receiver, or asks to. */
+/** Messages that a leader or a candidate sends. */
 const LEADING: ReadonlySet<number> = new Set([
   APP,
   SNAP,

@@ -269,7 +269,7 @@ export class RollbackDetector {
     return this.#isCovered(candidate);
   }
 
-  /* Messages out */
+  /* Outgoing messages */
 
   /** Attaches the boot epoch and watermarks. Returns false if the message must not be sent. */
   sends(message: Message): boolean {

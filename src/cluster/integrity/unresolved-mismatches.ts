@@ -16,7 +16,7 @@ const KEY = Buffer.from("doubts");
 const ROW_BYTES = 16;
 
 export class UnresolvedMismatches {
-  /** The first index at which each differed. */
+  /** For each peer, the first index at which its digest differed. */
   readonly #differedAt = new Map<bigint, number>();
   readonly #backend: Pick<Backend, "get" | "put" | "delete">;
   readonly #commit: () => void;

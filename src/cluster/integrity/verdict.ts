@@ -19,9 +19,9 @@ export interface PeerAgreement {
 }
 
 export type Verdict =
-  /** Nobody is known to differ. */
+  /** No member's digest is known to differ. */
   | { readonly kind: "alike" }
-  /** Some differ, and it takes more reports to tell who is right. */
+  /** Some digests differ, and more reports are needed to find the majority. */
   | { readonly kind: "undecided" }
   /** A strict majority of the voters agrees with this member; those in `wrong` do not. */
   | { readonly kind: "others"; readonly wrong: readonly bigint[] }
@@ -41,7 +41,7 @@ export function verdictOf(others: readonly PeerAgreement[], isVoter: boolean): V
   const against = largestGroup(voters.filter(({ agrees }) => agrees === false));
   if (against.length >= quorum) return { kind: "self", right: against };
   const isOpen = voters.some(({ agrees }) => agrees === undefined);
-  // Those that differ may yet turn out to agree with each other.
+  // The members that differ may still turn out to agree with each other.
   const possible = voters.filter(({ agrees }) => agrees === false).length;
   if (isOpen || (possible >= quorum && !areComparable(voters))) return { kind: "undecided" };
   return { kind: "split" };

@@ -38,7 +38,7 @@ const NO_PROMISE = { term: 0, votedTerm: 0, ackTerm: 0, match: 0, stable: 0 };
 
 export class Watermarks {
   readonly #rows = new Map<bigint, Watermark>();
-  /** Something changed since it was last set to false. */
+  /** Set on every change, and reset by the owner. */
   isDirty = false;
   /** Incremented whenever a member is seen to have started with its data loss accepted. */
   acceptedLosses = 0;

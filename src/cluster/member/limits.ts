@@ -2,7 +2,7 @@
 
 /** Proposals waiting for a batch. Beyond: `too many requests`. */
 export const PROPOSALS_MAX = 20_000;
-/** One batch to the log. The rest waits for the next one. */
+/** The limit of one batch of proposals. The rest waits for the next batch. */
 export const BATCH_ENTRIES_MAX = 4_096;
 export const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 /** Entries applied before the event loop runs again: about 2 ms. */
@@ -11,7 +11,7 @@ export const APPLY_SLICE_ENTRIES = 256;
 export const LEASE_SCAN_INTERVAL_MS = 200;
 /** Revokes proposed by one scan; they share a batch. The rest waits for the next scan. */
 export const LEASES_EXPIRED_MAX = 1_000;
-/** Remaining times in one LeaseCheckpoint entry. */
+/** The most remaining TTLs in one LeaseCheckpoint entry. */
 export const LEASE_CHECKPOINTS_MAX = 1_000;
 /** Work units of one step of the watch hub before the event loop runs again. */
 export const WATCH_STEP_WORK = 2_000;

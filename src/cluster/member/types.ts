@@ -1,5 +1,5 @@
 /**
- * A member as the API layer (rpc/, monitoring/) sees it. Results arrive through callbacks rather
+ * A member as the API layer (src/api/) sees it. Results arrive through callbacks rather
  * than promises, which keeps the write path free of per-request allocations.
  */
 import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome } from "#apply";
@@ -38,10 +38,10 @@ export interface ClusterMember {
 }
 
 export interface MemberStatus {
-  /** 0n = none known. */
+  /** The leader's ID, or 0n if none is known. */
   readonly leader: bigint;
   readonly raftTerm: number;
-  /** Last committed. */
+  /** The commit index. */
   readonly raftIndex: number;
   readonly raftAppliedIndex: number;
   readonly isLearner: boolean;
@@ -96,7 +96,7 @@ export interface MemberMetrics {
   readonly cluster?: ClusterMetrics;
 }
 
-/** See integrity/. */
+/** Counters of integrity checks and repairs; see integrity/. */
 export interface RepairMetrics {
   /** Faults found and repairs made since startup, by kind. */
   readonly events: ReadonlyMap<RepairEventKind, number>;

@@ -2,7 +2,7 @@
 
 /** Messages queued for one stream (PE-36). Beyond: dropped, and reported unreachable. */
 export const STREAM_QUEUE_MESSAGES_MAX = 4096;
-/** Bytes queued for one stream. Beyond: as above. */
+/** Bytes queued for one stream. Further messages are dropped, and reported unreachable. */
 export const STREAM_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 /** Frames of one event-loop iteration are batched; a batch of this size is flushed at once. */
 export const FLUSH_BYTES = 64 * 1024;
@@ -15,13 +15,13 @@ export const WRITE_BYTES_MAX = 256 * 1024;
 export const YIELD_BYTES = 1024 * 1024;
 /** Concurrent message POSTs to one member (PE-36). */
 export const PIPELINE_WORKERS = 4;
-/** Messages that wait for one of them. Beyond: dropped, and reported unreachable. */
+/** Messages queued for a POST. Further ones are dropped, and reported unreachable. */
 export const PIPELINE_QUEUE_MAX = 64;
 export const PIPELINE_BYTES_MAX = STREAM_QUEUE_BYTES_MAX;
 
 /** One message, or all entries of one append frame (PE-31). Beyond: the stream is closed. */
 export const FRAME_BYTES_MAX = 512 * 1024 * 1024;
-/** Entries of one append frame: an append of 1 MiB cannot hold as many. Beyond: as above. */
+/** Entries of one append frame, more than 1 MiB can hold. Beyond: the stream is closed. */
 export const FRAME_ENTRIES_MAX = 1024 * 1024;
 /** Memory allocated up front for an untrusted length prefix; the rest grows as bytes arrive. */
 export const TRUSTED_BYTES = 1024 * 1024;

@@ -2,7 +2,7 @@
 import { Counter, exponentialBounds, Histogram } from "#base";
 import type { PeerMetrics, PeerTraffic } from "#io";
 
-/** etcd's buckets. */
+/** The same histogram buckets as etcd's. */
 const ROUND_TRIP_BOUNDS = exponentialBounds(0.0001, 2, 16);
 const SNAPSHOT_BOUNDS = exponentialBounds(0.1, 2, 10);
 

@@ -28,11 +28,11 @@ export const HEADER = {
   process: "x-holdfast-process",
   /** In the refusal of a request from a second process of a member. */
   duplicate: "x-holdfast-duplicate",
-  /** Of the sender, in requests and responses; missing while it has none. */
+  /** The sender's incarnation, in requests and responses; missing while it has none. */
   incarnation: "x-holdfast-incarnation",
   /** Likewise: its `ClusterOrigin`. */
   origin: "x-holdfast-origin",
-  /** In the response to /members (report.ts). */
+  /** Headers of the response to /members (report.ts). */
   leader: "x-holdfast-leader",
   keys: "x-holdfast-keys",
   revision: "x-holdfast-revision",

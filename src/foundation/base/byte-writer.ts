@@ -38,7 +38,7 @@ export class ByteWriter {
     }
   }
 
-  /** What was written, borrowed. */
+  /** The bytes written so far, as a view that later writes may change. */
   view(): Buffer {
     return this.buffer.subarray(0, this.length);
   }

@@ -11,7 +11,7 @@ const SHORT: Readonly<Record<number, string>> = {
   34: '\\"',
   92: "\\\\",
 };
-/** ASCII that is shown as it is. */
+/** ASCII characters that need no escaping. */
 const PLAIN = /^[ !#-[\]-~]*$/;
 /** What Go calls printable: letters, marks, numbers, punctuation, symbols, and the plain space. */
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;

@@ -28,7 +28,7 @@ export class Heap<T> {
     return this.#items.length;
   }
 
-  /** The first item, left where it is. */
+  /** Returns the first item without removing it. */
   peek(): T | undefined {
     return this.#items[0];
   }
@@ -52,7 +52,7 @@ export class Heap<T> {
     if (this.#up(at, item) === at) this.#down(at, item);
   }
 
-  /** Takes `item` out; one that is in no heap is left alone. */
+  /** Removes `item`. Does nothing if it is not in a heap. */
   remove(item: T): void {
     const at = this.#order.positionOf(item);
     if (at < 0) return;

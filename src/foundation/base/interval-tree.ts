@@ -45,7 +45,7 @@ export class IntervalTree<T> {
     this.#root = this.#insert(this.#root, lo, hi, value);
   }
 
-  /** Whether [lo, hi) was there. */
+  /** Removes [lo, hi), and returns whether it existed. */
   delete(lo: Key, hi: Key): boolean {
     const sizeBefore = this.#size;
     this.#root = this.#remove(this.#root, lo, hi);

@@ -11,7 +11,7 @@ const LINK_BYTES = 1024 * 1024;
 /** Links kept: more MiB than a connection has in flight. Rewinding further restarts at offset 0. */
 const LINKS_MAX = 256;
 
-/** What it needs of io/Digests. */
+/** The part of io/Digests that the checksum needs. */
 interface Digests {
   gmac(): { update(bytes: Uint8Array): void; digest(): Buffer };
 }

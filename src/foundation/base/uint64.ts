@@ -5,13 +5,13 @@
 const scratch64 = new BigUint64Array(1);
 const scratch8 = new Uint8Array(scratch64.buffer);
 
-/** The eight bytes at `at`, little-endian. They must be there. */
+/** Reads eight bytes at `at`, little-endian. The caller checks the bounds. */
 export function readUint64Le(bytes: Uint8Array, at: number): bigint {
   for (let byte = 0; byte < 8; byte += 1) scratch8[byte] = bytes[at + byte] as number;
   return scratch64[0] as bigint;
 }
 
-/** The eight bytes at `at`, big-endian. They must be there. */
+/** Reads eight bytes at `at`, big-endian. The caller checks the bounds. */
 export function readUint64Be(bytes: Uint8Array, at: number): bigint {
   for (let byte = 0; byte < 8; byte += 1) scratch8[byte] = bytes[at + 7 - byte] as number;
   return scratch64[0] as bigint;

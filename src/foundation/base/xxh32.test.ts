@@ -5,7 +5,7 @@ import { xxh32 } from "./xxh32.ts";
 
 test("xxh32: matches the reference test vectors, with and without a seed", () => {
   const PRIME = 2_654_435_761;
-  // As xxHash's sanity check makes them.
+  // The test input of xxHash's own sanity check.
   const bytes = Buffer.alloc(101);
   let generator = BigInt(PRIME);
   for (let at = 0; at < bytes.length; at += 1) {

@@ -144,5 +144,5 @@ export class ConnectionGate {
   }
 }
 
-/** The close event that follows is enough. */
+/** Ignore the error: the "close" event that follows handles it. */
 function ignore(): void {}

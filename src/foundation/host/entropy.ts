@@ -1,6 +1,6 @@
 import type { Entropy } from "#io";
 
-/** The kernel's generator, through OpenSSL. */
+/** Random bytes from the kernel, through OpenSSL. */
 export const systemEntropy: Entropy = {
   // Loaded on demand, since most short commands do not need it.
   bytes: (count) => process.getBuiltinModule("node:crypto").randomBytes(count),

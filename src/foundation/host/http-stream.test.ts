@@ -342,7 +342,7 @@ test("HttpStreamServer: a handler that throws → 500, or a closed connection on
   assert.equal(early.status, 500);
   early.body.destroy();
   const late = await http.request(get(url, { target: "/late", isAlone: true }));
-  // A body that lasts until the connection ends cannot tell a cut from its end.
+  // For a body that is delimited by the connection's close, truncation is undetectable.
   assert.equal((await read(late.body)).text, "");
 });
 

@@ -18,7 +18,7 @@ import { SocketConnection } from "./socket-connection.ts";
 import { acceptTls } from "./tls-handshake.ts";
 import { type TlsMaterial } from "./tls-material.ts";
 
-/** As etcd's (FR-12). Also bounds the wait for the first bytes of a connection. */
+/** The same timeout as etcd's (FR-12). It also limits the wait for a connection's first bytes. */
 export const HEADERS_TIMEOUT_MS = 5 * 60 * 1000;
 /** A handshake takes only a few round trips. A slower client just occupies a slot (FR-12). */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
@@ -43,7 +43,7 @@ export interface ListenOptions {
   /** A TLS client that offers both protocols gets HTTP/1.1. By default it gets HTTP/2. */
   readonly prefersHttp1?: boolean;
   readonly headersTimeoutMs?: number;
-  /** For the first bytes of a connection; by default as for headers. */
+  /** The timeout for a connection's first bytes. Defaults to the header timeout. */
   readonly firstBytesTimeoutMs?: number;
   readonly handshakeTimeoutMs?: number;
 }

@@ -18,7 +18,7 @@ export interface LogRotation {
   readonly sizeBytesMax: number;
   /** Backups older than this are deleted. 0 keeps them. */
   readonly ageMsMax: number;
-  /** 0 keeps all. */
+  /** How many backups to keep. 0 keeps all. */
   readonly backupsMax: number;
   /** Use local time instead of UTC in the names of backups. */
   readonly isLocalTime: boolean;

@@ -124,7 +124,7 @@ export async function keepSelfSigned(
   }
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const { cert, key } = makeSelfSigned(options);
-  // The certificate last: after a crash in between, the next start generates both again.
+  // Write the certificate last, so that after a crash in between the next start generates both.
   await writeWhole(files.keyFile, key);
   await writeWhole(files.certFile, cert);
   return files;

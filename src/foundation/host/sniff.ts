@@ -60,5 +60,5 @@ export function sniff(
   socket.resume();
 }
 
-/** The close event that follows is enough. */
+/** Ignore the error: the "close" event that follows handles it. */
 function ignore(): void {}

@@ -62,7 +62,7 @@ export const systemTimers: Timers = {
   },
 };
 
-/** The same, but a timer that was not cancelled keeps the process alive. */
+/** Like `systemTimers`, but a timer that was not cancelled keeps the process alive. */
 export const holdingTimers: Timers = {
   after: ofAnyDelay((delayMs, run) => holding(setTimeout(run, delayMs))),
   every: (periodMs, run) => holding(setInterval(run, periodMs)),

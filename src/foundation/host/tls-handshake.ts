@@ -101,5 +101,5 @@ async function verifyClient(
   return undefined;
 }
 
-/** The "close" event that follows is enough. */
+/** Ignore the error: the "close" event that follows handles it. */
 function ignore(): void {}

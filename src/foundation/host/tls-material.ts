@@ -44,7 +44,7 @@ export interface TlsOptions extends TlsProtocol {
 
 interface Loaded {
   readonly stamp: string;
-  /** Without the trusted CAs. */
+  /** TLS options without the trusted CAs. */
   readonly identity: SecureContextOptions;
   readonly ca: Buffer | undefined;
   readonly chain: readonly X509Certificate[];
@@ -250,7 +250,7 @@ async function load(
   return { stamp, identity, ca, chain, anchors, revokedSerials };
 }
 
-/** At least one. */
+/** Returns at least one certificate. */
 function certificatesIn(pem: Buffer): X509Certificate[] {
   if (pem.length === 0) throw new Error("the file is empty");
   const blocks = readPem(pem.toString("latin1"), "CERTIFICATE");

@@ -353,7 +353,7 @@ test("tls: a refused connection → one line with the address and OpenSSL's reas
   const trustedCaFile = pki.path("ca.pem");
   const { port } = await secured(t, { ...serverFiles(), trustedCaFile, clientCertAuth: true });
   const from = logged.length;
-  // One that closes before its first byte gets no warning.
+  // A client that closes before sending a byte causes no warning.
   const probe = connectSocket({ port, host: "127.0.0.1" }).end().resume();
   await once(probe, "close");
   await assert.rejects(ask(port));

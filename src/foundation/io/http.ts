@@ -10,7 +10,7 @@ export interface HttpRequest {
   readonly query: URLSearchParams;
   /** By lower-case name; repeated ones joined with ", ". */
   readonly headers: Readonly<Record<string, string>>;
-  /** Belongs to the receiver. */
+  /** The request body. The receiver owns the buffer. */
   readonly body: Buffer;
   readonly peer: PeerInfo;
   /** The client asks for a WebSocket. Status 101 with a `stream` accepts it. */
@@ -35,7 +35,7 @@ export interface HttpChannel {
   pause(): void;
   resume(): void;
   end(): void;
-  /** Ends it so that the client can tell that it is incomplete. */
+  /** Aborts the response, so that the client can tell that it is incomplete. */
   abort(): void;
 }
 

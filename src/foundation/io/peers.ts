@@ -37,7 +37,7 @@ export interface LeaseAnswer {
   readonly keys: readonly string[];
 }
 
-/** A row of `/members`. */
+/** One member in the response to `/members`. */
 export interface PeerMember {
   readonly id: bigint;
   readonly name: string;
@@ -262,7 +262,7 @@ export interface PeerMetrics {
   /** Transitions from active to inactive. */
   readonly disconnects: Counter;
   readonly roundTripSeconds: Histogram;
-  /** Its clock minus ours, seconds, as the last probe saw it; undefined before the first. */
+  /** The peer's clock minus ours in seconds, at the last probe; undefined before the first. */
   readonly clockDifferenceSeconds: number | undefined;
   readonly snapshotsSent: Counter;
   readonly snapshotSendFailures: Counter;
@@ -278,7 +278,7 @@ export interface PeerMetrics {
 export interface PeerTraffic extends Pick<PeerMetrics, "id" | "sentFailures"> {
   readonly appendsSent: number;
   readonly appendsReceived: number;
-  /** Of the periodic probes; all 0 before the first. */
+  /** Round-trip times of the periodic probes; all 0 before the first. */
   readonly roundTripMs: Readonly<
     Record<"current" | "average" | "standardDeviation" | "minimum" | "maximum", number>
   >;

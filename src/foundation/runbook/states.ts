@@ -58,10 +58,10 @@ const REDUNDANCY = "the cluster tolerates one failure fewer";
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 const DISARM = "`holdfast ctl alarm disarm`";
 
-/** What a member finds out about itself. */
+/** States that a member detects in itself. */
 const MEMBER_STATES = {
   "incarnation-conflict": (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
-    // Both sides give the same text.
+    // Both sides of the conflict show the same text.
     const { ours, theirs } = facts;
     const [a, b] =
       (ours.incarnation ?? "") < (theirs.incarnation ?? "") ? [ours, theirs] : [theirs, ours];
@@ -212,7 +212,7 @@ const ALARM_STATES = {
     ),
 };
 
-/** What only a comparison of all members shows. */
+/** States that only a comparison of all members reveals. */
 const CLUSTER_STATES = {
   "no-quorum": ({ missing, voters }: Facts<{ missing: number; voters: number }>) =>
     error(
@@ -259,7 +259,7 @@ const CLUSTER_STATES = {
     warning(detail, "it may not serve clients", "read its log"),
 };
 
-/** What a member's metrics show. */
+/** States that are derived from a member's metrics. */
 const RESOURCE_STATES = {
   lagging: ({ entries }: Facts<{ entries: number }>) =>
     warning(

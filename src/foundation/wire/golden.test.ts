@@ -19,7 +19,7 @@ import {
 
 const bytes = (hex: string): Buffer => Buffer.from(hex, "hex");
 
-/** Kind of operation and the data of its entry. */
+/** Each operation's kind, with the data of its log entry. */
 const PROPOSALS: readonly (readonly [RaftOperation["kind"], string])[] = [
   ["put", "220a0a03666f6f1203626172a2060a088586f1c0dabfa8f941"],
   ["put", "220c0a03666f6f120362617a2001a2060a088686f1c0dabfa8f941"],

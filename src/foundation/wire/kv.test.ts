@@ -17,7 +17,7 @@ test("decodePutResponse: merges a prev_kv sent in two parts, unless the first is
   assert.ok(merged.prevKv !== undefined);
   assert.equal(decodeKeyValue(merged.prevKv).key, "a");
   assert.equal(decodeKeyValue(merged.prevKv).modRevision, 5);
-  // The first part announces two bytes of key and has one.
+  // The first part declares a two-byte key, but holds only one byte.
   assert.throws(() => decodePutResponse(bytes("12030a0261" + "12021805")), MalformedError);
 });
 

@@ -128,7 +128,7 @@ function readIdAndTtl(reader: ByteReader): { id: bigint; ttlSeconds: number } {
   return response;
 }
 
-/* Stored and replicated */
+/* Lease records in the store and the log */
 
 /** leasepb.Lease, as in the table `lease`. */
 export function encodeLeaseRecord(writer: ByteWriter, lease: LeaseRecord): void {

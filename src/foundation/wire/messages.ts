@@ -124,7 +124,7 @@ export type ResponseOp =
   | { kind: "txn"; txn: TxnResponse };
 
 export interface TxnResponse {
-  /** 0 in a nested one: etcd sends an empty header there. */
+  /** 0 in a nested transaction, for which etcd sends an empty header. */
   revision: number;
   succeeded: boolean;
   responses: ResponseOp[];

@@ -22,11 +22,11 @@ export interface BootEpoch {
 
 export interface Watermark extends BootEpoch {
   readonly id: bigint;
-  /** Highest term that is known to be on its disk. */
+  /** The highest term that is known to be on the peer's disk. */
   readonly term: number;
   /** Highest term in which it voted, for another member or for itself. */
   readonly votedTerm: number;
-  /** It acknowledged everything up to `match` to the leader of `ackTerm`. */
+  /** The peer acknowledged everything up to `match` to the leader of `ackTerm`. */
   readonly ackTerm: number;
   readonly match: number;
   /** Highest committed index that it acknowledged. No leader will ever truncate it. */

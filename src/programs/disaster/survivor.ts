@@ -61,7 +61,7 @@ export interface RepairFacts {
   readonly committed: number;
   /** Why this member was quarantined; undefined if it was not. */
   readonly quarantine: string | undefined;
-  /** It was being rebuilt from the others. */
+  /** The store was being rebuilt from the other members. */
   readonly isRejoining: boolean;
 }
 
@@ -321,7 +321,7 @@ class Inspection {
   }
 }
 
-/** Far beyond what a cluster can have. */
+/** A limit far above the size of any real cluster. */
 const MEMBERS_MAX = 10_000;
 
 function messageOf(error: unknown): string {

@@ -22,7 +22,7 @@ import { withRestoreTarget } from "./restore-target.ts";
 import type { UtlCommand } from "./types.ts";
 import { decimalFlag, readDecimal } from "./values.ts";
 
-/** etcd's default. */
+/** The same default as etcd's. */
 const TOKEN_DEFAULT = "etcd-cluster";
 
 export const restore: UtlCommand = {

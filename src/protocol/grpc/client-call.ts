@@ -23,7 +23,7 @@ export type UnaryDone = (
   call: ClientCall,
 ) => void;
 
-/** What the calls of one connection share. */
+/** The state that all calls of one connection share. */
 export interface ClientHost {
   readonly http2: Http2Connection<ClientCall>;
   readonly limits: GrpcLimits;

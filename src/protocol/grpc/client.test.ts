@@ -73,7 +73,7 @@ test("GrpcClient: a call started from a timeout callback has a working deadline"
     if (codes.length < 3) client.unary("/a.Echo/Say", Buffer.alloc(1), again, { timeoutMs: 100 });
   };
   client.unary("/a.Echo/Say", Buffer.alloc(1), again, { timeoutMs: 100 });
-  // Nothing is delivered.
+  // No bytes are delivered to the server.
   world.time.advance(1_000);
   assert.deepEqual(codes, [4, 4, 4]);
 });

@@ -6,7 +6,7 @@ export interface Exchange {
   /** The peer reset the stream or the connection is gone. Nothing follows. */
   streamReset(): void;
   streamDrain(): void;
-  /** The time is past `deadlineMs`. */
+  /** The deadline has passed. */
   expire(): void;
   readonly deadlineMs: number;
 }

@@ -21,7 +21,7 @@ export class HttpExchange implements Exchange {
   readonly #block: HeaderBlock;
   #parts: Buffer[] = [];
   #bodyBytes = 0;
-  /** Taken from the connection's budget for `#parts`. */
+  /** Bytes taken from the connection's memory budget for `#parts`. */
   #keptBytes = 0;
   #isAnswered = false;
   #isReset = false;

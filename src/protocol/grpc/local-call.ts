@@ -23,7 +23,7 @@ export interface LocalReceiver {
   onMessageStart(lengthBytes: number): void;
   /** `chunk` is borrowed. False asks the handler to wait until `drained` is called. */
   onChunk(chunk: Buffer): boolean;
-  /** Once, last. An error may come in the middle of a message. */
+  /** Called once, at the end. An error may come in the middle of a message. */
   onStatus(code: Code, message: string): void;
 }
 

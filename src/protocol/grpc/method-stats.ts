@@ -7,7 +7,7 @@ export class MethodStats {
   /** `grpc_type`: unary, client_stream, server_stream or bidi_stream. */
   readonly type: string;
   started = 0;
-  /** By status code. */
+  /** Completed calls, by status code. */
   readonly handled = new Float64Array(17);
   messagesReceived = 0;
   messagesSent = 0;
@@ -27,7 +27,7 @@ export class ServerStats {
   /** etcd_network_client_grpc_sent_bytes_total. */
   sentBytes = 0;
   connections = 0;
-  /** By full path. */
+  /** Counters by the method's full path. */
   readonly methods: ReadonlyMap<string, MethodStats>;
 
   constructor(methods: ReadonlyMap<string, MethodStats>) {

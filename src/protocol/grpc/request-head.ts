@@ -23,7 +23,7 @@ export interface Registry {
 
 export class RequestHead {
   readonly path: string;
-  /** False: plain HTTP. */
+  /** False for a plain HTTP request. */
   readonly isGrpc: boolean;
   readonly entry: MethodEntry | undefined;
   /** Why the call is rejected. Set whenever `isGrpc` is true and `entry` is undefined. */

@@ -24,7 +24,7 @@ import { encodeStatusMessage } from "./status.ts";
 import type { MethodEntry } from "./request-head.ts";
 import type { ServerStream } from "./types.ts";
 
-/** What the calls of one connection share. */
+/** The state that all calls of one connection share. */
 export interface CallHost {
   readonly http2: Http2Connection<Exchange>;
   readonly peer: PeerInfo;
@@ -66,13 +66,13 @@ export class Call implements Exchange, ServerStream {
   #hasRequest = false;
   /** Messages that came while paused, in order. */
   #inbox: Buffer[] | undefined = undefined;
-  /** Taken from the connection's budget for `#request` or `#inbox`. */
+  /** Bytes taken from the connection's memory budget for `#request` or `#inbox`. */
   #keptBytes = 0;
   #isPaused = false;
   #isHalfCloseHeld = false;
   #hasHeaders = false;
   #releases: (() => void)[] | undefined = undefined;
-  /** Left to send of the message that `beginMessage` announced. */
+  /** Bytes left to send of the message that `beginMessage` announced. */
   #messageBytesLeft = 0;
   #extraHeaders: string[] | undefined = undefined;
   #extraTrailers: string[] | undefined = undefined;

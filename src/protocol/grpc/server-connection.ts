@@ -35,7 +35,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly #logger: Logger;
   readonly #keepalive: Keepalive;
   readonly #driver: Driver;
-  /** No call's deadline is before this. */
+  /** A lower bound on the deadlines of all calls. */
   #deadlineNextMs = Number.POSITIVE_INFINITY;
 
   /** `onGone` is called once, when the byte stream is closed. */

@@ -18,7 +18,7 @@ export interface ServerCall {
   readonly isOver: boolean;
   /** First value of a request header, ASCII, by lower-case name. */
   metadata(name: string): string | undefined;
-  /** The same for a name that ends in `-bin`, decoded. */
+  /** The decoded value of a binary request header, whose name ends in `-bin`. */
   metadataBinary(name: string): Buffer | undefined;
   /** All fields of the request's header block, pseudo-header fields first. */
   metadataAll(): readonly { readonly name: string; readonly value: string }[];
@@ -85,5 +85,5 @@ export type Method =
   /** Bidirectional streaming: the messages come by `onMessage`. */
   | { readonly kind: "stream"; readonly handle: (call: ServerStream) => void };
 
-/** By full path. */
+/** Method handlers by full path. */
 export type MethodTable = ReadonlyMap<string, Method>;

@@ -23,7 +23,7 @@ const LIMITS = {
   queuedBytesMax: 300_000,
 };
 
-/** Mostly valid frames on few streams, so that states behind the first error are reached. */
+/** Mostly valid frames on few streams, so that runs get past the first error. */
 function anyFrame(prng: Prng): Buffer {
   const id = prng.chance(0.9) ? prng.below(12) * 2 + 1 : prng.below(4);
   const flags = prng.chance(0.8) ? prng.pick([0, 1, 4, 5]) : prng.below(256);

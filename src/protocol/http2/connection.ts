@@ -135,7 +135,7 @@ export class Http2Connection<C> {
   #sendWindow = INITIAL_WINDOW_BYTES;
   #peerInitialWindow = INITIAL_WINDOW_BYTES;
   #peerFrameBytesMax = FRAME_BYTES_MAX;
-  /** Received since the last WINDOW_UPDATE of the connection. */
+  /** Bytes received since the connection's last WINDOW_UPDATE. */
   #receivedBytes = 0;
   #queuedBytes = 0;
   /** Streams for which `hasCapacity` returned false, and which are owed an `onDrain`. */
@@ -189,12 +189,12 @@ export class Http2Connection<C> {
     return this.#refusesNewStreams || this.#drainStartedMs >= 0 || this.isClosed;
   }
 
-  /** Open now, oldest first. */
+  /** The open streams, oldest first. */
   streams(): readonly Stream<C>[] {
     return this.#streams.select();
   }
 
-  /** Sends this side's preface. Before anything else. */
+  /** Sends this side's preface. Call it before any other method. */
   start(nowMs: number): void {
     this.nowMs = nowMs;
     this.#startedMs = nowMs;
@@ -794,7 +794,7 @@ export class Http2Connection<C> {
     return this.#isOwn(id) ? id >= this.#nextStreamId : id > this.#lastPeerStreamId;
   }
 
-  // ---- calls in ----
+  // ---- methods for the layer above ----
 
   /**
    * Opens a stream with a request's fields: `headers`, then `rest` fields of this request alone.
@@ -1203,7 +1203,7 @@ export class Http2Connection<C> {
     stream.trailers = undefined;
   }
 
-  /** The peer broke a rule on a stream. */
+  /** The peer caused a stream error. */
   #streamError(stream: Stream<C>, code: number): void {
     this.#remove(stream);
     this.#writeReset(stream.id, code);

@@ -25,10 +25,10 @@ export class HeaderField {
   readonly name: string;
   /** One byte a character. */
   readonly value: string;
-  /** RFC 7541 4.1. */
+  /** The field's size as RFC 7541 4.1 defines it. */
   readonly sizeBytes: number;
   readonly kind: number;
-  /** For the layer above: 0 until it has classified the field. */
+  /** A cache for the layer above: 0 until it has classified the field. */
   tag = 0;
 
   constructor(name: string, value: string) {
@@ -53,7 +53,7 @@ export class HeaderBlock {
   readonly fault: string | undefined;
   /** The list exceeded the size limit and was truncated. */
   readonly isTooLarge: boolean;
-  /** For the layer above: what it derived from this block. */
+  /** A cache for whatever the layer above derives from this block. */
   context: unknown = undefined;
 
   constructor(fields: readonly HeaderField[], isTooLarge: boolean) {

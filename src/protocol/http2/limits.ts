@@ -34,11 +34,11 @@ export interface Http2Limits {
    * ones.
    */
   readonly overheadFramesMax: number;
-  /** How many of those are forgiven each second. */
+  /** How much the count of such overhead frames decays each second. */
   readonly overheadFramesPerSecond: number;
   /** Streams opened and at once reset by the peer, or broken by it. Beyond: ENHANCE_YOUR_CALM. */
   readonly rapidResetsMax: number;
-  /** How many of those are forgiven each second. */
+  /** How much the count of such resets decays each second. */
   readonly rapidResetsPerSecond: number;
 }
 

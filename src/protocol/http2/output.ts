@@ -25,7 +25,7 @@ export class Output {
   #chunkBytes = OUTPUT_CHUNK_BYTES_MIN;
   /** Chunks of the largest size that are no longer filled, oldest first. */
   readonly #retired: Buffer[] = [];
-  /** How many of those have no pending bytes. */
+  /** How many of those chunks have no pending bytes. */
   #retiredTaken = 0;
   #isSignalled = false;
   readonly #onOutput: () => void;
@@ -35,7 +35,7 @@ export class Output {
     this.#onOutput = onOutput;
   }
 
-  /** Appended and not yet taken. */
+  /** Bytes appended and not yet taken. */
   get pendingBytes(): number {
     return this.#fullBytes + this.#at - this.#start;
   }

@@ -21,9 +21,9 @@ export class Stream<C> {
   isPaused = false;
   /** Window to send, without the peer's SETTINGS_INITIAL_WINDOW_SIZE. */
   sendWindowDelta = 0;
-  /** What the peer may still send. */
+  /** The receive window: how many bytes the peer may still send. */
   receiveWindow: number;
-  /** Announced and not yet received; -1 when no content-length was given. */
+  /** Body bytes announced and not yet received; -1 when no content-length was given. */
   contentLengthLeft = -1;
   /** When it was opened, on the connection's clock. */
   readonly openedMs: number;

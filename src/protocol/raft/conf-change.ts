@@ -14,7 +14,7 @@ export const ConfChangeTransition = {
   AUTO: 0,
   /** Always joint, and left automatically. */
   JOINT_IMPLICIT: 1,
-  /** Always joint, left by a further, empty change. */
+  /** Always uses a joint configuration, which a further, empty change must leave. */
   JOINT_EXPLICIT: 2,
 } as const;
 
@@ -29,7 +29,10 @@ export interface Config {
   readonly incoming: ReadonlySet<bigint>;
   readonly outgoing: ReadonlySet<bigint>;
   readonly learners: ReadonlySet<bigint>;
-  /** Become learners when the joint configuration is left: until then they vote in `outgoing`. */
+  /**
+   * Voters that become learners when the joint configuration is left. Until then they vote in
+   * `outgoing`.
+   */
   readonly learnersNext: ReadonlySet<bigint>;
   /** The leader proposes leaving the joint configuration automatically. */
   readonly autoLeave: boolean;
@@ -222,7 +225,7 @@ export function configOf(state: ConfState): Config | undefined {
   return isValid(config) ? config : undefined;
 }
 
-/** The invariants of Config. */
+/** Checks the invariants of Config. */
 function isValid(config: Config): boolean {
   if (isMember(config, NONE) || config.learnersNext.has(NONE)) return false;
   for (const id of config.learners) if (isVoter(config, id)) return false;

@@ -20,7 +20,7 @@ test("Raft: the response to a delayed message from an earlier term does not trig
   assert.ok(storage !== undefined);
   storage.createSnapshot(committed, storage.confState, Buffer.alloc(0));
   storage.compact(committed);
-  // Its last heartbeat of term 1 to member 2 is late.
+  // The leader's last heartbeat of term 1 to member 2 is delayed.
   cluster.holds = ({ to, type }) => to === 2n && type === MessageType.HEARTBEAT;
   cluster.tick(1n, 1);
   cluster.settle();

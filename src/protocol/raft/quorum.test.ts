@@ -48,7 +48,7 @@ function byVoter<T>(directive: Directive, key: string, parse: (text: string) => 
   return parsed;
 }
 
-/** Each voter with a bar as long as there are voters that are known to be behind it. */
+/** Draws a bar for each voter, whose length is the number of voters known to be behind it. */
 function tableLines(voters: JointVoters, known: Known): string[] {
   const ids = [...new Set([...voters.incoming, ...voters.outgoing])].sort((a, b) => Number(a - b));
   if (ids.length === 0) return [];

@@ -11,7 +11,7 @@ export interface Acknowledged {
 
 export type VoteResult = "pending" | "lost" | "won";
 
-/** Two halves; `outgoing` is empty unless a change is under way. */
+/** The two halves of a joint configuration. `outgoing` is empty unless a change is under way. */
 export interface JointVoters {
   readonly incoming: ReadonlySet<bigint>;
   readonly outgoing: ReadonlySet<bigint>;
@@ -35,7 +35,7 @@ export function majorityCommitted(voters: ReadonlySet<bigint>, by: Acknowledged)
     scratch[at] = index;
     filled += 1;
   }
-  // Ascending: the voters from this place on are a majority.
+  // The indexes ascend, so the voters from this position on are a majority.
   return scratch[count - quorumSize(count)] as number;
 }
 

@@ -1,4 +1,4 @@
-/** What a linearizable read needs (thesis 6.4). */
+/** Tests the requirements of linearizable reads (thesis 6.4). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageType } from "#wire";

@@ -131,14 +131,14 @@ export class Raft {
     this.vote = hardState.vote;
     const lastIndex = this.log.lastIndex();
     if (hardState.commit > lastIndex) {
-      // The log was cut behind our back. Serving what is left would deny what was acknowledged.
+      // The log was truncated externally. Serving the rest would lose acknowledged entries.
       const commit = hardState.commit;
       this.#report({ kind: "commitBeyondLog", from: this.id, commit, lastIndex });
     }
     this.log.commitTo(Math.min(hardState.commit, lastIndex));
     const applied = this.#options.appliedIndex ?? 0;
     if (applied > this.log.applied) {
-      // The machine applied it, so it was committed, even if that was not written down.
+      // An applied entry was committed, even if that commit index was not persisted.
       this.log.commitTo(Math.min(applied, lastIndex));
       this.log.appliedTo(Math.min(applied, this.log.committed), 0);
     }
@@ -475,7 +475,7 @@ export class Raft {
       case MessageType.APP:
       case MessageType.HEARTBEAT:
       case MessageType.SNAP:
-        // Someone won this term.
+        // Another node won this term's election.
         this.becomeFollower(message.term, message.from);
         return this.#fromLeader(message);
       case MessageType.PRE_VOTE_RESP:
@@ -602,7 +602,7 @@ export class Raft {
     if (progress.isLearner || this.leadTransferee === transferee) return;
     this.leadTransferee = NONE;
     if (transferee === this.id) return;
-    // It has one election timeout to take over.
+    // The target has one election timeout to take over.
     this.#electionElapsed = 0;
     this.leadTransferee = transferee;
     if (progress.match === this.log.lastIndex()) this.#sendTimeoutNow(transferee);
@@ -1016,7 +1016,7 @@ export class Raft {
       config.incoming.has(this.id) || config.outgoing.has(this.id) || config.learners.has(this.id);
     if (!isMember) return false;
     if (this.log.matchesTerm(index, term)) {
-      // The log is here already; only the commit index was behind.
+      // The log already has the snapshot's entries; only the commit index was behind.
       this.log.commitTo(index);
       return false;
     }
@@ -1117,7 +1117,7 @@ export class Raft {
     }
   }
 
-  /* Messages out */
+  /* Outgoing messages */
 
   #message(type: number, to: bigint): Message {
     const message = emptyRaftMessage();

@@ -216,7 +216,7 @@ export class RawNode {
     this.raft.step(message);
   }
 
-  /** Takes a message of a peer. Never throws, whatever it says. */
+  /** Steps a message from a peer. Never throws, whatever its content. */
   step(message: Message): StepResult {
     if (isLocalType(message.type)) return "localMessage";
     if (message.from === this.raft.id || message.from === APPEND_THREAD) return "localMessage";

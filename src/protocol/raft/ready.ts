@@ -1,4 +1,4 @@
-/** What a node hands to its driver: to write, to send, to apply, to answer. */
+/** Ready: the entries to write, messages to send, entries to apply and reads to answer. */
 import { type Entry, type HardState, type Message, MessageType, type Snapshot } from "#wire";
 import type { Evidence, ReadState, Role } from "./types.ts";
 
@@ -20,9 +20,9 @@ export interface SoftState {
  * Ownership: the driver owns the Ready. Entries and buffers are shared and must not be modified.
  */
 export interface Ready {
-  /** Undefined = as before. Need not be durable. */
+  /** Undefined if unchanged. Need not be durable. */
   readonly softState: SoftState | undefined;
-  /** Undefined = as before. */
+  /** Undefined if unchanged. */
   readonly hardState: HardState | undefined;
   /** Reads that may be answered once their index is applied. */
   readonly readStates: readonly ReadState[];

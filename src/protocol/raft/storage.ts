@@ -1,4 +1,4 @@
-/** What a node needs of the log that is already durable. */
+/** The interface through which a node reads the durable part of its log. */
 import type { ConfState, Entry, HardState, Snapshot } from "#wire";
 
 /**

@@ -8,7 +8,7 @@ import type { Prng } from "#base";
 import { type Message, MessageType } from "#wire";
 import type { Storage } from "./storage.ts";
 
-/** No member: nobody leads, or nobody got the vote. */
+/** The ID that means no member, as when there is no leader or no vote. */
 export const NONE = 0n;
 
 /** Where StorageAppend goes: whoever makes hard state, entries and snapshots durable. */
@@ -91,7 +91,7 @@ export interface RaftOptions {
   /** This member. Never 0n and none of the thread ids. */
   readonly id: bigint;
   readonly storage: Storage;
-  /** Chooses election timeouts. */
+  /** The source of random election timeouts. */
   readonly prng: Prng;
   /**
    * Ticks without hearing from a leader before an election. The timeout is redrawn from

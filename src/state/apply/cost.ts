@@ -26,7 +26,7 @@ function costOfBranch(operations: readonly RequestOp[]): number {
   return cost;
 }
 
-/** 0 = it only deletes. */
+/** 0 for an operation that only deletes. */
 export function costOfV2({ method, key, value }: V2Request): number {
   return method === "PUT" || method === "POST" ? PUT_OVERHEAD_BYTES + key.length + value.length : 0;
 }

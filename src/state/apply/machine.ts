@@ -428,7 +428,7 @@ function withinLimits(
   return error === undefined ? response : { kind: "responseTooLarge", error };
 }
 
-/** The row as etcd writes it. */
+/** The row has the same format as etcd's. */
 function encodeDowngrade({ enabled, targetVersion }: DowngradeInfo): string {
   return JSON.stringify({ "target-version": targetVersion, enabled });
 }

@@ -60,7 +60,7 @@ export function* decide(
 export interface TxnRunOptions {
   readonly store: Store;
   readonly leases: LeaseTable;
-  /** From `decide`. */
+  /** The branches taken, as computed by `decide`. */
   readonly path: readonly boolean[];
   /** Undefined when nobody waits for the response. */
   readonly records: ResponseRecords | undefined;
@@ -153,7 +153,7 @@ export class TxnRun {
     return response;
   }
 
-  /** The branch taken; moves along the path. */
+  /** Returns the branch taken, and advances to the next decision in the path. */
   #branch(txn: TxnRequest): readonly RequestOp[] {
     const isSuccess = this.#path[this.#at] as boolean;
     this.#at += 1;

@@ -22,7 +22,7 @@ import {
 } from "#wire";
 
 export interface ForceSingleOptions {
-  /** This member. */
+  /** This member's ID. */
   readonly id: bigint;
   /** This member's URLs, used if it is not in the configuration. */
   readonly peerUrls: readonly string[];

@@ -49,9 +49,9 @@ export interface RestoreOptions {
   readonly digests: Digests;
   readonly openBackend: (directory: string) => Promise<Backend>;
   readonly snapshotPath: string;
-  /** Missing or empty. */
+  /** The directory must be missing or empty. */
   readonly dataDirectory: string;
-  /** Missing or empty; undefined = within the data directory. */
+  /** Must be missing or empty. If undefined, the WAL is inside the data directory. */
   readonly walDirectory: string | undefined;
   readonly name: string;
   /** All members of the new cluster, including this one. */

@@ -159,7 +159,7 @@ export class LeaseDeadlines {
   }
 
   #collect(lease: Lease, nowMs: number, due: LeaseCheckpoint[]): void {
-    // One at a time: see `Lessor.needsCheckpointClear`.
+    // Only one checkpoint is in flight at a time; see `Lessor.needsCheckpointClear`.
     if (lease.isCheckpointInFlight || lease.expiryMs <= nowMs) return;
     // Round up, since a lease must not expire earlier than its client was told.
     const remaining = Math.ceil((lease.expiryMs - nowMs) / 1_000);

@@ -27,7 +27,7 @@ export class DroppedRevisions {
   readonly #heads = new Map<number, number>();
   /** Heads of the lists that are not sorted yet. */
   readonly #unsorted: number[] = [];
-  /** Keys of `#heads`, highest first; empty while sorting. */
+  /** The keys of `#heads`, highest first; empty while sorting. */
   #order: number[] = [];
   /** Head of the nodes in the current bucket that are not in `#groups` yet. */
   #ungrouped = 0;

@@ -83,7 +83,7 @@ export class IndexDecoder {
   readonly #loader: KeyTreeLoader;
   #isListOpen = false;
   #nodeMain = 0;
-  /** Main and sub-with-tombstone of the open list, newest first. */
+  /** Main revision and sub-revision (with the tombstone bit) of the current key, newest first. */
   #older: number[] = [];
   /** The key read last: its slot, and its position in its block. */
   #slot = 0;

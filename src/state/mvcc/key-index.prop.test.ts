@@ -40,7 +40,7 @@ class Model {
     return changes.length === 0 ? undefined : Math.min(...changes);
   }
 
-  /** What CP-03 drops. */
+  /** The revisions that a compaction drops (CP-03). */
   compact(revision: number): string[] {
     const dropped: string[] = [];
     for (const [key, facts] of this.keys) {
@@ -193,7 +193,7 @@ test("KeyIndex: a count just before a large, half-applied revision is correct an
   const keyOf = (at: number) => `k${100_000 + ((at * 7_919) % 50_000)}`;
   for (let at = 0; at < 50_000; at += 1) index.put(keyOf(at), 2, at, 0n);
   for (let at = 0; at < 20_000; at += 1) index.tombstone(keyOf(at), 3, at);
-  // These split a few nodes.
+  // These inserts split a few nodes.
   for (let at = 0; at < 200; at += 1) index.put(`k120000/${at}`, 3, 20_000 + at, 0n);
   let visits = 0;
   const main = index.slots.main.bind(index.slots);

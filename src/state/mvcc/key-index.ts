@@ -44,7 +44,7 @@ export class KeyIndex {
     return this.#tree.live;
   }
 
-  /** Superseded revisions held. */
+  /** The number of superseded revisions held. */
   get oldRevisions(): number {
     return this.history.count;
   }

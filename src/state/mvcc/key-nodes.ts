@@ -60,7 +60,7 @@ export class Leaf {
   readonly isLeaf = true;
   readonly words: Int32Array;
   readonly base: number;
-  /** Entries held. */
+  /** The number of entries in the node. */
   count = 0;
   /** Length of the key prefix that precedes the head. */
   skip = UNKNOWN;
@@ -189,7 +189,7 @@ export function moveEntries(from: Leaf, position: number, to: Leaf): void {
   from.count = position;
 }
 
-/** Puts an entry at the end, without its head. */
+/** Appends an entry, without computing its cached key head. */
 export function appendSlot(leaf: Leaf, slot: number): void {
   leaf.words[leaf.base + FANOUT + leaf.count] = slot;
   leaf.count += 1;

@@ -160,7 +160,7 @@ export class KeySlots {
     return compareShort(first.bytes, a, a + firstLength, second.bytes, b, b + secondLength);
   }
 
-  /** `fourBytesOf` the slot's key. */
+  /** Like `fourBytesOf`, for the slot's key. */
   fourBytes(slot: number, skip: number): number {
     const { words, bytes } = this.#chunk(slot);
     const at = slot & CHUNK_MASK;

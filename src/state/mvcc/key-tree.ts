@@ -164,7 +164,7 @@ export class KeyTree {
     return Math.max(0, below - this.#liveBelow(lo));
   }
 
-  /** The same at an old revision. */
+  /** Counts the live keys of a range at an old revision. */
   countLiveAt(lo: Key, hi: Key | undefined, revision: number): number {
     return this.#countAt(this.#root, lo, hi, revision);
   }

@@ -24,7 +24,7 @@ export const CHECKPOINT_RECORDS = 100_000;
  * replay after a crash, and costs each put the writing of ten index revisions.
  */
 export const CHECKPOINT_REVISIONS_SHARE = 0.1;
-/** Or this share of the keys, which comes first in a store with a long history. */
+/** A checkpoint is also due after this share of the keys, which comes first with a long history. */
 export const CHECKPOINT_KEYS_SHARE = 0.5;
 /**
  * Revisions that a checkpoint writes for each new record before it rests. Without this pace, heavy

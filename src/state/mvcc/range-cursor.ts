@@ -12,7 +12,7 @@ interface CursorHost {
   recordBytes(query: RangeQuery, key: Key, slot: number): number;
 }
 
-/** What is left of a range. */
+/** The part of a range that has not been read yet. */
 interface Position {
   readonly lo: Key;
   readonly hi: Key | undefined;

@@ -35,12 +35,12 @@ export class RevisionHistory {
   /** First node never used. */
   #unused = 1;
   #free = 0;
-  /** Revisions held. */
+  /** The number of revisions held. */
   count = 0;
 
   constructor() {
     this.#addChunk();
-    // The end of every list is older than anything.
+    // The sentinel at the end of every list is older than any revision.
     (this.#floats[0] as Float64Array)[0] = -1;
   }
 

@@ -16,7 +16,7 @@ export interface RangeQuery {
   readonly revision: number;
   /** 0 = unlimited; the store takes no more records than this. */
   readonly limit: number;
-  /** Only counts. */
+  /** Return only the count. */
   readonly countOnly: boolean;
   /** Records hold no value and no lease and are made from the index alone (KV-06). */
   readonly keysOnly: boolean;
@@ -97,7 +97,7 @@ export interface WriteTransaction {
   deleteRange(key: Key, rangeEnd: Key, keysMax?: number): Key[];
   /** Deletes the keys attached to a lease, in key order. */
   deleteLeased(lease: bigint, budget: WorkBudget): Sliced<void>;
-  /** Publishes; returns the changes, undefined when nothing changed. */
+  /** Makes the writes visible, and returns the changes; undefined if nothing changed. */
   end(): RevisionChanges | undefined;
 }
 

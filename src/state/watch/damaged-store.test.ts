@@ -134,7 +134,7 @@ test("WatchHub: a slice read before the store was replaced is not sent afterward
   const { fragile, hub, watch, put, settle } = setUp();
   put("wrong");
   const sinks = [watch(2, false), watch(2, false)];
-  // One of the two is served from the slice that was read.
+  // One of the two watches is served from the slice that was already read.
   hub.step(3);
   const right = new ModelStore();
   right.put("right", "v");

@@ -70,7 +70,7 @@ export class LiveQueue {
     return this.pendingChanges <= PENDING_CHANGES_MAX && this.#pendingBytes <= PENDING_BYTES_MAX;
   }
 
-  /** What some synced watch may not have been sent. */
+  /** The changes that some synced watch may not have been sent yet. */
   undelivered(): RevisionChanges[] {
     return [...(this.#batch?.changes ?? []), ...this.#pending];
   }

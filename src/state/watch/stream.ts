@@ -47,7 +47,7 @@ export class HubStream implements WatchStream, WatchOwner {
   readonly progressing = new Set<Watch>();
   #hasCapacity = true;
   isClosed = false;
-  /** In the hub's queue of streams with watches behind. */
+  /** Whether the stream is in the hub's queue of streams with lagging watches. */
   isQueued = false;
   /** The highest header revision sent so far. Progress notifications never go below it. */
   sentRevision = 0;
@@ -65,7 +65,7 @@ export class HubStream implements WatchStream, WatchOwner {
     this.progressJitterMs = progressJitterMs;
   }
 
-  /** False: no events until `ready`. */
+  /** While false, no events are sent until `ready` is called. */
   get hasCapacity(): boolean {
     if (this.#hasCapacity && !this.isClosed && !this.sink.hasCapacity()) this.#hasCapacity = false;
     return this.#hasCapacity;
@@ -156,7 +156,7 @@ export class HubStream implements WatchStream, WatchOwner {
     this.#sendCanceled(watchId, 0);
   }
 
-  /** History that the watch needs is gone (WA-06). */
+  /** Cancels a watch because the history that it needs was compacted (WA-06). */
   cancelCompacted(watch: Watch): void {
     this.#remove(watch);
     this.#sendCanceled(watch.id, this.#host.compactRevision);

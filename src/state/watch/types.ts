@@ -45,11 +45,11 @@ export interface WatchSink {
 
 /** The hub's end of one stream. Every method may be called at any time and never throws. */
 export interface WatchStream {
-  /** Answers by `created` or `refused` before it returns, `canceled` following if compacted. */
+  /** Calls the sink's `created` or `refused` before it returns, then `canceled` if compacted. */
   create(request: WatchCreateRequest): void;
-  /** Answers by `canceled`; an unknown id is ignored (WA-08). */
+  /** Calls the sink's `canceled`. An unknown id is ignored (WA-08). */
   cancel(watchId: WatchId): void;
-  /** Answers by `progress(-1)` as soon as every watch of the stream has caught up (DV-07). */
+  /** Calls the sink's `progress(-1)` as soon as every watch of the stream has caught up (DV-07). */
   requestProgress(): void;
   /** The sink has capacity again. */
   ready(): void;

@@ -1,5 +1,5 @@
 /**
- * Store snapshots ("images"): the whole store as a bbolt file, read from one consistent view while
+ * Store snapshots: the whole store as a bbolt file, read from one consistent view while
  * writes continue.
  *
  * `snapshotOfView` works for any backend, on the main thread. lmdb-snapshot.ts uses a worker.

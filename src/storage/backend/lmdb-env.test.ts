@@ -22,7 +22,7 @@ test("openEnvironment: the unused part of a new page leaks no process memory", a
   for (const table of tables) {
     const at = file.indexOf(`<${table}>`);
     assert.ok(at > 0);
-    // Between the page's header and that of its only row.
+    // The unused bytes lie between the page's header and its only row.
     const unused = file.subarray(at - (at % PAGE_BYTES) + 32, at - 16);
     assert.ok(unused.length > 8_000 && unused.every((byte) => byte === 0), table);
   }

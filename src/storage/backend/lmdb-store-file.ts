@@ -35,7 +35,7 @@ class LmdbStoreFile implements StoreFile {
   readonly #descriptor: number;
   /** The meta pages at the time of opening. */
   readonly #head: Buffer;
-  /** The same file with O_DIRECT. */
+  /** The same file, opened with O_DIRECT. */
   #uncached: number | undefined;
   #reads = 0;
   #isClosed = false;

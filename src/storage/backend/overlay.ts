@@ -174,7 +174,7 @@ export class Batch {
     return (this.segments[Math.floor(location / SEGMENT_BYTES)] as Segment).bytes;
   }
 
-  /** The key at a location against `key`: negative, zero or positive. */
+  /** Compares the key at a location with `key`: negative, zero or positive. */
   #compare(location: number, key: Buffer): number {
     const bytes = this.#bytesAt(location);
     const start = location & OFFSET_MASK;

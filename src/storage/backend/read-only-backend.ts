@@ -69,7 +69,7 @@ export async function openStoreReadOnly(directory: string): Promise<Backend> {
 function systemCode(error: unknown): string | undefined {
   const { code } = error as { code?: unknown };
   if (typeof code === "string") return code;
-  // LMDB's own are negative.
+  // LMDB's own error codes are negative.
   return typeof code === "number" && code > 0 ? getSystemErrorName(-code) : undefined;
 }
 

@@ -21,7 +21,7 @@ export interface Segment {
 export interface SentSegment {
   readonly id: number;
   readonly used: number;
-  /** Missing when the thread has it already. */
+  /** Missing if the writer thread already has this segment. */
   readonly bytes: Uint8Array | undefined;
 }
 

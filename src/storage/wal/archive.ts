@@ -53,7 +53,7 @@ export class ArchiveWriter {
     this.#last = head.after;
   }
 
-  /** The last entry so far. */
+  /** The position of the last entry so far. */
   get last(): LogPoint {
     return this.#last;
   }

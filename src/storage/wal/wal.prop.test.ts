@@ -109,7 +109,7 @@ class World {
   }
 
   async #append(wal: Wal): Promise<void> {
-    // Sometimes what was not acknowledged is replaced, as a new leader would.
+    // Sometimes replace unacknowledged entries, as a new leader would.
     const isReplacing = this.prng.chance(0.1);
     const from = isReplacing ? this.acknowledged + 1 : wal.lastIndex + 1;
     if (isReplacing) this.#replacedAt = this.#order + 1;

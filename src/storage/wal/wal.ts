@@ -427,7 +427,7 @@ export class Wal {
       await file.close();
       await this.#disk.remove(file.path);
     } catch {
-      // It is removed when the log is opened again.
+      // A leftover file is removed when the WAL is next opened.
     }
   }
 

@@ -76,7 +76,7 @@ export class SimulatedStore {
     this.#notify();
   }
 
-  /** `byMs` later than it is. */
+  /** Moves all lease deadlines `byMs` closer, and expires the leases that are due. */
   expire(byMs = 0): void {
     if (!this.isUp) return;
     for (const [id, lease] of this.data.leases) {

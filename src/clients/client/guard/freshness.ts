@@ -5,13 +5,13 @@ import { HeartbeatTracker } from "./heartbeat.ts";
 import type { Reading } from "./session.ts";
 import { type Denial, deny, type GuardMethod } from "./types.ts";
 
-/** A diagnosis rests on responses from this last share of the staleness bound. */
+/** The cause of staleness is inferred from the responses in this last fraction of the bound. */
 const RECENT_SHARE = 0.3;
 
 export interface ReadAttempt {
   readonly sentAtMs: number;
   readonly isLinearizable: boolean;
-  /** The highest revision seen before it was sent. */
+  /** The highest revision seen before this read was sent. */
   readonly knownRevision: number;
 }
 

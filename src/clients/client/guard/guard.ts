@@ -57,7 +57,7 @@ export class GuardError extends Error {
   }
 }
 
-/** Reasons that waiting will not remove, or that the caller should hear about at once. */
+/** Stop reasons that waiting will not remove, or that the caller should hear about at once. */
 export function isDefinite({ reason }: Denial): boolean {
   return reason === "condition-false" || reason === "key-missing" || reason === "rejected";
 }

@@ -37,7 +37,7 @@ export class HeartbeatTracker {
   beat: Beat | undefined = undefined;
   #hasRead = false;
   #advancedAtMs = Number.NEGATIVE_INFINITY;
-  /** Local time minus the chain's time, at least. */
+  /** A lower bound on local time minus the heartbeat chain's elapsed time. */
   #offsetMs = Number.NEGATIVE_INFINITY;
 
   /**

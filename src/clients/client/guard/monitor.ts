@@ -38,7 +38,7 @@ const REQUEST_MS_MAX = 10_000;
 const REVOKE_MS = 2_000;
 /** Timers stand still during suspend, so the clock is checked at least this often. */
 const TICK_MS_MAX = 1_000;
-/** Retrying does not help with these until an operator acts. */
+/** Errors that retrying does not fix until an operator acts. */
 const REJECTIONS: ReadonlySet<number> = new Set([
   Code.INVALID_ARGUMENT,
   Code.PERMISSION_DENIED,
@@ -129,7 +129,7 @@ export class GuardMonitor {
     return this.#freshness.diagnose(nowMs, describeFailure(failure));
   }
 
-  /** Tells what the work is doing; `values` are those that it uses while "running". */
+  /** Reports the work's state. `values` are the ones that it uses while "running". */
   report(state: GuardState, values?: GuardValues): void {
     if (state === this.#state && values === this.#valuesInUse) return;
     this.#state = state;

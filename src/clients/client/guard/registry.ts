@@ -20,7 +20,7 @@ export const CLOCK_RATE_ERROR = 0.001;
 /** For timers that fire late and for SIGKILL to take effect. */
 const MARGIN_MS = 500;
 
-/** A duration on a guard's clock, as long as any other host has to assume it to be. */
+/** Converts a duration on a guard's clock into the longest that it may last on another host's. */
 export function withMargin(ms: number): number {
   return Math.ceil(ms * (1 + CLOCK_RATE_ERROR)) + MARGIN_MS;
 }

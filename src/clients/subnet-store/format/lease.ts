@@ -15,7 +15,7 @@ import { FormatError, JsonFields, required } from "./json-fields.ts";
 export const LEASE_TTL_SECONDS = 86_400;
 export const LEASES_PREFIX = "subnets/";
 
-/** What one host is given. */
+/** The subnets that one host is given. */
 export interface Subnets {
   readonly v4: Cidr;
   readonly v6: Cidr | undefined;

@@ -4,9 +4,9 @@ import { errors } from "#errors";
 import type { Digests, Entropy, PasswordHasher } from "#io";
 import { BoundedQueue } from "./bounded-queue.ts";
 
-/** Beyond: `too many requests`. At the default cost the last one waits about half a minute. */
+/** Further checks get `too many requests`. At the default cost the last waits about 30 s. */
 export const PASSWORD_CHECKS_WAITING_MAX = 512;
-/** Beyond this many, the remembered successes start again. */
+/** The cache of successful checks is cleared when it grows beyond this size. */
 const REMEMBERED_MAX = 10_000;
 
 export class Passwords {

@@ -4,7 +4,7 @@ import { errors } from "#errors";
 import type { Clock, TokenRejection, TokenSigner } from "#io";
 import { BoundedQueue } from "./bounded-queue.ts";
 
-/** Beyond it the oldest token is forgotten, and verified again when it is next used. */
+/** When the cache is full, the oldest token is evicted, and verified again at its next use. */
 const VERIFIED_MAX = 20_000;
 /** A rejection is kept only until the call that brought the token has asked for its cause. */
 const REJECTED_MAX = 64;

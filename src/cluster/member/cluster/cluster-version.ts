@@ -32,7 +32,7 @@ function parseMinor(version: string): Minor | undefined {
   return match === null ? undefined : { major: Number(match[1]), minor: Number(match[2]) };
 }
 
-/** Negative when `a` is lower. */
+/** Compares two versions. Negative if `a` is lower. */
 function compare(a: Minor, b: Minor): number {
   return a.major - b.major || a.minor - b.minor;
 }

@@ -20,7 +20,7 @@ const LEARNERS_MAX = 1;
 const RESERVED_IDS: ReadonlySet<bigint> = new Set([NONE, APPEND_THREAD, APPLY_THREAD]);
 const EMPTY = Buffer.alloc(0);
 
-/** The member table; `Machine` is one. */
+/** The member table. `Machine` implements it. */
 export interface MembershipView {
   members(): readonly MemberRecord[];
   isRemovedMember(id: bigint): boolean;

@@ -85,7 +85,7 @@ test("CompactionWorker: close releases the waiters of an unfinished compaction",
   assert.equal(seen.asked.length, 1);
 });
 
-// Half a million deletes went into one commit, which copied nearly every page of the store.
+// Regression: half a million deletes in one commit copied nearly every page of the store.
 test("CompactionWorker: commits before the next step once enough deletes are pending", async () => {
   const { time, seen, backend, commits, compactionWorker } = setUp(10);
   backend.pendingOperations = 2_047;

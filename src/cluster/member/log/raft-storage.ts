@@ -76,9 +76,9 @@ const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
  * (docs/design/runtime.md).
  */
 const CACHE_ENTRIES_MAX = 2_000;
-/** What an entry costs in memory beside its bytes. */
+/** An entry's memory overhead in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 160;
-/** Read from the log at once: two append messages. */
+/** How much is read from the WAL at once: enough for two append messages. */
 const PAGE_BYTES_MAX = 2 * 1024 * 1024;
 /** Cached pages: one per follower that lags behind the cache, plus its read-ahead. */
 const PAGES_MAX = 8;
@@ -91,7 +91,7 @@ const DROPPED: Entry = Object.freeze({
   data: Buffer.alloc(0),
 });
 
-/** Entries of [lo, lo + entries.length). */
+/** The entries from index `lo` on. */
 interface Page {
   readonly lo: number;
   readonly entries: readonly Entry[];

@@ -200,7 +200,7 @@ export class IncarnationMonitor {
     if (report?.isLeader !== true) return undefined;
     // It has joined a restored member, and only waits for that one's data.
     if (origin() === "restored" && report.origin === "empty") return undefined;
-    // Under the right id and without a history of its own, it simply has to catch up.
+    // A member with the right id and no history of its own only has to catch up.
     const canCatchUp = own() === undefined && !this.#isOtherOrigin(report);
     if (canCatchUp && rowAt(report, urls)?.id === id) return undefined;
     // Of two empty clusters that list each other, only the smaller joins the other.
@@ -247,7 +247,7 @@ export class IncarnationMonitor {
   #conflictingPeers(): PeerReport[] {
     const { own, state, driver } = this.#options;
     if (own() !== undefined) {
-      // The survey may be from before this member applied its own.
+      // The survey may predate this member's applying its own incarnation.
       return this.#foreign.filter(
         (one) => one.incarnation !== own() && (one.incarnation !== undefined || holdsData(one)),
       );

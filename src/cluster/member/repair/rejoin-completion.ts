@@ -35,7 +35,7 @@ export class RejoinCompletion {
     this.#rejoin = options.rejoin;
   }
 
-  /** It has replaced a voter, and is still a learner. */
+  /** This member has replaced a voter, and is still a learner. */
   get awaitsPromotion(): boolean {
     const { id, cluster } = this.#options;
     const row = this.#rejoin?.members.find((member) => member.id === id);

@@ -149,7 +149,7 @@ export class RollbackRecovery {
     return this.#state.name !== "healthy" && this.#state.name !== "unknown-to-leader";
   }
 
-  /** It has replaced a voter, and is still a learner. */
+  /** This member has replaced a voter, and is still a learner. */
   get awaitsPromotion(): boolean {
     return this.#rejoin.awaitsPromotion;
   }

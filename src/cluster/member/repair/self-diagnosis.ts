@@ -1,4 +1,4 @@
-/** Names this member's state in the terms of diagnosis/, for its log and its status pages. */
+/** Names this member's state in the terms of runbook/, for its log and its status pages. */
 import { formatId } from "#datadir";
 import { diagnose, type Finding, findingText } from "#runbook";
 import type { IncarnationFilter } from "#integrity";

@@ -31,7 +31,7 @@ function setUp() {
     },
     applied: 7,
     storeCaughtUp: () => undefined,
-    // The last one lags.
+    // The last peer lags.
     progress: new Map([1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }])),
     transferLeader: (to: bigint) => void state.targets.push(to),
   };

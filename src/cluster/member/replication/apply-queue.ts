@@ -78,7 +78,7 @@ export class ApplyQueue {
     return this.#large !== undefined;
   }
 
-  /** `done` is called when all of them are applied. */
+  /** Queues entries, and calls `done` when all of them are applied. */
   push(entries: readonly Entry[], done: () => void): void {
     const first = entries[0];
     if (first !== undefined) {

@@ -66,7 +66,7 @@ export interface DriverEvents {
   installSnapshot(snapshot: Snapshot): Promise<void>;
   /** An apply threw. True: the store will be repaired, and applying resumes afterwards. */
   damaged(error: Error): boolean;
-  /** Nothing that follows can be trusted: the member must stop. */
+  /** A fatal error: the member must stop. */
   broken(error: Error): void;
 }
 
@@ -254,7 +254,7 @@ export class Driver {
     return new Map(this.#node.status().progress);
   }
 
-  /** Whom this member voted for in the current term; 0n for nobody. */
+  /** The member that this one voted for in the current term; 0n for none. */
   get vote(): bigint {
     return this.#node.raft.vote;
   }
@@ -309,7 +309,7 @@ export class Driver {
     this.wake();
   }
 
-  /** The caller gave up. */
+  /** Drops a change whose caller has given up. */
   dropConfChange(change: ConfChange): void {
     this.#changes.drop(change);
   }
@@ -563,7 +563,7 @@ export class Driver {
     this.stop();
   }
 
-  /** Refuses what waits; nothing is proposed, sent or applied any more. */
+  /** Rejects all pending requests. Nothing is proposed, sent or applied afterwards. */
   stop(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;

@@ -31,7 +31,7 @@ export class LazyFollowers {
     this.#options = options;
   }
 
-  /** A client of this follower waits for what is proposed next, or for what there is already. */
+  /** Notes that a client of this follower is waiting for a current or upcoming proposal. */
   asks(id: bigint): void {
     this.#asking.add(id);
     this.#resume(id);

@@ -13,7 +13,7 @@ export interface LeaderForwarderOptions {
   readonly timers: Timers;
   readonly nowMs: () => number;
   readonly timeoutMs: number;
-  /** 0n = none known. */
+  /** The leader's ID, or 0n if none is known. */
   readonly leader: () => bigint;
   readonly isStopped: () => boolean;
 }

@@ -68,7 +68,7 @@ function setUp(uncommittedBytesMax = Number.MAX_SAFE_INTEGER) {
 test("PendingConfChanges: a new leader proposes a change only after its first commit (CL-05)", () => {
   const { node, changes, work } = setUp();
   node.campaign();
-  // It leads, and its first entry is on its way to the disk.
+  // The node is the leader, and its first entry is still being written.
   while (node.raft.role !== "leader") {
     node.ready();
     node.advance();

@@ -26,7 +26,7 @@ export class PendingConfChanges {
     this.#own.push(change);
   }
 
-  /** The caller gave up. */
+  /** Drops a change whose caller has given up. */
   drop(change: ConfChange): void {
     this.#own = this.#own.filter((other) => other !== change);
   }

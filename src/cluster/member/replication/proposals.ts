@@ -21,7 +21,7 @@ import type { Waiter } from "../types.ts";
 export interface Proposal {
   readonly data: Buffer;
   readonly request: RaftRequest;
-  /** Undefined once it was answered. */
+  /** Undefined once the proposal has been answered. */
   waiter: Waiter<ApplyResponse> | undefined;
   readonly atMs: number;
   /** Valid only while this member leads, so it is never forwarded. */
@@ -63,7 +63,7 @@ export class Proposals {
     this.#memberPrefix = memberPrefix;
   }
 
-  /** Not yet answered. */
+  /** The number of proposals that have not been answered yet. */
   get size(): number {
     return this.#open.size;
   }

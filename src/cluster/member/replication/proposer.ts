@@ -120,7 +120,7 @@ export class Proposer {
     driver.wake();
   }
 
-  /** As etcd's: 16 bits of the member's id, and the sequence. */
+  /** Built like etcd's request IDs: 16 bits of the member's id, then the sequence number. */
   newRequestId(): bigint {
     return (BigInt(this.#memberPrefix) << 48n) | BigInt(this.#nextSequence());
   }

@@ -14,7 +14,7 @@ import type { Waiter } from "../types.ts";
 interface Read {
   readonly waiter: Waiter<void>;
   readonly atMs: number;
-  /** Returns no data, so progress towards its index is enough; see `sliceApplied`. */
+  /** A probe returns no data, so progress towards its index is enough; see `sliceApplied`. */
   readonly isProbe: boolean;
 }
 

@@ -23,7 +23,7 @@ export interface StorageQueueOptions {
   /** Makes the received snapshot the member's state. A rejection is fatal. */
   readonly install: (snapshot: Snapshot) => Promise<void>;
   readonly deliver: (responses: readonly Message[]) => void;
-  /** Nothing that follows can be trusted. */
+  /** A fatal error: nothing more may be written. */
   readonly onBroken: (error: unknown) => void;
 }
 
@@ -57,7 +57,7 @@ export class StorageQueue {
     return this.#durableCommit;
   }
 
-  /** Nothing is on its way to the disk. */
+  /** No write is in progress. */
   get isIdle(): boolean {
     return this.#writes.length === 0 && this.#blocked === undefined;
   }

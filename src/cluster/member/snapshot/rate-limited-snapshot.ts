@@ -4,7 +4,7 @@
  */
 import type { Clock, SnapshotSource, Timers } from "#io";
 
-/** Delays up to this long are made up for. */
+/** After a delay of up to this long, the transfer may speed up to catch up. */
 const LATE_MS_MAX = 20;
 
 export interface RateLimitOptions {

@@ -85,7 +85,7 @@ export interface SnapshotsOptions {
   readonly paths: DataDirectory;
   readonly wal: Wal;
   readonly storage: RaftStorage;
-  /** `isChecked`: it was open a moment ago, under another name. */
+  /** `isChecked` skips the page check, for a store that was just open under another name. */
   readonly openBackend: (
     directory: string,
     how?: { readonly isChecked: boolean },

@@ -17,9 +17,9 @@ export interface JoinMode {
   readonly clusterId: bigint;
   readonly id: bigint;
   readonly members: readonly PeerMember[];
-  /** The row has served before; see `Rejoin.recovery`. */
+  /** This member ID has been used before; see `Rejoin.recovery`. */
   readonly recovery?: "replace" | "accept-loss";
-  /** The row is the learner that the cluster added to replace this id. */
+  /** The member is the learner that the cluster added to replace this id. */
   readonly replaces?: bigint;
   /** The member accepts no entries from a cluster of another origin, even with the same IDs. */
   readonly origin?: ClusterOrigin | undefined;

@@ -12,7 +12,7 @@ test("dutyCycle: pauses for as long as the work took", async () => {
   assert.equal(time.nextDueMs, restsFrom + 5);
   time.advance(5);
   await rested;
-  // Slices too short for a timer add up.
+  // Pauses that are too short for a timer accumulate.
   const short = rest();
   assert.deepEqual([time.nextDueMs, time.hasSoon], [undefined, true]);
   time.advance(1);

@@ -90,7 +90,7 @@ export class LocalStore {
   #earlyFailure: Error | undefined;
   #defragmenting: Promise<void> | undefined;
   #isReplacementStore: boolean;
-  /** The compaction under way has let a client's hash go first. */
+  /** The current compaction has already waited once for a client's hash request. */
   #hasLetHash = false;
 
   /** Opens the store in `inner`, and takes ownership of it. */

@@ -104,12 +104,12 @@ export const restart: Command = {
   },
 };
 
-/** Nothing more happens until another host arrives. */
+/** The fleet can make no more progress until another host arrives. */
 function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
   return state === "converged" || rule === "no-standby";
 }
 
-/** Prints the leader's decisions from the command's own on, until `isDone`. */
+/** Prints the leader's decisions, starting with the one for this command, until `isDone`. */
 async function follow(context: Context, isDone: (now: FleetStatus) => boolean): Promise<void> {
   const { flags } = context;
   if (flags.on("no-wait")) return context.out('Accepted; "fleet plan" shows the progress.\n');

@@ -18,11 +18,11 @@ interface Fake {
   readonly errors?: readonly string[];
   readonly metrics?: string;
   readonly readyz?: string;
-  /** Its client URLs serve gRPC alone. */
+  /** The member's client URLs serve only gRPC. */
   readonly hasNoPages?: boolean;
-  /** Its /health and /readyz wait for a read. */
+  /** The member's /health and /readyz block on a read. */
   readonly isStuck?: boolean;
-  /** How TLS connections to it fail. */
+  /** The error with which TLS connections to the member fail. */
   readonly tlsCode?: string;
 }
 

@@ -68,7 +68,7 @@ class TreeWriter {
     return await this.level(entry.path, `${indent}${isLast ? "    " : "│   "}`, depth - 1);
   }
 
-  /** `  12 keys, 3.4 kB`. */
+  /** Formats a summary such as ` 12 keys, 3.4 kB`. */
   async note(path: Buffer): Promise<string> {
     const to = endOf(path);
     const count = await this.#reader.count(path, to);

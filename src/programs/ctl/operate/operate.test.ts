@@ -45,7 +45,7 @@ class World {
   /** Steps left before the command is killed. */
   steps = Number.POSITIVE_INFINITY;
   caughtUpPerPoll = 10;
-  /** What `--exec` does. */
+  /** Simulates the `--exec` command. */
   exec = (member: FakeMember): void => this.restart(member);
 
   constructor(count: number) {
@@ -73,7 +73,7 @@ class World {
     );
     member.startSeconds += 60;
     member.isUp = true;
-    // It comes back behind the others.
+    // The restarted member lags behind the others.
     member.applied = this.committed - 6;
   }
 

@@ -34,7 +34,7 @@ export interface ReplaceOptions extends Operation {
 export interface MemberChanges {
   remove(id: bigint): Promise<void>;
   add(peerUrls: readonly string[], isLearner: boolean): Promise<void>;
-  /** False: it has not caught up yet. */
+  /** Resolves to false if the learner has not caught up yet. */
   promote(id: bigint): Promise<boolean>;
 }
 

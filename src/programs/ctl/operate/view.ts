@@ -8,7 +8,7 @@ import { type ClusterReader, pollCluster, type MemberPoll } from "#health-report
 export interface MemberView {
   readonly member: ClusterMember;
   readonly id: string;
-  /** Its name, or its id while it has none. */
+  /** The member's name, or its id if it has no name yet. */
   readonly name: string;
   /** Undefined if the member did not respond. */
   readonly status: StatusResponse | undefined;

@@ -51,7 +51,7 @@ export function keyValueJson(kv: KeyValue): Record<string, GoJson> {
   });
 }
 
-/** `prefix` is `Prev` or nothing. */
+/** `prefix` is "Prev" or "". */
 export function keyValueFields(
   prefix: string,
   kv: KeyValue,

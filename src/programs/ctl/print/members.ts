@@ -49,7 +49,7 @@ export function printMemberChange(
 
 const MEMBER_COLUMNS = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
 
-/** Learners came with 3.4. */
+/** Learners were introduced in etcd 3.4. */
 function columnsOf(minor: number): number {
   return minor >= 4 ? 6 : 5;
 }

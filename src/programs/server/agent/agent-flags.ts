@@ -17,7 +17,7 @@ import { addressToward, SYSTEM_NETWORK } from "./own-address.ts";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
-/** A shorter --dead-after would take an election for a death. */
+/** With a shorter --dead-after, an election could be mistaken for a member's death. */
 const DEAD_AFTER_ELECTIONS_MIN = 2;
 
 /** Returns a copy of `given` with the agent's defaults. Throws ConfigError. */

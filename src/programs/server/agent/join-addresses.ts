@@ -1,4 +1,4 @@
-/** Turns the entries of --join into peer URLs. DNS is asked again and again, since hosts change. */
+/** Turns the entries of --join into peer URLs. DNS is queried repeatedly, since hosts change. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { Listing } from "#fleet";

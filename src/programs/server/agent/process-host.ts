@@ -28,7 +28,7 @@ export interface ProcessHostOptions {
   readonly config: ServerConfig;
   readonly logger: Logger;
   readonly peerPorts: PeerPorts;
-  /** Exists by the time that any method is called. */
+  /** Returns the agent, which exists by the time that any method is called. */
   readonly agent: () => Agent;
   readonly onServing: () => void;
   readonly restart: () => void;

@@ -18,7 +18,7 @@ export function serverVersionOf(minor: number): string {
   return `3.${minor}.${PATCH_OF[minor] ?? 0}`;
 }
 
-/** Y of the value 3.Y that `--compat` has. Throws ConfigError for a version that is not known. */
+/** Returns the minor version Y of `--compat 3.Y`. Throws ConfigError for an unknown version. */
 export function minorVersionOf(name: string | undefined): number {
   if (name === undefined || name === "") return MINOR_VERSION_DEFAULT;
   const minor = /^3\.(\d)$/.exec(name)?.[1];

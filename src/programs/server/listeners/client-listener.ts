@@ -35,7 +35,7 @@ export class ClientListener {
   readonly #handler = Promise.withResolvers<HttpHandler>();
   readonly #opened = Promise.withResolvers<void>();
 
-  /** For `listen`: HTTP/2 connections. */
+  /** Accepts the HTTP/2 connections from `listen`. */
   readonly onConnection = (connection: Connection): void => {
     if (this.#serve !== undefined) return this.#serve(connection);
     if (this.#held.length >= HELD_MAX) return connection.destroy();

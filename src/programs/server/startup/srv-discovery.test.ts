@@ -14,7 +14,7 @@ import { showInitialCluster } from "../config/initial-cluster.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { withDiscoveredCluster } from "./srv-discovery.ts";
 
-/** Ports by query. Every record's target is localhost, which needs no further DNS. */
+/** SRV ports by query name. Every record's target is localhost, which needs no further DNS. */
 const RECORDS: Readonly<Record<string, readonly number[]>> = {
   "_etcd-server._tcp.cluster.test": [3, 1, 2],
   "_etcd-server-ssl-blue._tcp.cluster.test": [4, 5],

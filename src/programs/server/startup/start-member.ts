@@ -146,7 +146,7 @@ async function start(
     }),
     failed: failure.promise,
     close: async () => {
-      // While clients are still served, so that their writes go on through the next leader.
+      // Transfer leadership while clients are still served, so that their writes go on.
       await member.tryTransferLeadership();
       await ports.stopAccepting();
       await api.close();

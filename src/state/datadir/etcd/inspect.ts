@@ -24,7 +24,7 @@ export interface EtcdState {
   readonly storePath: string;
   /** The bbolt file's applied point. At index 0 it counts as empty, and `entries` has it all. */
   readonly point: AppliedPoint;
-  /** As of `point`. */
+  /** The membership as of `point`. */
   readonly membership: Membership;
   /** Announced by a Holdfast leader up to `point`; etcd does not store it. */
   readonly incarnation: string | undefined;
