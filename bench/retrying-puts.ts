@@ -5,7 +5,7 @@
  */
 import { Prng } from "#base";
 import { LatencyHistogram } from "./histogram.ts";
-import { type Caller, KV_PUT } from "./load/channel.ts";
+import { type CallHandler, KV_PUT } from "./load/channel.ts";
 import { Http2Channel } from "./load/http2-channel.ts";
 import { makeOperation } from "./load/operations.ts";
 
@@ -75,7 +75,7 @@ class Put {
   }
 }
 
-class Attempt implements Caller {
+class Attempt implements CallHandler {
   readonly #puts: RetryingPuts;
   readonly #put: Put;
 

@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect, op } from "#client";
 import { holdingTimers, openLog, systemClock, systemEntropy } from "#host";
 import { Flags } from "#cli";
-import { Agent } from "../src/programs/subnet/agent/agent.ts";
+import { SubnetAgent } from "../src/programs/subnet/agent/agent.ts";
 import { Problems } from "../src/programs/subnet/agent/problems.ts";
 import { AGENT_FLAGS, agentOptions } from "../src/programs/subnet/commands/daemon-flags.ts";
 import { DEFAULT_PREFIX, EtcdStore, readNetwork } from "#subnet-store";
@@ -43,7 +43,7 @@ async function stampede(): Promise<void> {
     const kernel = new SimulatedKernel(`192.168.0.${index + 1}`);
     const files = new Map<string, string>();
     const store = new EtcdStore(() => connect({ endpoints }), DEFAULT_PREFIX);
-    const ports: Parameters<typeof Agent.start>[0] = {
+    const ports: Parameters<typeof SubnetAgent.start>[0] = {
       clock: systemClock,
       timers: holdingTimers,
       entropy: systemEntropy,
@@ -64,7 +64,7 @@ async function stampede(): Promise<void> {
       },
     };
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const agent = await Agent.start(ports, new Problems(systemClock, log), options, {
+    const agent = await SubnetAgent.start(ports, new Problems(systemClock, log), options, {
       ready: resolve,
       failed: reject,
     });

@@ -1,7 +1,7 @@
 /** The load generator's gRPC interface. It uses callbacks on reusable objects, not promises. */
 
 /** Receives the responses of a call. It serves one call at a time, and is reused for the next. */
-export interface Caller {
+export interface CallHandler {
   /** When true, messages are counted instead of kept: `onMessage` gets an empty chunk. */
   readonly discards?: boolean;
   /** `bytes[lo, hi)` is one message, valid only during this call. */
@@ -17,8 +17,8 @@ export interface OpenStream {
 
 export interface Channel {
   /** `message` is copied before this returns. A new call may be started from `onEnd`. */
-  unary(path: string, message: Uint8Array, caller: Caller): void;
-  stream(path: string, caller: Caller): OpenStream;
+  unary(path: string, message: Uint8Array, caller: CallHandler): void;
+  stream(path: string, caller: CallHandler): OpenStream;
   /** Closes the connection at once; calls in flight fail with UNAVAILABLE. */
   close(): void;
   /** Total bytes received, including HTTP/2 framing. */

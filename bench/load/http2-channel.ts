@@ -12,7 +12,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "#http2";
-import type { Caller, Channel, OpenStream } from "./channel.ts";
+import type { CallHandler, Channel, OpenStream } from "./channel.ts";
 import { clientTlsFiles, dial } from "./dial.ts";
 
 const PREFIX_BYTES = 5;
@@ -53,7 +53,7 @@ function releaseBuffer(buffer: Buffer): void {
 
 /** A call in flight, with the part of its current message that has arrived. */
 class Call implements OpenStream {
-  readonly caller: Caller;
+  readonly caller: CallHandler;
   readonly #channel: Http2Channel;
   stream: Stream<Call> | undefined = undefined;
   /** The length prefix and body of a message that spans several chunks. */
@@ -62,7 +62,7 @@ class Call implements OpenStream {
   /** Bytes still to skip of a discarded message, or -1. */
   discardLeft = -1;
 
-  constructor(caller: Caller, channel: Http2Channel) {
+  constructor(caller: CallHandler, channel: Http2Channel) {
     this.caller = caller;
     this.#channel = channel;
   }
@@ -117,12 +117,12 @@ export class Http2Channel implements Channel, Http2Events<Call> {
     });
   }
 
-  unary(path: string, message: Uint8Array, caller: Caller): void {
+  unary(path: string, message: Uint8Array, caller: CallHandler): void {
     const stream = this.#open(path, caller);
     if (stream !== undefined) this.sendMessage(stream, message, true);
   }
 
-  stream(path: string, caller: Caller): OpenStream {
+  stream(path: string, caller: CallHandler): OpenStream {
     const stream = this.#open(path, caller);
     if (stream?.context === undefined) throw new Error(`${path}: the connection takes no stream`);
     return stream.context;
@@ -139,7 +139,7 @@ export class Http2Channel implements Channel, Http2Events<Call> {
     this.#http2.connectionLost();
   }
 
-  #open(path: string, caller: Caller): Stream<Call> | undefined {
+  #open(path: string, caller: CallHandler): Stream<Call> | undefined {
     if (!this.#http2.canOpenStream) {
       caller.onEnd(UNAVAILABLE, `the connection takes no stream: ${this.#closeReason}`);
       return undefined;

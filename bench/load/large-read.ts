@@ -1,7 +1,7 @@
 /** Repeatedly reads the whole store in a single Range, and discards the responses. */
 import { emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
 import type { Figures } from "../cases.ts";
-import { type Caller, KV_RANGE } from "./channel.ts";
+import { type CallHandler, KV_RANGE } from "./channel.ts";
 import { Http2Channel } from "./http2-channel.ts";
 import type { LargeReadJob } from "./jobs.ts";
 import { orderedKey } from "./keys.ts";
@@ -24,7 +24,7 @@ export async function runLargeRead(job: LargeReadJob): Promise<Figures> {
     while (performance.now() - startedMs < job.seconds * 1000) {
       const before = channel.receivedBytes;
       await new Promise<void>((resolve, reject) => {
-        const caller: Caller = {
+        const caller: CallHandler = {
           discards: true,
           onMessage() {},
           onEnd: (code, text) => {

@@ -2,7 +2,7 @@
 import { ByteWriter, Prng } from "#base";
 import { emptyPutRequest, encodeTxnRequest, type PutRequest, type TxnRequest } from "#wire";
 import type { Figures } from "../cases.ts";
-import { type Caller, type Channel, KV_TXN } from "./channel.ts";
+import { type CallHandler, type Channel, KV_TXN } from "./channel.ts";
 import { Http2Channel } from "./http2-channel.ts";
 import type { PreloadJob } from "./jobs.ts";
 import { orderedKey, scatteredKey } from "./keys.ts";
@@ -48,7 +48,7 @@ class Load {
   /** Sends one transaction after the other on `channel` until no key is left. */
   run(channel: Channel): Promise<void> {
     return new Promise((resolve, reject) => {
-      const caller: Caller = {
+      const caller: CallHandler = {
         onMessage() {},
         onEnd: (code, text) => {
           if (code !== 0) reject(new Error(`loading keys: status ${code}: ${text}`));

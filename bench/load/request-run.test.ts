@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Caller } from "./channel.ts";
+import type { CallHandler } from "./channel.ts";
 import { RequestRun, type RunOptions } from "./request-run.ts";
 
 const GOOD = Buffer.from([1]);
 
 /** Responds to each request in the next event-loop iteration. */
-function respondSoon(_client: number, caller: Caller): void {
+function respondSoon(_client: number, caller: CallHandler): void {
   setImmediate(() => {
     caller.onMessage(GOOD, 0, 1);
     caller.onEnd(0, "");

@@ -9,7 +9,7 @@
 import { LatencyHistogram } from "../histogram.ts";
 import { readStolenMs, sumCpuMicros } from "../process-stats.ts";
 import type { Figures, RequestCounts } from "../cases.ts";
-import type { Caller } from "./channel.ts";
+import type { CallHandler } from "./channel.ts";
 
 /** How often due requests are sent in fixed-rate mode. */
 const RATE_TICK_MS = 1;
@@ -22,7 +22,7 @@ const DRAIN_MS = 10_000;
 export interface RunOptions {
   readonly clients: number;
   /** Sends a client's next request. The response arrives through `onMessage` and `onEnd`. */
-  readonly send: (client: number, caller: Caller) => void;
+  readonly send: (client: number, caller: CallHandler) => void;
   readonly accepts: (client: number, bytes: Buffer, lo: number, hi: number) => boolean;
   /** On a stream, a request completes with its response message; otherwise, with the status. */
   readonly isStream: boolean;
@@ -35,7 +35,7 @@ export interface RunOptions {
   readonly serverPids: readonly number[];
 }
 
-class Client implements Caller {
+class Client implements CallHandler {
   readonly index: number;
   startedMs = 0;
   #isGood = false;

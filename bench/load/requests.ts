@@ -8,7 +8,13 @@ import {
   marshal,
 } from "#wire";
 import type { Figures } from "../cases.ts";
-import { type Caller, callOnce, type Channel, LEASE_GRANT, LEASE_KEEP_ALIVE } from "./channel.ts";
+import {
+  type CallHandler,
+  callOnce,
+  type Channel,
+  LEASE_GRANT,
+  LEASE_KEEP_ALIVE,
+} from "./channel.ts";
 import type { OpenStream } from "./channel.ts";
 import { Http2Channel } from "./http2-channel.ts";
 import type { RequestsJob } from "./jobs.ts";
@@ -71,7 +77,7 @@ async function keepAlives(job: RequestsJob, channels: readonly Channel[]): Promi
   }
   const streams: OpenStream[] = [];
   return {
-    send(client: number, caller: Caller) {
+    send(client: number, caller: CallHandler) {
       const channel = channels[client % channels.length] as Channel;
       streams[client] ??= channel.stream(LEASE_KEEP_ALIVE, caller);
       (streams[client] as OpenStream).send(messages[client] as Buffer);

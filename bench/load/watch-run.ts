@@ -9,7 +9,7 @@ import { emptyPutRequest, encodePutRequest, encodeWatchRequest, marshal } from "
 import { type Figures, WATCH_VALUE_BYTES } from "../cases.ts";
 import { LatencyHistogram } from "../histogram.ts";
 import { sumCpuMicros } from "../process-stats.ts";
-import { type Caller, type Channel, KV_PUT, type OpenStream, WATCH } from "./channel.ts";
+import { type CallHandler, type Channel, KV_PUT, type OpenStream, WATCH } from "./channel.ts";
 import { Http2Channel } from "./http2-channel.ts";
 import type { WatchJob } from "./jobs.ts";
 import { ownCpuMicros } from "./request-run.ts";
@@ -83,7 +83,7 @@ class WatchRun {
       const message = "not all watchers were registered in time";
       setTimeout(() => reject(new Error(message)), SETUP_MS).unref();
     });
-    const caller: Caller = {
+    const caller: CallHandler = {
       onMessage: (bytes, lo, hi) => this.#received(bytes, lo, hi),
       onEnd: (code, text) => this.#fail(`a watch stream ended: ${code}: ${text}`),
     };
@@ -105,7 +105,7 @@ class WatchRun {
     return done;
   }
 
-  readonly #putCaller: Caller = {
+  readonly #putCaller: CallHandler = {
     onMessage() {},
     onEnd: (code, text) => {
       if (code !== 0) this.#fail(`a put failed: ${code}: ${text}`);

@@ -96,9 +96,9 @@ function assertAllPresent(message: ReflectMessage): void {
   }
 }
 
-type Verdict = { refused: true } | { refused: false; value: unknown };
+type DecodeResult = { refused: true } | { refused: false; value: unknown };
 
-function byHand(row: Row, bytes: Buffer): Verdict {
+function byHand(row: Row, bytes: Buffer): DecodeResult {
   try {
     return { refused: false, value: row.decode(bytes) };
   } catch (error) {
@@ -126,7 +126,7 @@ function hasFlatOperation(bytes: Buffer): boolean {
   return false;
 }
 
-function byReference(row: Row, bytes: Buffer): Verdict {
+function byReference(row: Row, bytes: Buffer): DecodeResult {
   if (row.name === RAFT_REQUEST && hasFlatOperation(bytes)) return { refused: true };
   try {
     return { refused: false, value: row.from(referenceDecode(row.schema, bytes, row.omits)) };

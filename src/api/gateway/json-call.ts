@@ -4,7 +4,13 @@
  * nor a body full of requests holds up the event loop or fills memory.
  */
 import { Code } from "#errors";
-import { type Caller, LocalCall, type LocalReceiver, type Method, type MethodStats } from "#grpc";
+import {
+  type CallOrigin,
+  LocalCall,
+  type LocalReceiver,
+  type Method,
+  type MethodStats,
+} from "#grpc";
 import type { Timers } from "#io";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
@@ -47,7 +53,7 @@ export class JsonCall implements LocalReceiver {
   #isOutputFull = false;
   #isPumping = false;
 
-  constructor(target: Target, caller: Caller, output: Output, timers: Timers) {
+  constructor(target: Target, caller: CallOrigin, output: Output, timers: Timers) {
     this.#target = target;
     this.#output = output;
     this.#timers = timers;

@@ -1,10 +1,10 @@
 /** The gRPC metadata that an HTTP request stands for. */
-import type { Caller } from "#grpc";
+import type { CallOrigin } from "#grpc";
 import type { HttpRequest } from "#io";
 
 const METADATA_PREFIX = "grpc-metadata-";
 
-export function metadataOf(request: HttpRequest): Caller["metadata"] {
+export function metadataOf(request: HttpRequest): CallOrigin["metadata"] {
   const { headers } = request;
   // Marks the call as the gateway's, which never gets the identity of a client certificate.
   const metadata = [{ name: "grpcgateway-accept", value: headers["accept"] ?? "*/*" }];

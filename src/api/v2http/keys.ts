@@ -10,7 +10,7 @@ import { type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { eventJson, failureResponse, listingJson, methodNotAllowed } from "./render.ts";
 import type { StoreStats } from "./stats.ts";
 import type { V2Options } from "./types.ts";
-import { type Watcher, WatchHub } from "./watch-hub.ts";
+import { type Watcher, V2WatchHub } from "./watch-hub.ts";
 import { WaitResponse } from "./wait-response.ts";
 import type { V2Writer } from "./writer.ts";
 
@@ -30,7 +30,7 @@ export class KeysApi {
   readonly #clusterId: string;
   readonly #timer: Timer;
   #store: V2Reader;
-  #hub: WatchHub;
+  #hub: V2WatchHub;
   #authRevision: number;
   #isClosed = false;
 
@@ -182,9 +182,9 @@ export class KeysApi {
     this.#hub = this.#subscribe();
   }
 
-  #subscribe(): WatchHub {
+  #subscribe(): V2WatchHub {
     const { clock, member } = this.#options;
-    const hub = new WatchHub(this.#store.index);
+    const hub = new V2WatchHub(this.#store.index);
     this.#store.onEvent = (event, descendants) => {
       if (event.action === "expire") this.#stats.expired += 1;
       if (member.isQuarantined) hub.end();

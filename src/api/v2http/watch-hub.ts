@@ -27,7 +27,7 @@ export interface Watcher {
   end(): void;
 }
 
-export class WatchHub {
+export class V2WatchHub {
   /** Oldest first, without gaps. */
   readonly #history: TimedEvent[] = [];
   #historyBytes = 0;

@@ -26,7 +26,7 @@ import { METHODS } from "./methods.ts";
 import { Session, type SessionOptions } from "./session.ts";
 import type { Bytes, CallOptions, Duplex } from "./types.ts";
 import { Subscription, type Watch, type WatchOptions } from "./watch.ts";
-import { type WatchGroup, WatchHub } from "./watch-hub.ts";
+import { type WatchGroup, ClientWatchHub } from "./watch-hub.ts";
 
 export interface ClientOptions {
   /**
@@ -97,7 +97,7 @@ export class Client {
   readonly maintenance: Maintenance;
   readonly #core: Core;
   readonly #namespace: Key;
-  readonly #hubs = new Map<string, WatchHub>();
+  readonly #hubs = new Map<string, ClientWatchHub>();
   readonly #guards = new Set<Guard>();
   readonly #bootClock: Clock;
 
@@ -177,11 +177,11 @@ export class Client {
     for (const hub of this.#hubs.values()) hub.requestProgress();
   }
 
-  #hubOf(group: WatchGroup): WatchHub {
+  #hubOf(group: WatchGroup): ClientWatchHub {
     const name = `${group.requireLeader} ${group.endpoint ?? ""}`;
     let hub = this.#hubs.get(name);
     if (hub === undefined) {
-      const made = new WatchHub(this.#core, group);
+      const made = new ClientWatchHub(this.#core, group);
       this.#core.onClose(() => made.close());
       this.#hubs.set(name, made);
       hub = made;

@@ -29,7 +29,7 @@ async function streamOf(world: World, streams: number, creates = 1): Promise<Wat
   return stream;
 }
 
-test("WatchHub: resumes at the next revision on another endpoint, without duplicates", async () => {
+test("ClientWatchHub: resumes at the next revision on another endpoint, without duplicates", async () => {
   const world = new World(2);
   const { batches } = read(world.client.watch("k"));
   const first = await streamOf(world, 1);
@@ -49,7 +49,7 @@ test("WatchHub: resumes at the next revision on another endpoint, without duplic
   world.client.close();
 });
 
-test("WatchHub: a watch with no events yet resumes after its creation revision", async () => {
+test("ClientWatchHub: a watch with no events yet resumes after its creation revision", async () => {
   const world = new World(1);
   const watch = world.client.watch("k");
   read(watch);
@@ -63,7 +63,7 @@ test("WatchHub: a watch with no events yet resumes after its creation revision",
   world.client.close();
 });
 
-test("WatchHub: per-watch progress advances nextRevision; delivery is opt-in", async () => {
+test("ClientWatchHub: per-watch progress advances nextRevision; delivery is opt-in", async () => {
   const world = new World(1);
   const quiet = world.client.watch("k");
   const told = world.client.watch("k", { progressNotify: true });
@@ -88,7 +88,7 @@ test("WatchHub: per-watch progress advances nextRevision; delivery is opt-in", a
   world.client.close();
 });
 
-test("WatchHub: no event is lost if a progress response overtakes pending events", async () => {
+test("ClientWatchHub: no event is lost if a progress response overtakes pending events", async () => {
   // Regression: etcd 3.4.23 responds to a progress request at once. The watch advanced to that
   // revision, dropped the pending events as duplicates, and would have resumed after them.
   const world = new World(1);
@@ -116,7 +116,7 @@ test("WatchHub: no event is lost if a progress response overtakes pending events
   world.client.close();
 });
 
-test("WatchHub: joins fragments, and requests a partial response again on reconnect", async () => {
+test("ClientWatchHub: joins fragments, and requests a partial response again on reconnect", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k", { startRevision: 5 }));
   const first = await streamOf(world, 1);
@@ -139,7 +139,7 @@ test("WatchHub: joins fragments, and requests a partial response again on reconn
   world.client.close();
 });
 
-test("WatchHub: delivers complete revisions early when too many fragments are buffered", async () => {
+test("ClientWatchHub: delivers complete revisions early when too many fragments are buffered", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k", { startRevision: 1 }));
   const stream = await streamOf(world, 1);
@@ -157,7 +157,7 @@ test("WatchHub: delivers complete revisions early when too many fragments are bu
   world.client.close();
 });
 
-test("WatchHub: a slow reader's watch is paused and later resumes without a gap", async () => {
+test("ClientWatchHub: a slow reader's watch is paused and later resumes without a gap", async () => {
   const world = new World(1);
   const slow = world.client.watch("k", { startRevision: 1 });
   const quick = read(world.client.watch("k", { startRevision: 1 }));
@@ -190,7 +190,7 @@ test("WatchHub: a slow reader's watch is paused and later resumes without a gap"
   world.client.close();
 });
 
-test("WatchHub: CompactedError gives the compact revision (WA-06)", async () => {
+test("ClientWatchHub: CompactedError gives the compact revision (WA-06)", async () => {
   const world = new World(1);
   const { end } = read(world.client.watch("k", { startRevision: 3 }));
   const stream = await streamOf(world, 1);
@@ -203,7 +203,7 @@ test("WatchHub: CompactedError gives the compact revision (WA-06)", async () => 
   world.client.close();
 });
 
-test("WatchHub: a cancel reason becomes the watch's error (WA-03, WA-07)", async () => {
+test("ClientWatchHub: a cancel reason becomes the watch's error (WA-03, WA-07)", async () => {
   const world = new World(1);
   const [one, two, three] = ["a", "b", "c"].map((key) => read(world.client.watch(key)));
   const stream = await streamOf(world, 1, 3);
@@ -226,7 +226,7 @@ test("WatchHub: a cancel reason becomes the watch's error (WA-03, WA-07)", async
   world.client.close();
 });
 
-test("WatchHub: a watch fails if its token is still rejected after two new logins", async () => {
+test("ClientWatchHub: a watch fails if its token is still rejected after two new logins", async () => {
   // Regression: each rejection reset the login count, so it logged in forever.
   const world = new World(1, { user: { name: "root", password: "secret" } });
   const server = world.server(0);
@@ -243,7 +243,7 @@ test("WatchHub: a watch fails if its token is still rejected after two new login
   world.client.close();
 });
 
-test("WatchHub: recreates a watch that the server cancels without a reason", async () => {
+test("ClientWatchHub: recreates a watch that the server cancels without a reason", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k"));
   const stream = await streamOf(world, 1);
@@ -257,7 +257,7 @@ test("WatchHub: recreates a watch that the server cancels without a reason", asy
   world.client.close();
 });
 
-test("WatchHub: a permanent stream error fails all watches on the stream", async () => {
+test("ClientWatchHub: a permanent stream error fails all watches on the stream", async () => {
   const world = new World(1);
   const { end } = read(world.client.watch("k"));
   const stream = await streamOf(world, 1);
@@ -266,7 +266,7 @@ test("WatchHub: a permanent stream error fails all watches on the stream", async
   world.client.close();
 });
 
-test("WatchHub: leaving the loop cancels a watch, and the last one closes the stream", async () => {
+test("ClientWatchHub: leaving the loop cancels a watch, and the last one closes the stream", async () => {
   const world = new World(1);
   const one = world.client.watch("k");
   const two = world.client.watch("k");
@@ -289,7 +289,7 @@ test("WatchHub: leaving the loop cancels a watch, and the last one closes the st
   world.client.close();
 });
 
-test("WatchHub: a watch cancelled during creation is then cancelled on the server", async () => {
+test("ClientWatchHub: a watch cancelled during creation is then cancelled on the server", async () => {
   const world = new World(1);
   const early = world.client.watch("k");
   const { batches } = read(world.client.watch("k"));
@@ -305,7 +305,7 @@ test("WatchHub: a watch cancelled during creation is then cancelled on the serve
   world.client.close();
 });
 
-test("WatchHub: a paused watch resumes on a new stream only after its queue is read", async () => {
+test("ClientWatchHub: a paused watch resumes on a new stream only after its queue is read", async () => {
   const world = new World(1);
   const slow = world.client.watch("k", { startRevision: 1 });
   read(world.client.watch("other"));
@@ -328,7 +328,7 @@ test("WatchHub: a paused watch resumes on a new stream only after its queue is r
   world.client.close();
 });
 
-test("WatchHub: aborting the signal or closing the client rejects the reader", async () => {
+test("ClientWatchHub: aborting the signal or closing the client rejects the reader", async () => {
   const world = new World(1);
   const control = new AbortController();
   const aborted = read(world.client.watch("k", { signal: control.signal }));
@@ -343,7 +343,7 @@ test("WatchHub: aborting the signal or closing the client rejects the reader", a
   assert.match(String(await world.end(read(world.client.watch("k")).end)), /closing/);
 });
 
-test("WatchHub: requires a leader by default (FR-21)", async () => {
+test("ClientWatchHub: requires a leader by default (FR-21)", async () => {
   const world = new World(1);
   read(world.client.watch("k"));
   read(world.client.watch("k", { requireLeader: false }));
@@ -352,7 +352,7 @@ test("WatchHub: requires a leader by default (FR-21)", async () => {
   world.client.close();
 });
 
-test("WatchHub: reopens the stream after a malformed event", async () => {
+test("ClientWatchHub: reopens the stream after a malformed event", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k", { startRevision: 1 }));
   const first = await streamOf(world, 1);

@@ -35,7 +35,7 @@ interface Creation {
   readonly subscription: Subscription;
 }
 
-export class WatchHub implements WatchHost {
+export class ClientWatchHub implements WatchHost {
   readonly #core: Core;
   readonly #group: WatchGroup;
   readonly #subscriptions = new Set<Subscription>();

@@ -23,7 +23,12 @@ import { finishRecovery, recover } from "./recover.ts";
 import { quote, rejoinText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
 import { inspectSurvivor, type Place, readSurvivor, type Survivor, takeLock } from "./survivor.ts";
-import { type IntactSurvivor, isIntact, assessSurvivors, type Verdict } from "./verdict.ts";
+import {
+  type IntactSurvivor,
+  isIntact,
+  assessSurvivors,
+  type RecoveryAssessment,
+} from "./verdict.ts";
 import { AGENT_DATA_DIRECTORY } from "./agent-socket.ts";
 import { recoverThroughAgent } from "./with-agent.ts";
 
@@ -245,7 +250,11 @@ function isRecovered(survivor: Survivor): survivor is IntactSurvivor {
   return survivor.log.lastIndex === survivor.store.applied.index;
 }
 
-function refuse(survivors: readonly Survivor[], verdict: Verdict, io: DisasterIo): number {
+function refuse(
+  survivors: readonly Survivor[],
+  verdict: RecoveryAssessment,
+  io: DisasterIo,
+): number {
   for (const survivor of survivors) io.stdout(`${survivorText(survivor)}\n`);
   io.stdout(verdictText(verdict));
   return Exit.REFUSED;

@@ -2,7 +2,7 @@
 import { quorumSize } from "#base";
 import { formatId } from "#datadir";
 import type { Survivor } from "./survivor.ts";
-import { type IntactSurvivor, isIntact, nameOf, type Verdict } from "./verdict.ts";
+import { type IntactSurvivor, isIntact, nameOf, type RecoveryAssessment } from "./verdict.ts";
 
 export function survivorText(survivor: Survivor): string {
   const { directory, walDirectory, log, store, members, faults } = survivor;
@@ -51,7 +51,7 @@ export function timeText(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-export function verdictText({ chosen, refusals, warnings, missing }: Verdict): string {
+export function verdictText({ chosen, refusals, warnings, missing }: RecoveryAssessment): string {
   const lines: string[] = [];
   if (chosen !== undefined && missing !== undefined) {
     const { log } = chosen;
@@ -74,8 +74,8 @@ function missingLines({
   chosen,
   missing,
 }: {
-  chosen: NonNullable<Verdict["chosen"]>;
-  missing: NonNullable<Verdict["missing"]>;
+  chosen: NonNullable<RecoveryAssessment["chosen"]>;
+  missing: NonNullable<RecoveryAssessment["missing"]>;
 }): string[] {
   const { log } = chosen;
   const lost = missing.lost.length === 0 ? "none" : missing.lost.join(", ");

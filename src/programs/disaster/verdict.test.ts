@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { MemberRecord } from "#apply";
 import { verdictText } from "./report.ts";
 import type { Survivor } from "./survivor.ts";
-import { assessSurvivors, type Missing, type Verdict } from "./verdict.ts";
+import { assessSurvivors, type Missing, type RecoveryAssessment } from "./verdict.ts";
 
 interface Given {
   readonly id: bigint;
@@ -67,7 +67,7 @@ function missingOf(...given: Given[]): Missing {
   return missing;
 }
 
-function directoryOf({ chosen }: Verdict): string | undefined {
+function directoryOf({ chosen }: RecoveryAssessment): string | undefined {
   return chosen?.directory;
 }
 

@@ -18,7 +18,7 @@ export interface IntactSurvivor extends Survivor {
   readonly store: StoreFacts;
 }
 
-export interface Verdict {
+export interface RecoveryAssessment {
   /** The most advanced intact survivor, preferring those not marked as corrupt; or undefined. */
   readonly chosen: IntactSurvivor | undefined;
   /** Why recovery from these directories is refused. Each message says what to do. */
@@ -65,7 +65,7 @@ function noneText(survivors: readonly Survivor[]): string {
 export function assessSurvivors(
   survivors: readonly Survivor[],
   disagreement: HashDisagreement | undefined,
-): Verdict {
+): RecoveryAssessment {
   const intact = survivors.filter(isIntact);
   const refusals = [...refuseMixedDirectories(survivors), ...refuseDisagreement(disagreement)];
   const divergent = divergentIn(intact);

@@ -10,7 +10,7 @@ import {
   type MonitorOptions,
   type Permit,
   sameValues,
-  type Verdict,
+  type GuardDecision,
 } from "#client/guard";
 import type { SignalEffect } from "./signal-rules.ts";
 
@@ -187,7 +187,7 @@ export class Supervisor {
   }
 
   /** A guard that was frozen or suspended must not blame the cluster for its stale data. */
-  #verdict(nowMs: number): Verdict | typeof STALLED {
+  #verdict(nowMs: number): GuardDecision | typeof STALLED {
     const verdict = this.monitor.verdict();
     const wasPaused = nowMs - this.#updatedAtMs > this.#options.maxStaleMs / 2;
     return wasPaused && !verdict.isPermitted && verdict.reason === "unreachable"
@@ -212,7 +212,7 @@ export class Supervisor {
     if (!this.#isDone) this.#events.fresh(ageMs, status);
   }
 
-  #whileIdle(verdict: Verdict, nowMs: number): void {
+  #whileIdle(verdict: GuardDecision, nowMs: number): void {
     if (verdict.isPermitted) {
       if (nowMs >= this.#notBeforeMs) this.#start(verdict, nowMs);
       return;
@@ -253,7 +253,7 @@ export class Supervisor {
     this.#runner.start(permit);
   }
 
-  #whileRunning(run: Run, verdict: Verdict | typeof STALLED): void {
+  #whileRunning(run: Run, verdict: GuardDecision | typeof STALLED): void {
     if (!verdict.isPermitted) return this.#stop(run, verdict);
     if (verdict.token !== run.permit.token) {
       return this.#stop(run, { reason: "lock-lost", detail: "the lock was lost" });

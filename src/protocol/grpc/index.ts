@@ -1,5 +1,5 @@
 export { GRPC_LIMITS_DEFAULT } from "./limits.ts";
-export { type Caller, LocalCall, type LocalReceiver, wholeMessages } from "./local-call.ts";
+export { type CallOrigin, LocalCall, type LocalReceiver, wholeMessages } from "./local-call.ts";
 export { INCARNATION_FIELD } from "./metadata.ts";
 export { MethodStats, ServerStats } from "./method-stats.ts";
 export { GrpcServer } from "./server.ts";

@@ -9,7 +9,7 @@ import type { MethodStats } from "./method-stats.ts";
 import type { Method, ServerStream } from "./types.ts";
 
 /** On whose behalf a local call is made. */
-export interface Caller {
+export interface CallOrigin {
   readonly peer: PeerInfo;
   /** Lower-case names. */
   readonly metadata: readonly { readonly name: string; readonly value: string }[];
@@ -43,7 +43,7 @@ export class LocalCall implements ServerStream {
   onDrain: (() => void) | undefined = undefined;
 
   readonly #method: Method;
-  readonly #metadata: Caller["metadata"];
+  readonly #metadata: CallOrigin["metadata"];
   readonly #receiver: LocalReceiver;
   readonly #stats: MethodStats | undefined;
   #releases: (() => void)[] = [];
@@ -52,7 +52,7 @@ export class LocalCall implements ServerStream {
 
   constructor(
     target: { readonly path: string; readonly method: Method; readonly stats?: MethodStats },
-    caller: Caller,
+    caller: CallOrigin,
     receiver: LocalReceiver,
   ) {
     this.path = target.path;
@@ -107,7 +107,7 @@ export class LocalCall implements ServerStream {
     return text === undefined ? undefined : decodeBinary(text);
   }
 
-  metadataAll(): Caller["metadata"] {
+  metadataAll(): CallOrigin["metadata"] {
     return this.#metadata;
   }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { Prng } from "#base";
 import type { Clock, Logger, Timers } from "#io";
-import { Agent, type AgentOptions } from "../../../src/programs/subnet/agent/agent.ts";
+import { SubnetAgent, type SubnetAgentOptions } from "../../../src/programs/subnet/agent/agent.ts";
 import type { Datagrams, Ports } from "../../../src/programs/subnet/agent/ports.ts";
 import { Problems } from "../../../src/programs/subnet/agent/problems.ts";
 import { type Cidr, type Lease, parseSubnetFile, Table } from "#subnet-store";
@@ -74,7 +74,7 @@ export class SimulatedHost {
     return this.#world.leases.find(({ publicIp }) => publicIp === this.address);
   }
 
-  start(options: Partial<AgentOptions> = {}): this {
+  start(options: Partial<SubnetAgentOptions> = {}): this {
     this.kill();
     const { time, random, graceSeconds } = this.#world;
     const process: Process = {
@@ -94,7 +94,7 @@ export class SimulatedHost {
       this.failure = error;
       process.isAlive = false;
     };
-    const all: AgentOptions = {
+    const all: SubnetAgentOptions = {
       prefix: "/coreos.com/network/",
       stateFile: STATE_FILE,
       subnetFile: SUBNET_FILE,
@@ -113,7 +113,7 @@ export class SimulatedHost {
       },
       ...options,
     };
-    Agent.start(ports, this.problems, all, { ready: () => undefined, failed }).catch(failed);
+    SubnetAgent.start(ports, this.problems, all, { ready: () => undefined, failed }).catch(failed);
     return this;
   }
 

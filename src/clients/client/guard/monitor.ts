@@ -29,7 +29,7 @@ import {
   type GuardRuntime,
   type GuardValues,
   type MonitorOptions,
-  type Verdict,
+  type GuardDecision,
 } from "./types.ts";
 
 const RETRY_MS_MAX = 250;
@@ -100,7 +100,7 @@ export class GuardMonitor {
     return Math.min(this.confirmedAtMs + this.#options.maxStaleMs, leaseEndMs);
   }
 
-  verdict(): Verdict {
+  verdict(): GuardDecision {
     const nowMs = this.#runtime.clock.monotonicMs();
     const snapshot = this.#freshness.latest;
     const expiresAtMs = this.#expiresAtMs;

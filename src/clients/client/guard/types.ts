@@ -89,7 +89,7 @@ export interface Denial {
   readonly detail: string;
 }
 
-export type Verdict = Permit | Denial;
+export type GuardDecision = Permit | Denial;
 
 export function deny(reason: GuardReason, detail: string): Denial {
   return { isPermitted: false, reason, detail };

@@ -70,7 +70,7 @@ export interface RunningMember {
 }
 
 /** What an agent gives the member that it runs. The agent holds the directories' locks. */
-export interface Supervisor extends ApiExtension {
+export interface SupervisingAgent extends ApiExtension {
   readonly peerPorts: PeerPorts;
   /** Takes the place of the bootstrap flags. */
   readonly startMode: () => Promise<StartMode>;
@@ -85,7 +85,7 @@ type StartedMember = RunningMember & { readonly member: RaftMember };
 export async function startOnce(
   config: ServerConfig,
   logger: Logger,
-  supervisor?: Supervisor,
+  supervisor?: SupervisingAgent,
 ): Promise<StartedMember> {
   const undo: (() => Promise<void>)[] = [];
   try {
@@ -101,7 +101,7 @@ async function start(
   given: ServerConfig,
   logger: Logger,
   undo: (() => Promise<void>)[],
-  supervisor: Supervisor | undefined,
+  supervisor: SupervisingAgent | undefined,
 ): Promise<StartedMember> {
   const auth = await openAuthSettings(given, logger);
   const lock = await prepareDirectories(given, logger, undo, supervisor);
@@ -174,7 +174,7 @@ async function prepareDirectories(
   config: ServerConfig,
   logger: Logger,
   undo: (() => Promise<void>)[],
-  supervisor: Supervisor | undefined,
+  supervisor: SupervisingAgent | undefined,
 ): Promise<DirectoryLock | undefined> {
   const isFresh = !isBootstrapped(config.dataDirectory);
   if (isFresh) {

@@ -27,7 +27,7 @@ import { StoreAddresses } from "./store-addresses.ts";
 
 const KERNEL_TICK_MS = 500;
 
-export interface AgentOptions extends HostOptions {
+export interface SubnetAgentOptions extends HostOptions {
   readonly prefix: string;
   /** Undefined in the standalone watchdog, which remembers only while it runs. */
   readonly stateFile: string | undefined;
@@ -35,7 +35,7 @@ export interface AgentOptions extends HostOptions {
   readonly renewMs: number;
 }
 
-export interface AgentEvents {
+export interface SubnetAgentEvents {
   /** Called once, when containers can first be started. */
   ready(): void;
   /** The agent cannot go on. */
@@ -45,14 +45,14 @@ export interface AgentEvents {
 interface Parts {
   readonly ports: Ports;
   readonly problems: Problems;
-  readonly options: AgentOptions;
-  readonly events: AgentEvents;
+  readonly options: SubnetAgentOptions;
+  readonly events: SubnetAgentEvents;
   readonly host: Host;
   readonly stateFile: StateFile | undefined;
   readonly fromSubnetFile: Subnets | undefined;
 }
 
-export class Agent {
+export class SubnetAgent {
   readonly #parts: Parts;
   readonly #registry: Registry;
   readonly #holder: LeaseHolder;
@@ -108,9 +108,9 @@ export class Agent {
   static async start(
     ports: Ports,
     problems: Problems,
-    options: AgentOptions,
-    events: AgentEvents,
-  ): Promise<Agent> {
+    options: SubnetAgentOptions,
+    events: SubnetAgentEvents,
+  ): Promise<SubnetAgent> {
     const stateFile =
       options.stateFile === undefined
         ? undefined
@@ -122,7 +122,7 @@ export class Agent {
     if (parsed instanceof FormatError)
       ports.log.warn(`ignoring ${options.subnetFile}: ${parsed.message}`);
     const fromSubnetFile = parsed instanceof FormatError ? undefined : parsed;
-    const agent = new Agent(
+    const agent = new SubnetAgent(
       { ports, problems, options, events, host, stateFile, fromSubnetFile },
       state,
     );

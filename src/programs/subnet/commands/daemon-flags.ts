@@ -12,7 +12,7 @@ import {
   textFlag,
   variableOf,
 } from "#cli";
-import type { AgentOptions } from "../agent/agent.ts";
+import type { SubnetAgentOptions } from "../agent/agent.ts";
 import { type Family, namespaceOf, parseAddress, parseHostAddress } from "#subnet-store";
 import type { UnderlayOptions } from "../kernel/underlay.ts";
 import { STORE_FLAGS } from "./store-flags.ts";
@@ -146,7 +146,7 @@ function underlayOf(flags: Flags): UnderlayOptions {
   };
 }
 
-export function watchdogOptions(flags: Flags): AgentOptions {
+export function watchdogOptions(flags: Flags): SubnetAgentOptions {
   const graceMs = flags.durationMs("grace-period");
   if (graceMs < 0) throw new FlagError("--grace-period must not be negative");
   return {
@@ -167,7 +167,7 @@ export function hasWatchdog(flags: Flags): boolean {
   return flags.on("watchdog") || flags.on("watchdog-exit");
 }
 
-export function agentOptions(flags: Flags): AgentOptions {
+export function agentOptions(flags: Flags): SubnetAgentOptions {
   const margin = countIn(flags, "subnet-lease-renew-margin", 1, LEASE_MINUTES - 1);
   const firewallMs = countIn(flags, "iptables-resync", 1, 86_400) * 1000;
   const random = flags.on("ip-masq-fully-random-disable") ? "plain" : "random-fully";

@@ -3,7 +3,7 @@ import { mkdir } from "node:fs/promises";
 import { errorText } from "#base";
 import { CliError, type Flags } from "#cli";
 import { holdingTimers, IS_LINUX, lockDirectory, openLog, systemClock, systemEntropy } from "#host";
-import { Agent, type AgentEvents, type AgentOptions } from "../agent/agent.ts";
+import { SubnetAgent, type SubnetAgentEvents, type SubnetAgentOptions } from "../agent/agent.ts";
 import { HostCheck } from "../agent/host-check.ts";
 import { Loop } from "../agent/loop.ts";
 import type { HostPorts } from "../agent/ports.ts";
@@ -44,7 +44,7 @@ interface Daemon {
   start(
     ports: HostPorts,
     problems: Problems,
-    events: AgentEvents,
+    events: SubnetAgentEvents,
     stack: AsyncDisposableStack,
   ): Promise<Worker>;
 }
@@ -98,12 +98,12 @@ async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promi
   }
 }
 
-function starterOf(flags: Flags, options: AgentOptions): Daemon["start"] {
+function starterOf(flags: Flags, options: SubnetAgentOptions): Daemon["start"] {
   const store = openStore(flags);
   return async (ports, problems, events, stack) => {
     const datagrams = systemDatagrams(ports.log, ports.timers);
     const resolver = systemResolver(flags.list("etcd-endpoints"));
-    const agent = await Agent.start(
+    const agent = await SubnetAgent.start(
       { ...ports, store, datagrams, resolver },
       problems,
       options,
@@ -160,7 +160,7 @@ export const agentCommand: SubnetCommand = {
 };
 
 /** Without a store, only subnet.env is compared with the containers. */
-function localStarterOf(options: AgentOptions): Daemon["start"] {
+function localStarterOf(options: SubnetAgentOptions): Daemon["start"] {
   return async ({ files, kernel, timers }, problems, events, stack) => {
     const check = new HostCheck(files, problems, options);
     const step = async (): Promise<number> => {

@@ -8,7 +8,7 @@ import { containerMtu, type Local, probeAddress, VXLAN_DEFAULT_PORT } from "../k
 import { Echo, ECHO_BYTES_MIN } from "./echo.ts";
 import { ReportBoard } from "./report-board.ts";
 import { Senders } from "./senders.ts";
-import { judge, type Outcome, type ProbeReport, type Verdict } from "./verdict.ts";
+import { assessProbes, type Outcome, type ProbeReport, type ProbeAssessment } from "./verdict.ts";
 
 const ROUND_MS = 3_000;
 /** Other hosts probe this one as soon as it has a lease, so it starts to listen soon. */
@@ -80,7 +80,7 @@ export class Prober {
       const lease = peers.get(peer);
       return lease && local && this.#senders.hears(local.config, lease);
     });
-    const verdict = judge(self, outcomes, heard, this.#board.read());
+    const verdict = assessProbes(self, outcomes, heard, this.#board.read());
     this.#record(self, outcomes, { requesters, heard }, verdict);
     this.#raise(local, peers, outcomes, verdict);
     return local === undefined ? STARTING_MS : ROUND_MS;
@@ -168,7 +168,7 @@ export class Prober {
     self: string,
     outcomes: ReadonlyMap<string, Outcome>,
     { requesters, heard }: Record<"requesters" | "heard", readonly string[]>,
-    { witnesses, isAtFault }: Verdict,
+    { witnesses, isAtFault }: ProbeAssessment,
   ): void {
     for (const [peer, outcome] of outcomes) {
       this.counts[outcome] += 1;
@@ -204,7 +204,7 @@ export class Prober {
     local: Local | undefined,
     peers: ReadonlyMap<string, Lease>,
     outcomes: ReadonlyMap<string, Outcome>,
-    { witnesses, isAtFault }: Verdict,
+    { witnesses, isAtFault }: ProbeAssessment,
   ): void {
     const name = (list: Iterable<string>): string =>
       summarize([...list].map((peer) => peers.get(peer)?.publicIp ?? peer).sort());

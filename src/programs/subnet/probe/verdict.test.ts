@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { judge, type Outcome, parseReport, type ProbeReport } from "./verdict.ts";
+import { assessProbes, type Outcome, parseReport, type ProbeReport } from "./verdict.ts";
 
 function isAtFault(
   outcomes: Record<string, Outcome>,
   reports: Record<string, ProbeReport>,
   heard: string[] = [],
 ): boolean {
-  return judge("a", new Map(Object.entries(outcomes)), heard, new Map(Object.entries(reports)))
-    .isAtFault;
+  return assessProbes(
+    "a",
+    new Map(Object.entries(outcomes)),
+    heard,
+    new Map(Object.entries(reports)),
+  ).isAtFault;
 }
 
 const failsToo = (...reaches: string[]): ProbeReport => ({

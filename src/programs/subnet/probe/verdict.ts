@@ -39,7 +39,7 @@ export function parseReport(text: string): ProbeReport | undefined {
   return report instanceof FormatError ? undefined : report;
 }
 
-export interface Verdict {
+export interface ProbeAssessment {
   /** The hosts that are known to run, and that this host cannot exchange packets with. */
   readonly witnesses: readonly string[];
   readonly isAtFault: boolean;
@@ -51,12 +51,12 @@ export interface Verdict {
  * exchanges packets with each of them in one direction, which two hosts with the same fault do not.
  * `heard` are the hosts whose probes arrive here.
  */
-export function judge(
+export function assessProbes(
   self: string,
   outcomes: ReadonlyMap<string, Outcome>,
   heard: readonly string[],
   reports: ReadonlyMap<string, ProbeReport>,
-): Verdict {
+): ProbeAssessment {
   if ([...outcomes.values()].includes("ok")) return { witnesses: [], isAtFault: false };
   const witnesses = [...outcomes]
     .filter(
