@@ -9,7 +9,7 @@ import type { Prng } from "#base";
 import { type Call, kv, type Problem } from "../model/history.ts";
 import type { Profile } from "../model/profiles.ts";
 import { Traffic } from "../model/traffic.ts";
-import { judge } from "../model/verdict.ts";
+import { checkRun } from "../model/checker.ts";
 import type { Cluster } from "./harness.ts";
 import { EtcdError } from "#errors";
 import { emptyRangeRequest } from "#wire";
@@ -100,7 +100,7 @@ export class ClusterTraffic {
     const compactedRevision = compacted;
     const stores = cluster.live.map(({ host, running }) => storeOf(host, running));
     const ending = { leasesLeft, leaseToleranceMs, compactedRevision, stores };
-    return judge({ ...record, calls }, ending);
+    return checkRun({ ...record, calls }, ending);
   }
 
   /** The puts of `untilEven`, as calls with an unknown outcome. */

@@ -34,7 +34,7 @@ interface Certificate {
   readonly chain?: readonly string[];
 }
 
-const AUTHORITIES: Readonly<Record<string, Certificate>> = {
+const CA_CERTIFICATES: Readonly<Record<string, Certificate>> = {
   root: { issuer: "root", extensions: CA },
   foreignRoot: { issuer: "foreignRoot", extensions: CA },
   issuing: { extensions: CA },
@@ -83,7 +83,7 @@ function issue(name: string, certificate: Certificate): void {
 }
 
 before(() => {
-  for (const [name, certificate] of Object.entries({ ...AUTHORITIES, ...CLIENTS })) {
+  for (const [name, certificate] of Object.entries({ ...CA_CERTIFICATES, ...CLIENTS })) {
     issue(name, certificate);
   }
   issue("server", { issuer: "issuing" });

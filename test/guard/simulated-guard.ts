@@ -1,6 +1,6 @@
 /** The shipped supervisor, stop timer and heartbeat writer on a simulated host. */
 import type { Permit } from "#client/guard";
-import { runBeater } from "../../src/programs/guard/beater.ts";
+import { writeHeartbeats } from "../../src/programs/guard/heartbeat-writer.ts";
 import { type Ladder, StopTimer } from "../../src/programs/guard/ladder.ts";
 import {
   type Outcome,
@@ -97,6 +97,6 @@ export function startBeater(host: SimulatedHost, name: string, periodMs: number)
   let chains = 0;
   const newChainId = (): string => `${name}-${(chains += 1)}`;
   const options = { registryPrefix: REGISTRY, periodMs, name, newChainId };
-  void runBeater(host, { ...options, log: (line) => log.push(line) }, abort.signal);
+  void writeHeartbeats(host, { ...options, log: (line) => log.push(line) }, abort.signal);
   return { log, stop: () => abort.abort() };
 }

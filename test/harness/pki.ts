@@ -16,7 +16,7 @@ export class Pki {
 
   constructor() {
     const files = ["-keyout", "ca.key", "-out", "ca.pem"];
-    this.#openssl("req", "-x509", ...KEY, "-days", "30", "-subj", "/CN=authority", ...files);
+    this.#openssl("req", "-x509", ...KEY, "-days", "30", "-subj", "/CN=test-ca", ...files);
   }
 
   get caFile(): string {

@@ -15,7 +15,7 @@ test("compaction checks: an old revision is served before the compaction and ref
   run.call({ kind: "compact", revision: 3 }).done(4);
   run.call(kv([range("a", "", 2)])).refused("required revision has been compacted");
   run.call(kv([range("a", "", 3)])).done(4);
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
 });
 
 test("compaction checks: a compacted revision is served, or a retained one is refused → reported", () => {

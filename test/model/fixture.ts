@@ -14,7 +14,7 @@ import type {
 import { kv, range, Recorder } from "./history.ts";
 import { deletedPair, Replay } from "./replay.ts";
 import type { StoreContent } from "./store-checks.ts";
-import { judge } from "./verdict.ts";
+import { checkRun } from "./checker.ts";
 
 export interface Open {
   /** Responds at this revision, with the given results or else the correct ones. */
@@ -118,15 +118,15 @@ export class RunOfHand {
     return { calls, watches, chronicle: this.chronicle, endRevision: this.replay.revision };
   }
 
-  judge(): Problem[] {
+  problems(): Problem[] {
     const { leasesLeft, stores } = this;
     const ending = { leasesLeft, leaseToleranceMs: 0, compactedRevision: 0, stores };
-    return judge(this.record, ending);
+    return checkRun(this.record, ending);
   }
 
   /** The names of the checks that failed. */
   get found(): string[] {
-    return [...new Set(this.judge().map(({ check }) => check))];
+    return [...new Set(this.problems().map(({ check }) => check))];
   }
 }
 

@@ -14,7 +14,7 @@ function story(lifetimeMs: number): RunOfHand {
 }
 
 test("lease checks: expiry after the TTL → accepted; before the TTL → reported", () => {
-  assert.deepEqual(story(3_000).judge(), []);
+  assert.deepEqual(story(3_000).problems(), []);
   assert.deepEqual(story(100).found, ["lease"]);
 });
 
@@ -25,7 +25,7 @@ test("lease checks: a lease ends early because it was revoked → accepted", () 
   run.show(watch, run.putNow("l/a", "1", "7"));
   run.call({ kind: "revoke", lease: "7" });
   run.show(watch, run.delete("l/a"));
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
 });
 
 test("lease checks: a renewal within the TTL says that the lease is gone → reported", () => {

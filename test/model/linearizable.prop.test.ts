@@ -71,7 +71,7 @@ test(`linearizability check: ${RUNS} random runs of a correct store → accepted
   let revisions = 0;
   for (let seed = 1; seed <= RUNS; seed += 1) {
     const run = runOf(seed);
-    assert.deepEqual(run.judge(), [], `seed ${seed}`);
+    assert.deepEqual(run.problems(), [], `seed ${seed}`);
     revisions += run.replay.revision;
   }
   assert.ok(revisions > RUNS * 10);
@@ -128,7 +128,7 @@ for (const [name, lie] of LIES) {
         if (response === undefined) continue;
         call.outcome = { kind: "ok", response };
         told += 1;
-        assert.notDeepEqual(run.judge(), [], `seed ${seed}, call ${call.id}`);
+        assert.notDeepEqual(run.problems(), [], `seed ${seed}, call ${call.id}`);
         break;
       }
     }

@@ -11,7 +11,7 @@ test("linearizability check: writes and reads in revision order → accepted", (
   run.readNow("a");
   run.putNow("a", "2");
   run.readNow("a");
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
 });
 
 test("linearizability check: a read returns a value that was overwritten before the call → reported", () => {
@@ -19,7 +19,7 @@ test("linearizability check: a read returns a value that was overwritten before 
   run.putNow("a", "1");
   run.putNow("a", "2");
   run.readNow("a", 2);
-  assert.match(run.judge()[0]?.text ?? "", /was told revision 2, 3 was known before/);
+  assert.match(run.problems()[0]?.text ?? "", /was told revision 2, 3 was known before/);
 });
 
 test("linearizability check: an old read that is serializable or concurrent with the write → accepted", () => {
@@ -29,7 +29,7 @@ test("linearizability check: an old read that is serializable or concurrent with
   run.putNow("a", "2");
   early.done(2);
   run.call({ ...kv([range("a")]), isSerializable: true }).done(2);
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
 });
 
 test("serializability check: a read does not match the state at its revision → reported", () => {
@@ -45,20 +45,20 @@ test("linearizability check: an acknowledged write is missing from the history �
   const lost = run.call(putOf("a", "1"));
   run.putNow("a", "2");
   lost.done(2);
-  assert.match(run.judge()[0]?.text ?? "", /were both told revision 2/);
+  assert.match(run.problems()[0]?.text ?? "", /were both told revision 2/);
   const other = new RunOfHand();
   const open = other.call(putOf("a", "1"));
   other.call(putOf("a", "2"));
   other.put("a", "2");
   open.done(2);
-  assert.match(other.judge()[0]?.text ?? "", /was told revision 2, which is put a=2/);
+  assert.match(other.problems()[0]?.text ?? "", /was told revision 2, which is put a=2/);
 });
 
 test("linearizability check: a write is applied twice, or gets a wrong response → reported", () => {
   const run = new RunOfHand();
   run.putNow("a", "1");
   run.put("a", "1");
-  assert.match(run.judge()[0]?.text ?? "", /revision 3 is put a=1, which nobody asked for/);
+  assert.match(run.problems()[0]?.text ?? "", /revision 3 is put a=1, which nobody asked for/);
   const other = new RunOfHand();
   other.putNow("a", "1");
   const txn = other.call({
@@ -69,7 +69,7 @@ test("linearizability check: a write is applied twice, or gets a wrong response 
     isSerializable: false,
   });
   txn.done(2, [{ kind: "range", pairs: [], count: 0 }], false);
-  assert.match(other.judge()[0]?.text ?? "", /its compares failed, but ought not to have/);
+  assert.match(other.problems()[0]?.text ?? "", /its compares failed, but ought not to have/);
 });
 
 test("linearizability check: a write of unknown outcome may apply late or never, but not twice", () => {
@@ -80,7 +80,7 @@ test("linearizability check: a write of unknown outcome may apply late or never,
   run.putNow("b", "x");
   run.put("a", "1");
   run.readNow("a");
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
   run.put("a", "1");
   assert.deepEqual(run.found, ["linearizable"]);
 });
@@ -110,7 +110,7 @@ test("linearizability check: ambiguous transactions of unknown outcome → the c
   run.putNow("a", "2");
   run.put("a", "3");
   run.readNow("a");
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
 });
 
 test("linearizability check: an unobserved revision → attributed to the call that fits later reads", () => {
@@ -131,10 +131,10 @@ test("linearizability check: an unrequested deletion → reported, unless it is 
   run.putNow("a", "1", "7");
   run.putNow("b", "1", "7");
   run.delete("a", "b");
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
   run.putNow("a", "2");
   run.delete("a");
-  assert.match(run.judge()[0]?.text ?? "", /revision 6 is delete a=, which nobody asked for/);
+  assert.match(run.problems()[0]?.text ?? "", /revision 6 is delete a=, which nobody asked for/);
 });
 
 test("linearizability check: thousands of calls, many of unknown outcome → done in 5 s of CPU time", () => {
@@ -150,6 +150,6 @@ test("linearizability check: thousands of calls, many of unknown outcome → don
     run.readNow("a");
   }
   const before = process.cpuUsage();
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
   assert.ok(process.cpuUsage(before).user < 5_000_000);
 });

@@ -12,7 +12,7 @@ test("store checks: a member holds the acknowledged state at each revision → a
   const run = story();
   const states = new Map([2, 3].map((at) => [at, run.replay.range("a", "z", at)]));
   run.stores.push({ member: "m1", states });
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
 });
 
 test("store checks: keys are missing, outdated, extra or unreadable → reported", () => {

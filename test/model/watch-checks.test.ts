@@ -46,7 +46,7 @@ test("watch checks: all events in order, with progress notifications → accepte
   run.show(watch, 4);
   run.progress(watch, 4);
   watch.isOpenAtEnd = true;
-  assert.deepEqual(run.judge(), []);
+  assert.deepEqual(run.problems(), []);
 });
 
 test("watch filter check: an event outside the range or filter → reported", () => {
@@ -84,7 +84,7 @@ test("watch atomic check: a transaction split over responses that are not fragme
   const other = fragments.watch();
   fragments.showEvents(other, [at(fragments, 2), at(fragments, 3, 0)], true);
   fragments.showEvents(other, [at(fragments, 3, 1)]);
-  assert.deepEqual(fragments.judge(), []);
+  assert.deepEqual(fragments.problems(), []);
 });
 
 test("watch reliable check: a gap, an invented event, or missing final events → reported", () => {
@@ -128,7 +128,7 @@ test("watch prev_kv check: a missing or unrequested previous value → reported"
   right.showEvents(watch, [at(right, 2)]);
   right.showEvents(watch, [withPrevious(at(right, 3), at(right, 2).pair), at(right, 3, 1)]);
   right.showEvents(watch, [withPrevious(at(right, 4), at(right, 3).pair)]);
-  assert.deepEqual(right.judge(), []);
+  assert.deepEqual(right.problems(), []);
   const missing = story();
   missing.show(missing.watch({ wantsPrevious: true }), 2, 3);
   assert.deepEqual(missing.found, ["watch prev_kv"]);
@@ -147,5 +147,5 @@ test("watch reliable check: canceled by a compaction that was never requested �
   const asked = story();
   asked.call({ kind: "compact", revision: 3 }).done(4);
   asked.cancel(asked.watch(), 3);
-  assert.deepEqual(asked.judge(), []);
+  assert.deepEqual(asked.problems(), []);
 });

@@ -13,7 +13,7 @@ const TOLERANCE = 1.1;
 /** `slack` is the absolute increase that never counts, in the unit of the samples. */
 export function growthOf(samples: readonly number[], slack: number): Growth {
   const third = Math.floor(samples.length / 3);
-  if (third === 0) throw new RangeError(`${samples.length} samples are too few to judge growth`);
+  if (third === 0) throw new RangeError(`${samples.length} samples are too few to measure growth`);
   const before = median(samples.slice(-2 * third, -third));
   const after = median(samples.slice(-third));
   return { before, after, isGrowing: after > before * TOLERANCE + slack };

@@ -6,7 +6,7 @@ import type { Kind } from "../harness/process.ts";
 import type { Problem } from "../model/history.ts";
 import { type Profile, profileNamed } from "../model/profiles.ts";
 import { Failpoints } from "./failpoints.ts";
-import { JudgedCluster } from "./judged-cluster.ts";
+import { CheckedCluster } from "./checked-cluster.ts";
 import { type FaultSite, PROCESS_FAULTS, SmallDisk } from "./process-faults.ts";
 
 export interface RunOptions {
@@ -92,7 +92,7 @@ export async function runProfile(options: RunOptions): Promise<Report> {
 
 class ProfileRun {
   readonly #options: RunOptions;
-  readonly #judged: JudgedCluster;
+  readonly #checked: CheckedCluster;
   readonly #site: FaultSite;
   readonly #faults = new Map<string, number>();
   readonly #missing = new Map<string, string>();
@@ -109,31 +109,31 @@ class ProfileRun {
       lengthMaxMs: LENGTH_MAX_MS,
       say: options.say,
       hide: (member) => {
-        this.#judged.hide(member);
-        this.#judged.unwatch(member);
+        this.#checked.hide(member);
+        this.#checked.unwatch(member);
       },
       reveal: (member) => {
-        this.#judged.reveal(member);
-        this.#judged.watch(member);
+        this.#checked.reveal(member);
+        this.#checked.watch(member);
       },
     };
     const profile = forProcesses(profileNamed(options.profile));
-    this.#judged = new JudgedCluster(parts.cluster, profile, new Prng(prng.uint32()));
+    this.#checked = new CheckedCluster(parts.cluster, profile, new Prng(prng.uint32()));
   }
 
   async whole(): Promise<Report> {
     const startedMs = performance.now();
-    this.#judged.traffic.start();
+    this.#checked.traffic.start();
     await this.#strike(startedMs + this.#options.seconds * 1_000);
     await pause(CALM_MS);
     const seconds = (performance.now() - startedMs) / 1_000;
-    const { answered } = this.#judged.traffic.side;
-    await this.#judged.traffic.stop();
-    const hasLeases = this.#judged.traffic.side.profile.leaseClients > 0;
-    if (hasLeases) await pause(this.#judged.traffic.leaseMaxMs + LEASE_SLACK_MS);
+    const { answered } = this.#checked.traffic.side;
+    await this.#checked.traffic.stop();
+    const hasLeases = this.#checked.traffic.side.profile.leaseClients > 0;
+    if (hasLeases) await pause(this.#checked.traffic.leaseMaxMs + LEASE_SLACK_MS);
     // Include the clients' last watches in the checks.
-    this.#judged.traffic.end();
-    return this.#report(answered / seconds, await this.#judged.verdict({ haveLeasesEnded: true }));
+    this.#checked.traffic.end();
+    return this.#report(answered / seconds, await this.#checked.verdict({ haveLeasesEnded: true }));
   }
 
   async #strike(untilMs: number): Promise<void> {
@@ -149,7 +149,7 @@ class ProfileRun {
       await pause(prng.below(REST_MAX_MS));
       if (possible.length === 0) continue;
       const { name, strike } = prng.pick(possible);
-      const { answered } = this.#judged.traffic.side;
+      const { answered } = this.#checked.traffic.side;
       say(`${Math.floor(performance.now() / 1_000)} s: ${name} (${answered} answered so far)`);
       await strike(this.#site);
       this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1);
@@ -157,14 +157,14 @@ class ProfileRun {
   }
 
   #report(answeredPerSecond: number, problems: readonly Problem[]): Report {
-    const { recorder, answered } = this.#judged.traffic.side;
+    const { recorder, answered } = this.#checked.traffic.side;
     const events = recorder.watches.flatMap(({ responses }) => responses);
     return {
       problems,
       calls: recorder.calls.length,
       answered,
       answeredPerSecond,
-      revisions: this.#judged.traffic.side.known,
+      revisions: this.#checked.traffic.side.known,
       watches: recorder.watches.length,
       events: events.reduce((sum, response) => sum + response.events.length, 0),
       faults: this.#faults,
@@ -173,7 +173,7 @@ class ProfileRun {
   }
 
   async dispose(): Promise<void> {
-    await this.#judged.dispose();
+    await this.#checked.dispose();
   }
 }
 

@@ -6,7 +6,7 @@ import { Cluster, type ClusterOptions } from "../harness/cluster.ts";
 import { numberFromEnv, poll, UNDER_TEST } from "../harness/process.ts";
 import type { Call } from "../model/history.ts";
 import { profileNamed } from "../model/profiles.ts";
-import { JudgedCluster } from "./judged-cluster.ts";
+import { CheckedCluster } from "./checked-cluster.ts";
 
 export const RUNS = numberFromEnv("ROBUSTNESS_RUNS", 1);
 export const SEED = numberFromEnv("SEED", 1);
@@ -33,7 +33,7 @@ const PROFILE = {
   isPatient: true,
 };
 
-export class Story extends JudgedCluster {
+export class Story extends CheckedCluster {
   readonly random = new Prng(SEED);
   #resetMs = 0;
   #isStarted = false;

@@ -144,7 +144,7 @@ export class Balancer implements LinkEvents {
   }
 
   /** Registers a call that is backing off, so that `close` can fail it at once. */
-  rest(waiter: Waiter): void {
+  waitToRetry(waiter: Waiter): void {
     this.#backingOff.add(waiter);
   }
 

@@ -101,10 +101,10 @@ export class Client {
   readonly #guards = new Set<Guard>();
   readonly #bootClock: Clock;
 
-  constructor(options: ClientOptions, seams: ClientSeams) {
-    const core = coreOf(options, seams);
+  constructor(options: ClientOptions, io: ClientSeams) {
+    const core = coreOf(options, io);
     this.#core = core;
-    this.#bootClock = seams.bootClock ?? seams.clock;
+    this.#bootClock = io.bootClock ?? io.clock;
     this.#namespace = latin1FromText(options.namespace ?? "");
     this.kv = new Kv(core, this.#namespace);
     this.lease = new Lease(core, this.#namespace);
@@ -252,14 +252,14 @@ function urlsOf(endpoints: readonly string[], read: (endpoint: string) => string
   return urls;
 }
 
-function coreOf(options: ClientOptions, seams: ClientSeams): Core {
-  const { clock, timers } = seams;
+function coreOf(options: ClientOptions, io: ClientSeams): Core {
+  const { clock, timers } = io;
   const { keepalive, user } = options;
   let prng: Prng | undefined;
   /** Seeds lazily, so that a short command with one endpoint need not initialize OpenSSL. */
   const below = (count: number): number => {
     if (count === 1) return 0;
-    prng ??= new Prng(seams.entropy.bytes(4).readUInt32LE());
+    prng ??= new Prng(io.entropy.bytes(4).readUInt32LE());
     return prng.below(count);
   };
   const endpointUrl = urlReader(options.tls !== undefined);
@@ -267,10 +267,10 @@ function coreOf(options: ClientOptions, seams: ClientSeams): Core {
     return ms * (1 - JITTER + (2 * JITTER * below(1024)) / 1024);
   };
   const linkOptions: LinkOptions = {
-    group: new ClientGroup({ clock, timers: seams.backgroundTimers }),
+    group: new ClientGroup({ clock, timers: io.backgroundTimers }),
     clock,
     timers,
-    open: seams.open,
+    open: io.open,
     jitter,
     connectTimeoutMs: options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS_DEFAULT,
     receiveBytesMax: options.receiveBytesMax ?? RECEIVE_BYTES_MAX_DEFAULT,

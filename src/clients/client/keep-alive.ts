@@ -12,7 +12,7 @@ import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing } from "./error.ts";
 import { LEASE_TICK_MS } from "./limits.ts";
 import { STREAMS } from "./methods.ts";
-import { Rest } from "./rest.ts";
+import { Backoff } from "./backoff.ts";
 import type { LeaseKeepAliveResponse } from "./types.ts";
 
 export interface KeepAliveOptions {
@@ -83,7 +83,7 @@ class Keeper implements LeaseKeeper {
 
 export class KeepAliveHub {
   readonly #core: Core;
-  readonly #backoff: Rest;
+  readonly #backoff: Backoff;
   readonly #keepers = new Map<bigint, Set<Keeper>>();
   #stream: DuplexCall<{ id: bigint }, LeaseKeepAliveResponse> | undefined = undefined;
   /** Send times of each lease's pending renewals on this stream, oldest first. */
@@ -94,7 +94,7 @@ export class KeepAliveHub {
 
   constructor(core: Core) {
     this.#core = core;
-    this.#backoff = new Rest(core.timers, core.options.jitter);
+    this.#backoff = new Backoff(core.timers, core.options.jitter);
   }
 
   /** `fromMs` is the monotonic time from which the TTL counts. */

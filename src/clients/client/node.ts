@@ -17,7 +17,7 @@ import { Client, type ClientOptions, type ClientSeams, type TlsOptions } from ".
  */
 export function connect(options: ClientOptions): Client {
   const tls = tlsOf(options.tls ?? {});
-  const seams: ClientSeams = {
+  const io: ClientSeams = {
     clock: systemClock,
     bootClock,
     timers: holdingTimers,
@@ -27,7 +27,7 @@ export function connect(options: ClientOptions): Client {
     open: async (endpoint, timeoutMs, signal) =>
       await openConnection(endpoint, { tls, timeoutMs, signal }),
   };
-  return new Client(options, seams);
+  return new Client(options, io);
 }
 
 function tlsOf(options: TlsOptions): NonNullable<ConnectOptions["tls"]> {

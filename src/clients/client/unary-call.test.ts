@@ -277,11 +277,11 @@ test("UnaryCall: a malformed response fails with INTERNAL, and later calls work"
 test("Client.close: fails a call that is backing off at once", async () => {
   const world = new World(1);
   world.server(0).fate = () => CHANGED;
-  const resting = failure(world.client.kv.get("k"));
+  const waiting = failure(world.client.kv.get("k"));
   await world.untilTrue(() => world.asked.length === 5);
   await world.settle();
   world.client.close();
-  assert.equal((await resting).message, "grpc: the client connection is closing");
+  assert.equal((await waiting).message, "grpc: the client connection is closing");
 });
 
 test("Client.close: fails waiting and in-flight calls, and closes all connections", async () => {

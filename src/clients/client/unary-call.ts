@@ -224,7 +224,7 @@ export class UnaryCall<Q, R> implements Waiter {
     const { clock, timers, options } = this.#core;
     const delayMs = options.jitter(Math.min(RETRY_MS_MIN * 2 ** Math.min(round, 16), RETRY_MS_MAX));
     const leftMs = this.#deadlineMs - clock.monotonicMs();
-    this.#core.balancer.rest(this);
+    this.#core.balancer.waitToRetry(this);
     this.#timer = timers.after(Math.max(0, Math.min(delayMs, leftMs)), () => {
       this.#timer = undefined;
       this.#core.balancer.stopWaiting(this);

@@ -8,7 +8,7 @@ import type { WatchId, WatchResponse } from "#wire";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
-import { Rest } from "./rest.ts";
+import { Backoff } from "./backoff.ts";
 import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX } from "./limits.ts";
 import { METHODS, STREAMS } from "./methods.ts";
 import type { WatchRequest } from "#wire";
@@ -40,7 +40,7 @@ export class ClientWatchHub implements WatchHost {
   readonly #group: WatchGroup;
   readonly #subscriptions = new Set<Subscription>();
   readonly #byId = new Map<WatchId, Subscription>();
-  readonly #backoff: Rest;
+  readonly #backoff: Backoff;
   /** Pending create requests. The server responds to them in order. */
   #creating: Creation[] = [];
   #stream: WatchStream | undefined = undefined;
@@ -55,7 +55,7 @@ export class ClientWatchHub implements WatchHost {
   constructor(core: Core, group: WatchGroup) {
     this.#core = core;
     this.#group = group;
-    this.#backoff = new Rest(core.timers, core.options.jitter);
+    this.#backoff = new Backoff(core.timers, core.options.jitter);
   }
 
   add(subscription: Subscription): void {

@@ -224,7 +224,7 @@ export class Subscription implements Watch {
   }
 
   /**
-   * Passes on a progress notification without advancing the resume revision. etcd 3.4.23 responds
+   * Forwards a progress notification without advancing the resume revision. etcd 3.4.23 responds
    * to a stream-wide progress request at once, even while events are pending.
    */
   tellProgress(header: ResponseHeader): void {

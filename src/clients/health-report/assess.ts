@@ -49,8 +49,8 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
       hasLeader: leader !== undefined || unknownVoters > 0,
     }),
     ...poll.members.flatMap((one, at) => {
-      const around = { names, present: connectableOf(poll), before: earlier.get(one.member.id) };
-      return memberFindings(one, rows[at] as MemberRow, around);
+      const context = { names, present: connectableOf(poll), before: earlier.get(one.member.id) };
+      return memberFindings(one, rows[at] as MemberRow, context);
     }),
   ];
   const isUnknown = unknownVoters > 0 && answeringVoters === 0 && failureTolerance >= 0;

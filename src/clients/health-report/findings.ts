@@ -67,7 +67,7 @@ function ownerlessAlarms({ members, alarms }: ClusterPoll): Finding[] {
     });
 }
 
-export interface Surroundings {
+export interface ClusterContext {
   /** The names of all members, by id. */
   readonly names: ReadonlyMap<string, string>;
   /** The ids of those that responded. */
@@ -76,7 +76,11 @@ export interface Surroundings {
   readonly before: MetricsPage | undefined;
 }
 
-export function memberFindings(poll: MemberPoll, row: MemberRow, around: Surroundings): Finding[] {
+export function memberFindings(
+  poll: MemberPoll,
+  row: MemberRow,
+  context: ClusterContext,
+): Finding[] {
   const { name, lagEntries = 0, quotaShare = 0 } = row;
   const { report, notReady, status } = poll;
   const own = report?.findings.filter(({ member }) => member !== undefined) ?? [];
@@ -97,7 +101,7 @@ export function memberFindings(poll: MemberPoll, row: MemberRow, around: Surroun
     ...details.map((detail) => diagnose("check-failed", { name, detail })),
     ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
     ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
-    ...resourceFindings(poll, row, around),
+    ...resourceFindings(poll, row, context),
     ...(report?.warnings ?? []),
   ];
 }
@@ -141,11 +145,11 @@ function alarmFindings(alarm: string, row: MemberRow, own: readonly Finding[]): 
 function resourceFindings(
   { metrics }: MemberPoll,
   row: MemberRow,
-  around: Surroundings,
+  context: ClusterContext,
 ): Finding[] {
   if (metrics === undefined) return [];
   const { name, fsyncSeconds = 0, clockSeconds = 0 } = row;
-  const { names, present, before } = around;
+  const { names, present, before } = context;
   const found: Finding[] = [];
   if (fsyncSeconds > FSYNC_SECONDS_MAX) {
     found.push(diagnose("slow-disk", { name, p99: secondsText(fsyncSeconds) }));

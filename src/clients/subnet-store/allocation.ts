@@ -50,9 +50,10 @@ export function allocate(
   preferred?: Subnets,
   avoided: readonly Cidr[] = [],
 ): Subnets | undefined {
-  const choose = (pool: Pool, used: Cidr[], wishes: (Cidr | undefined)[]): Cidr | undefined =>
-    wishes.find((wish) => isInPool(pool, wish) && !used.some((other) => overlaps(other, wish))) ??
-    pickFree(pool, used, random);
+  const choose = (pool: Pool, used: Cidr[], candidates: (Cidr | undefined)[]): Cidr | undefined =>
+    candidates.find(
+      (candidate) => isInPool(pool, candidate) && !used.some((other) => overlaps(other, candidate)),
+    ) ?? pickFree(pool, used, random);
   const avoidedIn = (family: Family): Cidr[] => avoided.filter((one) => one.family === family);
   const usedV4 = [...taken.map((subnets) => subnets.v4), ...avoidedIn(4)];
   const v4 = choose(config.v4, usedV4, [preferred?.v4]);

@@ -9,7 +9,7 @@
  *   "=<incarnation>"     the sender has applied it
  *   "?<proposed>,..."    it has applied none; these were proposed in its log
  *
- * Other messages are judged by their sender's last claim. A peer that makes no claim (etcd, or the
+ * Other messages go by their sender's last claim. A peer that makes no claim (etcd, or the
  * first release) is always admitted.
  */
 import { requestOf } from "#datadir";

@@ -30,7 +30,7 @@ function openssl(...parts: string[]): void {
   execFileSync("openssl", parts, { cwd: directory, stdio: "pipe" });
 }
 
-function authority(name: string): void {
+function createCa(name: string): void {
   openssl(
     ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
     ...["-days", "30", "-subj", `/CN=${name}`, "-keyout", `${name}.key`, "-out", `${name}.pem`],
@@ -50,8 +50,8 @@ function issue(name: string, issuer: string): void {
 }
 
 before(() => {
-  authority("ca");
-  authority("ca2");
+  createCa("ca");
+  createCa("ca2");
   issue("one", "ca");
   issue("two", "ca");
   issue("foreign", "ca2");

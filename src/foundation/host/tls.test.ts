@@ -47,8 +47,8 @@ class Pki {
   readonly directory = mkdtempSync(join(tmpdir(), "holdfast-tls-"));
 
   constructor() {
-    this.authority("ca");
-    this.authority("ca2");
+    this.createCa("ca");
+    this.createCa("ca2");
     this.issue("server", "ca", "DNS:localhost,IP:127.0.0.1");
     this.issue("server2", "ca2", "DNS:localhost,IP:127.0.0.1");
     this.issue("alice", "ca", "DNS:alice.example,DNS:*.pods.example");
@@ -67,7 +67,7 @@ class Pki {
     execFileSync("openssl", parts, { cwd: this.directory, stdio: "pipe" });
   }
 
-  authority(name: string): void {
+  createCa(name: string): void {
     this.#openssl(
       ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
       ...["-days", "30", "-subj", `/CN=${name}`, "-keyout", `${name}.key`, "-out", `${name}.pem`],

@@ -42,7 +42,7 @@ export interface SupervisorOptions extends Omit<MonitorOptions, "ignoresChanges"
 /** Runs the command. Once started, it stops it at the permit's expiry without being told to. */
 export interface Runner {
   start(permit: Permit): void;
-  /** Hands over the newest values and moves the expiry; then sends `signal`, if given. */
+  /** Delivers the newest values and moves the expiry; then sends `signal`, if given. */
   extend(permit: Permit, signal?: NodeJS.Signals): void;
   stop(): void;
   forward(signal: number): void;

@@ -90,7 +90,7 @@ export class Schedule {
     cluster.note(`fault ${kind} for ${lengthMs} ms`);
     const before = this.observe();
     const aftermathMs = AFTERMATH_TIMEOUTS * cluster.settings.electionTimeoutMs;
-    cluster.time.after(lengthMs + aftermathMs, () => this.#judge(kind, before));
+    cluster.time.after(lengthMs + aftermathMs, () => this.#recordEffect(kind, before));
     this.#count(kind, 1, 0);
     const later = (ms: number, run: () => void): void => {
       this.#pending += 1;
@@ -117,7 +117,7 @@ export class Schedule {
     });
   }
 
-  #judge(kind: FaultKind, before: Observations): void {
+  #recordEffect(kind: FaultKind, before: Observations): void {
     const after = this.observe();
     const isEffective = FAULT_EFFECTS[kind].some((name) => after[name] > before[name]);
     if (isEffective) this.#count(kind, 0, 1);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LoadResult } from "../load.ts";
-import { judge } from "./check-perf.ts";
+import { assessLoad } from "./check-perf.ts";
 
 const GOOD: LoadResult = {
   count: 9_000,
@@ -12,7 +12,7 @@ const GOOD: LoadResult = {
 };
 
 test("check perf: prints PASS in etcdctl's wording if all limits are met (CT-25)", () => {
-  assert.deepEqual(judge(GOOD, 150), {
+  assert.deepEqual(assessLoad(GOOD, 150), {
     text:
       "PASS: Throughput is 150 writes/s\nPASS: Slowest request took 0.012346s\n" +
       "PASS: Stddev is 0.001000s\nPASS\n",
@@ -28,7 +28,7 @@ test("check perf: fails on low throughput, high latency, high stddev or errors (
     [{ errors: new Map([["no", 2]]) }, /^FAIL: too many errors\nFAIL: ERROR\(no\) -> 2$/m],
   ];
   for (const [change, line] of cases) {
-    const { text, hasPassed } = judge({ ...GOOD, ...change }, 150);
+    const { text, hasPassed } = assessLoad({ ...GOOD, ...change }, 150);
     assert.match(text, line);
     assert.ok(text.endsWith("\nFAIL\n"));
     assert.equal(hasPassed, false);

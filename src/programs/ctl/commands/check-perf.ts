@@ -61,7 +61,7 @@ export const checkPerf: Command = {
       bar.end();
       await clients.cleanUp(context, flags);
       if (interrupt.signal.aborted) throw new CliExit(Exit.INTERRUPTED);
-      const { text, hasPassed } = judge(result, model.perSecond);
+      const { text, hasPassed } = assessLoad(result, model.perSecond);
       context.out(text);
       if (!hasPassed) throw new CliExit(Exit.ERROR);
     } finally {
@@ -72,7 +72,7 @@ export const checkPerf: Command = {
   },
 };
 
-export function judge(
+export function assessLoad(
   result: LoadResult,
   perSecondMax: number,
 ): { readonly text: string; readonly hasPassed: boolean } {

@@ -6,7 +6,7 @@ import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
 import { memberChangesOf, Replacement } from "../operate/replace.ts";
 import { REPLACE_NOTES } from "../operate/replace-plan.ts";
-import { handsOf, operatorOf, reachAll } from "../operate/steps.ts";
+import { memberActionsOf, operatorOf, reachAll } from "../operate/steps.ts";
 import { peerUrlList } from "../peer-url-list.ts";
 
 export const memberReplace: Command = {
@@ -63,7 +63,7 @@ async function optionsOf(context: Context, args: readonly string[], flags: Flags
   return {
     io,
     reader,
-    hands: handsOf(client, reader, callMs),
+    actions: memberActionsOf(client, reader, callMs),
     changes: memberChangesOf(client, callMs),
     timeoutMs: flags.durationMs("timeout"),
     oldId,

@@ -6,7 +6,7 @@ import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
 import { ROLLING_NOTES } from "../operate/rolling-plan.ts";
 import { RollingRestart } from "../operate/rolling-restart.ts";
-import { handsOf, operatorOf, reachAll } from "../operate/steps.ts";
+import { memberActionsOf, operatorOf, reachAll } from "../operate/steps.ts";
 
 export const rollingRestart: Command = {
   usage: "--exec <command> [options]",
@@ -68,7 +68,7 @@ async function optionsOf(context: Context, flags: Flags) {
   return {
     io,
     reader,
-    hands: handsOf(client, reader, context.timeoutMs),
+    actions: memberActionsOf(client, reader, context.timeoutMs),
     timeoutMs: flags.durationMs("timeout"),
     exec: flags.text("exec"),
     expectVersion: flags.text("expect-version"),

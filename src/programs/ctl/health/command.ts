@@ -89,9 +89,9 @@ async function checkOrExit(
 }
 
 function printReport(context: Context, flags: Flags, poll: ClusterPoll, found: Assessment): void {
-  const lines = poll.members.flatMap(({ health: { lines: told } }) => told).join("");
-  const seed = `${lines}cluster is ${found.verdict}\n`;
-  context.out(flags.on("brief") ? seed : `${seed}\n${styledReport(context, found)}`);
+  const lines = poll.members.flatMap((one) => one.health.lines).join("");
+  const text = `${lines}cluster is ${found.verdict}\n`;
+  context.out(flags.on("brief") ? text : `${text}\n${styledReport(context, found)}`);
 }
 
 function styledReport({ io }: Context, found: Assessment): string {

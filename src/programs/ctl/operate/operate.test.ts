@@ -15,7 +15,7 @@ import { Replacement } from "./replace.ts";
 import { REPLACE_NOTES, type ReplaceNotes } from "./replace-plan.ts";
 import { ROLLING_NOTES, NOTES_MS_MAX, type RollingNotes } from "./rolling-plan.ts";
 import { RollingRestart } from "./rolling-restart.ts";
-import type { Hands } from "./steps.ts";
+import type { MemberActions } from "./steps.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-operate-"));
 after(() => rmSync(directory, { recursive: true, force: true }));
@@ -134,7 +134,7 @@ class World {
     };
   }
 
-  get hands(): Hands {
+  get actions(): MemberActions {
     return {
       moveLeader: async (endpoint, target) => {
         assert.equal(endpoint, `http://h${this.leader}:2379`);
@@ -154,10 +154,10 @@ function memberOf({ id, name, isLearner }: FakeMember): ClusterMember {
 
 function rolling(world: World, path: string, more: { expectVersion?: string } = {}) {
   const notes = new Notes<RollingNotes>(path, ROLLING_NOTES);
-  const { io, reader, hands } = world;
+  const { io, reader, actions } = world;
   const exec = "restart %n on %h";
   return new RollingRestart({
-    ...{ io, reader, hands, exec, notes, timeoutMs: 1_000, expectVersion: "" },
+    ...{ io, reader, actions, exec, notes, timeoutMs: 1_000, expectVersion: "" },
     ...more,
   });
 }
@@ -312,9 +312,9 @@ test("RollingRestart: rejects a state file that is invalid or from another comma
 });
 
 function replacing(world: World, path: string, more: { exec?: string; oldId?: bigint } = {}) {
-  const { io, reader, hands } = world;
+  const { io, reader, actions } = world;
   return new Replacement({
-    ...{ io, reader, hands, timeoutMs: 1_000, oldId: 3n, peerUrls: [], name: "", isVoter: false },
+    ...{ io, reader, actions, timeoutMs: 1_000, oldId: 3n, peerUrls: [], name: "", isVoter: false },
     ...{ exec: "start %n of %c", notes: new Notes<ReplaceNotes>(path, REPLACE_NOTES) },
     changes: {
       remove: async (id) =>

@@ -24,7 +24,7 @@ export type ReplaceStep =
   | { readonly is: "promote"; readonly fresh: MemberView }
   | { readonly is: "done"; readonly fresh: MemberView };
 
-export interface ReplaceWish {
+export interface ReplaceGoal {
   readonly oldId: bigint;
   readonly peerUrls: readonly string[];
   readonly isLearner: boolean;
@@ -33,10 +33,10 @@ export interface ReplaceWish {
 }
 
 /** Throws CliError if another member has the wanted peer URLs. */
-export function nextStep(view: ClusterView, wish: ReplaceWish): ReplaceStep {
-  const old = view.members.find(({ member }) => member.id === wish.oldId);
+export function nextStep(view: ClusterView, goal: ReplaceGoal): ReplaceStep {
+  const old = view.members.find(({ member }) => member.id === goal.oldId);
   const fresh = view.members.find(
-    (one) => one !== old && one.member.peerUrls.some((url) => wish.peerUrls.includes(url)),
+    (one) => one !== old && one.member.peerUrls.some((url) => goal.peerUrls.includes(url)),
   );
   if (old !== undefined) {
     if (fresh === undefined) return { is: "remove", old };
@@ -45,8 +45,8 @@ export function nextStep(view: ClusterView, wish: ReplaceWish): ReplaceStep {
   }
   if (fresh === undefined) return { is: "add" };
   if (fresh.member.name === "") return { is: "start", fresh };
-  if (!wish.isCaughtUp) return { is: "catch up", fresh };
-  return { is: fresh.member.isLearner && !wish.isLearner ? "promote" : "done", fresh };
+  if (!goal.isCaughtUp) return { is: "catch up", fresh };
+  return { is: fresh.member.isLearner && !goal.isLearner ? "promote" : "done", fresh };
 }
 
 /** Explains why the other voters lack the quorum to remove `old`; undefined if they have it. */

@@ -14,7 +14,7 @@ import {
   type ReplaceStep,
   startVariables,
 } from "./replace-plan.ts";
-import { Arrival, moveLeadership, type Operation, tell } from "./steps.ts";
+import { CatchUp, moveLeadership, type Operation, tell } from "./steps.ts";
 import { type ClusterView, type MemberView, viewOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
@@ -223,8 +223,8 @@ export class Replacement {
   }
 
   async #catchUp(id: bigint, name: string): Promise<void> {
-    const arrival = new Arrival();
-    await this.#wait(name, id, (view, now) => arrival.check(this.#options, view, now));
+    const catchUp = new CatchUp();
+    await this.#wait(name, id, (view, now) => catchUp.check(this.#options, view, now));
   }
 
   async #promote({ member, name }: MemberView): Promise<void> {

@@ -12,7 +12,7 @@ import {
   type RollingNotes,
   problemOfOthers,
 } from "./rolling-plan.ts";
-import { Arrival, moveLeadership, type Operation, tell } from "./steps.ts";
+import { CatchUp, moveLeadership, type Operation, tell } from "./steps.ts";
 import { type ClusterView, type MemberView, viewOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
@@ -152,11 +152,11 @@ export class RollingRestart {
    * old one. Rejects if a member responds to Status but its /version page cannot be fetched.
    */
   async #isDone(notes: RollingNotes, one: MemberView): Promise<boolean> {
-    const { expectVersion, hands } = this.#options;
+    const { expectVersion, actions } = this.#options;
     if (expectVersion === "") return isRestarted(notes, one);
     if (one.status === undefined) return false;
     if (one.status.version === expectVersion) return true;
-    return (await hands.releaseAt(one.member.clientUrls[0] ?? "")) === expectVersion;
+    return (await actions.releaseAt(one.member.clientUrls[0] ?? "")) === expectVersion;
   }
 
   async #execute(view: ClusterView, turn: MemberView): Promise<void> {
@@ -168,21 +168,21 @@ export class RollingRestart {
 
   async #untilBack(turn: MemberView, notes: RollingNotes): Promise<void> {
     const { io, timeoutMs } = this.#options;
-    const arrival = new Arrival();
+    const catchUp = new CatchUp();
     const hint =
       `check its log, on ${turn.member.peerUrls.join(", ")}; ` +
       "no other member was touched; run the same command to resume";
     const what = `waiting for ${turn.name}`;
     const back = await waitFor(io, { what, timeoutMs, hint }, () =>
-      this.#lookFor(turn, notes, arrival),
+      this.#checkRestarted(turn, notes, catchUp),
     );
     tell(io, `   ${turn.name} is back and has applied entry ${back.status?.raftAppliedIndex}`);
   }
 
-  async #lookFor(
+  async #checkRestarted(
     turn: MemberView,
     notes: RollingNotes,
-    arrival: Arrival,
+    catchUp: CatchUp,
   ): Promise<Found<MemberView>> {
     const view = await viewOf(this.#options.reader);
     const now = view.members.find(({ id }) => id === turn.id);
@@ -192,7 +192,7 @@ export class RollingRestart {
       const began = new Date((notes.startSeconds[turn.id] ?? 0) * 1000).toISOString();
       return { is: "waiting", why: `${turn.name} is still the process that started at ${began}` };
     }
-    const found = await arrival.check(this.#options, view, now);
+    const found = await catchUp.check(this.#options, view, now);
     if (found.is === "waiting" || isDone) return found;
     throw new CliError(
       `${turn.name} came back with version ${now.status?.version}, ` +

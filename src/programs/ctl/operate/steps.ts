@@ -11,7 +11,7 @@ import { type Found, waitFor } from "./wait.ts";
 export interface Operation {
   readonly io: CliIo;
   readonly reader: ClusterReader;
-  readonly hands: Hands;
+  readonly actions: MemberActions;
   /** The timeout of each wait and of each `--exec` command. */
   readonly timeoutMs: number;
 }
@@ -20,7 +20,7 @@ export interface Operation {
 const MOVES_MAX = 3;
 
 /** Calls directed at one specific member. */
-export interface Hands {
+export interface MemberActions {
   /** `endpoint` must be the leader's. */
   moveLeader(endpoint: string, target: bigint): Promise<void>;
   /** Resolves when the member can answer a linearizable read. */
@@ -37,7 +37,11 @@ export function operatorOf(context: Context, client: Client): ClusterReader {
   return { ...clusterReaderOf(context, client, POLL_TIMEOUT_MS), list };
 }
 
-export function handsOf(client: Client, reader: ClusterReader, timeoutMs: number): Hands {
+export function memberActionsOf(
+  client: Client,
+  reader: ClusterReader,
+  timeoutMs: number,
+): MemberActions {
   return {
     moveLeader: async (endpoint, target) => {
       await client.at(endpoint).moveLeader(target, { timeoutMs });
@@ -97,7 +101,7 @@ export async function moveLeadership(
   if (leader === undefined || target === undefined) {
     throw new CliError("cannot transfer leadership: no other voting member responds");
   }
-  const { io, reader, hands, timeoutMs } = operation;
+  const { io, reader, actions, timeoutMs } = operation;
   let tries = 0;
   const hint = "an election may be in progress; run the same command to resume";
   const what = `waiting for ${target.name} to lead`;
@@ -113,7 +117,7 @@ export async function moveLeadership(
     if (now.leader?.member.id === leader.member.id && tries < MOVES_MAX) {
       tries += 1;
       const endpoint = leader.member.clientUrls[0] ?? "";
-      await hands.moveLeader(endpoint, target.member.id).catch((error: Error) => {
+      await actions.moveLeader(endpoint, target.member.id).catch((error: Error) => {
         why = `${why}: ${error.message}`;
       });
     }
@@ -126,13 +130,13 @@ export async function moveLeadership(
  * Tracks a member's catch-up to the commit index at the time it first followed the leader. Create
  * one each time a member starts, and poll `check`.
  */
-export class Arrival {
+export class CatchUp {
   #target: number | undefined;
   #from = 0;
 
   /** A voter must also serve a linearizable read. A learner cannot, so it is exempt. */
   async check(
-    { hands }: Operation,
+    { actions }: Operation,
     view: ClusterView,
     member: MemberView,
   ): Promise<Found<MemberView>> {
@@ -152,7 +156,7 @@ export class Arrival {
     }
     if (!status.isLearner) {
       try {
-        await hands.readAt(member.member.clientUrls[0] ?? "");
+        await actions.readAt(member.member.clientUrls[0] ?? "");
       } catch (error) {
         return { is: "waiting", why: `${name} cannot be read from: ${(error as Error).message}` };
       }

@@ -55,8 +55,8 @@ export function topPage({ now, before, seconds, minor, title, columns }: TopPage
   const head = `${title}  cluster is ${found.verdict}; ${lead}; term ${term}, revision ${revision}`;
   const sums = `all: ${total(0)} puts/s, ${total(1)} ranges/s, ${total(2)} txns/s`;
   const lines = [head, sums, "", ...aligned([HEAD, ...rows]), ""];
-  const told = found.problems.map((problem) => `! ${problem}`);
-  return [...lines, ...told].map((line) => `${line.slice(0, columns)}\n`).join("");
+  const problems = found.problems.map((problem) => `! ${problem}`);
+  return [...lines, ...problems].map((line) => `${line.slice(0, columns)}\n`).join("");
 }
 
 /** Requests handled per second; undefined if either sample has no metrics. */

@@ -94,8 +94,8 @@ export class AllFailed extends Error {
   readonly reasons: readonly string[];
 
   constructor(reasons: readonly string[]) {
-    const told = reasons.map((reason, at) => `; error #${at}: ${reason}\n`).join("");
-    super(`client: etcd cluster is unavailable or misconfigured${told}`);
+    const details = reasons.map((reason, at) => `; error #${at}: ${reason}\n`).join("");
+    super(`client: etcd cluster is unavailable or misconfigured${details}`);
     this.reasons = reasons;
   }
 }

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { type Command, durationFlag } from "#cli";
-import { runBeater } from "../beater.ts";
+import { writeHeartbeats } from "../heartbeat-writer.ts";
 import { loggerOf, registryPrefixOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
 
 const PERIOD_MS_MIN = 10;
@@ -31,8 +31,8 @@ export const beat: Command = {
     };
     const abort = new AbortController();
     const stopListening = io.onInterrupt(() => abort.abort());
-    await withRuntime(flags, io, (runtime) => runBeater(runtime, options, abort.signal)).finally(
-      stopListening,
-    );
+    await withRuntime(flags, io, (runtime) =>
+      writeHeartbeats(runtime, options, abort.signal),
+    ).finally(stopListening);
   },
 };

@@ -1,7 +1,7 @@
 /** Runs the real command for a Supervisor: through the watchdog, with its environment and file. */
 import type { Permit } from "#client/guard";
 import { bootClock } from "#host/supervision";
-import { environmentOf, writeConfigFile } from "../hand-over.ts";
+import { environmentOf, writeConfigFile } from "../command-config.ts";
 import type { Ladder } from "../ladder.ts";
 import { isKeyboardInterrupt } from "../signal-rules.ts";
 import { GuardExit, type Runner, type Supervisor } from "../supervisor.ts";

@@ -98,8 +98,10 @@ function planReservation(table: Table, v4: Cidr, publicIp: string): { key: strin
   const leases = [...table.leases.values()];
   const own = leases.find((lease) => lease.publicIp === publicIp && lease.v4.text === named);
   if (own !== undefined) return own;
-  const wish = { v4, v6: undefined };
-  const taken = leases.find((lease) => lease.publicIp === publicIp || subnetsOverlap(lease, wish));
+  const requested = { v4, v6: undefined };
+  const taken = leases.find(
+    (lease) => lease.publicIp === publicIp || subnetsOverlap(lease, requested),
+  );
   if (taken !== undefined) {
     throw new CliError(`${taken.publicIp} holds ${describeSubnets(taken)}; release it first`, 1);
   }
@@ -114,7 +116,12 @@ function planReservation(table: Table, v4: Cidr, publicIp: string): { key: strin
   if (table.isInGrace) {
     throw new CliError("a host may still reclaim this subnet; retry after the grace period", 1);
   }
-  const subnets = allocate(config, occupied(table), systemEntropy.bytes(8).readBigUInt64BE(), wish);
+  const subnets = allocate(
+    config,
+    occupied(table),
+    systemEntropy.bytes(8).readBigUInt64BE(),
+    requested,
+  );
   if (subnets?.v4.text !== named) {
     throw new CliError(
       `${named} has a malformed lease, or no IPv6 subnet is free; see "holdfast subnet list"`,

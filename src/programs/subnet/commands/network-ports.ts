@@ -8,8 +8,8 @@ import type { Datagrams, Resolver } from "../agent/ports.ts";
 
 /** traceroute's first port, on which nothing listens by convention. */
 const CLOSED_PORT = 33_434;
-const KNOCKS = 3;
-const KNOCK_MS = 500;
+const ATTEMPTS = 3;
+const ATTEMPT_MS = 500;
 
 function socketFor(address: string): UdpSocket {
   return createSocket(isIPv6(address) ? "udp6" : "udp4");
@@ -49,9 +49,9 @@ export function systemDatagrams(log: Logger, timers: Timers): Datagrams {
       try {
         socket.connect(CLOSED_PORT, address);
         await once(socket, "connect");
-        for (let count = 0; count < KNOCKS && !isUp; count += 1) {
+        for (let count = 0; count < ATTEMPTS && !isUp; count += 1) {
           socket.send("holdfast", hear);
-          await new Promise<void>((resolve) => timers.after(KNOCK_MS, resolve));
+          await new Promise<void>((resolve) => timers.after(ATTEMPT_MS, resolve));
         }
       } catch (error) {
         log.debug(`there is no route to ${address}`, { error });

@@ -22,7 +22,7 @@ export interface HostNetwork {
   readonly isEnclosing: boolean;
 }
 
-export interface Surroundings extends LinkRoles {
+export interface HostContext extends LinkRoles {
   readonly config: NetworkConfig;
   readonly storeAddresses: readonly string[];
   /** What containers use within these subnets does not count as the host's. */
@@ -30,8 +30,8 @@ export interface Surroundings extends LinkRoles {
 }
 
 /** The host's own networks that overlap the container network. */
-export function hostNetworks(state: KernelState, around: Surroundings): HostNetwork[] {
-  const { config, underlay, bridge, own } = around;
+export function hostNetworks(state: KernelState, context: HostContext): HostNetwork[] {
+  const { config, underlay, bridge, own } = context;
   const pools = config.v6 ? [config.v4.network, config.v6.network] : [config.v4.network];
   const encloses = (cidr: Cidr): boolean => pools.some((pool) => contains(cidr, pool));
   const isOwn = (cidr: Cidr): boolean =>
@@ -46,7 +46,7 @@ export function hostNetworks(state: KernelState, around: Surroundings): HostNetw
   };
   for (const link of state.links.filter(({ name }) => isHostLink(name))) {
     for (const one of link.addresses) {
-      if (isOwn(one.network) && isContainerSide(link, one, around)) continue;
+      if (isOwn(one.network) && isContainerSide(link, one, context)) continue;
       add(one.network, `${one.network.text} on ${link.name}`);
       add(parseAddress(one.address), `the address ${one.address} of ${link.name}`);
     }
@@ -59,7 +59,7 @@ export function hostNetworks(state: KernelState, around: Surroundings): HostNetw
     else if (!encloses(destination)) add(destination, `${destination.text} on ${device}`);
   }
   const local = state.links.flatMap((link) => link.addresses.map(({ address }) => address));
-  for (const address of around.storeAddresses) {
+  for (const address of context.storeAddresses) {
     if (!local.includes(address)) add(parseAddress(address), `the store at ${address}`);
   }
   return [...found.values()];

@@ -16,7 +16,7 @@ const STARTING_MS = 250;
 /** Hosts whose turn it is in one round, and the most that one host asks for their opinion. */
 const SAMPLE_SIZE = 3;
 /** More hosts that ask at once get no response until others have stopped. */
-const ASKERS_MAX = 8;
+const REQUESTERS_MAX = 8;
 /** How long the hosts that were asked have to respond. */
 const PATIENCE_MS = 20_000;
 const ATTEMPTS = 2;
@@ -69,7 +69,7 @@ export class Prober {
     const requesters = [...this.#board.read()]
       .filter(([peer, { asks }]) => peers.has(peer) && asks.includes(self))
       .map(([peer]) => peer)
-      .slice(0, ASKERS_MAX);
+      .slice(0, REQUESTERS_MAX);
     const probes = this.#sample([...peers.keys()], requesters).flatMap((peer) => {
       const lease = peers.get(peer);
       return lease && local ? [this.#probe(local, lease).then((one) => [peer, one] as const)] : [];

@@ -2,7 +2,7 @@ import type { Timer, Timers } from "#io";
 import { RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
 
 /** Exponential backoff between attempts. */
-export class Rest {
+export class Backoff {
   readonly #timers: Timers;
   readonly #jitter: (ms: number) => number;
   #attempts = 0;

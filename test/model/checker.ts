@@ -17,7 +17,7 @@ export interface Ending {
 }
 
 /** Returns the run's problems. The first is the one closest to the root cause. */
-export function judge(record: RunRecord, ending: Ending): Problem[] {
+export function checkRun(record: RunRecord, ending: Ending): Problem[] {
   const { problems, replay, causes, events } = explain(record);
   // The other checks need a consistent history to compare against.
   if (problems.length > 0) return [...problems];

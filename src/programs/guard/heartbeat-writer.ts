@@ -19,7 +19,7 @@ const TAKEOVER_PERIODS = 2;
 const REQUEST_TIMEOUTS_MS = [500, 1_000, 2_000] as const;
 const RETRY_MS_MAX = 250;
 
-export interface BeaterOptions {
+export interface HeartbeatOptions {
   readonly registryPrefix: string;
   readonly periodMs: number;
   /** Unique among the writers. */
@@ -36,9 +36,9 @@ interface Seen {
 }
 
 /** Resolves when `signal` is aborted. Failed requests are logged and tried again. */
-export async function runBeater(
+export async function writeHeartbeats(
   runtime: GuardRuntime,
-  options: BeaterOptions,
+  options: HeartbeatOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = runtime;
@@ -71,7 +71,7 @@ export async function runBeater(
 }
 
 /** When to write the next beat: at least one period after the last was seen. Guards rely on it. */
-function writeAtMs({ name }: BeaterOptions, { beat, atMs }: Seen): number {
+function writeAtMs({ name }: HeartbeatOptions, { beat, atMs }: Seen): number {
   if (beat === undefined) return atMs;
   return atMs + beat.periodMs * (beat.writer === name ? 1 : TAKEOVER_PERIODS);
 }
@@ -79,7 +79,7 @@ function writeAtMs({ name }: BeaterOptions, { beat, atMs }: Seen): number {
 /** Writes the next beat if it is due, or else reads the current one. */
 async function step(
   { client, clock }: GuardRuntime,
-  options: BeaterOptions,
+  options: HeartbeatOptions,
   seen: Seen | undefined,
   call: { readonly timeoutMs: number | undefined; readonly signal: AbortSignal },
 ): Promise<Seen> {

@@ -3,8 +3,8 @@
  * the load in short alternating slices. Noise then affects all alike, so a 1 % difference shows in
  * two minutes, whereas consecutive runs vary by 20 %.
  *
- *   node bench/duel.ts ROUNDS CLIENTS PROGRAM...
- *   node bench/duel.ts 25 1,100 etcd /tmp/before/bin/holdfast bin/holdfast
+ *   node bench/interleaved.ts ROUNDS CLIENTS PROGRAM...
+ *   node bench/interleaved.ts 25 1,100 etcd /tmp/before/bin/holdfast bin/holdfast
  *
  * The load is 256-byte puts to all members. Prints the geometric mean and standard error of each
  * ratio to the first program, on a virtual machine also by steal time (docs/performance.md).
@@ -68,7 +68,7 @@ class Side {
   }
 }
 
-async function duel(
+async function compareBuilds(
   sides: readonly Side[],
   clients: readonly number[],
   rounds: number,
@@ -121,14 +121,14 @@ async function main([rounds, clients = "", ...names]: readonly string[]): Promis
   const counts = clients.split(",").map(Number);
   if (names.length < 2 || ![Number(rounds), ...counts].every((count) => count > 0)) {
     process.stderr.write(
-      "duel: wanted are ROUNDS CLIENTS PROGRAM PROGRAM..., as in 25 1,100 etcd bin/holdfast\n",
+      "usage: interleaved.ts ROUNDS CLIENTS PROGRAM PROGRAM..., as in 25 1,100 etcd bin/holdfast\n",
     );
     return 2;
   }
   const sides: Side[] = [];
   try {
     for (const name of names) sides.push(await Side.start(name));
-    await duel(sides, counts, Number(rounds));
+    await compareBuilds(sides, counts, Number(rounds));
     process.stdout.write(report(sides, counts));
   } finally {
     for (const side of sides) await side.stop();

@@ -10,7 +10,7 @@ import type { Problem } from "../model/history.ts";
 import type { Profile } from "../model/profiles.ts";
 import type { StoreContent } from "../model/store-checks.ts";
 import { Traffic } from "../model/traffic.ts";
-import { judge } from "../model/verdict.ts";
+import { checkRun } from "../model/checker.ts";
 import { chronicleOf } from "./chronicle.ts";
 import { Chronicler } from "./chronicler.ts";
 import { pairOf, ProcessEndpoint } from "./process-endpoint.ts";
@@ -18,7 +18,7 @@ import { pairOf, ProcessEndpoint } from "./process-endpoint.ts";
 const CATCH_UP_MS_MAX = 60_000;
 const SHOWN_MS_MAX = 30_000;
 
-export class JudgedCluster {
+export class CheckedCluster {
   readonly cluster: Cluster;
   readonly traffic: Traffic;
   /** Members that clients do not ask: learners, and those about to be removed. */
@@ -72,7 +72,7 @@ export class JudgedCluster {
     // No awaits from here on: another lease may expire, and the watches would record its events.
     const { chronicle, problems } = chronicleOf(this.traffic.side.recorder);
     const ending = { leasesLeft, leaseToleranceMs: 0, compactedRevision: 0, stores };
-    const found = judge(this.traffic.record(chronicle, endRevision), ending);
+    const found = checkRun(this.traffic.record(chronicle, endRevision), ending);
     return [...late, ...problems, ...found, ...differences];
   }
 
