@@ -266,6 +266,8 @@ export class Agent {
         return this.#leave("copy");
       case "pledge":
         assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
+        // Otherwise two candidates could both count this host.
+        assert(!this.#state.pledge || !decision.pledge, "second pledge before the first has ended");
         this.#ticket = this.#random();
         return this.#save({ pledge: decision.pledge });
       case "retire":

@@ -4,7 +4,7 @@ import { errors } from "#errors";
 import type { Clock, Logger } from "#io";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetCommand, planCommand } from "./plan/commands.ts";
-import { assertSafe } from "./plan/invariants.ts";
+import { assertSafe, assertSafeRestart } from "./plan/invariants.ts";
 import { plan } from "./plan/plan.ts";
 import type { Step } from "./plan/step.ts";
 import type { FleetView } from "./plan/view.ts";
@@ -85,6 +85,7 @@ export class Manager {
       const view = this.#viewIn(term);
       const next = view && plan(view, initialSize);
       if (view === undefined || next?.state !== "acting") return;
+      assertSafeRestart(next, view);
       if (next.action !== undefined) assertSafe(next.action, view);
       await this.#record(next, view);
       if (next.action === undefined) continue;

@@ -4,8 +4,17 @@
  */
 import { assert, quorumSize } from "#base";
 import { sharesUrl } from "../report.ts";
-import type { Action } from "./step.ts";
+import type { Action, Step } from "./step.ts";
 import { type FleetView, isHealthy, votersOf } from "./view.ts";
+
+/** A rolling restart takes a host down only while the cluster can spare it. */
+export function assertSafeRestart({ changes }: Step, { members, record }: FleetView): void {
+  const host = changes?.restart?.current;
+  // A step with a revision takes over another member's record, whatever that holds.
+  if (host === undefined || changes?.revision !== undefined) return;
+  assert(record.restart?.current === undefined, "two hosts restart at once", host);
+  assert(members.every(isHealthy), "restarting a host while a member is unhealthy", host);
+}
 
 export function assertSafe(action: Action, view: FleetView): void {
   const { members, record } = view;

@@ -7,7 +7,7 @@ import { type FleetRecord, readRecord, recordAfterDisaster } from "../record.ts"
 import type { HostReport, MemberReport } from "../report.ts";
 import { statusOf, stopObjection } from "../status.ts";
 import { planCommand } from "./commands.ts";
-import { assertSafe } from "./invariants.ts";
+import { assertSafe, assertSafeRestart } from "./invariants.ts";
 import { plan } from "./plan.ts";
 import { type FleetView, viewOf } from "./view.ts";
 
@@ -93,6 +93,7 @@ function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs
 
 function next(...parts: Parameters<typeof view>): string {
   const result = plan(view(...parts), 0);
+  if (result.state === "acting") assertSafeRestart(result, view(...parts));
   if (result.state === "acting" && result.action) assertSafe(result.action, view(...parts));
   return result.state === "blocked" ? `[${result.rule}]` : result.text.replace(/:.*/, "");
 }
@@ -169,6 +170,16 @@ test("assertSafe: rejects steps that no rule may take", () => {
   ] as const) {
     assert.throws(() => assertSafe(action, view(hosts)), message);
   }
+});
+
+test("assertSafeRestart: one host restarts at a time, and only in a healthy cluster", () => {
+  const current = { host: "c", name: "c", boot: "c" };
+  const restart = { state: "running", pending: [], current } as const;
+  const check = (changes: Partial<FleetRecord>, fleet: FleetView) => () =>
+    assertSafeRestart({ state: "acting", text: "", changes }, fleet);
+  assert.throws(check({ restart }, view("a b::down c")), /unhealthy/);
+  assert.throws(check({ restart }, view("a b c", { restart })), /two hosts/);
+  assert.doesNotThrow(check({ restart, revision: 9 }, view("a b::down c")), "another's record");
 });
 
 test("publicStatus: hides confidential host ids, and drain accepts the id shown instead", () => {
