@@ -11,7 +11,7 @@
 import type { AlarmSet } from "#alarm";
 import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "#auth";
 import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET } from "#backend";
-import { type Sliced, SlicedTask, WorkBudget } from "#base";
+import { assert, type Sliced, SlicedTask, WorkBudget } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { Lessor } from "#lease";
 import type { RevisionChanges, Store, WriteTransaction } from "#mvcc";
@@ -127,16 +127,28 @@ class StateMachine implements Machine {
   #start(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying {
     this.#budget.reset();
     if (index <= this.#backend.applied.index) return ALREADY_APPLIED;
+    const revision = this.#store.currentRevision;
     const outcome = this.#dispatch(index, request, isWaited);
     if (Symbol.iterator in outcome) return SlicedTask.start(this.#complete(index, term, outcome));
+    this.#assertRevision(revision, outcome);
     this.#backend.setApplied({ index, term });
     return outcome;
   }
 
   *#complete(index: number, term: number, work: Sliced<ApplyOutcome>): Sliced<ApplyOutcome> {
+    const revision = this.#store.currentRevision;
     const outcome = yield* work;
+    assert(index > this.appliedIndex, "apply: an entry must not overtake a partly applied one");
+    this.#assertRevision(revision, outcome);
     this.advance(index, term);
     return outcome;
+  }
+
+  #assertRevision(before: number, outcome: ApplyOutcome): void {
+    const revision = this.#store.currentRevision;
+    if (revision === before) return;
+    assert(revision === before + 1, "apply: an entry must make at most one revision");
+    assert(!(outcome instanceof EtcdError), "apply: a refused entry must not make a revision");
   }
 
   advance(index: number, term: number): void {
@@ -357,6 +369,7 @@ class StateMachine implements Machine {
     if (!this.#lessor.startRevoke(id)) return errors.LeaseNotFound;
     const tx = this.#store.begin();
     yield* tx.deleteLeased(id, this.#budget);
+    assert(this.#store.leasedKeys(id, 0)?.length === 0, "apply: a key must not outlive its lease");
     this.#lessor.finishRevoke(id);
     this.#publish(tx);
     return { kind: "leaseRevoke", revision: this.#store.currentRevision };

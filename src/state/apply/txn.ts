@@ -6,7 +6,7 @@
  * then is the first byte written, so nothing is ever half done. Comparisons, deletes and reads
  * cover ranges of any size, so they run in slices.
  */
-import type { Sliced, WorkBudget } from "#base";
+import { assert, type Sliced, type WorkBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { LeaseTable } from "#lease";
 import type { Store, WriteTransaction } from "#mvcc";
@@ -87,7 +87,10 @@ export class TxnRun {
   /** Returns the first error that the operations would cause, in their order. */
   check(txn: TxnRequest): EtcdError | undefined {
     this.#at = 0;
-    return this.#check(txn);
+    const refusal = this.#check(txn);
+    if (refusal !== undefined) return refusal;
+    assert(this.#at === this.#path.length, "txn: every chosen branch must be checked");
+    return undefined;
   }
 
   #check(txn: TxnRequest): EtcdError | undefined {
@@ -155,7 +158,8 @@ export class TxnRun {
 
   /** Returns the branch taken, and advances to the next decision in the path. */
   #branch(txn: TxnRequest): readonly RequestOp[] {
-    const isSuccess = this.#path[this.#at] as boolean;
+    const isSuccess = this.#path[this.#at];
+    assert(isSuccess !== undefined, "txn: a branch must be chosen before it runs");
     this.#at += 1;
     return isSuccess ? txn.success : txn.failure;
   }

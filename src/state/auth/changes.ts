@@ -2,6 +2,7 @@
  * Applies the requests of the Auth service (AU-01 to AU-16). Results, their order of precedence and
  * the revision follow etcd exactly, because members of both kinds apply the same log.
  */
+import { assert } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { AuthRequest } from "#wire";
 import { hashInApply } from "./bcrypt.ts";
@@ -19,6 +20,24 @@ export function needsRoot({ type }: AuthRequest): boolean {
 
 /** An error means that nothing changed. The caller has checked `needsRoot`. */
 export function applyAuthRequest(store: AuthStore, request: AuthRequest): Outcome {
+  const { revision, writes } = store;
+  // An imported store may come without root, so only a change for the worse is a bug.
+  const wasLockedOut = isLockedOut(store);
+  const outcome = dispatch(store, request);
+  if (store.writes !== writes) {
+    assert(outcome === undefined, "auth: a refused request must not change a user or role");
+    // Otherwise cached rights and older tokens would stay valid.
+    assert(store.revision === revision + 1, "auth: a change must make exactly one revision");
+  }
+  assert(wasLockedOut || !isLockedOut(store), "auth: root must keep its role while auth is on");
+  return outcome;
+}
+
+function isLockedOut(store: AuthStore): boolean {
+  return store.isEnabled && store.user(ROOT)?.roles.includes(ROOT) !== true;
+}
+
+function dispatch(store: AuthStore, request: AuthRequest): Outcome {
   switch (request.type) {
     case "enable":
       return enable(store);

@@ -36,6 +36,8 @@ export type AuthReader = Pick<
 >;
 
 export class AuthStore {
+  /** Users and roles written or deleted since the store was opened. */
+  writes = 0;
   readonly #backend: Backend;
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
@@ -142,11 +144,13 @@ export class AuthStore {
     const row = encodeMessage(AuthUserRowSchema, { name, password, roles: [...roles], options });
     this.#backend.put("authUsers", Buffer.from(name), row);
     this.#users.set(name, user);
+    this.writes += 1;
   }
 
   deleteUser(name: string): void {
     this.#backend.delete("authUsers", Buffer.from(name));
     this.#users.delete(name);
+    this.writes += 1;
   }
 
   putRole(role: Role): void {
@@ -154,11 +158,13 @@ export class AuthStore {
     const row = encodeMessage(AuthRoleRowSchema, { name, keyPermission: wirePermissions(role) });
     this.#backend.put("authRoles", Buffer.from(name), row);
     this.#roles.set(name, role);
+    this.writes += 1;
   }
 
   deleteRole(name: string): void {
     this.#backend.delete("authRoles", Buffer.from(name));
     this.#roles.delete(name);
+    this.writes += 1;
   }
 
   bumpRevision(): void {

@@ -42,6 +42,11 @@ export class LeaseDeadlines {
   /** Leases granted since the last `startFresh`. */
   #fresh: Lease[] = [];
 
+  /** The number of leases whose deadline has started. */
+  get size(): number {
+    return this.#expiries.size;
+  }
+
   /** Adds a newly granted lease. Its deadline starts at the next `startFresh`. */
   admit(lease: Lease): void {
     this.#fresh.push(lease);

@@ -66,8 +66,8 @@ class StoredLessor implements Lessor {
     if (this.#leases.has(id)) return errors.LeaseExist;
     // Holdfast proposes the effective TTL (DV-06), but an etcd member may not.
     const lease = newLease(id, Math.max(1, ttlSeconds), 0);
-    this.#leases.set(id, lease);
     this.#backend.put("lease", leaseRowKey(id), encodeLeaseRow(lease));
+    this.#leases.set(id, lease);
     if (this.isPrimary) this.#deadlines.admit(lease);
     return undefined;
   }
@@ -80,7 +80,7 @@ class StoredLessor implements Lessor {
 
   finishRevoke(id: bigint): void {
     const lease = this.#leases.get(id);
-    if (lease === undefined) return;
+    assert(lease !== undefined, "lessor: a lease must exist until its revocation ends");
     this.#leases.delete(id);
     this.#deadlines.drop(lease);
   }
@@ -146,6 +146,7 @@ class StoredLessor implements Lessor {
   expired(nowMs: number, limit: number): bigint[] {
     if (!this.isPrimary) return [];
     this.#deadlines.startFresh(nowMs);
+    assert(this.#deadlines.size === this.size, "lessor: each lease must have one deadline");
     return this.#deadlines.expired(nowMs, limit);
   }
 

@@ -3,7 +3,7 @@
  * time comes from the entries alone. Every change goes to the backend at once.
  */
 import type { Backend } from "#backend";
-import { type Key, type Sliced, SlicedTask, WorkBudget } from "#base";
+import { assert, type Key, type Sliced, SlicedTask, WorkBudget } from "#base";
 import type { V2Request } from "#wire";
 import { Listing } from "./listing.ts";
 import { deleteNode, readIndex, writeIndex, writeNode } from "./rows.ts";
@@ -96,7 +96,12 @@ export class V2Store implements V2Reader {
     const before = this.isActive ? this.index : undefined;
     let outcome: V2Outcome | undefined;
     if (request.method === "SYNC") yield* this.#expire(request, budget);
-    else outcome = yield* this.#write(request, budget);
+    else {
+      const { index } = this;
+      outcome = yield* this.#write(request, budget);
+      const expected = outcome instanceof V2Failure ? index : index + 1;
+      assert(this.index === expected, "v2: a write must take one index, and a failed one none");
+    }
     if (this.index !== before) writeIndex(this.#backend, this.index);
     this.isActive = true;
     return outcome;

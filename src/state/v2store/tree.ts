@@ -1,5 +1,5 @@
 /** The v2 tree in memory, with its nodes ordered by expiry. */
-import { Heap, type Key, MalformedError } from "#base";
+import { assert, Heap, type Key, MalformedError } from "#base";
 import { type RowSource, readNodes } from "./rows.ts";
 import type { V2Node } from "./types.ts";
 
@@ -62,13 +62,14 @@ export class Tree {
   }
 
   add(parent: Entry, name: Key, fields: Omit<V2Node, "key" | "depth">): Entry {
+    assert(parent.children?.has(name) === false, "v2: a new node needs a free name in a directory");
     const { value, createdIndex, modifiedIndex, expiresAtMs } = fields;
     const key = childKey(parent, name);
     const depth = parent.node.depth + 1;
     const node = { key, value, createdIndex, modifiedIndex, expiresAtMs, depth };
     const children = value === undefined ? new Map<Key, Entry>() : undefined;
     const entry = { node, name, parent, children, heapPosition: -1 };
-    parent.children?.set(name, entry);
+    parent.children.set(name, entry);
     this.#track(entry);
     return entry;
   }
@@ -81,8 +82,13 @@ export class Tree {
 
   /** Takes the entry out of its directory. Its descendants must have been released. */
   detach(entry: Entry): void {
+    const siblings = entry.parent?.children;
+    assert(siblings?.get(entry.name) === entry, "v2: a node to remove must be in its directory");
     this.release(entry);
-    entry.parent?.children?.delete(entry.name);
+    siblings.delete(entry.name);
+    if (this.root.children?.size !== 0) return;
+    assert(this.sizeBytes === 0, "v2: an empty tree must have size 0");
+    assert(this.#expiry.size === 0, "v2: an empty tree must have nothing to expire");
   }
 
   /** Stops counting and expiring an entry that is about to be removed. Readers still find it. */

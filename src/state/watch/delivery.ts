@@ -4,6 +4,7 @@
  * The common case is one response of shared bytes. The other paths handle large batches, and
  * watches whose cursor lies inside the batch.
  */
+import { assert } from "#base";
 import {
   type ChangeRef,
   type CollectedEvents,
@@ -72,6 +73,8 @@ export class Delivery {
     revision: number,
   ): void {
     const { stream } = watch;
+    assert(first.revision >= watch.nextRevision, "watch: events must be sent once, in order");
+    assert(stream.fragmented === undefined, "watch: events must not come between fragments");
     watch.wasActive = true;
     watch.isProgressDue = false;
     watch.nextRevision = revision + 1;

@@ -3,7 +3,7 @@
  * that is kept while any watch is behind. The cache keeps a routine compaction at the current
  * revision from canceling a watch that has only just fallen behind.
  */
-import type { Key } from "#base";
+import { assert, type Key } from "#base";
 import type { ChangeCursor, RevisionChanges } from "#mvcc";
 import type { EncodedKeyValue } from "#wire";
 import type { WatchedStore } from "./types.ts";
@@ -44,6 +44,7 @@ export class History implements WatchedStore {
   readersChanged(by: number, undelivered: () => RevisionChanges[]): void {
     if (this.#readers === 0 && by > 0) for (const changes of undelivered()) this.#keep(changes);
     this.#readers += by;
+    assert(this.#readers >= 0, "watch: the count of history readers must not be negative");
     if (this.#readers === 0) this.clear();
   }
 

@@ -5,6 +5,7 @@
  * or behind (fed from history by `Laggards`). The cursor alone decides when it switches; see
  * docs/design/watch-and-lease.md.
  */
+import { assert } from "#base";
 import type { RevisionChanges } from "#mvcc";
 import type { WatchId } from "#wire";
 import { Delivery } from "./delivery.ts";
@@ -65,6 +66,11 @@ class Hub implements WatchHub, StreamHost {
   }
 
   notify(changes: RevisionChanges): void {
+    // A snapshot or a repair may move the revision either way, but `storeReplaced` follows it.
+    assert(
+      changes.revision === this.#live.lastRevision + 1,
+      "watch: revisions must be consecutive",
+    );
     if (this.#watchers === 0 && this.#live.isEmpty) {
       this.#live.pass(changes.revision);
       return;
@@ -154,6 +160,10 @@ class Hub implements WatchHub, StreamHost {
   streamClosed(stream: HubStream): void {
     this.#streams.delete(stream);
     this.#progressRequests.delete(stream);
+    assert(
+      this.#streams.size > 0 || this.#watchers === 0,
+      "watch: watches must end with their stream",
+    );
   }
 
   watchCountChanged(by: number): void {

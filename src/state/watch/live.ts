@@ -61,6 +61,11 @@ export class LiveQueue {
     return this.#batch === undefined && this.#pending.length === 0;
   }
 
+  /** The newest revision that was pushed or passed. */
+  get lastRevision(): number {
+    return this.#pending.at(-1)?.revision ?? this.handedRevision;
+  }
+
   /** Returns false if the queue overflowed; the caller must then `reset`. */
   push(changes: RevisionChanges): boolean {
     this.#pending.push(changes);
@@ -86,10 +91,9 @@ export class LiveQueue {
    */
   reset(): number {
     const lo = this.#batch?.lo ?? this.#pending[0]?.revision ?? this.deliveredRevision + 1;
-    const last = this.#pending[this.#pending.length - 1]?.revision ?? this.#batch?.hi;
+    this.pass(this.lastRevision);
     this.#batch = undefined;
     this.#clearPending();
-    if (last !== undefined) this.pass(last);
     return lo;
   }
 

@@ -3,7 +3,7 @@
  *
  * Covers WA-01 to WA-09, WA-12, WA-13.
  */
-import { type Key, OPEN_END } from "#base";
+import { assert, type Key, OPEN_END } from "#base";
 import { errors } from "#errors";
 import type { WatchCreateRequest, WatchId } from "#wire";
 import type { ChangeRef } from "./events.ts";
@@ -208,6 +208,7 @@ export class HubStream implements WatchStream, WatchOwner {
   }
 
   addBehind(watch: Watch): void {
+    assert(watch.isUnplaced, "watch: an open watch must be either synced or behind");
     watch.behindPosition = this.behind.length;
     this.behind.push(watch);
     this.#host.historyReadersChanged(1);
@@ -236,6 +237,7 @@ export class HubStream implements WatchStream, WatchOwner {
   }
 
   #forget(watch: Watch): void {
+    assert(!watch.isClosed, "watch: a watch must end only once");
     watch.isClosed = true;
     watch.group.removeSynced(watch);
     watch.group.watchCount -= 1;

@@ -4,7 +4,7 @@
  * Watches of a group see the same events in the same bytes, so an event costs a group one encoding
  * and each of its watches one call.
  */
-import type { Key } from "#base";
+import { assert, type Key } from "#base";
 import type { WatchId } from "#wire";
 import type { ChangeRef } from "./events.ts";
 import type { WatchSink } from "./types.ts";
@@ -66,6 +66,7 @@ export class WatchGroup {
   }
 
   addSynced(watch: Watch): void {
+    assert(watch.isUnplaced, "watch: an open watch must be either synced or behind");
     watch.syncedPosition = this.synced.length;
     this.synced.push(watch);
   }
@@ -117,5 +118,10 @@ export class Watch {
     this.nextRevision = nextRevision;
     this.isFragmenting = options.isFragmenting;
     this.wantsProgress = options.wantsProgress;
+  }
+
+  /** Open, but neither synced nor behind: it is new, or moves from one state to the other. */
+  get isUnplaced(): boolean {
+    return !this.isClosed && this.syncedPosition < 0 && this.behindPosition < 0;
   }
 }
