@@ -405,8 +405,8 @@ tests:
   - name: no member makes backups
     interval: 1m
     input_series:
-      - { series: 'holdfast_backup_last_image_timestamp_seconds{job="a", instance="h1"}', values: 0x70 }
-      - { series: 'holdfast_backup_last_image_timestamp_seconds{job="a", instance="h2"}', values: 0x70 }
+      - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h1"}', values: 0x70 }
+      - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h2"}', values: 0x70 }
     promql_expr_test:
       - { expr: *firing, eval_time: 55m, exp_samples: [] }
       - expr: *firing
@@ -414,10 +414,10 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastBackupOld"}', value: 1 }
 
-  - name: one member makes backups
+  - name: one member makes backups, and runs 0.2.0
     interval: 1m
     input_series:
-      - { series: 'holdfast_backup_last_image_timestamp_seconds{job="a", instance="h1"}', values: 0x70 }
+      - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h1"}', values: 0x70 }
       - { series: 'holdfast_backup_last_image_timestamp_seconds{job="a", instance="h2"}', values: 0+60x70 }
     promql_expr_test:
       - { expr: *firing, eval_time: 65m, exp_samples: [] }
@@ -459,11 +459,13 @@ tests:
   - name: a backup differs from the store
     interval: 1m
     input_series:
-      - { series: 'holdfast_backup_image_mismatches_total{job="a", instance="h1"}', values: 0x9 1x20 }
-      - { series: 'holdfast_backup_image_mismatches_total{job="a", instance="h2"}', values: 0x30 }
+      - { series: 'holdfast_backup_snapshot_mismatches_total{job="a", instance="h1"}', values: 0x9 1x20 }
+      - { series: 'holdfast_backup_snapshot_mismatches_total{job="a", instance="h2"}', values: 0x30 }
+      - { series: 'holdfast_backup_image_mismatches_total{job="a", instance="h3"}', values: 0x9 1x20 }
     promql_expr_test:
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
       - expr: *firing
         eval_time: 11m
         exp_samples:
           - { labels: '{alertname="HoldfastBackupMismatch", instance="h1"}', value: 1 }
+          - { labels: '{alertname="HoldfastBackupMismatch", instance="h3"}', value: 1 }

@@ -257,7 +257,9 @@ describe("backups", () => {
       return Number(new RegExp(`^holdfast_backup_${name} (.*)$`, "m").exec(body)?.[1]);
     };
     await poll("failures are counted", async () => {
-      return (await metric("image_failures_total")) > 0 && (await metric("log_failures_total")) > 0;
+      return (
+        (await metric("snapshot_failures_total")) > 0 && (await metric("log_failures_total")) > 0
+      );
     });
     await poll("writes go on", () => loaded.count > 200);
     await server.says(/cannot back up the store.*ENOSPC/);

@@ -23,7 +23,7 @@ test("cluster view: reads add up, writes count once, and a restart is no negativ
 });
 
 test("cluster view: a lost quorum, the newest backup and the first certificate to expire", () => {
-  const backup = "holdfast_backup_last_image_timestamp_seconds";
+  const backup = "holdfast_backup_last_snapshot_timestamp_seconds";
   const expiry = "holdfast_tls_certificate_expiry_seconds";
   const seen = observation(
     0,
@@ -37,4 +37,13 @@ test("cluster view: a lost quorum, the newest backup and the first certificate t
     members.map((one) => one.certificateExpiresMs),
     [70_000, undefined],
   );
+});
+
+test("cluster view: the newest backup may be that of a 0.2.0 member", () => {
+  const seen = observation(
+    0,
+    "holdfast_backup_last_snapshot_timestamp_seconds 5",
+    "holdfast_backup_last_image_timestamp_seconds 8",
+  );
+  assert.equal(clusterStateOf(seen, undefined).backupAtMs, 8_000);
 });

@@ -16,7 +16,13 @@ export function clusterStateOf(
 ): ClusterState {
   const { atMs, poll, assessment } = observation;
   const { rows, findings, isHealthy, failureTolerance, leader } = assessment;
-  const metric = (name: string) => largest(poll.members.map((one) => one.metrics?.value(name)));
+  const metric = (...names: string[]) =>
+    largest(poll.members.flatMap((one) => names.map((name) => one.metrics?.value(name))));
+  const backupSeconds = metric(
+    "holdfast_backup_last_snapshot_timestamp_seconds",
+    // The only name that members up to 0.2.0 have.
+    "holdfast_backup_last_image_timestamp_seconds",
+  );
   const isDown = failureTolerance < 0 || leader === undefined;
   const hasError = findings.some(({ severity }) => severity === "error");
   const isHoldfast = poll.members.some(({ report }) => report !== undefined);
@@ -41,9 +47,7 @@ export function clusterStateOf(
     alarms: [...new Set(poll.alarms.map(({ alarm }) => alarm.toUpperCase()))],
     revision: largest(poll.members.map(({ status }) => status?.header.revision)),
     keys: metric("etcd_debugging_mvcc_keys_total"),
-    backupAtMs:
-      milliseconds(metric("holdfast_backup_last_image_timestamp_seconds")) ??
-      (isHoldfast ? 0 : undefined),
+    backupAtMs: milliseconds(backupSeconds) ?? (isHoldfast ? 0 : undefined),
   };
 }
 

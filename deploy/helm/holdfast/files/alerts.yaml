@@ -220,9 +220,11 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within a week"
           description: Replace the files; no restart is needed.
-      # 900 is --backup-period in seconds.
+      # 900 is --backup-period in seconds. Members up to 0.2.0 have only the "image" metrics.
       - alert: HoldfastBackupOld
-        expr: time() - max by (job) (holdfast_backup_last_image_timestamp_seconds) > 3 * 900
+        expr: >-
+          time() - max by (job) (holdfast_backup_last_snapshot_timestamp_seconds
+          or holdfast_backup_last_image_timestamp_seconds) > 3 * 900
         for: 15m
         labels:
           severity: warning
@@ -247,7 +249,9 @@ groups:
           summary: "The WAL archive of {{ $labels.instance }} has repeated gaps"
           description: The backup location is too slow.
       - alert: HoldfastBackupMismatch
-        expr: increase(holdfast_backup_image_mismatches_total[1h]) > 0
+        expr: >-
+          increase(holdfast_backup_snapshot_mismatches_total[1h]) > 0
+          or increase(holdfast_backup_image_mismatches_total[1h]) > 0
         labels:
           severity: warning
         annotations:

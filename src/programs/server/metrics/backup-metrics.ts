@@ -1,41 +1,45 @@
 /** Metrics of scheduled backups. Empty if backups are disabled. */
 import type { BackupMetrics } from "#backup";
-import { counter, gauge, type MetricSource } from "#metrics-and-probes";
+import { counter, gauge, type MetricSource, withAlias } from "#metrics-and-probes";
 
 export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[] {
   if (metrics === undefined) return [];
-  const one = (name: string, help: string, read: () => number): MetricSource =>
+  const one = (name: string, help: string, read: () => number) =>
     counter(`holdfast_backup_${name}_total`, help, read);
-  const now = (name: string, help: string, read: () => number): MetricSource =>
+  const now = (name: string, help: string, read: () => number) =>
     gauge(`holdfast_backup_${name}`, help, read);
-  return [
-    one("images", "Backup snapshots written and verified.", () => metrics.snapshots),
-    one("image_failures", "Backup snapshots that failed.", () => metrics.snapshotFailures),
+  const sources = [
+    one("snapshots", "Backup snapshots written and verified.", () => metrics.snapshots),
+    one("snapshot_failures", "Backup snapshots that failed.", () => metrics.snapshotFailures),
     one(
-      "image_mismatches",
+      "snapshot_mismatches",
       "Backup snapshots that did not match the store.",
       () => metrics.snapshotMismatches,
     ),
-    one("log_pieces", "WAL segments archived.", () => metrics.segments),
+    one("log_segments", "WAL segments archived.", () => metrics.segments),
     one("log_failures", "Failed attempts to archive the WAL.", () => metrics.segmentFailures),
     one("log_gaps", "Times the WAL was purged before it was archived.", () => metrics.gaps),
     one("written_bytes", "Bytes of completed backup files.", () => metrics.bytesWritten),
     now(
-      "last_image_timestamp_seconds",
+      "last_snapshot_timestamp_seconds",
       "Unix time of the latest backup snapshot, or 0.",
       () => (metrics.lastSnapshot?.timeMs ?? 0) / 1000,
     ),
     now(
-      "last_image_revision",
+      "last_snapshot_revision",
       "Revision of the latest backup snapshot.",
       () => metrics.lastSnapshot?.revision ?? 0,
     ),
     now(
-      "last_image_duration_seconds",
+      "last_snapshot_duration_seconds",
       "Time taken by the latest backup snapshot.",
       () => metrics.lastSnapshotSeconds,
     ),
-    now("last_image_bytes", "Size of the latest backup snapshot.", () => metrics.lastSnapshotBytes),
+    now(
+      "last_snapshot_bytes",
+      "Size of the latest backup snapshot.",
+      () => metrics.lastSnapshotBytes,
+    ),
     now(
       "log_timestamp_seconds",
       "Unix time up to which the WAL is archived, or 0.",
@@ -43,4 +47,9 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
     ),
     now("log_index", "Index of the last archived entry.", () => metrics.archivedIndex),
   ];
+  return sources.flatMap((source) => {
+    // Up to 0.2.0, the names had "image" for a snapshot and "piece" for a segment.
+    const formerName = source.name.replace("snapshot", "image").replace("segment", "piece");
+    return formerName === source.name ? source : withAlias(formerName, source);
+  });
 }

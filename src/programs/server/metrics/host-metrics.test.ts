@@ -105,15 +105,15 @@ function peerAtRest() {
 function backupsAtRest(): BackupMetrics {
   return {
     snapshots: 3,
-    snapshotFailures: 0,
-    snapshotMismatches: 0,
-    segments: 0,
+    snapshotFailures: 2,
+    snapshotMismatches: 1,
+    segments: 4,
     segmentFailures: 0,
     gaps: 0,
     bytesWritten: 0,
     lastSnapshot: { timeMs: 1_800_000_000_000, revision: 7 },
-    lastSnapshotSeconds: 0,
-    lastSnapshotBytes: 0,
+    lastSnapshotSeconds: 5,
+    lastSnapshotBytes: 6,
     archivedIndex: 0,
     archivedTimeMs: 0,
   };
@@ -214,6 +214,24 @@ test("metrics: the latest backup is reported, and nothing if backups are disable
   assert.ok(page.includes("\nholdfast_backup_images_total 3\n"));
   assert.ok(page.includes("\nholdfast_backup_last_image_timestamp_seconds 1800000000\n"));
   assert.deepEqual(backupMetrics(undefined), []);
+});
+
+test("metrics: the backup metrics keep their names of 0.2.0 as aliases", async () => {
+  const page = await metricsPage();
+  const valueOf = (name: string) =>
+    new RegExp(`^holdfast_backup_${name} (.*)$`, "m").exec(page)?.[1];
+  for (const [name, alias, value] of [
+    ["snapshots_total", "images_total", "3"],
+    ["snapshot_failures_total", "image_failures_total", "2"],
+    ["snapshot_mismatches_total", "image_mismatches_total", "1"],
+    ["log_segments_total", "log_pieces_total", "4"],
+    ["last_snapshot_timestamp_seconds", "last_image_timestamp_seconds", "1800000000"],
+    ["last_snapshot_revision", "last_image_revision", "7"],
+    ["last_snapshot_duration_seconds", "last_image_duration_seconds", "5"],
+    ["last_snapshot_bytes", "last_image_bytes", "6"],
+  ] as const) {
+    assert.deepEqual([valueOf(name), valueOf(alias)], [value, value], name);
+  }
 });
 
 test("metrics: the certificate expiry is in Unix seconds, and absent without TLS (TL-01)", async () => {
