@@ -20,7 +20,7 @@ export async function writeWatermarks(
   watermarks: readonly Watermark[],
 ): Promise<void> {
   const note = encodePeerNote({ bootEpoch: NO_BOOT_EPOCH, watermarks, epochs: [] });
-  assert(HEADER_BYTES + note.length <= SLOT_BYTES, "the watermarks of all members fit into a slot");
+  assert(HEADER_BYTES + note.length <= SLOT_BYTES, "all watermarks must fit into a slot");
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(note.length, 0);
   header.writeUInt32LE(crc32c(0, note) >>> 0, 4);
