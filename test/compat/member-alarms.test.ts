@@ -8,12 +8,16 @@ import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import type { AlarmRequest } from "../harness/messages.ts";
 import { poll } from "../harness/process.ts";
 import { field, schema } from "../harness/proto.ts";
+import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 import { SWAPPED_SERIES, swapTo } from "../harness/swap.ts";
 
 const PATIENCE_MS = 120_000;
 /** No such member exists, so nobody repairs it and its alarms stay. */
 const memberId = 0xbadn;
 const action = AlarmAction.ACTIVATE;
+const flags = ["--strict-reconfig-check=false"];
+const skipUnlessLong =
+  process.env.LONG_SUITE === "1" ? etcdBinaries("3.7").skip : "long suite only";
 const SCOPED_ALARM = {
   ...METHODS.alarm,
   request: schema<AlarmRequest & { isScoped: boolean }>([
@@ -41,7 +45,6 @@ for (const series of SWAPPED_SERIES) {
   test(`member-scoped alarm: etcd ${series} receives it by log, snapshot or export → it still applies every write`, {
     skip: etcdBinaries(series).skip,
   }, async (t) => {
-    const flags = ["--strict-reconfig-check=false"];
     const cluster = await Cluster.start("etcd", { members: 1, series, flags });
     t.after(() => cluster.dispose());
     const ours = cluster.member(0);
@@ -77,3 +80,66 @@ for (const series of SWAPPED_SERIES) {
     await assertReplicated(cluster, theirs, "export");
   });
 }
+
+test("alarm of one member: 0.2.0 left it in the log, and etcd joins after the upgrade → it keeps every write", {
+  skip: skipUnlessLong || skipWithoutRelease("0.2.0"),
+}, async (t) => {
+  const root = checkOutRelease("0.2.0");
+  const cluster = await Cluster.start("holdfast", { members: 1, series: "3.7", flags, root });
+  t.after(() => cluster.dispose());
+  const ours = cluster.member(0);
+  // 0.2.0 narrows a cluster-wide NOSPACE without clearing it first.
+  await ours.client.must(METHODS.alarm, { action, memberId, alarm: AlarmType.NOSPACE });
+  for (const alarm of [AlarmType.NOSPACE, AlarmType.CORRUPT]) {
+    await ours.client.must(SCOPED_ALARM, { action, memberId, alarm, isScoped: true });
+    await assertReplicated(cluster, ours, `during alarm ${alarm}`);
+    await ours.client.must(METHODS.alarm, { action: AlarmAction.DEACTIVATE, memberId, alarm });
+  }
+  await ours.stop();
+  ours.root = undefined;
+  await ours.start(PATIENCE_MS);
+  const theirs = await cluster.register(true, "etcd");
+  await theirs.startLearner();
+  await assertReplicated(cluster, ours, "after");
+  assert.doesNotMatch(theirs.server.log, /database snapshot/);
+});
+
+test("alarm of one member: a member gets etcd's snapshot meanwhile → its digest matches once it is cleared", {
+  skip: skipUnlessLong,
+}, async (t) => {
+  const cluster = await Cluster.start("holdfast", { members: 2, series: "3.7", flags });
+  t.after(() => cluster.dispose());
+  const [theirs, ours] = [cluster.member(0), cluster.member(1)];
+  const corrupt = { memberId, alarm: AlarmType.CORRUPT };
+  await ours.client.must(SCOPED_ALARM, { action, ...corrupt, isScoped: true });
+  await assertReplicated(cluster, ours, "before");
+  await theirs.stop();
+  // An exported member's WAL begins at the export, so new members need a snapshot.
+  await swapTo(theirs, "etcd");
+  await theirs.start(PATIENCE_MS);
+  await cluster.moveLeader(theirs);
+  const joined = await cluster.add();
+  assert.deepEqual((await joined.client.must(METHODS.alarm, {})).alarms, []);
+  await cluster.moveLeader(ours);
+  for (const name of ["digest sent", "digest adopted"]) await assertReplicated(cluster, ours, name);
+  await ours.client.must(METHODS.alarm, { action: AlarmAction.DEACTIVATE, ...corrupt });
+  for (const name of ["cleared", "compared"]) await assertReplicated(cluster, ours, name);
+  assert.doesNotMatch(joined.server.log, /digest mismatch/);
+});
+
+test("alarm of one member: 0.2.0 and etcd are members → 0.2.0 sees it, and the mix is reported", {
+  skip: skipUnlessLong || skipWithoutRelease("0.2.0"),
+}, async (t) => {
+  const cluster = await Cluster.start("holdfast", { members: 1, series: "3.7", flags });
+  t.after(() => cluster.dispose());
+  const ours = cluster.member(0);
+  const old = await cluster.register(false);
+  old.root = checkOutRelease("0.2.0");
+  await old.start(PATIENCE_MS);
+  await (await cluster.register(true, "etcd")).startLearner();
+  await poll("the warning", async () => ours.server.log.includes("older than 0.3.0"), PATIENCE_MS);
+  const corrupt = { memberId, alarm: AlarmType.CORRUPT };
+  await ours.client.must(SCOPED_ALARM, { action, ...corrupt, isScoped: true });
+  assert.equal((await old.client.must(METHODS.alarm, {})).alarms.length, 1);
+  await assertReplicated(cluster, ours, "during the alarm");
+});

@@ -46,12 +46,13 @@ export interface ClusterOptions {
 export class ClusterMember {
   /** The program of the next start. */
   kind: Kind;
+  /** The release of the next start (`checkOutRelease`); undefined for this one. */
+  root: string | undefined;
   readonly name: string;
   readonly place: Place;
   readonly dataDirectory: string;
   readonly #flags: readonly string[];
   readonly #env: Readonly<Record<string, string>>;
-  readonly #root: string | undefined;
   readonly #series: EtcdSeries | undefined;
   #server: Server | undefined;
   #client: TestClient | undefined;
@@ -75,7 +76,7 @@ export class ClusterMember {
     this.place = place;
     this.dataDirectory = options.directory;
     this.#env = options.env;
-    this.#root = options.root;
+    this.root = options.root;
     this.#series = options.series;
     const { clientUrl, peerUrl } = this;
     this.#flags = [
@@ -125,7 +126,7 @@ export class ClusterMember {
   launch(more: readonly string[] = [], env: Readonly<Record<string, string>> = {}): Server {
     if (this.isRunning) throw new Error(`${this.name} is running`);
     const { place } = this;
-    const own = serverCommand(this.kind, { series: this.#series, root: this.#root });
+    const own = serverCommand(this.kind, { series: this.#series, root: this.root });
     const words = [...place.prefix, own.program, ...own.args, ...this.#flags, ...more];
     const [program = "", ...args] = words;
     const child = spawn(program, args, {

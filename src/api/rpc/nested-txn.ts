@@ -1,10 +1,10 @@
 /** Nested transactions that pass validation, and still must not enter the log. */
 import { TXN_OPS_MAX } from "#base";
+import { isOldRelease } from "#io";
 import type { RequestOp, TxnRequest, TxnResponse } from "#wire";
 import type { RpcContext } from "./context.ts";
 
-/** These releases refuse, in the apply, a transaction that goes deeper than `OLD_DEPTH_MAX`. */
-const OLD_RELEASE = /^0\.[12]\./;
+/** 0.1 and 0.2 refuse, in the apply, a transaction that goes deeper than this. */
 const OLD_DEPTH_MAX = 128;
 
 export function namesKey({ compare, success, failure }: TxnRequest): boolean {
@@ -32,7 +32,7 @@ export function isTooDeepForSomeMember(
   return member.members().some(({ id }) => {
     if (id === member.id) return false;
     const release = member.features.releaseOf(id);
-    return release === undefined || OLD_RELEASE.test(release.version);
+    return release === undefined || isOldRelease(release);
   });
 }
 

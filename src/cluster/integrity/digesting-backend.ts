@@ -5,7 +5,7 @@
  * committed in the same batch as the writes and the applied index, as a row of table `meta` that
  * etcd ignores.
  *
- * Excluded are OPTIONAL_ROWS and writes whose timing differs between members: table `local`,
+ * Excluded are optional rows and writes whose timing differs between members: table `local`,
  * deletions by compaction, and the compaction progress row. The scheduled revision is included.
  */
 import {
@@ -25,7 +25,7 @@ import {
   type VerifiedSlice,
 } from "#backend";
 import { xxh32 } from "#base";
-import { decodeStateDigest, encodeStateDigest } from "#wire";
+import { decodeStateDigest, encodeStateDigest, optionalAlarmIn } from "#wire";
 import { EffectLog } from "./effect-log.ts";
 import { StateChain } from "./state-chain.ts";
 
@@ -37,6 +37,12 @@ const OPTIONAL_ROWS = [CLUSTER_FEATURES, CLUSTER_FLEET, CLUSTER_ORIGIN, CLUSTER_
 const SEEDS = new Map<Table, number>(
   TABLES.map((table) => [table, xxh32(0, Buffer.from(table, "latin1"))]),
 );
+
+/** Whether members with the same state may differ in this row. */
+function isOptional(table: Table, key: Buffer): boolean {
+  if (table === "alarm") return optionalAlarmIn(key) !== undefined;
+  return table === "cluster" && OPTIONAL_ROWS.some((row) => row.equals(key));
+}
 
 export class DigestingBackend implements Backend {
   readonly chain: StateChain;
@@ -74,8 +80,7 @@ export class DigestingBackend implements Backend {
     const seed = SEEDS.get(table);
     const isCompactionProgress =
       table === "meta" && key.latin1Slice(0, key.length) === SCRUB_PROGRESS;
-    const isOptional = table === "cluster" && OPTIONAL_ROWS.some((row) => row.equals(key));
-    if (seed !== undefined && !isCompactionProgress && !isOptional) {
+    if (seed !== undefined && !isCompactionProgress && !isOptional(table, key)) {
       this.#effect(table, key, seed ^ checksum, key.length + value.length);
     }
     return checksum;
@@ -85,7 +90,7 @@ export class DigestingBackend implements Backend {
     this.#inner.delete(table, key);
     const seed = SEEDS.get(table);
     // Only compaction deletes from table `key`. A client's delete writes a tombstone instead.
-    if (seed === undefined || table === "key") return;
+    if (seed === undefined || table === "key" || isOptional(table, key)) return;
     this.#effect(table, key, ~xxh32(seed, key), key.length);
   }
 

@@ -306,6 +306,7 @@ export class MemberParts {
       lifecycle: this.lifecycle,
       timers,
       hasClusterVersion: () => this.state.current.machine.clusterVersion !== undefined,
+      hasOldRelease: () => this.features.hasOldRelease,
       onQuotaExceeded: (quotaBytes, inUseBytes) => this.alarms.noSpace(quotaBytes, inUseBytes),
     });
   }

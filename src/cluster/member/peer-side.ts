@@ -172,6 +172,8 @@ export class PeerSide implements PeerHandler {
 
   async hashKvForPeer(revision: number): Promise<PeerHash> {
     const { state } = this.#options;
+    // Otherwise etcd's corruption check stops the whole cluster for a member that is quarantined.
+    if (state.current.alarmSet.scoped.includes(this.id)) throw errors.MemberQuarantined;
     const outcome = await state.current.hashKv(revision);
     if (outcome instanceof EtcdError) throw outcome;
     return { ...outcome, revision: state.current.store.currentRevision };

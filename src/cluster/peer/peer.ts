@@ -7,7 +7,7 @@
  */
 import { formatId } from "#datadir";
 import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotSource } from "#io";
-import { type Message, MessageType } from "#wire";
+import { entryForEtcd, type Message, MessageType } from "#wire";
 import type { Context } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";
 import { TransportMetrics } from "./metrics.ts";
@@ -199,6 +199,15 @@ export class Peer {
   }
 
   send(message: Message): void {
+    if (this.isHoldfast) return this.#send(message);
+    const entries = message.entries.map(entryForEtcd);
+    if (entries.every((entry, at) => entry === message.entries[at])) return this.#send(message);
+    // Until a stream tells etcd from an earlier release, neither form is safe. Raft retransmits.
+    if (this.release === undefined) return this.#reportUnreachable();
+    this.#send({ ...message, entries });
+  }
+
+  #send(message: Message): void {
     const stream =
       message.type === MessageType.APP ? (this.#msgapp ?? this.#message) : this.#message;
     const isTaken =

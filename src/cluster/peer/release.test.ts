@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startConnectedPair, startTestMember, streamsOf } from "../../../test/fixtures/peer.ts";
+import { MessageType } from "#wire";
+import {
+  connected,
+  messageOf,
+  startConnectedPair,
+  startPair,
+  startTestMember,
+  streamsOf,
+} from "../../../test/fixtures/peer.ts";
 import { releaseOf, skewError } from "./release.ts";
 import { HEADER } from "./versions.ts";
 
@@ -56,4 +64,18 @@ test("StreamReader: rejects excessive version skew even if the peer does not", a
   a.peers.network.add(b.id, [b.url]);
   await a.log.until(() => a.log.lines.some((line) => line.includes("0.4.0 and 0.1.0")));
   assert.equal(a.peers.network.releaseOf(b.id), undefined);
+});
+
+test("Peer: a scoped alarm of 0.2.0 waits until the release is known, and reaches Holdfast unchanged", async (t) => {
+  const [a, b] = await startPair(t, { holdfastVersion: "0.3.0" });
+  const data = Buffer.from("5209080110071801887d01", "hex");
+  const append = (index: number) => {
+    const entries = [{ type: 0, term: 1, index: index + 1, data }];
+    return messageOf({ type: MessageType.APP, from: a.id, to: b.id, term: 1, index, entries });
+  };
+  a.peers.network.send(append(1));
+  assert.equal(await a.handler.unreachables.next(), b.id);
+  await connected(a, b);
+  a.peers.network.send(append(2));
+  assert.deepEqual((await b.handler.messages.next()).entries, append(2).entries);
 });

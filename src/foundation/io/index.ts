@@ -38,4 +38,10 @@ export type {
   SnapshotSource,
 } from "./peers.ts";
 export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
-export { PEER_FEATURES, parseOrigin, type PeerFeature, RUNS_ELSEWHERE } from "./peers.ts";
+export {
+  isOldRelease,
+  PEER_FEATURES,
+  parseOrigin,
+  type PeerFeature,
+  RUNS_ELSEWHERE,
+} from "./peers.ts";

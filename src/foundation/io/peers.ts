@@ -60,6 +60,11 @@ export interface PeerRelease {
   readonly features: readonly string[];
 }
 
+/** Whether it is Holdfast 0.1 or 0.2. */
+export function isOldRelease({ version }: PeerRelease): boolean {
+  return /^0\.[12]\./.test(version);
+}
+
 /**
  * What a cluster's log starts from: nothing, or a snapshot with data. With the same flags both have
  * the same IDs and log positions, so until they have incarnations only this tells them apart.

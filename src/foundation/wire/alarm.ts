@@ -42,6 +42,15 @@ export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
   return isScoped === true && (alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT);
 }
 
+/** Ends the row of an optional alarm. It resets the type to NONE, so older releases skip it. */
+export const OPTIONAL_ALARM_SUFFIX = Buffer.from([16, AlarmType.NONE]);
+
+/** The AlarmMember in the row of an optional alarm; undefined for other rows. */
+export function optionalAlarmIn(row: Buffer): Buffer | undefined {
+  const at = -OPTIONAL_ALARM_SUFFIX.length;
+  return row.subarray(at).equals(OPTIONAL_ALARM_SUFFIX) ? row.subarray(0, at) : undefined;
+}
+
 export function encodeAlarmMember(writer: ByteWriter, member: AlarmMember): void {
   fieldBig(writer, 8, member.memberId); // 1
   fieldInt(writer, 16, member.alarm); // 2

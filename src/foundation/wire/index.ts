@@ -12,6 +12,7 @@ export {
 export {
   decodeRaftRequest,
   encodeRaftRequest,
+  entryForEtcd,
   marshalRaftRequest,
   readRaftRequestHeader,
 } from "./internal-raft.ts";

@@ -9,7 +9,12 @@
  * Fields beside a known operation are ignored, so they can carry additions.
  */
 import { assert, ByteReader, type ByteWriter, MalformedError } from "#base";
-import { encodeAlarmRequest, isHiddenFromEtcd, readAlarmRequest } from "./alarm.ts";
+import {
+  decodeAlarmRequest,
+  encodeAlarmRequest,
+  isHiddenFromEtcd,
+  readAlarmRequest,
+} from "./alarm.ts";
 import {
   authRequestField,
   authRequestTypeOf,
@@ -43,6 +48,9 @@ import { marshal } from "./marshal.ts";
 import {
   AlarmAction,
   type AlarmRequest,
+  AlarmType,
+  type Entry,
+  EntryType,
   type MemberAttributes,
   type PutRequest,
   type RaftOperation,
@@ -58,6 +66,9 @@ const FLEET_TAG = 101 * 8 + 2;
 const FEATURES_TAG = 102 * 8 + 2;
 const TOKEN_ID_TAG = 110 * 8 + 2;
 const HEADER_FIELD = 100;
+/** Alarm requests that etcd and releases before 0.3.0 skip. */
+const OPTIONAL_ALARM_FIELD = 2004;
+const REWRITTEN_ALARM_FIELD = 2005;
 
 /** Field numbers of the operations. */
 const FIELD_OF = {
@@ -118,12 +129,53 @@ function raisesHiddenAlarm(request: AlarmRequest): boolean {
 
 /**
  * Puts an empty lease checkpoint before an alarm. Of the two, etcd applies only the checkpoint,
- * which does nothing, and every Holdfast release only the alarm. This needs no negotiation, and
- * also protects an etcd member that joins later and replays the entry.
+ * which does nothing, and every Holdfast release only the alarm, if it knows its field. This also
+ * protects an etcd member that joins later and replays the entry.
  */
 function hideFromEtcd(writer: ByteWriter): void {
   writer.uint(FIELD_OF.leaseCheckpoint * 8 + 2);
   writer.uint(0);
+}
+
+/**
+ * Releases before 0.3.0 did not hide scoped alarms from etcd, and their entries stay in the log.
+ * Returns such an entry in a form that is safe for etcd and means the same to this release, and
+ * any other entry itself.
+ */
+export function entryForEtcd(entry: Entry): Entry {
+  const { type, data } = entry;
+  if (type !== EntryType.NORMAL || data[0] !== FIELD_OF.alarm * 8 + 2) return entry;
+  const seen = firstAlarmIn(data);
+  if (seen === undefined || !raisesHiddenAlarm(seen)) return entry;
+  const { memberId, alarm } = seen;
+  const rewrite = (writer: ByteWriter): void => {
+    if (alarm === AlarmType.NOSPACE) {
+      // It ends the member's cluster-wide NOSPACE, if there is one, and must do so for etcd too.
+      const cleared = { action: AlarmAction.DEACTIVATE, memberId, alarm };
+      writer.uint(FIELD_OF.alarm * 8 + 2);
+      const mark = writer.beginMessage();
+      encodeAlarmRequest(writer, cleared);
+      writer.endMessage(mark);
+      writer.uint(REWRITTEN_ALARM_FIELD * 8 + 2);
+    } else {
+      hideFromEtcd(writer);
+      writer.uint(FIELD_OF.alarm * 8 + 2);
+    }
+    writer.raw(data.subarray(1));
+  };
+  return { ...entry, data: marshal(rewrite, undefined) };
+}
+
+/** Undefined if the field is malformed, which applying the entry reports. */
+function firstAlarmIn(data: Buffer): AlarmRequest | undefined {
+  try {
+    const reader = new ByteReader(data, 1, data.length);
+    reader.enter();
+    return decodeAlarmRequest(data, reader.pos, reader.end);
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
 }
 
 /** The operations that are a field of InternalRaftRequest. */
@@ -131,6 +183,7 @@ type V3Operation = Exclude<RaftOperation, { kind: "v2" | "v2FromEtcd" }>;
 
 function fieldOf(operation: V3Operation): number {
   if (operation.kind === "auth") return authRequestField(operation.auth.type);
+  if (operation.kind === "alarm" && operation.alarm.isOptional) return OPTIONAL_ALARM_FIELD;
   return operation.kind === "unknown" ? operation.tag : FIELD_OF[operation.kind];
 }
 
@@ -347,6 +400,12 @@ function readOperation(reader: ByteReader, field: number, before: RaftOperation)
       const range = before.kind === "range" ? before.range : emptyRangeRequest();
       readRangeRequest(reader, range);
       return { kind: "range", range };
+    }
+    case OPTIONAL_ALARM_FIELD:
+    case REWRITTEN_ALARM_FIELD: {
+      const alarm = decodeAlarmRequest(reader.buffer, reader.pos, reader.end);
+      if (field === OPTIONAL_ALARM_FIELD) alarm.isOptional = true;
+      return { kind: "alarm", alarm };
     }
     default:
       return readRareOperation(reader, field, before);

@@ -182,6 +182,11 @@ export interface AlarmRequest {
   alarm: number;
   /** See `AlarmMember.isScoped`. */
   isScoped?: boolean;
+  /**
+   * Raises a scoped alarm that etcd and releases before 0.3.0 skip. It never affects writes or the
+   * state digest, so members may disagree on it. Only log entries carry this, not client requests.
+   */
+  isOptional?: boolean;
 }
 
 export interface AlarmMember {

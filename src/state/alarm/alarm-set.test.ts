@@ -118,3 +118,16 @@ test("AlarmSet: malformed rows are ignored", () => {
   }
   assert.deepEqual(openAlarms(backend).list(), []);
 });
+
+test("AlarmSet: an optional alarm survives a restart and a cluster-wide one, and is cleared with it", () => {
+  const backend = new MemoryBackend();
+  const scoped = { alarm: CORRUPT, memberId: 1n, isScoped: true };
+  openAlarms(backend).apply({ action: ACTIVATE, ...scoped, isOptional: true });
+  const alarms = openAlarms(backend);
+  assert.deepEqual([alarms.list(), alarms.isCorrupt, alarms.scoped], [[scoped], false, [1n]]);
+  ask(alarms, ACTIVATE, CORRUPT, 1n);
+  assert.deepEqual(alarms.list(), [{ alarm: CORRUPT, memberId: 1n }]);
+  assert.deepEqual([alarms.isCorrupt, alarms.scoped], [true, [1n]]);
+  assert.deepEqual(ask(alarms, DEACTIVATE, CORRUPT, 1n), ["1:2"]);
+  assert.deepEqual(backend.scan("alarm", Buffer.alloc(0), undefined, 10), []);
+});

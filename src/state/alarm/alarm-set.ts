@@ -5,6 +5,9 @@
  * alarm for any member ID, though, so the set has a limit (ALARMS_MAX). The limit is part of the
  * state machine: every member rejects the same entry.
  *
+ * Optional alarms (`AlarmRequest.isOptional`) are kept apart, and never influence the others. For
+ * those, the rules must stay exactly as in 0.1.0, or mixed clusters would apply writes differently.
+ *
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
 import type { Backend, Row } from "#backend";
@@ -19,6 +22,8 @@ import {
   encodeAlarmMember,
   isHiddenFromEtcd,
   marshal,
+  OPTIONAL_ALARM_SUFFIX,
+  optionalAlarmIn,
 } from "#wire";
 import type { AlarmSet } from "./types.ts";
 
@@ -33,14 +38,10 @@ function compare(a: AlarmMember, b: AlarmMember): number {
   return a.memberId < b.memberId ? -1 : 1;
 }
 
-function encodeRow(alarm: AlarmMember): Buffer {
-  return marshal(encodeAlarmMember, alarm);
-}
-
 /** Undefined for a malformed row or an unknown alarm type. Such rows stay in the table. */
 function decodeRow(key: Buffer): AlarmMember | undefined {
   try {
-    const { memberId, alarm, isScoped = false } = decodeAlarmMember(key);
+    const { memberId, alarm, isScoped = false } = decodeAlarmMember(optionalAlarmIn(key) ?? key);
     return isAlarm(alarm) ? alarmOf(memberId, alarm, isScoped) : undefined;
   } catch (error) {
     if (error instanceof MalformedError) return undefined;
@@ -65,32 +66,73 @@ function isAlarm(alarm: number): boolean {
 
 /** Loads the alarms from the table. The returned set writes its changes back to it. */
 export function openAlarms(backend: Backend): AlarmSet {
-  const alarms: AlarmMember[] = [];
+  const required = new AlarmRows(backend, EMPTY);
+  const optional = new AlarmRows(backend, OPTIONAL_ALARM_SUFFIX);
   let lo: Buffer = EMPTY;
   for (;;) {
     const rows = backend.scan("alarm", lo, undefined, SCAN_ROWS);
     for (const row of rows) {
       const alarm = decodeRow(row.key);
-      if (alarm !== undefined) alarms.push(alarm);
+      const owner = optionalAlarmIn(row.key) === undefined ? required : optional;
+      if (alarm !== undefined) owner.alarms.push(alarm);
     }
     const last = rows[rows.length - 1];
     if (rows.length < SCAN_ROWS || last === undefined) break;
     lo = Buffer.concat([last.key, Buffer.alloc(1)]);
   }
-  return new StoredAlarms(backend, alarms.sort(compare));
+  return new StoredAlarms(required, optional);
+}
+
+/** The rows of the table whose keys end with `suffix`. */
+class AlarmRows {
+  /** Invariant: no two equal by `compare`, the same as the table. */
+  readonly alarms: AlarmMember[] = [];
+  readonly #backend: Backend;
+  readonly #suffix: Buffer;
+
+  constructor(backend: Backend, suffix: Buffer) {
+    this.#backend = backend;
+    this.#suffix = suffix;
+  }
+
+  find(wanted: AlarmMember): AlarmMember | undefined {
+    return this.alarms.find((alarm) => compare(alarm, wanted) === 0);
+  }
+
+  /** Returns false if there is no room. */
+  add(alarm: AlarmMember): boolean {
+    if (this.alarms.length >= ALARMS_MAX) return false;
+    this.#backend.put("alarm", this.#key(alarm), EMPTY);
+    this.alarms.push(alarm);
+    return true;
+  }
+
+  /** Removes the alarm of that member and type, of any scope. Returns whether there was one. */
+  remove(wanted: AlarmMember): boolean {
+    const known = this.find(wanted);
+    if (known === undefined) return false;
+    this.#backend.delete("alarm", this.#key(known));
+    this.alarms.splice(this.alarms.indexOf(known), 1);
+    return true;
+  }
+
+  #key(alarm: AlarmMember): Buffer {
+    return Buffer.concat([marshal(encodeAlarmMember, alarm), this.#suffix]);
+  }
 }
 
 class StoredAlarms implements AlarmSet {
-  readonly #backend: Backend;
-  /** Invariant: sorted by `compare`, no two equal, the same as the table. */
-  readonly #alarms: AlarmMember[];
+  readonly #required: AlarmRows;
+  readonly #optional: AlarmRows;
+  /** Both kinds, sorted by `compare`. Of two equal ones, only the required one. */
+  #alarms: AlarmMember[] = [];
   isCapped = false;
   isCorrupt = false;
   scoped: readonly bigint[] = [];
 
-  constructor(backend: Backend, alarms: AlarmMember[]) {
-    this.#backend = backend;
-    this.#alarms = alarms;
+  constructor(required: AlarmRows, optional: AlarmRows) {
+    this.#required = required;
+    this.#optional = optional;
     this.#derive();
   }
 
@@ -115,50 +157,38 @@ class StoredAlarms implements AlarmSet {
   }
 
   #activate(request: AlarmRequest): AlarmMember[] | EtcdError {
-    const { memberId, alarm: type, isScoped = false } = request;
-    const alarm = alarmOf(memberId, type, isScoped);
-    const at = this.#find(alarm);
-    const known = this.#alarms[at];
-    // NOSPACE changes scope as the other members' free space changes. CORRUPT only widens: etcd
-    // members never saw the member-scoped alarm, and need this one to stop writing.
-    const mayChange = type === AlarmType.NOSPACE || (type === AlarmType.CORRUPT && !isScoped);
+    const { memberId, alarm: type, isScoped = false, isOptional = false } = request;
+    const alarm = alarmOf(memberId, type, isScoped || isOptional);
+    const rows = isOptional ? this.#optional : this.#required;
+    const known = this.#required.find(alarm) ?? rows.find(alarm);
+    // NOSPACE changes scope as the other members' free space changes.
+    const mayChange = type === AlarmType.NOSPACE && !isOptional;
     const isScopeChanged = mayChange && isScoped !== (known?.isScoped ?? false);
     if (known !== undefined && !isScopeChanged) return [alarm];
-    if (known !== undefined) this.#remove(at);
-    if (this.#alarms.length >= ALARMS_MAX) return errors.TooManyRequests;
-    this.#backend.put("alarm", encodeRow(alarm), EMPTY);
-    this.#alarms.push(alarm);
-    this.#alarms.sort(compare);
+    rows.remove(alarm);
+    if (!rows.add(alarm)) return errors.TooManyRequests;
     this.#derive();
     return [alarm];
   }
 
   #deactivate(request: AlarmRequest): AlarmMember[] {
     const alarm: AlarmMember = { memberId: request.memberId, alarm: request.alarm };
-    const at = this.#find(alarm);
-    if (at < 0) return [];
-    this.#remove(at);
+    const removed = [this.#required.remove(alarm), this.#optional.remove(alarm)];
     this.#derive();
-    return [alarm];
-  }
-
-  /** Deletes the row of the stored alarm, whose key includes `isScoped`. */
-  #remove(at: number): void {
-    this.#backend.delete("alarm", encodeRow(this.#alarms[at] as AlarmMember));
-    this.#alarms.splice(at, 1);
-  }
-
-  #find(wanted: AlarmMember): number {
-    return this.#alarms.findIndex((alarm) => compare(alarm, wanted) === 0);
+    return removed.includes(true) ? [alarm] : [];
   }
 
   #derive(): void {
+    // The sort is stable, so a required alarm precedes an equal optional one.
+    const all = [...this.#required.alarms, ...this.#optional.alarms].sort(compare);
+    this.#alarms = all.filter((row, at) => at === 0 || compare(row, all[at - 1] ?? row) !== 0);
     const isClusterWide = (type: number) => (row: AlarmMember) =>
       row.alarm === type && row.isScoped !== true;
-    this.isCapped = this.#alarms.some(isClusterWide(AlarmType.NOSPACE));
-    this.isCorrupt = this.#alarms.some(isClusterWide(AlarmType.CORRUPT));
-    this.scoped = this.#alarms
-      .filter(({ alarm, isScoped }) => alarm === AlarmType.CORRUPT && isScoped)
-      .map(({ memberId }) => memberId);
+    this.isCapped = all.some(isClusterWide(AlarmType.NOSPACE));
+    this.isCorrupt = all.some(isClusterWide(AlarmType.CORRUPT));
+    const quarantines = all.filter(
+      ({ alarm, isScoped }) => alarm === AlarmType.CORRUPT && isScoped,
+    );
+    this.scoped = [...new Set(quarantines.map(({ memberId }) => memberId))];
   }
 }

@@ -1,7 +1,7 @@
 import type { EtcdError } from "#errors";
 import type { AlarmMember, AlarmRequest } from "#wire";
 
-/** The cluster's alarms, the same on every member since only committed entries change them. */
+/** The cluster's alarms. Only committed entries change them. */
 export interface AlarmSet {
   /**
    * Applies GET, ACTIVATE or DEACTIVATE (MA-01). Returns the alarms for the response, or an error,

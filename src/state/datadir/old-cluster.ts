@@ -1,7 +1,7 @@
 /** What a snapshot says about the cluster that it came from, in rows that a restore drops. */
 import { type EtcdTable, META_DIGEST } from "#backend";
 import { MalformedError } from "#base";
-import { AlarmType, decodeAlarmMember } from "#wire";
+import { AlarmType, decodeAlarmMember, optionalAlarmIn } from "#wire";
 
 export class OldCluster {
   readonly #alarms = new Set<string>();
@@ -34,7 +34,7 @@ export class OldCluster {
 
 function alarmName(row: Buffer): string {
   try {
-    const { alarm } = decodeAlarmMember(row);
+    const { alarm } = decodeAlarmMember(optionalAlarmIn(row) ?? row);
     return Object.entries(AlarmType).find(([, value]) => value === alarm)?.[0] ?? String(alarm);
   } catch (error) {
     if (error instanceof MalformedError) return "unreadable";

@@ -10,6 +10,7 @@ import type { Machine } from "#apply";
 import { errorText } from "#base";
 import { formatId } from "#datadir";
 import {
+  isOldRelease,
   type Logger,
   PEER_FEATURES,
   type PeerFeature,
@@ -58,6 +59,7 @@ export class Features implements MemberFeatures {
   readonly #superseded = new WeakSet<PeerRelease>();
   #updateAtMs = 0;
   #isProposing = false;
+  #wasUnsafeMix = false;
 
   constructor(options: FeaturesOptions) {
     this.#options = options;
@@ -65,6 +67,27 @@ export class Features implements MemberFeatures {
 
   releaseOf(id: bigint): PeerRelease | undefined {
     return decideRelease(this.#factsOf(id));
+  }
+
+  /** Whether some member is known to run 0.1.0 or 0.2.0. */
+  get hasOldRelease(): boolean {
+    return this.#releases().some(isOldRelease);
+  }
+
+  #releases(): PeerRelease[] {
+    const { machine } = this.#options.state.current;
+    return machine.members().flatMap(({ id }) => this.releaseOf(id) ?? []);
+  }
+
+  #warnOfUnsafeMix(): void {
+    const isUnsafe = this.hasOldRelease && this.#releases().some(({ version }) => version === "");
+    if (isUnsafe && !this.#wasUnsafeMix) {
+      this.#options.logger.warn(
+        "the cluster has both etcd members and Holdfast members older than 0.3.0, whose alarms " +
+          "can make etcd drop acknowledged writes; upgrade those Holdfast members now",
+      );
+    }
+    this.#wasUnsafeMix = isUnsafe;
   }
 
   obstacles(feature: PeerFeature): FeatureObstacle[] {
@@ -97,8 +120,10 @@ export class Features implements MemberFeatures {
   /** On the leader, updates the record. It travels with this member's own `attributes`. */
   tick(nowMs: number, attributes: MemberAttributes): void {
     const { id, state, driver, proposer } = this.#options;
-    if (!driver.isLeader || this.#isProposing || nowMs < this.#updateAtMs) return;
+    if (this.#isProposing || nowMs < this.#updateAtMs) return;
     this.#updateAtMs = nowMs + UPDATE_PERIOD_MS;
+    this.#warnOfUnsafeMix();
+    if (!driver.isLeader) return;
     const { machine } = state.current;
     const members = machine.members();
     const inUse = PEER_FEATURES.filter((feature) => IS_IN_USE[feature](machine));

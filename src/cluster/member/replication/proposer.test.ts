@@ -4,6 +4,8 @@ import { MemoryBackend } from "#fakes/memory-backend";
 import { type EtcdError, errors } from "#errors";
 import { ManualTime } from "#fakes";
 import {
+  AlarmAction,
+  AlarmType,
   decodeRaftRequest,
   emptyPutRequest,
   type RaftOperation,
@@ -23,7 +25,7 @@ function setUp() {
   const time = new ManualTime();
   const proposals = new Proposals(0x1234);
   const answers: string[] = [];
-  const world = { isStopped: false, alarms: 0, wakes: 0, isFull: false };
+  const world = { isStopped: false, alarms: 0, wakes: 0, isFull: false, hasOldRelease: false };
   const backend = new MemoryBackend();
   const quota = new Quota(backend, 0);
   quota.admits = () => !world.isFull;
@@ -44,6 +46,7 @@ function setUp() {
       world.alarms += 1;
     },
     hasClusterVersion: () => true,
+    hasOldRelease: () => world.hasOldRelease,
     timers: time,
     lifecycle: world,
   });
@@ -152,4 +155,22 @@ test("Proposer: at the lease limit, refuses grants but not revocations", () => {
   propose();
   time.turn();
   assert.deepEqual([answers, proposals.size], [["TooManyLeases"], 1]);
+});
+
+test("Proposer: a scoped alarm is optional unless a member runs an earlier release", () => {
+  const { proposals, world, propose } = setUp();
+  const isOptional = (change: object): boolean => {
+    const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.CORRUPT };
+    propose({ kind: "alarm", alarm: { ...alarm, isScoped: true, ...change } });
+    const data = proposals.take(true, errors.NotPrimaryLessor)?.data[0] ?? assert.fail("no entry");
+    const { operation } = decodeRaftRequest(data);
+    return operation.kind === "alarm" && operation.alarm.isOptional === true;
+  };
+  assert.equal(isOptional({}), true);
+  assert.equal(isOptional({ alarm: AlarmType.NOSPACE }), true);
+  assert.equal(isOptional({ isScoped: false }), false);
+  assert.equal(isOptional({ alarm: AlarmType.TIME_TRAVEL }), false);
+  assert.equal(isOptional({ action: AlarmAction.DEACTIVATE }), false);
+  world.hasOldRelease = true;
+  assert.equal(isOptional({}), false);
 });

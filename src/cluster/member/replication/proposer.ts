@@ -10,6 +10,9 @@ import { ANONYMOUS, type Caller } from "#auth";
 import { Code, EtcdError, errors } from "#errors";
 import type { Timers } from "#io";
 import {
+  AlarmAction,
+  type AlarmRequest,
+  isHiddenFromEtcd,
   marshalRaftRequest,
   type RaftOperation,
   type RaftRequest,
@@ -28,6 +31,8 @@ export interface ProposerOptions {
   readonly requestBytesMax: number;
   readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
   readonly hasClusterVersion: () => boolean;
+  /** Whether some member is known to run 0.1.0 or 0.2.0. */
+  readonly hasOldRelease: () => boolean;
   readonly driver: Pick<Driver, "nowMs" | "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
   readonly timers: Timers;
@@ -100,7 +105,7 @@ export class Proposer {
         username,
         authRevision,
       },
-      operation,
+      operation: operation.kind === "alarm" ? this.#alarmOperation(operation.alarm) : operation,
     };
     const data = marshalRaftRequest(request);
     if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
@@ -110,6 +115,13 @@ export class Proposer {
     }
     proposals.add(proposal);
     driver.wake();
+  }
+
+  /** A scoped alarm is optional, unless an earlier release must see it to take part in a repair. */
+  #alarmOperation(alarm: AlarmRequest): RaftOperation {
+    const isScoped = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
+    const isOptional = isScoped && !this.#options.hasOldRelease();
+    return { kind: "alarm", alarm: isOptional ? { ...alarm, isOptional } : alarm };
   }
 
   /** Call it when the cluster version may have been set. */

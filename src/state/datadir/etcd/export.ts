@@ -5,7 +5,7 @@ import type { Backend } from "#backend";
 import type { Clock, Timers } from "#io";
 import { V2Store } from "#v2store";
 import { encodeLog, type LogContent, readWal, walExists } from "#wal";
-import { type Entry, isHiddenFromEtcd } from "#wire";
+import { type Entry, entryForEtcd, isHiddenFromEtcd } from "#wire";
 import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
 import { DataDirectoryError } from "../data-directory.ts";
 import { openSnapshotForEtcd } from "../bbolt-snapshot.ts";
@@ -125,7 +125,7 @@ async function readLog(
   if (applied.index === 0) throw refusal(place, "its store is empty; start the member first");
   const reader = await readWal(place.disk, place.paths.wal, applied);
   const entries: Entry[] = [];
-  for await (const batch of reader.batches()) entries.push(...batch);
+  for await (const batch of reader.batches()) entries.push(...batch.map(entryForEtcd));
   const { metadata, hardState, lastIndex } = reader;
   if (metadata === undefined || lastIndex < applied.index) {
     throw refusal(place, `its WAL ends at index ${lastIndex}, before its store (${applied.index})`);
