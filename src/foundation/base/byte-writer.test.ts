@@ -112,10 +112,6 @@ test("ByteWriter: writes bytes, latin1 and UTF-8 strings while growing from one 
     "03efbfbd",
   );
   assert.equal(
-    hex((writer) => writer.rawLatin1("ab")),
-    "6162",
-  );
-  assert.equal(
     hex((writer) => writer.raw(Buffer.alloc(0))),
     "",
   );

@@ -151,14 +151,6 @@ export class ByteWriter {
     this.length += count;
   }
 
-  /** A one-byte string (base/latin1) without a length. */
-  rawLatin1(text: string): void {
-    const count = text.length;
-    if (this.length + count > this.buffer.length) this.#grow(count);
-    this.buffer.latin1Write(text, this.length, count);
-    this.length += count;
-  }
-
   /** A length and the bytes of a one-byte string (base/latin1). */
   latin1(text: string): void {
     const count = text.length;

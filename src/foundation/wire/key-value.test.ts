@@ -10,7 +10,6 @@ import {
   keyValueValue,
   keyValueVersion,
   marshalKeyValue,
-  sizeKeyValue,
 } from "./key-value.ts";
 
 const pair = {
@@ -29,7 +28,6 @@ test("marshalKeyValue: matches Go's bytes, with fields in order and zeros omitte
   );
   const tombstone = { ...pair, createRevision: 0, version: 0, value: Buffer.alloc(0), lease: 0n };
   assert.equal(marshalKeyValue({ ...tombstone, modRevision: 0 }).toString("hex"), "0a036bff00");
-  assert.equal(sizeKeyValue(pair), marshalKeyValue(pair).length);
 });
 
 test("keyValueKey and other accessors: read one field, and return zero if it is absent", () => {

@@ -3,16 +3,7 @@
  * out. HashKV covers these bytes (MA-06), so no other encoding of the same pair is ever stored.
  */
 import { ByteReader, type ByteWriter, type Key } from "#base";
-import {
-  EMPTY,
-  fieldBig,
-  fieldBytes,
-  fieldInt,
-  fieldLatin1,
-  sizeFieldBig,
-  sizeFieldBytes,
-  sizeFieldInt,
-} from "./fields.ts";
+import { EMPTY, fieldBig, fieldBytes, fieldInt, fieldLatin1 } from "./fields.ts";
 import { marshal, marshalBorrowed } from "./marshal.ts";
 import type { EncodedKeyValue, KeyValue } from "./messages.ts";
 
@@ -23,17 +14,6 @@ export function encodeKeyValue(writer: ByteWriter, kv: KeyValue): void {
   fieldInt(writer, 32, kv.version); // 4
   fieldBytes(writer, 42, kv.value); // 5
   fieldBig(writer, 48, kv.lease); // 6
-}
-
-export function sizeKeyValue(kv: KeyValue): number {
-  return (
-    sizeFieldBytes(kv.key.length) +
-    sizeFieldInt(kv.createRevision) +
-    sizeFieldInt(kv.modRevision) +
-    sizeFieldInt(kv.version) +
-    sizeFieldBytes(kv.value.length) +
-    sizeFieldBig(kv.lease)
-  );
 }
 
 /** The bytes to store; owned by the caller. */

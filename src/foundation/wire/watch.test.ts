@@ -7,12 +7,9 @@ import type { WatchEvent } from "./messages.ts";
 import {
   decodeWatchRequest,
   decodeWatchResponse,
-  encodeEventField,
   encodeEvents,
   encodeWatchResponse,
   encodeWatchResponseHead,
-  sizeEventField,
-  sizeWatchResponseHead,
 } from "./watch.ts";
 import { encodeHeaderField } from "./header.ts";
 
@@ -47,20 +44,10 @@ test("encodeWatchResponseHead: a head plus shared events equals the whole respon
       });
       const split = new ByteWriter();
       encodeWatchResponseHead(split, marshal(encodeHeaderField, header), watchId, fragment);
-      assert.equal(
-        split.length,
-        sizeWatchResponseHead(marshal(encodeHeaderField, header), watchId, fragment),
-      );
       split.raw(shared);
       assert.equal(split.view().equals(whole.view()), true);
       assert.deepEqual(decodeWatchResponse(whole.view()).events, events);
     }
-  }
-});
-
-test("sizeEventField: equals the encoded size of an event, including tag and length (WA-14)", () => {
-  for (const event of events) {
-    assert.equal(marshal(encodeEventField, event).length, sizeEventField(event));
   }
 });
 

@@ -9,18 +9,8 @@
  *   encodeWatchResponseHead(writer, header, watchId, false);  // per watcher, header made once,
  *   writer.raw(events);                                       // then the shared bytes
  */
-import { ByteReader, type ByteWriter, MalformedError, sizeOfUint } from "#base";
-import {
-  EMPTY,
-  fieldBig,
-  fieldBool,
-  fieldInt,
-  fieldLatin1,
-  fieldUtf8,
-  sizeFieldBig,
-  sizeFieldBool,
-  sizeFieldInt,
-} from "./fields.ts";
+import { ByteReader, type ByteWriter, MalformedError } from "#base";
+import { EMPTY, fieldBig, fieldBool, fieldInt, fieldLatin1, fieldUtf8 } from "./fields.ts";
 import { emptyHeader, encodeHeaderField, readHeader } from "./header.ts";
 import { encodePairField, mergePair } from "./kv.ts";
 import type {
@@ -203,12 +193,6 @@ function sizeEvent(event: WatchEvent): number {
   return size;
 }
 
-/** Size of one event including its tag and length, as counted when fragmenting a response. */
-export function sizeEventField(event: WatchEvent): number {
-  const size = sizeEvent(event);
-  return 1 + sizeOfUint(size) + size;
-}
-
 /**
  * Writes one watcher's prefix of the shared events. `headerField` is field 1 as written by
  * `encodeHeaderField`, and is the same for all watchers of a revision.
@@ -222,15 +206,6 @@ export function encodeWatchResponseHead(
   writer.raw(headerField); // 1
   fieldWatchId(writer, 16, watchId); // 2
   fieldBool(writer, 56, fragment); // 7
-}
-
-export function sizeWatchResponseHead(
-  headerField: Buffer,
-  watchId: WatchId,
-  fragment: boolean,
-): number {
-  const idBytes = typeof watchId === "number" ? sizeFieldInt(watchId) : sizeFieldBig(watchId);
-  return headerField.length + idBytes + sizeFieldBool(fragment);
 }
 
 /** Pairs are views into `bytes`. */

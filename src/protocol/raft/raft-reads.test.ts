@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageType } from "#wire";
-import { readRequestContext, readRequestSequence } from "./read-only.ts";
+import { readRequestContext } from "./read-only.ts";
 import {
   EMPTY,
   entry,
@@ -79,9 +79,8 @@ test("RawNode.ready: later reads and evidence do not appear in a Ready already r
 
 test("readRequestContext: contexts differ by sequence and by epoch (§6.4)", () => {
   const context = readRequestContext(0xfeed_0000_0000_0001n, 7);
-  assert.equal(readRequestSequence(0xfeed_0000_0000_0001n, context), 7);
-  assert.equal(readRequestSequence(0xfeed_0000_0000_0002n, context), undefined);
-  assert.equal(readRequestSequence(0xfeed_0000_0000_0001n, context.subarray(1)), undefined);
+  assert.equal(context.toString("hex"), "feed0000000000010000000000000007");
+  assert.notDeepEqual(context, readRequestContext(0xfeed_0000_0000_0002n, 7));
   assert.notDeepEqual(context, readRequestContext(0xfeed_0000_0000_0001n, 8));
 });
 

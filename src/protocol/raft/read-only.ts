@@ -23,13 +23,6 @@ export function readRequestContext(epoch: bigint, sequence: number): Buffer {
   return context;
 }
 
-/** The sequence of a ReadState's context; undefined when it is not of this epoch. */
-export function readRequestSequence(epoch: bigint, context: Buffer): number | undefined {
-  if (context.length !== REQUEST_BYTES) return undefined;
-  if (readUint64Be(context, 0) !== BigInt.asUintN(64, epoch)) return undefined;
-  return Number(readUint64Be(context, 8));
-}
-
 /**
  * Each read request opens a round, whose number goes out with heartbeats and returns in their
  * responses. A response confirms its round and all earlier ones.
