@@ -33,7 +33,7 @@ export function testMethods(): Map<string, Method> {
         handle: (call) => {
           call.addHeader("x-answer", call.metadata("x-question") ?? "none");
           call.addTrailer("x-bytes-bin", call.metadata("x-bytes-bin") ?? "");
-          call.respond(call.metadataBinary("x-bytes-bin") ?? Buffer.alloc(0));
+          call.respond(Buffer.from(call.metadata("x-bytes-bin") ?? "", "base64"));
         },
       },
     ],

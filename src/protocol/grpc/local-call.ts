@@ -4,7 +4,6 @@
  */
 import { Code } from "#errors";
 import type { PeerInfo } from "#io";
-import { decodeBinary } from "./metadata.ts";
 import type { MethodStats } from "./method-stats.ts";
 import type { Method, ServerStream } from "./types.ts";
 
@@ -100,11 +99,6 @@ export class LocalCall implements ServerStream {
   metadata(name: string): string | undefined {
     for (const field of this.#metadata) if (field.name === name) return field.value;
     return undefined;
-  }
-
-  metadataBinary(name: string): Buffer | undefined {
-    const text = this.metadata(name);
-    return text === undefined ? undefined : decodeBinary(text);
   }
 
   metadataAll(): CallOrigin["metadata"] {

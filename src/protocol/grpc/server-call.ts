@@ -18,7 +18,6 @@ import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./lim
 import type { HeldStreams } from "./held-streams.ts";
 import { type BufferBudget, compact, type Gunzip, MessageReader } from "./message-reader.ts";
 import type { RequestHead } from "./request-head.ts";
-import { decodeBinary } from "./metadata.ts";
 import type { CallEnded } from "./server-options.ts";
 import { encodeStatusMessage } from "./status.ts";
 import type { MethodEntry } from "./request-head.ts";
@@ -105,11 +104,6 @@ export class Call implements Exchange, ServerStream {
 
   metadata(name: string): string | undefined {
     return this.#block.get(name);
-  }
-
-  metadataBinary(name: string): Buffer | undefined {
-    const text = this.#block.get(name);
-    return text === undefined ? undefined : decodeBinary(text);
   }
 
   metadataAll(): readonly { readonly name: string; readonly value: string }[] {

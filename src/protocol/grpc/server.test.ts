@@ -6,7 +6,6 @@ import type { HttpHandler } from "#io";
 import { literalBlock, type PairedConnection, rawFrame, readFrames, settings } from "#fakes";
 import { echo, kept, World } from "../../../test/fixtures/grpc.ts";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
-import { encodeBinary } from "./metadata.ts";
 
 test("GrpcServer: a unary call is answered and counted by method and code", () => {
   const world = new World({ "/a.Echo/Say": echo });
@@ -87,22 +86,22 @@ test("GrpcServer: text and binary metadata pass in both directions", () => {
     "/a.Echo/Say": {
       kind: "unary",
       handle: (call, request) => {
-        seen.push(call.metadata("token"), call.metadataBinary("key-bin"), call.metadata("none"));
+        seen.push(call.metadata("token"), call.metadata("key-bin"), call.metadata("none"));
         seen.push(
           call.metadataAll().some(({ name }) => name === ":path"),
           call.path,
         );
         call.addHeader("x-header", "1");
-        call.addTrailer("x-trailer-bin", encodeBinary(Buffer.of(1, 2)));
+        call.addTrailer("x-trailer-bin", "AQI");
         call.respond(request);
       },
     },
   });
   const client = world.client({ metadata: ["token", "abc.1"] });
-  const metadata = ["key-bin", encodeBinary(Buffer.of(0, 255))];
+  const metadata = ["key-bin", "AP8"];
   const { call, code } = world.unary(client, "/a.Echo/Say", "x", { metadata });
   assert.equal(code, Code.OK);
-  assert.deepEqual(seen, ["abc.1", Buffer.of(0, 255), undefined, true, "/a.Echo/Say"]);
+  assert.deepEqual(seen, ["abc.1", "AP8", undefined, true, "/a.Echo/Say"]);
   assert.equal(call.headers?.get("x-header"), "1");
   assert.equal(call.trailers?.get("x-trailer-bin"), "AQI");
 });

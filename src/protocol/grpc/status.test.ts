@@ -3,7 +3,6 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { Code } from "#errors";
 import { ErrorCode } from "#http2";
-import { decodeBinary, encodeBinary } from "./metadata.ts";
 import {
   codeOfHttpStatus,
   codeOfReset,
@@ -58,13 +57,6 @@ test("formatTimeout: uses at most eight digits and never shortens the duration",
       assert.ok(parseTimeout(text) >= ms * 0.999_999);
     }),
   );
-});
-
-test("decodeBinary: accepts base64 with and without padding", () => {
-  const bytes = Buffer.of(0, 255, 7, 1);
-  assert.equal(encodeBinary(bytes), "AP8HAQ");
-  assert.deepEqual(decodeBinary("AP8HAQ"), bytes);
-  assert.deepEqual(decodeBinary("AP8HAQ=="), bytes);
 });
 
 test("codeOfReset, codeOfHttpStatus: follow the mappings in the gRPC specification", () => {

@@ -18,8 +18,6 @@ export interface ServerCall {
   readonly isOver: boolean;
   /** First value of a request header, ASCII, by lower-case name. */
   metadata(name: string): string | undefined;
-  /** The decoded value of a binary request header, whose name ends in `-bin`. */
-  metadataBinary(name: string): Buffer | undefined;
   /** All fields of the request's header block, pseudo-header fields first. */
   metadataAll(): readonly { readonly name: string; readonly value: string }[];
   /** Adds a response header. Call before sending the first message. */
