@@ -38,3 +38,7 @@ export class CliExit extends CliError {
     this.name = "CliExit";
   }
 }
+
+export function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
+}

@@ -5,7 +5,7 @@
 export { completionCommands } from "./completion/commands.ts";
 export { CONNECTION_FLAGS } from "./connection/flags.ts";
 export { applyEnvironment, variableOf } from "./environment.ts";
-export { CliError, CliExit, Exit, exitCodeOfSignal } from "./exit.ts";
+export { badArgs, CliError, CliExit, Exit, exitCodeOfSignal } from "./exit.ts";
 export { argumentsOf } from "./find-command.ts";
 export { countFlag, durationFlag, pathFlag, switchFlag, textFlag } from "./flag-spec.ts";
 export type { FlagSpec } from "./flag-spec.ts";

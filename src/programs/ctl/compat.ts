@@ -3,7 +3,7 @@
  * `--compat=3.2` or ETCDCTL_COMPAT selects that version's output and, up to 3.3, the v2 API unless
  * ETCDCTL_API=3 is set.
  */
-import { CliError, CliExit, type CliIo, Exit } from "#cli";
+import { badArgs, CliError, CliExit, type CliIo, Exit } from "#cli";
 
 /** The minor version of etcdctl that is emulated by default. */
 export const NEWEST_MINOR = 7;
@@ -45,7 +45,7 @@ function minorOf(text: string): number {
   if (text === "") return NEWEST_MINOR;
   const minor = Number(/^3\.(\d)$/.exec(text)?.[1] ?? -1);
   if (minor >= 0 && minor <= NEWEST_MINOR) return minor;
-  throw new CliError(`invalid --compat ${text}: expected 3.0 to 3.${NEWEST_MINOR}`, Exit.BAD_ARGS);
+  throw badArgs(`invalid --compat ${text}: expected 3.0 to 3.${NEWEST_MINOR}`);
 }
 
 function apiOf(minor: number, io: CliIo): string {

@@ -1,6 +1,6 @@
 /** The flags of `snapshot restore` that select a state from scheduled backups. */
 import type { RestoreTarget } from "#backup";
-import { CliError, Exit, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
+import { badArgs, CliError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
 import { decimalFlag, readDecimal, readTime } from "./values.ts";
 
 export const BACKUP_FLAGS: readonly FlagSpec[] = [
@@ -22,10 +22,10 @@ export function readTarget(flags: Flags): BackupTarget | undefined {
   const hasIncarnation = flags.isGiven("incarnation");
   if (!flags.isGiven("from")) {
     if (!hasRevision && !hasTime && !hasIncarnation) return undefined;
-    throw new CliError("--incarnation, --to-revision and --to-time need --from", Exit.BAD_ARGS);
+    throw badArgs("--incarnation, --to-revision and --to-time need --from");
   }
   if (hasRevision && hasTime) {
-    throw new CliError("give --to-revision or --to-time, not both", Exit.BAD_ARGS);
+    throw badArgs("give --to-revision or --to-time, not both");
   }
   const target = {
     ...(hasIncarnation ? { incarnation: flags.text("incarnation") } : {}),

@@ -3,7 +3,7 @@
  * the same for every etcd version, and its storage version is the cluster version, which must not
  * be changed on one member alone. So this only checks the version and says how to change it.
  */
-import { Exit, CliError, type CliOutput, switchFlag, textFlag } from "#cli";
+import { badArgs, CliError, type CliOutput, switchFlag, textFlag } from "#cli";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
 import type { UtlCommand } from "./types.ts";
@@ -75,17 +75,17 @@ function readTarget(text: string): Minor {
   const parts = text.split(".");
   if (parts.length !== 2) {
     const shown = JSON.stringify(text);
-    throw new CliError(`wrong target version format, expected "X.Y", got ${shown}`, Exit.BAD_ARGS);
+    throw badArgs(`wrong target version format, expected "X.Y", got ${shown}`);
   }
   for (const part of parts) {
     if (/^\d{1,9}$/.test(part)) continue;
     const reason = `strconv.ParseInt: parsing ${JSON.stringify(part)}: invalid syntax`;
-    throw new CliError(`failed to parse target version: ${reason}`, Exit.BAD_ARGS);
+    throw badArgs(`failed to parse target version: ${reason}`);
   }
   const target = { major: Number(parts[0]), minor: Number(parts[1]) };
   if (compare(target, MINIMAL) >= 0) return target;
   const shown = textOf(target);
-  throw new CliError(`target version "${shown}" not supported. Minimal "3.5"`, Exit.BAD_ARGS);
+  throw badArgs(`target version "${shown}" not supported. Minimal "3.5"`);
 }
 
 function readMinor(version: string): Minor | undefined {

@@ -3,11 +3,11 @@
  * member. Each command is loaded when it is called.
  */
 import {
+  badArgs,
   CliError,
   type CliOutput,
   completionCommands,
   durationFlag,
-  Exit,
   runProgram,
   textFlag,
 } from "#cli";
@@ -29,7 +29,7 @@ const save: UtlCommand = {
   flags: [],
   run: () => {
     const hint = "In order to download snapshot use: `etcdctl snapshot save ...`";
-    throw new CliError(hint, Exit.BAD_ARGS);
+    throw badArgs(hint);
   },
 };
 

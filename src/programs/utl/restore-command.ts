@@ -2,8 +2,8 @@
 import { openLmdbBackend } from "#backend";
 import { restoreBackups } from "#backup";
 import {
+  badArgs,
   CliError,
-  Exit,
   type Flags,
   parseInitialCluster,
   parsePeerUrls,
@@ -81,7 +81,7 @@ export const restore: UtlCommand = {
     if (files.length !== (backups === undefined ? 1 : 0)) {
       const problem =
         backups === undefined ? "requires exactly one argument" : "takes no file with --from";
-      throw new CliError(`snapshot restore ${problem}`, Exit.BAD_ARGS);
+      throw badArgs(`snapshot restore ${problem}`);
     }
     const revisionBump = readBump(flags);
     const skipHashCheck = flags.on("skip-hash-check");
@@ -169,7 +169,7 @@ function newMemberOf(flags: Flags) {
 function readBump(flags: Flags): number | undefined {
   const bump = readDecimal(flags, "bump-revision");
   if (bump > 0 !== flags.on("mark-compacted")) {
-    throw new CliError("--mark-compacted required if --revision-bump > 0", Exit.BAD_ARGS);
+    throw badArgs("--mark-compacted required if --revision-bump > 0");
   }
   return flags.isGiven("bump-revision") ? bump : undefined;
 }

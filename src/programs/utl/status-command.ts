@@ -2,7 +2,7 @@
 import { humanBytes } from "#base";
 import { hostDisk, systemDigests } from "#host";
 import { BboltFile, type SnapshotStatus, snapshotStatus, verifySnapshotFile } from "#snapshot";
-import { Exit, CliError, type CliOutput } from "#cli";
+import { badArgs, CliError, type CliOutput } from "#cli";
 import { type Field, printerOf } from "./print.ts";
 import { refuseDirectory } from "./restore-input.ts";
 import type { UtlCommand } from "./types.ts";
@@ -22,7 +22,7 @@ export const status: UtlCommand = {
 async function printStatus(files: readonly string[], format: string, io: CliOutput): Promise<void> {
   const [path, ...others] = files;
   if (path === undefined || others.length > 0) {
-    throw new CliError("snapshot status requires exactly one argument", Exit.BAD_ARGS);
+    throw badArgs("snapshot status requires exactly one argument");
   }
   const print = printerOf(format);
   if (!(await hostDisk.exists(path))) {

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { userPem, userText } from "#base";
 import { type Client, type ClientOptions, connect, type TlsOptions } from "#client";
-import { CliError, Exit } from "../exit.ts";
+import { badArgs, CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
 import type { CliIo } from "../io.ts";
 import { warnOfCarriageReturn } from "../password.ts";
@@ -80,15 +80,12 @@ export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | 
   const [cert, key, ca] = ["cert", "key", "cacert"].map((name) => {
     const path = flags.text(name);
     if (path === "" && flags.isGiven(name)) {
-      throw new CliError(`empty string is passed to --${name} option`, Exit.BAD_ARGS);
+      throw badArgs(`empty string is passed to --${name} option`);
     }
     return path;
   }) as [string, string, string];
   if ((cert === "") !== (key === "")) {
-    throw new CliError(
-      `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
-      Exit.BAD_ARGS,
-    );
+    throw badArgs(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
   const domain = flags.on("insecure-discovery") ? "" : flags.text("discovery-srv");
   const skipsVerify = flags.on("insecure-skip-tls-verify");
@@ -119,7 +116,7 @@ function readFile(path: string): Buffer {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const why = code === "ENOENT" ? "no such file or directory" : (error as Error).message;
-    throw new CliError(`open ${path}: ${why}`, Exit.BAD_ARGS);
+    throw badArgs(`open ${path}: ${why}`);
   }
 }
 

@@ -1,20 +1,20 @@
 /** Reads the password for `user add` and `user passwd`. It is never silently cut or empty. */
 import { userText } from "#base";
-import { CliError, type CliIo, Exit } from "#cli";
+import { badArgs, CliError, type CliIo } from "#cli";
 
 /** Prompts twice on the terminal if `isAsked`, otherwise reads stdin. Throws CliError. */
 export async function askNewPassword(io: CliIo, name: string, isAsked: boolean): Promise<string> {
   if (!isAsked) return passwordFromStdin(io);
   const first = await io.readPassword(`Password of ${name}: `);
-  if (first === "") throw new CliError("empty password", Exit.BAD_ARGS);
+  if (first === "") throw badArgs("empty password");
   const second = await io.readPassword(`Type password of ${name} again for confirmation: `);
-  if (first !== second) throw new CliError("given passwords are different", Exit.BAD_ARGS);
+  if (first !== second) throw badArgs("given passwords are different");
   return first;
 }
 
 export function emptyPassword(where: string): CliError {
   const advice = "give one, or use `user add --no-password` for a user that logs in by certificate";
-  return new CliError(`empty password ${where}; ${advice}`, Exit.BAD_ARGS);
+  return badArgs(`empty password ${where}; ${advice}`);
 }
 
 /** The first line that is not blank. etcdctl takes only its first word. */

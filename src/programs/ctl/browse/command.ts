@@ -2,7 +2,7 @@
 import { CLEAR_SCREEN, styled } from "#base";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, type CliIo, Exit } from "#cli";
+import { badArgs, CliError, type CliIo } from "#cli";
 import { SEPARATOR_FLAG } from "../commands/tree.ts";
 import { keyReaderOf, plain, prettyValue } from "#key-view";
 import { Browser, type Screen } from "./browser.ts";
@@ -29,8 +29,8 @@ export const browse: Command = {
   run: async (context, args, flags) => {
     const { io, timeoutMs } = context;
     const separator = Buffer.from(flags.text("separator"));
-    if (args.length > 1) throw new CliError("browse takes at most one prefix", Exit.BAD_ARGS);
-    if (separator.length === 0) throw new CliError("--separator must not be empty", Exit.BAD_ARGS);
+    if (args.length > 1) throw badArgs("browse takes at most one prefix");
+    if (separator.length === 0) throw badArgs("--separator must not be empty");
     if (!io.isTerminal) throw notTerminal();
     const client = await context.client();
     const browser = new Browser({

@@ -1,6 +1,6 @@
 /** `alarm list` and `alarm disarm` (CT-13). */
 import type { Command } from "../command.ts";
-import { CliError, Exit } from "#cli";
+import { badArgs, CliError } from "#cli";
 import { printAlarms } from "../print/maintenance.ts";
 
 export const alarmList: Command = {
@@ -39,5 +39,5 @@ export const alarmDisarm: Command = {
 };
 
 function tooMany(what: string): CliError {
-  return new CliError(`alarm ${what} command accepts no arguments`, Exit.BAD_ARGS);
+  return badArgs(`alarm ${what} command accepts no arguments`);
 }

@@ -4,7 +4,7 @@ import { AUTH } from "../auth/methods.ts";
 import { printStatus } from "../auth/print.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, Exit } from "#cli";
+import { badArgs } from "#cli";
 
 function plain(what: string, says: string, run: (context: Context) => Promise<void>): Command {
   return {
@@ -13,7 +13,7 @@ function plain(what: string, says: string, run: (context: Context) => Promise<vo
     flags: [],
     run: async (context, args) => {
       if (args.length === 0) return await run(context);
-      throw new CliError(`auth ${what} command does not accept any arguments`, Exit.BAD_ARGS);
+      throw badArgs(`auth ${what} command does not accept any arguments`);
     },
   };
 }

@@ -1,6 +1,6 @@
 /** `check perf` (CT-25): checks throughput and latency under a fixed write rate. */
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
-import { CliExit, Exit, textFlag } from "#cli";
+import { CliExit, durationFlag, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { type LoadResult, runLoad } from "../load.ts";
 import { Progress } from "../progress.ts";
@@ -33,7 +33,7 @@ export const checkPerf: Command = {
   ],
   flags: [
     ...LOAD_FLAGS,
-    { name: "duration", kind: "duration", initial: "1m", help: "how long to run the load" },
+    durationFlag("duration", "1m", "how long to run the load"),
     textFlag("prefix", "/etcdctl-check-perf/", "prefix of the test keys"),
   ],
   run: async (context, _, flags) => {

@@ -1,5 +1,5 @@
 /** `compaction` (CT-11). */
-import { CliError, Exit, parseInt64, switchFlag } from "#cli";
+import { badArgs, parseInt64, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 
 export const compaction: Command = {
@@ -16,7 +16,7 @@ export const compaction: Command = {
   run: async (context, args, flags) => {
     const [text] = args;
     if (text === undefined || args.length > 1) {
-      throw new CliError("compaction command needs 1 argument", Exit.BAD_ARGS);
+      throw badArgs("compaction command needs 1 argument");
     }
     const revision = parseInt64(text, 10);
     const physical = flags.on("physical");

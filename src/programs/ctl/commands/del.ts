@@ -1,6 +1,6 @@
 /** `del` (CT-03). */
 import type { DeleteRequest } from "#client";
-import { CliError, CliExit, Exit, type Flags, switchFlag } from "#cli";
+import { badArgs, CliError, CliExit, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printDelete } from "../print/kv.ts";
@@ -46,10 +46,7 @@ export function delRequest(
 ): { readonly key: string; readonly request: DeleteRequest } {
   const [key] = args;
   if (key === undefined || args.length > 2) {
-    throw new CliError(
-      "del command needs one argument as key and an optional argument as range_end",
-      Exit.BAD_ARGS,
-    );
+    throw badArgs("del command needs one argument as key and an optional argument as range_end");
   }
   checkSpanFlags(flags);
   return { key, request: { ...spanOf(args, flags), prevKv: flags.on("prev-kv") } };

@@ -1,7 +1,7 @@
 /** `downgrade validate`, `enable` and `cancel` (CT-29). */
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, Exit } from "#cli";
+import { badArgs } from "#cli";
 import { printDowngrade } from "../print/maintenance.ts";
 
 type Action = "validate" | "enable" | "cancel";
@@ -19,10 +19,6 @@ function targetVersion(args: readonly string[]): string {
   if (others.length > 0) throw badArgs("too many arguments");
   if (version === "") throw badArgs("target version not provided");
   return version;
-}
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
 }
 
 export const downgradeValidate: Command = {

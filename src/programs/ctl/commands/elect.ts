@@ -1,5 +1,5 @@
 /** `elect` (CT-27). */
-import { CliError, Exit, switchFlag } from "#cli";
+import { badArgs, CliError, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printRange } from "../print/kv.ts";
@@ -64,8 +64,4 @@ async function campaign(
   } finally {
     await end(session, context);
   }
-}
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
 }

@@ -1,6 +1,6 @@
 /** `get` (CT-01). */
 import type { GetRequest } from "#client";
-import { CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
+import { badArgs, CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { printRange } from "../print/kv.ts";
 import { checkSpanFlags, spanOf } from "./spans.ts";
@@ -45,11 +45,11 @@ export const get: Command = {
       ? client.kv.getStream(key, options).catch(explainStream)
       : client.kv.get(key, options));
     if (flags.on("count-only") && context.format !== "fields") {
-      throw new CliError("--count-only is only for `--write-out=fields`", Exit.BAD_ARGS);
+      throw badArgs("--count-only is only for `--write-out=fields`");
     }
     const isValueOnly = flags.on("print-value-only");
     if (isValueOnly && context.format !== "simple") {
-      throw new CliError("print-value-only is only for `--write-out=simple`", Exit.BAD_ARGS);
+      throw badArgs("print-value-only is only for `--write-out=simple`");
     }
     const style = { isHex: context.isHex, minor: context.minor, isValueOnly };
     const printable = printRange(answer, style);
@@ -94,17 +94,11 @@ export function getRequest(
 ): { readonly key: string; readonly request: GetRequest } {
   const [key] = args;
   if (key === undefined) {
-    throw new CliError(
-      "get command needs one argument as key and an optional argument as range_end",
-      Exit.BAD_ARGS,
-    );
+    throw badArgs("get command needs one argument as key and an optional argument as range_end");
   }
   checkSpanFlags(flags);
   if (flags.on("keys-only") && flags.on("count-only")) {
-    throw new CliError(
-      "`--keys-only` and `--count-only` cannot be set at the same time, choose one",
-      Exit.BAD_ARGS,
-    );
+    throw badArgs("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   }
   const serializable = isSerializable(flags.text("consistency"));
   const span = spanOf(args, flags);

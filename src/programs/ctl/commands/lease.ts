@@ -1,6 +1,15 @@
 /** `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive` (CT-06 to CT-10). */
 import type { LeaseKeepAliveResponse } from "#client";
-import { CliError, CliExit, Exit, exitCodeOfSignal, hex16, parseInt64, switchFlag } from "#cli";
+import {
+  badArgs,
+  CliError,
+  CliExit,
+  Exit,
+  exitCodeOfSignal,
+  hex16,
+  parseInt64,
+  switchFlag,
+} from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import {
@@ -150,8 +159,4 @@ async function withConnectionExit<T>(answer: Promise<T>): Promise<T> {
   } catch (error) {
     throw new CliError((error as Error).message, Exit.BAD_CONNECTION, error);
   }
-}
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
 }

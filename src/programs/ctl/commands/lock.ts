@@ -2,7 +2,7 @@
 import type { Lock, Session } from "#client";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { type Child, CliError, Exit } from "#cli";
+import { badArgs, type Child, CliError } from "#cli";
 import { printRange } from "../print/kv.ts";
 
 /** Grace period between SIGTERM and SIGKILL for a command whose lock was lost. */
@@ -34,10 +34,7 @@ export const lock: Command = {
   run: async (context, args, flags) => {
     const [name, ...command] = args;
     if (name === undefined) {
-      throw new CliError(
-        "lock takes a lock name argument and an optional command to execute",
-        Exit.BAD_ARGS,
-      );
+      throw badArgs("lock takes a lock name argument and an optional command to execute");
     }
     const client = await context.client();
     const ttlSeconds = flags.count("ttl");

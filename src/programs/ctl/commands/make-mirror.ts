@@ -1,7 +1,16 @@
 /** `make-mirror` (CT-28): copies keys to another cluster, then replicates their changes. */
 import { type Client, connect, type KeyValue, op, type Op, type WatchEvent } from "#client";
 import { prefixEnd } from "../auth/print.ts";
-import { CliError, countFlag, Exit, type Flags, type FlagSpec, switchFlag, textFlag } from "#cli";
+import {
+  badArgs,
+  CliError,
+  countFlag,
+  Exit,
+  type Flags,
+  type FlagSpec,
+  switchFlag,
+  textFlag,
+} from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { dialTimeoutOf, readPem } from "#cli/open-client";
@@ -79,10 +88,6 @@ export const makeMirror: Command = {
     }
   },
 };
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
-}
 
 /** Returns a function that maps a source key to its destination key. */
 export function renamer(flags: Flags): (key: Buffer) => Buffer {

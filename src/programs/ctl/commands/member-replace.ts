@@ -1,5 +1,5 @@
 /** `member replace`: replaces a lost member with a new one. */
-import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "#cli";
+import { badArgs, durationFlag, type Flags, parseUint64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
@@ -36,12 +36,7 @@ export const memberReplace: Command = {
     switchFlag("voter", "add it as a voting member instead of a learner"),
     textFlag("exec", "", "local shell command that starts the member with an empty data directory"),
     switchFlag("dry-run", "print the steps without running them"),
-    {
-      name: "timeout",
-      kind: "duration",
-      initial: "30m",
-      help: "timeout for the new member to start, and to catch up",
-    },
+    durationFlag("timeout", "30m", "timeout for the new member to start, and to catch up"),
     STATE_FLAG,
   ],
   run: async (context, args, flags) => {
@@ -78,7 +73,7 @@ async function optionsOf(context: Context, args: readonly string[], flags: Flags
 function idOf(args: readonly string[]): bigint {
   const [text] = args;
   if (text === undefined || args.length > 1) {
-    throw new CliError("member ID is not provided", Exit.BAD_ARGS);
+    throw badArgs("member ID is not provided");
   }
   try {
     return parseUint64(text, 16);
@@ -86,6 +81,6 @@ function idOf(args: readonly string[]): bigint {
     const why = (error as Error).message;
     // A name would be ambiguous on resuming: the new member has the same one.
     const hint = "give the member's ID from `holdfast health` or `member list`, not its name";
-    throw new CliError(`bad member ID arg (${why}), expecting ID in Hex; ${hint}`, Exit.BAD_ARGS);
+    throw badArgs(`bad member ID arg (${why}), expecting ID in Hex; ${hint}`);
   }
 }

@@ -1,6 +1,6 @@
 /** `member list`, `add`, `remove`, `update` and `promote` (CT-17 to CT-19). */
 import type { ClusterMember, MemberListResponse } from "#client";
-import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "#cli";
+import { badArgs, type Flags, parseUint64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { peerUrlList } from "../peer-url-list.ts";
@@ -158,8 +158,4 @@ function memberId(args: readonly string[]): bigint {
 function tooMany(args: readonly string[]): string {
   const urls = args.filter((arg) => arg.toLowerCase().startsWith("http"));
   return `too many arguments${urls.map((url) => `, did you mean --peer-urls=${url}`).join("")}`;
-}
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
 }

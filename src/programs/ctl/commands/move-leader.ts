@@ -1,7 +1,7 @@
 /** `move-leader` (CT-21). */
 import type { Client, StatusResponse } from "#client";
 import type { Command } from "../command.ts";
-import { CliError, Exit, parseUint64 } from "#cli";
+import { badArgs, parseUint64 } from "#cli";
 import { printMoveLeader } from "../print/maintenance.ts";
 
 export const moveLeader: Command = {
@@ -19,14 +19,14 @@ export const moveLeader: Command = {
   run: async (context, args) => {
     const [text] = args;
     if (text === undefined || args.length > 1) {
-      throw new CliError("move-leader command needs 1 argument", Exit.BAD_ARGS);
+      throw badArgs("move-leader command needs 1 argument");
     }
     const target = idOf(text);
     const client = await context.client();
     const leader = await findLeader(client, context.timeoutMs);
     if (leader === undefined) {
       const shown = context.flags.list("endpoints").join(" ");
-      throw new CliError(`no leader endpoint given at [${shown}]`, Exit.BAD_ARGS);
+      throw badArgs(`no leader endpoint given at [${shown}]`);
     }
     const { timeoutMs } = context;
     const answer = await client.at(leader.endpoint).moveLeader(target, { timeoutMs });
@@ -38,7 +38,7 @@ function idOf(text: string): bigint {
   try {
     return parseUint64(text, 16);
   } catch (error) {
-    throw new CliError((error as Error).message, Exit.BAD_ARGS);
+    throw badArgs((error as Error).message);
   }
 }
 

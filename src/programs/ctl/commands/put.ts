@@ -1,6 +1,6 @@
 /** `put` (CT-02). */
 import type { PutRequest } from "#client";
-import { CliError, Exit, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
+import { badArgs, CliError, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { printPut } from "../print/kv.ts";
 
@@ -68,8 +68,4 @@ function leaseOf(text: string): bigint {
   } catch (error) {
     throw badArgs(`bad lease ID (${(error as Error).message}), expecting ID in Hex`);
   }
-}
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
 }

@@ -1,6 +1,6 @@
 /** `repair log`: prints the integrity and repair events from each member's journal. */
 import type { ClusterMember } from "#client";
-import { CliError, CliExit, Exit, textFlag } from "#cli";
+import { badArgs, CliError, CliExit, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import {
   type ClusterReader,
@@ -29,7 +29,7 @@ export const repairEvents: Command = {
   ],
   flags: [textFlag("member", "", "query only the member with this name or ID")],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CliError("repair log takes no arguments", Exit.BAD_ARGS);
+    if (args.length > 0) throw badArgs("repair log takes no arguments");
     const { format } = context;
     if (format !== "simple" && format !== "json") {
       throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);

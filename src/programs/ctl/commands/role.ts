@@ -1,7 +1,7 @@
 /** `role add`, `delete`, `get`, `list`, `grant-permission` and `revoke-permission` (CT-24). */
 import { AUTH, type KeyRange } from "../auth/methods.ts";
 import { prefixEnd, printDone, printRole, printRoles } from "../auth/print.ts";
-import { CliError, Exit, type Flags, switchFlag } from "#cli";
+import { badArgs, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { exactly } from "./user.ts";
 
@@ -139,8 +139,4 @@ function keyRange(args: readonly string[], flags: Flags): Omit<KeyRange, "role">
   }
   if (isPrefix) return { key: bytes, rangeEnd: prefixEnd(bytes) };
   return { key: bytes, rangeEnd: isFromKey ? all : Buffer.alloc(0) };
-}
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
 }

@@ -1,5 +1,5 @@
 /** `rolling-restart`: restarts or upgrades one member at a time, without downtime. */
-import { CliError, Exit, type Flags, switchFlag, textFlag } from "#cli";
+import { badArgs, durationFlag, type Flags, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
@@ -39,19 +39,14 @@ export const rollingRestart: Command = {
       "version that members must restart with; members that have it are skipped",
     ),
     switchFlag("dry-run", "print the steps without running them"),
-    {
-      name: "timeout",
-      kind: "duration",
-      initial: "5m",
-      help: "timeout for --exec to finish, and for a member to come back",
-    },
+    durationFlag("timeout", "5m", "timeout for --exec to finish, and for a member to come back"),
     STATE_FLAG,
   ],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CliError("rolling-restart takes no arguments", Exit.BAD_ARGS);
+    if (args.length > 0) throw badArgs("rolling-restart takes no arguments");
     if (flags.text("exec") === "") {
       const example = "--exec 'ssh %h systemctl restart etcd'";
-      throw new CliError(`--exec is required, for example ${example}`, Exit.BAD_ARGS);
+      throw badArgs(`--exec is required, for example ${example}`);
     }
     const restart = new RollingRestart(await optionsOf(context, flags));
     if (flags.on("dry-run")) context.out(await restart.plan());

@@ -6,7 +6,7 @@ import type { MemberClient, SnapshotChunk } from "#client";
 import { humanBytes } from "#base";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, Exit } from "#cli";
+import { badArgs, CliError, Exit } from "#cli";
 import { Progress } from "../progress.ts";
 
 const DIGEST_BYTES = 32;
@@ -31,7 +31,7 @@ export const snapshotSave: Command = {
   run: async (context, args) => {
     const [path] = args;
     if (path === undefined || args.length > 1) {
-      throw new CliError("snapshot save expects one argument <filename>", Exit.BAD_ARGS);
+      throw badArgs("snapshot save expects one argument <filename>");
     }
     const client = await context.client();
     const [endpoint, ...others] = client.endpoints;

@@ -1,6 +1,6 @@
 /** `tree`: shows the keys as a tree, with counts and sizes. */
 import type { Client } from "#client";
-import { CliError, countFlag, Exit, switchFlag, textFlag } from "#cli";
+import { badArgs, CliError, countFlag, Exit, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { keyReaderOf } from "#key-view";
 import { writeTree } from "../keys/tree.ts";
@@ -31,9 +31,9 @@ export const tree: Command = {
   run: async (context, args, flags) => {
     const depth = flags.count("depth");
     const separator = Buffer.from(flags.text("separator"));
-    if (args.length > 1) throw new CliError("tree takes at most one prefix", Exit.BAD_ARGS);
-    if (depth < 1) throw new CliError("--depth must be at least 1", Exit.BAD_ARGS);
-    if (separator.length === 0) throw new CliError("--separator must not be empty", Exit.BAD_ARGS);
+    if (args.length > 1) throw badArgs("tree takes at most one prefix");
+    if (depth < 1) throw badArgs("--depth must be at least 1");
+    if (separator.length === 0) throw badArgs("--separator must not be empty");
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }

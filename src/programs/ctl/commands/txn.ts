@@ -1,6 +1,6 @@
 /** `txn` (CT-04). */
 import type { TxnParts } from "#client";
-import { CliError, Exit, switchFlag } from "#cli";
+import { badArgs, CliError, Exit, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printTxn } from "../print/kv.ts";
@@ -26,7 +26,7 @@ export const txn: Command = {
   ],
   flags: [switchFlag("interactive", "prompt for the comparisons and requests", "i")],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CliError("txn command does not accept argument", Exit.BAD_ARGS);
+    if (args.length > 0) throw badArgs("txn command does not accept argument");
     const client = await context.client();
     const parts = await readParts(context, flags.on("interactive"));
     const answer = await client.kv.commit(parts, { timeoutMs: context.timeoutMs });

@@ -2,7 +2,7 @@
 import { AUTH } from "../auth/methods.ts";
 import { askNewPassword, emptyPassword } from "../auth/new-password.ts";
 import { printDone, printRole, printUser, printUsers } from "../auth/print.ts";
-import { CliError, Exit, type FlagSpec, switchFlag, textFlag, warnOfCarriageReturn } from "#cli";
+import { badArgs, CliError, type FlagSpec, switchFlag, textFlag, warnOfCarriageReturn } from "#cli";
 import type { Command } from "../command.ts";
 
 const INTERACTIVE: FlagSpec = {
@@ -32,7 +32,7 @@ export const userAdd: Command = {
     const said = flags.text("new-user-password");
     const colon = noPassword || said !== "" ? -1 : given.indexOf(":");
     const name = colon === -1 ? given : given.slice(0, colon);
-    if (colon === 0) throw new CliError("empty user name is not allowed", Exit.BAD_ARGS);
+    if (colon === 0) throw badArgs("empty user name is not allowed");
     let password = colon === -1 ? said : given.slice(colon + 1);
     if (!noPassword && colon === -1 && said === "") {
       password = await askNewPassword(context.io, name, flags.on("interactive"));
@@ -150,6 +150,6 @@ export const userRevokeRole: Command = {
 
 /** Returns the arguments, or throws CliError with `need` unless there are exactly `count`. */
 export function exactly(args: readonly string[], count: number, need: string): [string, string] {
-  if (args.length !== count) throw new CliError(need, Exit.BAD_ARGS);
+  if (args.length !== count) throw badArgs(need);
   return [args[0] ?? "", args[1] ?? ""];
 }

@@ -1,7 +1,7 @@
 /** `watch -i`: reads `watch` and `progress` commands from stdin, one per line. */
 import type { Watch } from "#client";
 import type { Context } from "../context.ts";
-import { CliError, Exit, FlagError, Flags, parseFlags } from "#cli";
+import { badArgs, CliError, Exit, FlagError, Flags, parseFlags } from "#cli";
 import { argify, byteString, shown } from "../txn/words.ts";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 
@@ -19,7 +19,7 @@ export async function watchInteractively(
     const flags = new Flags(WATCH_FLAGS);
     const { args, dashAt } = readFlags(words, flags);
     const plan = watchPlan(args, dashAt, preset);
-    if (plan.keys.length === 0) throw new CliError("bad number of arguments", Exit.BAD_ARGS);
+    if (plan.keys.length === 0) throw badArgs("bad number of arguments");
     try {
       const watching = begin(client, plan, flags, true);
       const state = { isAsked: false, watching };
@@ -62,7 +62,7 @@ function readFlags(words: readonly string[], flags: Flags): ReturnType<typeof pa
   try {
     return parseFlags(words, flags);
   } catch (error) {
-    if (error instanceof FlagError) throw new CliError(error.message, Exit.BAD_ARGS);
+    if (error instanceof FlagError) throw badArgs(error.message);
     throw error;
   }
 }

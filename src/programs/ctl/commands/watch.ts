@@ -1,6 +1,6 @@
 /** `watch` (CT-05). */
 import type { Command } from "../command.ts";
-import { CliError, CliExit, Exit, exitCodeOfSignal } from "#cli";
+import { badArgs, CliError, CliExit, Exit, exitCodeOfSignal } from "#cli";
 import { quote } from "#base";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 
@@ -28,9 +28,8 @@ export const watch: Command = {
     const key = context.io.env["ETCDCTL_WATCH_KEY"] ?? "";
     const rangeEnd = context.io.env["ETCDCTL_WATCH_RANGE_END"] ?? "";
     if (key === "" && rangeEnd !== "") {
-      throw new CliError(
+      throw badArgs(
         `ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quote(rangeEnd)}`,
-        Exit.BAD_ARGS,
       );
     }
     const preset = [key, rangeEnd].filter((word) => word !== "");

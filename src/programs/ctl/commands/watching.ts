@@ -1,6 +1,6 @@
 /** Shared by `watch` and `watch -i`: argument parsing and event output. */
 import type { Client, Watch, WatchBatch } from "#client";
-import { CliError, CliExit, countFlag, Exit, type Flags, switchFlag } from "#cli";
+import { badArgs, CliError, CliExit, countFlag, Exit, type Flags, switchFlag } from "#cli";
 import type { Context } from "../context.ts";
 import { eventName, printWatch } from "../print/watch.ts";
 import { quote } from "#base";
@@ -98,8 +98,4 @@ async function runForEach(
     context.err(`command [${words}] error (${error})\n`);
     throw new CliExit(Exit.ERROR);
   }
-}
-
-function badArgs(message: string): CliError {
-  return new CliError(message, Exit.BAD_ARGS);
 }

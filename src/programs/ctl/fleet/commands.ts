@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { FleetStatus } from "#fleet";
 import { errorText } from "#base";
-import { CliError, durationFlag, Exit, switchFlag, table } from "#cli";
+import { badArgs, CliError, durationFlag, switchFlag, table } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { readStatus, sendCommand } from "./api.ts";
@@ -54,8 +54,7 @@ export const resize: Command = {
   ],
   flags: WAIT_FLAGS,
   run: async (context, [text = ""]) => {
-    if (!/^\d{1,9}$/.test(text))
-      throw new CliError(`"${text}" is not a number of voters`, Exit.BAD_ARGS);
+    if (!/^\d{1,9}$/.test(text)) throw badArgs(`"${text}" is not a number of voters`);
     const size = Number(text);
     await sendCommand(context, { kind: "resize", size });
     if (size % 2 === 0)

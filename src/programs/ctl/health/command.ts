@@ -3,7 +3,7 @@
  * members and each problem with what to do about it.
  */
 import { CLEAR_SCREEN } from "#base";
-import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
+import { CliError, CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { isPausedFor } from "../pause.ts";
@@ -23,15 +23,10 @@ const EXIT_LIST_FAILED = 4;
 const EXIT_NOT_HEALTHY = Exit.INTERRUPTED;
 
 const FLAGS: readonly FlagSpec[] = [
-  { name: "timeout", kind: "duration", initial: "5s", help: "timeout for each member" },
+  durationFlag("timeout", "5s", "timeout for each member"),
   switchFlag("brief", "print only the status lines, without the table"),
   switchFlag("watch", "repeat the check; redraw on a terminal, print changes otherwise"),
-  {
-    name: "interval",
-    kind: "duration",
-    initial: "2s",
-    help: "interval between checks with --watch",
-  },
+  durationFlag("interval", "2s", "interval between checks with --watch"),
 ];
 
 export const health: Command = {

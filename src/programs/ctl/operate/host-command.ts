@@ -1,6 +1,6 @@
 /** Expands and runs an `--exec` template, such as `ssh %h systemctl restart etcd`. */
 import type { ClusterMember } from "#client";
-import { CliError, type CliIo, Exit } from "#cli";
+import { badArgs, CliError, type CliIo } from "#cli";
 
 /** What the letters after `%` stand for. */
 export const PLACEHOLDERS =
@@ -27,10 +27,7 @@ export function hostCommand(
   return template.replace(/%(.?)/gs, (_, letter: string) => {
     const value = Object.hasOwn(values, letter) ? values[letter] : undefined;
     if (value === undefined) {
-      throw new CliError(
-        `--exec: %${letter} is not a placeholder; use ${PLACEHOLDERS}`,
-        Exit.BAD_ARGS,
-      );
+      throw badArgs(`--exec: %${letter} is not a placeholder; use ${PLACEHOLDERS}`);
     }
     if (letter !== "%" && !PLAIN.test(value)) {
       const shown = JSON.stringify(value);

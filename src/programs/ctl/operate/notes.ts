@@ -5,15 +5,14 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { CliError, type CliIo, Exit, type Flags, type FlagSpec } from "#cli";
+import { CliError, type CliIo, Exit, type Flags, type FlagSpec, textFlag } from "#cli";
 import { matches, type Schema } from "#schema";
 
-export const STATE_FLAG: FlagSpec = {
-  name: "state-file",
-  kind: "string",
-  initial: "",
-  help: "file that records the progress, for resuming (default: in ~/.local/state/holdfast)",
-};
+export const STATE_FLAG: FlagSpec = textFlag(
+  "state-file",
+  "",
+  "file that records the progress, for resuming (default: in ~/.local/state/holdfast)",
+);
 
 /** `T` is plain JSON. */
 export class Notes<T> {

@@ -4,7 +4,7 @@
  */
 import { type Client, isRefusal } from "#client";
 import { Code } from "#errors";
-import { CliError, Exit } from "#cli";
+import { badArgs, CliError, Exit } from "#cli";
 import { hostCommand, hostOf, runOnHost } from "./host-command.ts";
 import type { Notes } from "./notes.ts";
 import {
@@ -124,15 +124,14 @@ export class Replacement {
     const noted = notes.read();
     const urls = peerUrls.length > 0 ? peerUrls : (noted?.peerUrls ?? old?.peerUrls ?? []);
     if (urls.length === 0) {
-      throw new CliError(
+      throw badArgs(
         `there is no member ${oldId.toString(16)}, and no record of its removal in ${notes.path}; ` +
           "check the ID with `etcdctl member list`. If it was removed, give --name and --peer-urls",
-        Exit.BAD_ARGS,
       );
     }
     const known = members.find(({ member }) => member.peerUrls.some((url) => urls.includes(url)));
     const called = name || noted?.name || old?.name || known?.member.name || "";
-    if (called === "") throw new CliError("the new member needs a name: --name", Exit.BAD_ARGS);
+    if (called === "") throw badArgs("the new member needs a name: --name");
     const isLearner = !isVoter && (noted?.isLearner ?? old?.isLearner ?? false);
     this.#wanted = { name: called, peerUrls: urls, isLearner };
     return this.#wanted;

@@ -1,6 +1,6 @@
 /** `top`: a live view of the cluster's activity. */
 import { CLEAR_SCREEN } from "#base";
-import { CliError, Exit, type Flags, switchFlag } from "#cli";
+import { badArgs, CliError, durationFlag, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
@@ -23,12 +23,12 @@ export const top: Command = {
   ],
   flags: [
     switchFlag("once", "print one sample and exit"),
-    { name: "interval", kind: "duration", initial: "1s", help: "refresh interval" },
+    durationFlag("interval", "1s", "refresh interval"),
   ],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CliError("top takes no arguments", Exit.BAD_ARGS);
+    if (args.length > 0) throw badArgs("top takes no arguments");
     if (flags.durationMs("interval") < 100) {
-      throw new CliError("--interval must be at least 100ms", Exit.BAD_ARGS);
+      throw badArgs("--interval must be at least 100ms");
     }
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);

@@ -1,5 +1,5 @@
 /** Flags that the v2 commands have in addition to the global ones. */
-import { type FlagSpec, switchFlag, textFlag } from "#cli";
+import { durationFlag, type FlagSpec, switchFlag, textFlag } from "#cli";
 
 export const V2_FLAGS: readonly FlagSpec[] = [
   textFlag("ca-file", "", "CA bundle for verifying server certificates"),
@@ -17,16 +17,10 @@ export const V2_FLAGS: readonly FlagSpec[] = [
     short: "o",
   },
   { ...textFlag("username", "", "name[:password]; prompts for a missing password"), short: "u" },
-  {
-    name: "timeout",
-    kind: "duration",
-    initial: "2s",
-    help: "timeout for each request",
-  },
-  {
-    name: "total-timeout",
-    kind: "duration",
-    initial: "5s",
-    help: "timeout for a key request, and for listing or changing the members",
-  },
+  durationFlag("timeout", "2s", "timeout for each request"),
+  durationFlag(
+    "total-timeout",
+    "5s",
+    "timeout for a key request, and for listing or changing the members",
+  ),
 ];

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { quote, runeLength } from "#base";
 import type { BboltPages, RawPage } from "#snapshot";
-import { Exit, CliError } from "#cli";
+import { badArgs, CliError } from "#cli";
 
 export const FORMATS = "auto|ascii-encoded|hex|bytes|redacted";
 export type Formatter = (bytes: Buffer) => string | Buffer;
@@ -24,7 +24,7 @@ export function formatterOf(format: string): Formatter {
         return `<redacted len:${bytes.length} sha256:${digest}>`;
       };
     default:
-      throw new CliError(`unsupported format "${format}": one of ${FORMATS}`, Exit.BAD_ARGS);
+      throw badArgs(`unsupported format "${format}": one of ${FORMATS}`);
   }
 }
 

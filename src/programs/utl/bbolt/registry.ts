@@ -1,5 +1,5 @@
 /** The `bbolt` commands: they inspect a snapshot or an etcd store page by page. */
-import { CliError, Exit, switchFlag, textFlag } from "#cli";
+import { badArgs, switchFlag, textFlag } from "#cli";
 import type { UtlCommand, UtlEntry } from "../types.ts";
 import { FORMATS } from "./print-page.ts";
 
@@ -70,7 +70,7 @@ export const BBOLT_COMMANDS: readonly UtlEntry[] = [
     ],
     run: async ({ io }, [file = "", ...ids], flags) => {
       if (flags.on("all") === ids.length > 0) {
-        throw new CliError("give page ids, or --all", Exit.BAD_ARGS);
+        throw badArgs("give page ids, or --all");
       }
       const format = flags.text("format-value");
       await (await implementation()).pageBbolt(file, ids.map(pageIdOf), format, io);
@@ -81,14 +81,13 @@ export const BBOLT_COMMANDS: readonly UtlEntry[] = [
 function keyOf(text: string, format: string): Buffer {
   if (format === "ascii-encoded" && text !== "") return Buffer.from(text);
   if (format === "hex" && HEX.test(text)) return Buffer.from(text, "hex");
-  throw new CliError(
+  throw badArgs(
     `invalid key "${text}" for --parse-format ${format}; the formats are ascii-encoded and hex`,
-    Exit.BAD_ARGS,
   );
 }
 
 function pageIdOf(text: string): number {
   const id = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(id)) return id;
-  throw new CliError(`invalid page id "${text}": expected a non-negative integer`, Exit.BAD_ARGS);
+  throw badArgs(`invalid page id "${text}": expected a non-negative integer`);
 }
