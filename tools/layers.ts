@@ -36,6 +36,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   io: { uses: ["base", "errors", "wire"] },
   host: { uses: ["base", "errors", "io"], ...PROCESS },
   prometheus: { uses: ["base"] },
+  schema: { uses: ["base"] },
 
   raft: { only: ["base", "errors", "wire", "io"] },
   http2: { only: ["base", "errors", "io"] },

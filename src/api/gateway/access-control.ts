@@ -1,5 +1,5 @@
 /** --cors and --host-whitelist, for everything that is served over HTTP on the client URLs. */
-import type { HttpHandler, HttpRequest, HttpResponse } from "#io";
+import { type HttpHandler, type HttpRequest, plainResponse } from "#io";
 
 export interface AccessOptions {
   /** Origins that browsers may call from. Empty or with "*": all. */
@@ -16,13 +16,13 @@ export function withAccessControl(options: AccessOptions, handler: HttpHandler):
     if (hosts !== undefined && !request.peer.isTls && !hosts.has(hostNameOf(request))) {
       const host = JSON.stringify(hostNameOf(request));
       const advice = "Add it to --host-whitelist, or use TLS. This prevents DNS rebinding attacks.";
-      return plain(421, `The Host header ${host} is not recognized. ${advice}\n`);
+      return plainResponse(421, `The Host header ${host} is not recognized. ${advice}\n`);
     }
     const origin = request.headers["origin"];
     const isAllowed = origins === undefined || origins.has(origin?.toLowerCase() ?? "");
     // Browsers do not apply CORS to WebSockets, so the server has to.
     if (request.isWebSocket && !isAllowed && isCrossOrigin(request)) {
-      return plain(403, "WebSocket requests from this origin are not allowed by --cors.\n");
+      return plainResponse(403, "WebSocket requests from this origin are not allowed by --cors.\n");
     }
     const response =
       request.method === "OPTIONS"
@@ -58,8 +58,4 @@ function hostNameOf({ headers }: HttpRequest): string {
 function isCrossOrigin({ headers }: HttpRequest): boolean {
   const origin = headers["origin"];
   return origin !== undefined && URL.parse(origin)?.host !== headers["host"];
-}
-
-function plain(status: number, body: string): HttpResponse {
-  return { status, headers: { "content-type": "text/plain; charset=utf-8" }, body };
 }

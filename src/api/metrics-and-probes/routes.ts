@@ -5,7 +5,13 @@
 import type { Finding } from "#runbook";
 import { EtcdError, errors } from "#errors";
 import type { Member } from "#member";
-import type { HttpHandler, HttpRequest, HttpResponse, Timers } from "#io";
+import {
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  plainResponse,
+  type Timers,
+} from "#io";
 import { type Audience, audienceOf } from "./audience.ts";
 import { detailsOf } from "./details-page.ts";
 import { CheckCounts, type Checks, LIVE_CHECKS, READY_CHECKS, runChecks } from "./checks.ts";
@@ -87,15 +93,11 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
 function router(routes: ReadonlyMap<string, Route>): HttpHandler {
   return (request) => {
     const route = routes.get(request.path);
-    if (route === undefined) return Promise.resolve(plain(404, "404 page not found\n"));
+    if (route === undefined) return Promise.resolve(plainResponse(404, "404 page not found\n"));
     if (request.method === "GET" || request.method === "HEAD") return route(request);
-    const refused = plain(405, "Method Not Allowed\n");
+    const refused = plainResponse(405, "Method Not Allowed\n");
     return Promise.resolve({ ...refused, headers: { ...refused.headers, allow: "GET" } });
   };
-}
-
-function plain(status: number, body: string): HttpResponse {
-  return { status, headers: { "content-type": "text/plain; charset=utf-8" }, body };
 }
 
 function json(body: unknown): HttpResponse {
@@ -114,8 +116,8 @@ function byAudience(options: MonitoringOptions, page: (audience: Audience) => un
       return json(page(await audienceOf(member.auth, request, trustsCertificates)));
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-      if (!WRONG_CREDENTIALS.has(error)) return plain(503, `${error.message}\n`);
-      const refused = plain(401, `${error.message}\n`);
+      if (!WRONG_CREDENTIALS.has(error)) return plainResponse(503, `${error.message}\n`);
+      const refused = plainResponse(401, `${error.message}\n`);
       return { ...refused, headers: { ...refused.headers, "www-authenticate": "Bearer" } };
     }
   };

@@ -1,13 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  formatDuration,
-  hex16,
-  parseBool,
-  parseDuration,
-  parseInt64,
-  parseUint64,
-} from "./go-values.ts";
+import { formatDuration, parseBool, parseDuration, parseInt64, parseUint64 } from "./go-values.ts";
 
 test("Go integers: every base parses exactly, up to the 64-bit limits", () => {
   assert.equal(parseInt64("9223372036854775807", 10), 2n ** 63n - 1n);
@@ -67,9 +60,4 @@ test("Go durations: are parsed and formatted as in Go", () => {
     "1m30s",
     "1h1m1.001s",
   ]);
-});
-
-test("hex16: formats lease IDs as sixteen digits, and keeps the sign", () => {
-  assert.equal(hex16(0x7bn), "000000000000007b");
-  assert.equal(hex16(-1n), "-000000000000001");
 });

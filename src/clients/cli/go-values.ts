@@ -96,8 +96,3 @@ export function formatDuration(ms: number): string {
 function trimmed(value: number, decimals: number): string {
   return String(Number(value.toFixed(decimals)));
 }
-
-/** An id of 64 bits as Go's `%016x`; leases may be negative, and keep their sign. */
-export function hex16(id: bigint): string {
-  return id < 0n ? `-${(-id).toString(16).padStart(15, "0")}` : id.toString(16).padStart(16, "0");
-}

@@ -12,7 +12,6 @@ export type { FlagSpec } from "./flag-spec.ts";
 export { FlagError, Flags } from "./flags.ts";
 export {
   formatDuration,
-  hex16,
   parseBool,
   parseDuration,
   parseInt64,

@@ -3,6 +3,7 @@
  * the first URL that responds decides. Callers check all members concurrently, each with its own
  * timeout, so that a frozen member delays no other.
  */
+import { parseJson } from "#base";
 import type { ClusterMember, StatusResponse } from "#client";
 
 export type HealthStatus = "healthy" | "unhealthy" | "unreachable" | "unpublished";
@@ -61,10 +62,8 @@ export function healthByStatus(
 
 /** Throws if `body` is not a /health response. Old etcd versions sent a boolean. */
 function isHealthyPage(body: string): boolean {
-  let page: unknown;
-  try {
-    page = JSON.parse(body);
-  } catch {
+  const page = parseJson(body);
+  if (page === undefined) {
     throw new NotHealthPage(`the response is not JSON: ${JSON.stringify(body.slice(0, 40))}`);
   }
   const health = (page as { health?: unknown } | null)?.health;

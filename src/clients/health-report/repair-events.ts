@@ -1,4 +1,5 @@
 /** The integrity and repair events that a member reports. */
+import { parseJsonObject } from "#base";
 
 export interface RepairEventRow {
   readonly member: string;
@@ -11,12 +12,7 @@ export interface RepairEventRow {
 
 /** Parses a member's /health/details page. Returns undefined if it holds no event log. */
 export function parseRepairEvents(page: string, member: string): RepairEventRow[] | undefined {
-  let log: unknown;
-  try {
-    log = (JSON.parse(page) as { log?: unknown } | null)?.log;
-  } catch {
-    return undefined;
-  }
+  const log = parseJsonObject(page)?.["log"];
   if (!Array.isArray(log)) return undefined;
   return (log as (Record<string, unknown> | null)[]).map((row) => {
     const text = (name: string): string => {

@@ -1,4 +1,5 @@
 /** The state that a member reports on /health/details, which it serves even without a leader. */
+import { parseJsonObject, stringsOf } from "#base";
 import type { ClusterMember } from "#client";
 import { type Finding, parseFindings } from "#runbook";
 
@@ -45,13 +46,7 @@ export async function fetchDetails(
 
 /** Undefined for the pages of etcd and of the first release, which have no findings. */
 export function parseSelfReport(page: string): SelfReport | undefined {
-  let fields: Fields | null;
-  try {
-    fields = JSON.parse(page) as Fields | null;
-  } catch {
-    return undefined;
-  }
-  const { clusterId, revision, members, findings, warnings, needs } = fields ?? {};
+  const { clusterId, revision, members, findings, warnings, needs } = parseJsonObject(page) ?? {};
   if (!isId(clusterId) || typeof revision !== "number") return undefined;
   return {
     clusterId: BigInt(`0x${clusterId}`),
@@ -78,11 +73,9 @@ function rowsOf(value: unknown): Fields[] {
 }
 
 function addressOf({ name, peerUrls, clientUrls }: Fields): Address {
-  const texts = (value: unknown): string[] =>
-    Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
   return {
     name: typeof name === "string" ? name : "",
-    peerUrls: texts(peerUrls),
-    clientUrls: texts(clientUrls),
+    peerUrls: stringsOf(peerUrls),
+    clientUrls: stringsOf(clientUrls),
   };
 }

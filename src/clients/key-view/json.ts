@@ -1,4 +1,5 @@
 /** Indents JSON without changing its tokens, so that large numbers keep their precision. */
+import { parseJson } from "#base";
 import type { Paint } from "./paint.ts";
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|[-+.\w]+|[{}[\],:]/g;
@@ -6,11 +7,7 @@ const TOKEN = /"(?:[^"\\]|\\.)*"|[-+.\w]+|[{}[\],:]/g;
 /** Undefined when `text` is no JSON object or array. */
 export function prettyJson(text: string, paint: Paint): string | undefined {
   if (!/^\s*[{[]/.test(text)) return undefined;
-  try {
-    JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  if (parseJson(text) === undefined) return undefined;
   return indent(text.match(TOKEN) ?? [], paint);
 }
 

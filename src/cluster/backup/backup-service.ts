@@ -6,8 +6,7 @@
  * Backups only read from the member, which never waits for them. A failed backup is logged, counted
  * in the metrics and retried; it does not affect the member.
  */
-import { errorText } from "#base";
-import { parentOf } from "#datadir";
+import { errorText, parentOf } from "#base";
 import type { SnapshotSource, Timer } from "#io";
 import { readChain } from "./chain.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";

@@ -1,4 +1,5 @@
 /** Holdfast's own metadata in the header of an archived WAL file, stored as JSON. */
+import { parseJsonObject } from "#base";
 
 export interface SegmentNote {
   /** The cluster's incarnation, or "" if it had none. */
@@ -13,14 +14,7 @@ export function encodeNote({ incarnation, revision }: SegmentNote): string {
 
 /** Undefined if the text is malformed or in a format that this version does not know. */
 export function decodeNote(text: string): SegmentNote | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-  if (typeof value !== "object" || value === null) return undefined;
-  const { format, incarnation, revision } = value as Record<string, unknown>;
+  const { format, incarnation, revision } = parseJsonObject(text) ?? {};
   if (format !== 1 || typeof incarnation !== "string") return undefined;
   if (typeof revision !== "number" || !Number.isSafeInteger(revision)) return undefined;
   return { incarnation, revision };

@@ -3,7 +3,7 @@
  * that survives restarts: `care.jsonl`, one JSON object per line, oldest first. The file is
  * rewritten when it has grown to twice the rows that are kept.
  */
-import { errorText } from "#base";
+import { errorText, parseJsonObject } from "#base";
 import { readWhole, writeWhole } from "#datadir";
 import type { Clock, Disk, Logger } from "#io";
 
@@ -190,13 +190,7 @@ function encode(rows: readonly RepairEventRow[]): Buffer {
 }
 
 function rowOf(line: string): RepairEventRow[] {
-  try {
-    const row = JSON.parse(line) as Partial<Record<keyof RepairEventRow, unknown>> | null;
-    const texts = [row?.at, row?.kind, row?.found, row?.why, row?.done];
-    return texts.every((text) => typeof text === "string")
-      ? [row as unknown as RepairEventRow]
-      : [];
-  } catch {
-    return [];
-  }
+  const row = parseJsonObject(line);
+  const texts = ["at", "kind", "found", "why", "done"].map((name) => row?.[name]);
+  return texts.every((text) => typeof text === "string") ? [row as unknown as RepairEventRow] : [];
 }

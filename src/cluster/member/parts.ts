@@ -6,8 +6,8 @@
  * which are built first because everything else sends through them.
  */
 import type { Backend } from "#backend";
-import { GRPC_OVERHEAD_BYTES } from "#base";
-import { type DataDirectory, formatId, parentOf, type SnapshotInbox, writePeers } from "#datadir";
+import { GRPC_OVERHEAD_BYTES, parentOf } from "#base";
+import { type DataDirectory, formatId, type SnapshotInbox, writePeers } from "#datadir";
 import { type EventLog, IncarnationFilter } from "#integrity";
 import type {
   Clock,

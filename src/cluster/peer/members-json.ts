@@ -2,6 +2,7 @@
  * The members of a cluster as JSON. Ids are bare numbers of up to 64 bits, which
  * JSON.parse would round, so they are taken from the text.
  */
+import { stringsOf } from "#base";
 import type { PeerMember } from "#io";
 
 export function encodeMembers(members: readonly PeerMember[]): string {
@@ -41,13 +42,9 @@ function decodeMember(row: unknown): PeerMember {
   return {
     id,
     name: typeof name === "string" ? name : "",
-    peerUrls: strings(peerURLs),
-    clientUrls: strings(clientURLs),
+    peerUrls: stringsOf(peerURLs),
+    clientUrls: stringsOf(clientURLs),
     isLearner: isLearner === true,
     ...(staysLearner === true ? { staysLearner } : {}),
   };
-}
-
-function strings(value: unknown): string[] {
-  return Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
 }

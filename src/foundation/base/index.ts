@@ -15,13 +15,22 @@ export { Heap } from "./heap.ts";
 export { humanBytes } from "./human-bytes.ts";
 export { IdTable } from "./id-table.ts";
 export { IntervalTree, OPEN_END } from "./interval-tree.ts";
+export { parseJson, parseJsonObject, stringsOf } from "./json.ts";
 export { bytesFromLatin1, latin1FromBytes, latin1FromText, type Key } from "./latin1.ts";
 export * from "./limits.ts";
 export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { NumberList } from "./number-list.ts";
+export { parentOf } from "./path.ts";
 export { Prng } from "./prng.ts";
 export { type Sliced, SlicedTask, WorkBudget } from "./slices.ts";
-export { fromHalves, readUint64Be, readUint64Le, writeUint64Be, writeUint64Le } from "./uint64.ts";
+export {
+  fromHalves,
+  hex16,
+  readUint64Be,
+  readUint64Le,
+  writeUint64Be,
+  writeUint64Le,
+} from "./uint64.ts";
 export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
 export { errorText, toError } from "./error-text.ts";

@@ -39,3 +39,9 @@ export function writeUint64Be(bytes: Uint8Array, value: bigint, at: number): num
 export function fromHalves(hi: number, lo: number): number {
   return hi === 0 ? lo : hi * 0x1_0000_0000 + lo;
 }
+
+/** As Go's `%016x`. A negative value, which a lease ID may be, keeps its sign. */
+export function hex16(value: bigint | number): string {
+  if (value < 0) return `-${(-value).toString(16).padStart(15, "0")}`;
+  return value.toString(16).padStart(16, "0");
+}

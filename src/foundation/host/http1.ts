@@ -2,7 +2,15 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX } from "#base";
-import type { HttpChannel, HttpHandler, HttpRequest, HttpResponse, Logger, PeerInfo } from "#io";
+import {
+  type HttpChannel,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  type Logger,
+  type PeerInfo,
+  plainResponse,
+} from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
 import { joinHeaders } from "./http-body.ts";
 import { peerOf } from "./socket-connection.ts";
@@ -48,7 +56,7 @@ export class Http1Server {
     readBody(message, this.#bodyBytesMax, (body) => {
       if (body === undefined) {
         response.setHeader("connection", "close");
-        return send(response, plain(413, "413 request body too large\n"));
+        return send(response, plainResponse(413, "413 request body too large\n"));
       }
       void this.#serve(message, body, response);
     });
@@ -61,7 +69,7 @@ export class Http1Server {
     } catch (error) {
       this.#logFailure(message, error);
       if (response.destroyed || response.headersSent) response.destroy();
-      else send(response, plain(500, "500 internal error\n"));
+      else send(response, plainResponse(500, "500 internal error\n"));
     }
   }
 
@@ -196,12 +204,8 @@ class ChunkedChannel implements HttpChannel {
   }
 }
 
-function plain(status: number, body: string): HttpResponse {
-  return { status, headers: { "content-type": "text/plain; charset=utf-8" }, body };
-}
-
-const BAD_TARGET = plain(400, "400 bad request target\n");
-const NO_WEBSOCKET = plain(400, "400 this path is not served over WebSocket\n");
+const BAD_TARGET = plainResponse(400, "400 bad request target\n");
+const NO_WEBSOCKET = plainResponse(400, "400 this path is not served over WebSocket\n");
 
 function send(response: ServerResponse, answer: HttpResponse): void {
   if (answer.hangsUp === true) return void response.destroy();

@@ -55,3 +55,7 @@ export interface HttpResponse {
 
 /** A rejection is answered with 500. */
 export type HttpHandler = (request: HttpRequest) => Promise<HttpResponse>;
+
+export function plainResponse(status: number, body: string): HttpResponse {
+  return { status, headers: { "content-type": "text/plain; charset=utf-8" }, body };
+}

@@ -1,6 +1,7 @@
 export type { Digest, Digests } from "./digest.ts";
 export type { Disk, DiskSpaceFound, OpenFile } from "./disk.ts";
 export type { Entropy } from "./entropy.ts";
+export { plainResponse } from "./http.ts";
 export type { HttpChannel, HttpHandler, HttpRequest, HttpResponse } from "./http.ts";
 export type {
   HttpBody,

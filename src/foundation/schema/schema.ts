@@ -3,6 +3,7 @@
  * written by a later release survives being changed by this one.
  */
 import * as v from "@badrap/valita";
+import { parseJson } from "#base";
 
 type DeepReadonly<T> = { readonly [Name in keyof T]: DeepReadonly<T[Name]> };
 
@@ -26,11 +27,6 @@ export function matches<T>(schema: v.Type<T>, value: unknown): value is T {
 
 /** Undefined if `json` is not JSON or does not match the schema. */
 export function parseAs<T>(schema: v.Type<T>, json: string): T | undefined {
-  try {
-    const value: unknown = JSON.parse(json);
-    return matches(schema, value) ? value : undefined;
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+  const value = parseJson(json);
+  return matches(schema, value) ? value : undefined;
 }

@@ -3,7 +3,7 @@
  * `--compat=3.2` or ETCDCTL_COMPAT selects that version's output and, up to 3.3, the v2 API unless
  * ETCDCTL_API=3 is set.
  */
-import { badArgs, CliError, CliExit, type CliIo, Exit } from "#cli";
+import { badArgs, CliExit, type CliIo, Exit } from "#cli";
 
 /** The minor version of etcdctl that is emulated by default. */
 export const NEWEST_MINOR = 7;

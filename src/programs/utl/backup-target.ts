@@ -1,6 +1,6 @@
 /** The flags of `snapshot restore` that select a state from scheduled backups. */
 import type { RestoreTarget } from "#backup";
-import { badArgs, CliError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
+import { badArgs, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
 import { decimalFlag, readDecimal, readTime } from "./values.ts";
 
 export const BACKUP_FLAGS: readonly FlagSpec[] = [

@@ -1,6 +1,14 @@
 /** A plain HTTP request over HTTP/2: /health, /version, /metrics, the JSON gateway, the v2 API. */
 import { ErrorCode, type HeaderBlock, type Http2Connection, type Stream } from "#http2";
-import type { HttpChannel, HttpHandler, HttpRequest, HttpResponse, Logger, PeerInfo } from "#io";
+import {
+  type HttpChannel,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  type Logger,
+  type PeerInfo,
+  plainResponse,
+} from "#io";
 import type { Exchange } from "./exchange.ts";
 import { KEPT_MESSAGE_BYTES } from "./limits.ts";
 import { type BufferBudget, compact } from "./message-reader.ts";
@@ -39,12 +47,14 @@ export class HttpExchange implements Exchange {
     this.#bodyBytes += hi - lo;
     if (this.#bodyBytes > this.#options.bodyBytesMax) {
       this.#dropBody();
-      this.#send(plain(413, "413 request body too large\n"));
+      this.#send(plainResponse(413, "413 request body too large\n"));
       return;
     }
     if (hi > lo && !this.#keep(compact(chunk.subarray(lo, hi)))) {
       this.#dropBody();
-      this.#send(plain(503, "503 too many request bodies are pending on this connection\n"));
+      this.#send(
+        plainResponse(503, "503 too many request bodies are pending on this connection\n"),
+      );
       return;
     }
     if (endStream) this.streamEnd();
@@ -70,7 +80,7 @@ export class HttpExchange implements Exchange {
     this.#dropBody();
     const target = URL.parse(this.#block.path ?? "", "http://localhost");
     if (target === null) {
-      this.#send(plain(400, "400 bad request target\n"));
+      this.#send(plainResponse(400, "400 bad request target\n"));
       return;
     }
     const request: HttpRequest = {
@@ -95,7 +105,7 @@ export class HttpExchange implements Exchange {
       this.#send(await this.#options.handler(request));
     } catch (error) {
       this.#options.logger.error("HTTP request failed", { url: request.path, error });
-      this.#send(plain(500, "500 internal error\n"));
+      this.#send(plainResponse(500, "500 internal error\n"));
     }
   }
 
@@ -168,8 +178,4 @@ export class HttpExchange implements Exchange {
   }
 
   expire(): void {}
-}
-
-function plain(status: number, body: string): HttpResponse {
-  return { status, headers: { "content-type": "text/plain; charset=utf-8" }, body };
 }

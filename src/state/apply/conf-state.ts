@@ -2,6 +2,7 @@
  * The row `confState` of table `meta`: raftpb.ConfState as JSON, under etcd's names.
  * Its ids are bare numbers up to 2^64 - 1, which JSON.parse alone would round (DV-10).
  */
+import { parseJson } from "#base";
 import type { ConfState } from "#wire";
 
 export const META_CONF_STATE = Buffer.from("confState");
@@ -20,11 +21,7 @@ export function encodeConfStateRow(state: ConfState): Buffer {
 /** Returns undefined if the row is not valid JSON. */
 export function decodeConfStateRow(row: Buffer): ConfState | undefined {
   const text = row.toString("utf8");
-  try {
-    JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  if (parseJson(text) === undefined) return undefined;
   return {
     voters: idsOf(text, "voters"),
     learners: idsOf(text, "learners"),

@@ -2,6 +2,7 @@
  * Rows of the tables `members` and `members_removed`: id in hex -> JSON. The id
  * in the JSON is a bare number up to 2^64 - 1, which JSON.parse alone would round (DV-10).
  */
+import { parseJsonObject, stringsOf } from "#base";
 import type { Backend, Row } from "#backend";
 import type { MemberRecord } from "./types.ts";
 
@@ -25,14 +26,8 @@ export function encodeMemberRecord(member: MemberRecord): string {
 export function decodeMemberRecord(text: string): MemberRecord | undefined {
   const id = BARE_ID.exec(text)?.[1];
   if (id === undefined) return undefined;
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-  if (typeof parsed !== "object" || parsed === null) return undefined;
-  const row = parsed as Record<string, unknown>;
+  const row = parseJsonObject(text);
+  if (row === undefined) return undefined;
   return {
     id: BigInt.asUintN(64, BigInt(id)),
     peerUrls: stringsOf(row["peerURLs"]),
@@ -40,10 +35,6 @@ export function decodeMemberRecord(text: string): MemberRecord | undefined {
     name: typeof row["name"] === "string" ? row["name"] : "",
     clientUrls: stringsOf(row["clientURLs"]),
   };
-}
-
-function stringsOf(value: unknown): string[] {
-  return Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
 }
 
 /**

@@ -2,6 +2,7 @@
  * <data>/member/epoch (docs/design/integrity.md): the current boot epoch, the recent starts, and
  * the loss for which the member is quarantined. Sealed JSON (sealed-file.ts).
  */
+import { parseJsonObject } from "#base";
 import type { Disk } from "#io";
 import type { BootEpoch } from "#wire";
 import type { DataDirectory } from "./data-directory.ts";
@@ -106,12 +107,7 @@ export async function readBootEpoch(
 
 function parseBootEpoch(text: string | undefined): StoredBootEpoch | undefined {
   if (text === undefined) return undefined;
-  let parsed: Record<string, unknown> | null;
-  try {
-    parsed = JSON.parse(text) as Record<string, unknown> | null;
-  } catch {
-    return undefined;
-  }
+  const parsed = parseJsonObject(text);
   const { epoch, nonce, base, boots, lost, wasVoter } = parsed ?? {};
   if (!isU32(epoch) || !isU32(nonce) || !isU32(base)) return undefined;
   const lostReason = LOSS_REASONS.find((reason) => reason === parsed?.["lostReason"]);

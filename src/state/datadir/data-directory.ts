@@ -18,11 +18,10 @@
  *   <data>/restore.scratch/         working directory of a restore (backup/)
  *   <data>/disaster.ready/          an interrupted recovery, to be finished first (disaster/)
  */
+import { parentOf } from "#base";
 import type { Disk } from "#io";
 import { sealed, unsealed, writeSealed } from "./sealed-file.ts";
-import { parentOf, readWhole } from "./whole-file.ts";
-
-export { parentOf };
+import { readWhole } from "./whole-file.ts";
 
 const FORMAT = 1;
 const FORMAT_PREFIX = "holdfast ";

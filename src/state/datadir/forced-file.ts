@@ -3,10 +3,11 @@
  * flag that was left in a unit file would otherwise split the regrown cluster at the first start at
  * which the peers cannot be reached.
  */
+import { parentOf } from "#base";
 import type { Disk } from "#io";
 import type { DataDirectory } from "./data-directory.ts";
 import { readPeers } from "./peers-file.ts";
-import { parentOf, writeWhole } from "./whole-file.ts";
+import { writeWhole } from "./whole-file.ts";
 
 /** Call it once the forced log is durable. Only the file's existence counts. */
 export function markForced(disk: Disk, { forced }: DataDirectory): Promise<void> {

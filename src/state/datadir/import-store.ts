@@ -8,12 +8,12 @@
  * Invariant: a store is complete when table `local` has the import marker. The last commit writes
  * it together with the applied point, which is zero until then.
  */
+import { parentOf } from "#base";
 import type { AppliedPoint, Backend, EtcdTable } from "#backend";
 import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "#backend";
 import type { Disk, Timers } from "#io";
 import { BboltFile, type BucketRow } from "#snapshot";
 import { checkRow, RowChecker } from "./row-checker.ts";
-import { parentOf } from "./data-directory.ts";
 import { SnapshotRefused } from "./errors.ts";
 
 const MARK = Buffer.from("imported", "latin1");

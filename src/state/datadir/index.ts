@@ -7,7 +7,6 @@ export {
   isRestoreUnfinished,
   LOST_AND_FOUND,
   openDataDirectory,
-  parentOf,
   pathsOf,
   RECOVERY_READY,
   RESTORE_SCRATCH,

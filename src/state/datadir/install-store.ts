@@ -8,10 +8,11 @@
  *
  * Invariant: after a crash at any step, `finishInstall` leaves one complete store and says which.
  */
+import { parentOf } from "#base";
 import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
 import type { Disk } from "#io";
 import { readSnapshots, walExists } from "#wal";
-import { type DataDirectory, parentOf } from "./data-directory.ts";
+import { type DataDirectory } from "./data-directory.ts";
 import { importedPoint } from "./import-store.ts";
 import { keepStore } from "./set-aside.ts";
 

@@ -2,6 +2,7 @@
  * This member's identity and its last known member list, kept outside the store and the WAL so that
  * it can find its peers if either is lost. Only a hint, never authoritative.
  */
+import { parseJsonObject } from "#base";
 import { type ClusterOrigin, type Disk, parseOrigin, type PeerMember } from "#io";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
@@ -34,17 +35,12 @@ export async function readPeers(
 ): Promise<KnownPeers | undefined> {
   const bytes = await readWhole(disk, peers);
   if (bytes === undefined) return undefined;
-  let parsed: Partial<Record<keyof KnownPeers, unknown>> | null;
-  try {
-    parsed = JSON.parse(unsealed(bytes) ?? "") as typeof parsed;
-  } catch {
-    return undefined;
-  }
+  const parsed = parseJsonObject(unsealed(bytes) ?? "");
   const { clusterId, id, members, incarnation } = parsed ?? {};
   if (!isId(clusterId) || !isId(id) || !Array.isArray(members)) return undefined;
   const rows = members.flatMap(memberOf);
   const known = { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), members: rows };
-  const origin = parseOrigin(parsed?.origin);
+  const origin = parseOrigin(parsed?.["origin"]);
   return { ...known, ...(isId(incarnation) && { incarnation }), ...(origin && { origin }) };
 }
 

@@ -11,6 +11,7 @@
  *
  * The WAL is created last and atomically: a data directory without one is not a member.
  */
+import { parentOf } from "#base";
 import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "#apply";
 import { readAuthMode, writeAuthMode } from "#auth";
 import { type Backend, META_DIGEST } from "#backend";
@@ -23,7 +24,6 @@ import { emptyConfState, encodeStateDigest } from "#wire";
 import { bumpRevision } from "./bump-revision.ts";
 import {
   DataDirectoryError,
-  parentOf,
   pathsOf,
   prepareDataDirectory,
   RESTORE_SCRATCH,

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parentOf } from "#base";
 import { SimulatedDisk } from "#fakes";
-import { openDataDirectory, parentOf } from "./data-directory.ts";
+import { openDataDirectory } from "./data-directory.ts";
 import { setLogAside, setStoreAside, STORES_ASIDE_MAX } from "./set-aside.ts";
 
 test("setStoreAside: renames the store, leaves an empty directory and keeps only the newest copies", async () => {

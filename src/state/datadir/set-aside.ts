@@ -1,6 +1,7 @@
 /** Moves an unusable store or WAL out of the way, and keeps it for investigation. */
+import { parentOf } from "#base";
 import type { Disk } from "#io";
-import { type DataDirectory, parentOf } from "./data-directory.ts";
+import { type DataDirectory } from "./data-directory.ts";
 import { isOutsideWal } from "./vacancy.ts";
 
 /** How many damaged stores, and how many damaged WALs, are kept. The oldest is removed first. */

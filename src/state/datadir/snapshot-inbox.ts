@@ -8,7 +8,7 @@
  * it. So startup removes all leftovers. After a broken connection the partial file is kept, and the
  * sender can resume from `offset`.
  */
-import { TransferChecksum } from "#base";
+import { hex16, TransferChecksum } from "#base";
 import type { Digests, Disk, OpenFile, SnapshotFormat } from "#io";
 import { BlockWriter } from "./block-writer.ts";
 
@@ -205,7 +205,7 @@ export class SnapshotInbox {
   }
 
   #partPath({ from, index, term, format }: SnapshotName): string {
-    const id = from.toString(16).padStart(16, "0");
+    const id = hex16(from);
     const end = format === "store" ? "store.part" : "part";
     return `${this.#directory}/${id}-${hex16(term)}-${hex16(index)}.${end}`;
   }
@@ -240,8 +240,4 @@ async function catchUp(
     checksum.update(bytes.subarray(0, count));
     offset += count;
   }
-}
-
-function hex16(value: number): string {
-  return value.toString(16).padStart(16, "0");
 }

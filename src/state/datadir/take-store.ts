@@ -9,11 +9,10 @@
  */
 import type { AppliedPoint, Backend } from "#backend";
 import { META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
-import { errorText } from "#base";
+import { errorText, parentOf } from "#base";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
 import type { Disk, OpenFile } from "#io";
 import { decodeStateDigest, type StateDigest } from "#wire";
-import { parentOf } from "./data-directory.ts";
 import { SnapshotRefused } from "./errors.ts";
 import { markImported } from "./import-store.ts";
 import { checkRow, RowChecker } from "./row-checker.ts";

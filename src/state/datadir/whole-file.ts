@@ -1,4 +1,5 @@
 /** Small files that are replaced atomically: a crash leaves either the old or the new content. */
+import { parentOf } from "#base";
 import type { Disk } from "#io";
 
 /** Resolves when the file is durable. */
@@ -31,10 +32,4 @@ async function readUnlessEio(disk: Disk, path: string): Promise<Buffer | undefin
     if ((error as { code?: string }).code === "EIO") return undefined;
     throw error;
   }
-}
-
-export function parentOf(path: string): string {
-  const at = path.replace(/\/+$/, "").lastIndexOf("/");
-  if (at < 0) return ".";
-  return at === 0 ? "/" : path.slice(0, at);
 }

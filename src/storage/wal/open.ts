@@ -1,4 +1,5 @@
 /** Creates a new WAL, or reopens one for appending after it has been read. */
+import { parentOf } from "#base";
 import type { Disk, OpenFile } from "#io";
 import type { Entry, HardState } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
@@ -175,10 +176,4 @@ async function copyUsed(file: OpenFile, copy: OpenFile): Promise<void> {
   }
   await copy.truncate(offset);
   await copy.sync();
-}
-
-function parentOf(path: string): string {
-  const at = path.replace(/\/+$/, "").lastIndexOf("/");
-  if (at < 0) return ".";
-  return at === 0 ? "/" : path.slice(0, at);
 }

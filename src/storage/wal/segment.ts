@@ -1,4 +1,5 @@
 /** Segment files: their names and their order (WL-01). */
+import { hex16 } from "#base";
 import type { Disk } from "#io";
 import { WalCorrupt } from "./errors.ts";
 
@@ -59,8 +60,4 @@ export async function listSegments(disk: Disk, directory: string): Promise<Segme
  */
 export function segmentHolding(segments: readonly Segment[], index: number): number {
   return segments.findLastIndex((segment) => segment.firstIndex <= index);
-}
-
-function hex16(value: number): string {
-  return value.toString(16).padStart(16, "0");
 }

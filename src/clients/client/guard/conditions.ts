@@ -1,4 +1,5 @@
 /** Checks and comparisons of the guarded values. */
+import { parseJson } from "#base";
 import { type Denial, deny, type GuardCondition, type GuardValues } from "./types.ts";
 
 const SHOWN_LENGTH_MAX = 80;
@@ -73,16 +74,6 @@ function check(condition: GuardCondition, key: string, value: string): Denial | 
 function member(parent: unknown, name: string): unknown {
   if (typeof parent !== "object" || parent === null) return undefined;
   return Object.hasOwn(parent, name) ? (parent as Record<string, unknown>)[name] : undefined;
-}
-
-/** Undefined for invalid JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
 }
 
 function shown(text: string): string {

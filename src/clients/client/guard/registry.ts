@@ -2,8 +2,8 @@
  * The keys through which guards, heartbeat writers and switchovers coordinate. All values are JSON;
  * readers ignore fields that they do not know.
  */
+import { parseJson } from "#base";
 import type { KeyValue, TxnResponse } from "../types.ts";
-import { parseJson } from "./conditions.ts";
 import type { GuardMethod } from "./types.ts";
 
 export const REGISTRY_PREFIX_DEFAULT = "/holdfast/guard/";

@@ -2,6 +2,7 @@
  * The replicated record of which release each member runs and which features the cluster uses,
  * and the rules that read it. It is stored as JSON; later releases may add fields.
  */
+import { stringsOf } from "#base";
 import { formatId } from "#datadir";
 import type { PeerRelease } from "#io";
 
@@ -58,8 +59,4 @@ export function decodeFeatureRecord(text: string): FeatureRecord {
     return [[id, { version, features: stringsOf(features) }] as const];
   });
   return { members: Object.fromEntries(rows), inUse: stringsOf(inUse) };
-}
-
-function stringsOf(value: unknown): string[] {
-  return Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
 }

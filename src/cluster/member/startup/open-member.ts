@@ -2,6 +2,7 @@
  * Opens a member from its data directory. A new member bootstraps a cluster or joins one; an
  * existing one resumes at its store's applied index, and Raft replays the rest of its WAL.
  */
+import { parentOf } from "#base";
 import { migrateAuthMode } from "#auth";
 import type { Backend } from "#backend";
 import { EventLog } from "#integrity";
@@ -15,7 +16,6 @@ import {
   bootEpochPaths,
   nextBootEpoch,
   openDataDirectory,
-  parentOf,
   readPeers,
   readWatermarks,
   type Rejoin,

@@ -1,6 +1,6 @@
 /** `del` (CT-03). */
 import type { DeleteRequest } from "#client";
-import { badArgs, CliError, CliExit, Exit, type Flags, switchFlag } from "#cli";
+import { badArgs, CliExit, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printDelete } from "../print/kv.ts";

@@ -1,15 +1,7 @@
 /** `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive` (CT-06 to CT-10). */
+import { hex16 } from "#base";
 import type { LeaseKeepAliveResponse } from "#client";
-import {
-  badArgs,
-  CliError,
-  CliExit,
-  Exit,
-  exitCodeOfSignal,
-  hex16,
-  parseInt64,
-  switchFlag,
-} from "#cli";
+import { badArgs, CliError, CliExit, Exit, exitCodeOfSignal, parseInt64, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import {

@@ -1,6 +1,6 @@
 /** `put` (CT-02). */
 import type { PutRequest } from "#client";
-import { badArgs, CliError, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
+import { badArgs, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { printPut } from "../print/kv.ts";
 

@@ -2,7 +2,7 @@
 import { AUTH } from "../auth/methods.ts";
 import { askNewPassword, emptyPassword } from "../auth/new-password.ts";
 import { printDone, printRole, printUser, printUsers } from "../auth/print.ts";
-import { badArgs, CliError, type FlagSpec, switchFlag, textFlag, warnOfCarriageReturn } from "#cli";
+import { badArgs, type FlagSpec, switchFlag, textFlag, warnOfCarriageReturn } from "#cli";
 import type { Command } from "../command.ts";
 
 const INTERACTIVE: FlagSpec = {

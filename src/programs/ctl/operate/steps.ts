@@ -1,4 +1,5 @@
 /** What replacing and restarting members have in common. */
+import { object, parseAs, string } from "#schema";
 import { type Client, isRefusal } from "#client";
 import type { Context } from "../context.ts";
 import { CliError, type CliIo } from "#cli";
@@ -37,6 +38,8 @@ export function operatorOf(context: Context, client: Client): ClusterReader {
   return { ...clusterReaderOf(context, client, POLL_TIMEOUT_MS), list };
 }
 
+const VERSION_PAGE = object({ holdfast: string });
+
 export function memberActionsOf(
   client: Client,
   reader: ClusterReader,
@@ -54,17 +57,9 @@ export function memberActionsOf(
         if (!isRefusal(error, "PermissionDenied")) throw error;
       }
     },
-    releaseAt: async (endpoint) => releaseOf(await reader.get(`${endpoint}/version`)),
+    releaseAt: async (endpoint) =>
+      parseAs(VERSION_PAGE, await reader.get(`${endpoint}/version`))?.holdfast,
   };
-}
-
-function releaseOf(page: string): string | undefined {
-  try {
-    const { holdfast } = JSON.parse(page) as { holdfast?: unknown };
-    return typeof holdfast === "string" ? holdfast : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 /**

@@ -1,9 +1,8 @@
 /** Formats response headers and key-value pairs. */
 import type { KeyValue, ResponseHeader } from "#client";
 import { NEWEST_MINOR } from "../compat.ts";
-import { hex16 } from "#cli";
 import { type GoJson, omitEmpty } from "./json.ts";
-import { quote } from "#base";
+import { hex16, quote } from "#base";
 
 /** The header's fields. In lease responses etcdctl inlines them at the top level. */
 export function headerJson(header: ResponseHeader): Record<string, GoJson> {

@@ -1,5 +1,5 @@
 /** Formats Lease service responses. */
-import { ByteWriter, quote } from "#base";
+import { ByteWriter, hex16, quote } from "#base";
 import type {
   HeaderResponse,
   LeaseGrantResponse,
@@ -10,7 +10,6 @@ import type {
 } from "#client";
 import { encodeHeader, encodeLeaseRevokeResponse } from "#wire";
 import type { Printable } from "../context.ts";
-import { hex16 } from "#cli";
 import { areFieldsHex, headerFields, headerJson } from "./header.ts";
 import { type GoJson, goJson } from "./json.ts";
 

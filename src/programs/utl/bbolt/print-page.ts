@@ -1,8 +1,8 @@
 /** A page of a bbolt file as text, as bbolt's own tool shows it. */
 import { createHash } from "node:crypto";
-import { quote, runeLength } from "#base";
+import { hex16, quote, runeLength } from "#base";
 import type { BboltPages, RawPage } from "#snapshot";
-import { badArgs, CliError } from "#cli";
+import { badArgs } from "#cli";
 
 export const FORMATS = "auto|ascii-encoded|hex|bytes|redacted";
 export type Formatter = (bytes: Buffer) => string | Buffer;
@@ -82,7 +82,7 @@ function metaLines(bytes: Buffer): string[] {
     `Freelist:   <pgid=${u64(48)}>`,
     `HWM:        <pgid=${u64(56)}>`,
     `Txn ID:     ${u64(64)}`,
-    `Checksum:   ${u64(72).toString(16).padStart(16, "0")}`,
+    `Checksum:   ${hex16(u64(72))}`,
   ];
 }
 

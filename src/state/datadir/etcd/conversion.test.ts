@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeMemberRecord, type MemberRecord } from "#apply";
 import { MemoryBackend } from "#fakes/memory-backend";
-import { Prng } from "#base";
+import { hex16, parentOf, Prng } from "#base";
 import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { encodeLog, type LogContent, readWal } from "#wal";
 import { ConfChangeType, encodeConfChange, type Entry, EntryType, marshal } from "#wire";
-import { findDataDirectory, isEtcdDirectory, parentOf, pathsOf } from "../data-directory.ts";
+import { findDataDirectory, isEtcdDirectory, pathsOf } from "../data-directory.ts";
 import {
   fill,
   bboltSnapshotBytes,
@@ -21,7 +21,7 @@ import { resumeConversion } from "./conversion.ts";
 import { exportEtcd } from "./export.ts";
 import { confStateOf, importEtcd } from "./import.ts";
 import { inspectEtcd } from "./inspect.ts";
-import { encodeSnapFile, encodeV2Store, hex16, snapFileName } from "./v2-store.ts";
+import { encodeSnapFile, encodeV2Store, snapFileName } from "./v2-store.ts";
 
 const ROOT = "/data";
 const paths = pathsOf(ROOT, "/volume/wal");

@@ -1,4 +1,5 @@
 /** Finds, without changing anything, the state that etcd would recover from its data directory. */
+import { hex16 } from "#base";
 import { CLUSTER_INCARNATION, decodeMemberRecord } from "#apply";
 import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM } from "#backend";
 import type { Disk } from "#io";
@@ -13,7 +14,6 @@ import {
   CLUSTER_VERSION,
   decodeSnapFile,
   decodeV2Store,
-  hex16,
   idsOf,
   type Membership,
   snapFileName,

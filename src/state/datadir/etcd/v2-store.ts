@@ -7,7 +7,7 @@
  */
 import { decodeMemberRecord, type MemberRecord } from "#apply";
 import type { Backend } from "#backend";
-import { ByteReader, type ByteWriter, crc32c, MalformedError } from "#base";
+import { ByteReader, type ByteWriter, crc32c, hex16, MalformedError } from "#base";
 import { v2StoreAsEtcdJson } from "#v2store";
 import { decodeSnapshot, encodeSnapshot, marshal, type Snapshot } from "#wire";
 import { formatId } from "../ids.ts";
@@ -88,10 +88,6 @@ function memberOf(id: bigint, node: V2Node | undefined): MemberRecord | undefine
 
 export function snapFileName({ term, index }: { term: number; index: number }): string {
   return `${hex16(term)}-${hex16(index)}.snap`;
-}
-
-export function hex16(value: number): string {
-  return value.toString(16).padStart(16, "0");
 }
 
 /** snappb.Snapshot: a raftpb.Snapshot with its CRC-32C. */
