@@ -6,7 +6,7 @@ import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
 import { memberChangesOf, Replacement } from "../operate/replace.ts";
 import { REPLACE_NOTES } from "../operate/replace-plan.ts";
-import { memberActionsOf, operatorOf, reachAll } from "../operate/steps.ts";
+import { openOperation } from "../operate/steps.ts";
 import { peerUrlList } from "../peer-url-list.ts";
 
 export const memberReplace: Command = {
@@ -50,23 +50,17 @@ async function optionsOf(context: Context, args: readonly string[], flags: Flags
   const oldId = idOf(args);
   const urls = flags.text("peer-urls");
   const peerUrls = urls === "" ? [] : peerUrlList(urls);
-  const client = await context.client();
-  const clusterId = await reachAll(client, context.timeoutMs);
-  const reader = operatorOf(context, client);
-  const file = `replace-${clusterId.toString(16)}-${oldId.toString(16)}.json`;
-  const { io, timeoutMs: callMs } = context;
+  const { operation, client, cluster } = await openOperation(context, flags.durationMs("timeout"));
+  const file = `replace-${cluster}-${oldId.toString(16)}.json`;
   return {
-    io,
-    reader,
-    actions: memberActionsOf(client, reader, callMs),
-    changes: memberChangesOf(client, callMs),
-    timeoutMs: flags.durationMs("timeout"),
+    ...operation,
+    changes: memberChangesOf(client, context.timeoutMs),
     oldId,
     peerUrls,
     name: flags.text("name"),
     isVoter: flags.on("voter"),
     exec: flags.text("exec"),
-    notes: new Notes(notesPath(io, flags, file), REPLACE_NOTES),
+    notes: new Notes(notesPath(context.io, flags, file), REPLACE_NOTES),
   };
 }
 

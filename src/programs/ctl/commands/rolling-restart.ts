@@ -6,7 +6,7 @@ import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
 import { ROLLING_NOTES } from "../operate/rolling-plan.ts";
 import { RollingRestart } from "../operate/rolling-restart.ts";
-import { memberActionsOf, operatorOf, reachAll } from "../operate/steps.ts";
+import { openOperation } from "../operate/steps.ts";
 
 export const rollingRestart: Command = {
   usage: "--exec <command> [options]",
@@ -55,18 +55,12 @@ export const rollingRestart: Command = {
 };
 
 async function optionsOf(context: Context, flags: Flags) {
-  const client = await context.client();
-  const clusterId = await reachAll(client, context.timeoutMs);
-  const reader = operatorOf(context, client);
-  const name = `rolling-restart-${clusterId.toString(16)}.json`;
-  const { io } = context;
+  const { operation, cluster } = await openOperation(context, flags.durationMs("timeout"));
+  const name = `rolling-restart-${cluster}.json`;
   return {
-    io,
-    reader,
-    actions: memberActionsOf(client, reader, context.timeoutMs),
-    timeoutMs: flags.durationMs("timeout"),
+    ...operation,
     exec: flags.text("exec"),
     expectVersion: flags.text("expect-version"),
-    notes: new Notes(notesPath(io, flags, name), ROLLING_NOTES),
+    notes: new Notes(notesPath(context.io, flags, name), ROLLING_NOTES),
   };
 }

@@ -33,18 +33,26 @@ export interface MemberActions {
 /** A short timeout, so that a dead member does not delay polling the others. */
 const POLL_TIMEOUT_MS = 2_000;
 
-export function operatorOf(context: Context, client: Client): ClusterReader {
+/**
+ * Makes all voters the client's endpoints, since the given ones may be about to go down. Rejects if
+ * no endpoint can list the members. `cluster` is the cluster's ID in hex.
+ */
+export async function openOperation(context: Context, timeoutMs: number) {
+  const client = await context.client();
+  const { header, members } = await listByMajority(client, context.timeoutMs);
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const urls = voters.flatMap(({ clientUrls }) => clientUrls);
+  if (urls.length > 0) client.setEndpoints(urls);
   const list = () => listByMajority(client, POLL_TIMEOUT_MS);
-  return { ...clusterReaderOf(context, client, POLL_TIMEOUT_MS), list };
+  const reader = { ...clusterReaderOf(context, client, POLL_TIMEOUT_MS), list };
+  const actions = memberActionsOf(client, reader, context.timeoutMs);
+  const operation: Operation = { io: context.io, reader, actions, timeoutMs };
+  return { operation, client, cluster: header.clusterId.toString(16) };
 }
 
 const VERSION_PAGE = object({ holdfast: string });
 
-export function memberActionsOf(
-  client: Client,
-  reader: ClusterReader,
-  timeoutMs: number,
-): MemberActions {
+function memberActionsOf(client: Client, reader: ClusterReader, timeoutMs: number): MemberActions {
   return {
     moveLeader: async (endpoint, target) => {
       await client.at(endpoint).moveLeader(target, { timeoutMs });
@@ -60,18 +68,6 @@ export function memberActionsOf(
     releaseAt: async (endpoint) =>
       parseAs(VERSION_PAGE, await reader.get(`${endpoint}/version`))?.holdfast,
   };
-}
-
-/**
- * Makes all voters the client's endpoints, since the given ones may be about to go down. Returns
- * the cluster ID. Rejects if no endpoint can list the members.
- */
-export async function reachAll(client: Client, timeoutMs: number): Promise<bigint> {
-  const { header, members } = await listByMajority(client, timeoutMs);
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const urls = voters.flatMap(({ clientUrls }) => clientUrls);
-  if (urls.length > 0) client.setEndpoints(urls);
-  return header.clusterId;
 }
 
 /** Prints a progress line. */
