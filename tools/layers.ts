@@ -124,6 +124,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/startup/running-member.ts":
     "test/e2e/disk-rollback.test.ts has it start a member again",
   "src/foundation/host/print.ts": "src/programs/server/program.test.ts reads what it writes",
+  "src/foundation/io/http.ts": "the HTTP tests of host and grpc read the responses that it builds",
   "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
