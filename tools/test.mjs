@@ -101,7 +101,7 @@ process.chdir(ROOT);
 if (values.unit) setUpPackages();
 const built = !values.unit && setUp();
 
-// The tests start many processes: what one has compiled serves the others.
+// The tests start many processes: they share one compile cache.
 const env = { NODE_COMPILE_CACHE: join(ROOT, ".cache", "compiled"), ...process.env };
 // Tests start the program that ships, which also takes half the CPU time to start.
 if (built) env.HOLDFAST_UNDER_TEST ??= join(ROOT, "dist", "program", "main.js");

@@ -210,7 +210,7 @@ const WORLD = [
   /(?<![.\w])console\./g,
 ];
 
-/** Clock, randomness, timers, process and console are handed in, so that a test can hold them. */
+/** Clock, randomness, timers, process and console are injected, so that tests can control them. */
 export const world: Rule = (tree) =>
   productFiles(tree)
     .filter((file) => file.path !== MAIN && MODULES[moduleOf(file.path)]?.touchesWorld !== true)

@@ -107,7 +107,7 @@ async function simulate(seed: number): Promise<{ run: Run; snapshots: number }> 
     if (round % 5 === 3) await cluster.heal();
   }
   await cluster.heal();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   const snapshots = cluster.snapshotsDelivered;
   for (const { running } of cluster.live) assert.equal(running.metrics.repair?.mismatches, 0);

@@ -69,12 +69,12 @@ for (const name of ["epoch", "floors", "care.jsonl"]) {
         : readFile(file);
     await cluster.settled(node.start());
     disk.readFile = readFile;
-    await cluster.untilEven();
+    await cluster.untilApplied();
     await cluster.put("k", "w");
     await cluster.run(2_000);
     node.crash();
     await cluster.settled(node.start());
-    await cluster.untilEven();
+    await cluster.untilApplied();
     await cluster.close();
   });
 }

@@ -74,7 +74,7 @@ async function lived(): Promise<{ cluster: Cluster; written: Written }> {
   for (let number = 40; number < 46; number += 1) {
     await put(cluster, written, `k${number % 9}`, `value ${number}`);
   }
-  await cluster.untilEven();
+  await cluster.untilApplied();
   return { cluster, written };
 }
 
@@ -208,7 +208,7 @@ function isVerified({ member }: ClusterNode): boolean {
 /** Corrupts a running member, waits long enough for a verification pass, then kills it. */
 async function underIt(cluster: Cluster, node: ClusterNode, corrupt: () => void): Promise<void> {
   await cluster.settled(node.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(node.running.metrics.repair?.verifiedBytes, 0);
   corrupt();
   await cluster.put("k3", "under it");
@@ -255,7 +255,7 @@ export async function flipped(place: Place, flip: ByteOf, when: When): Promise<O
     for (const [key, values] of written) {
       assert.equal(await cluster.settled(cluster.getOn(node, key)), values.at(-1), key);
     }
-    await cluster.untilEven();
+    await cluster.untilApplied();
     await cluster.sameHash();
     if (node.id !== id) return "replaced";
     return node.counts.repairEvents > 0 ? "healed" : "unused";

@@ -26,7 +26,7 @@ export interface ClusterTrafficOptions {
   readonly drift?: number;
 }
 
-/** The key that the harness writes in `untilEven`. */
+/** The key that the harness writes in `untilApplied`. */
 const OWN_KEY = "even";
 /** Roughly how many old revisions are checked in each member's store. */
 const OLD_REVISIONS_MAX = 20;
@@ -81,7 +81,7 @@ export class ClusterTraffic {
     const { electionTimeoutMs } = cluster.settings;
     await cluster.settled(this.traffic.quieted);
     await cluster.run(this.traffic.leaseMaxMs + electionTimeoutMs * 2 + REVOKE_SLACK_MS);
-    await cluster.untilEven();
+    await cluster.untilApplied();
     await cluster.run(1_000);
     this.traffic.end();
   }
@@ -103,7 +103,7 @@ export class ClusterTraffic {
     return checkRun({ ...record, calls }, ending);
   }
 
-  /** The puts of `untilEven`, as calls with an unknown outcome. */
+  /** The puts of `untilApplied`, as calls with an unknown outcome. */
   #ownCalls(firstId: number): Call[] {
     const events = [...this.#cluster.invariants.chronicle.values()].flat();
     const own = events.filter(({ pair }) => pair.key === OWN_KEY);

@@ -54,7 +54,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     assert.ok(cluster.nowMs - atMs < 10_000, `back after ${cluster.nowMs - atMs} ms`);
     assert.equal(cluster.leader(), leader);
     await writes(cluster, workload, 10);
-    await cluster.untilEven();
+    await cluster.untilApplied();
     await cluster.sameHash();
     workload.check();
     await cluster.close();
@@ -83,7 +83,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
       for (const node of cluster.nodes) if (!node.isRunning) await cluster.settled(node.start());
       await recovered(cluster, old, id);
       await writes(cluster, workload, 10);
-      await cluster.untilEven();
+      await cluster.untilApplied();
       await cluster.sameHash();
       workload.check();
       await cluster.close();
@@ -114,7 +114,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     await cluster.settled(leader.start());
     await recovered(cluster, old, id);
     await writes(cluster, workload, 10);
-    await cluster.untilEven();
+    await cluster.untilApplied();
     await cluster.sameHash();
     workload.check();
     await cluster.close();
@@ -136,7 +136,7 @@ test("disk rollback: the leader of five → another member leads, and the old le
   await cluster.until(() => leader.member?.rollbackEvidence !== undefined, "the finding");
   await recovered(cluster, leader, id);
   await writes(cluster, workload, 10);
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   workload.check();
   await cluster.close();
@@ -165,7 +165,7 @@ test("disk rollback: the member is killed at a random point of its recovery → 
     for (const node of cluster.nodes) if (!node.isRunning) await cluster.settled(node.start());
     await recovered(cluster, old, id);
   }
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   workload.check();
   await cluster.close();
@@ -181,7 +181,7 @@ for (const isInterrupted of [false, true]) {
     // Changes of the membership are refused until the members have been connected for a while.
     await cluster.run(6_000);
     const old = await cluster.join("guest", { isLearner: true });
-    await cluster.untilEven();
+    await cluster.untilApplied();
     const { id } = old;
     const image = old.image();
     await writes(cluster, workload, 10);
@@ -198,7 +198,7 @@ for (const isInterrupted of [false, true]) {
     }
     const isBack = () => old.member?.repairEvents.at(-1)?.done.startsWith("rejoined as learner");
     await cluster.until(() => isBack() === true, "the learner to be back");
-    await cluster.untilEven();
+    await cluster.untilApplied();
     assert.notEqual(old.id, id);
     const learners = rows().filter(({ isLearner }) => isLearner);
     assert.deepEqual([rows().length, learners.map((row) => row.id)], [4, [old.id]]);
@@ -213,7 +213,7 @@ test("disk rollback: a voter's disk predates its promotion, and the leader dies 
   const workload = new Workload(cluster);
   await cluster.run(7_000);
   const old = await cluster.join("guest", { isLearner: true });
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.run(1_100);
   const { id } = old;
   const image = old.image();
@@ -272,7 +272,7 @@ test("disk rollback: only the dead leader knows, but there is a witness file →
   const { id } = old;
   await cluster.settled(leader.start());
   await recovered(cluster, old, id);
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   workload.check();
   await cluster.close();
@@ -289,7 +289,7 @@ test("disk rollback: strict mode, only the dead leader knows → no leader until
   const { id } = old;
   await cluster.settled(leader.start());
   await recovered(cluster, old, id);
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   workload.check();
   await cluster.close();
@@ -307,7 +307,7 @@ test("disk rollback: strict mode, all members restart gracefully or after a powe
   const atMs = cluster.nowMs;
   await cluster.startAll();
   assert.ok(cluster.nowMs - atMs < 3_000, `${cluster.nowMs - atMs} ms`);
-  await cluster.untilEven();
+  await cluster.untilApplied();
   workload.check();
   await cluster.close();
 });
@@ -331,7 +331,7 @@ test("disk rollback: strict mode, a member is removed while two are down, then a
   for (const node of [...cluster.live]) node.crash();
   await cluster.startAll();
   await cluster.put("a", "2");
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   await cluster.close();
 });
@@ -441,7 +441,7 @@ test("disk rollback: the operator accepts the loss, then the old leader returns 
   const reason = /log diverges at index \d+: local term 2, leader's term 3/;
   await cluster.until(() => reason.test(leader.member?.rollbackEvidence ?? ""), "the divergence");
   await recovered(cluster, leader, id);
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   assert.equal(await cluster.get("new"), "history");
   await cluster.close();

@@ -6,7 +6,7 @@ import { Cluster } from "./harness.ts";
 test("election: three initial members → all agree on one leader and one member list (RA-01, RA-06)", async () => {
   const cluster = await Cluster.start({ seed: 1, size: 3 });
   const leader = await cluster.untilLeader();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   for (const { running } of cluster.nodes) {
     assert.equal(running.leader, leader.id);
     assert.equal(running.members().length, 3);
@@ -36,7 +36,7 @@ test("election: the leader's host crashes → another member leads, and the old 
   assert.ok(cluster.nowMs - beganMs < 3_000, "after about an election timeout");
   await cluster.put("a", "2");
   await cluster.settled(first.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(first.running.leader, second.id);
   assert.equal(cluster.read(first, "a"), "2");
   await cluster.sameHash();
@@ -179,7 +179,7 @@ test("election: all members crash and restart → acknowledged writes survive", 
   for (let number = 0; number < 30; number += 1) await cluster.put(`k${number}`, "v");
   for (const node of cluster.nodes) node.crash();
   await cluster.startAll();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   for (const node of cluster.nodes) {
     for (let number = 0; number < 30; number += 1) {
       assert.equal(cluster.read(node, `k${number}`), "v");

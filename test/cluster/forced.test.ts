@@ -9,7 +9,7 @@ const FORCED = { forceNewCluster: true };
 async function forced() {
   const cluster = await Cluster.start({ seed: 64, size: 3 });
   await cluster.put("a", "1");
-  await cluster.untilEven();
+  await cluster.untilApplied();
   const [node, ...lost] = cluster.nodes;
   assert.ok(node !== undefined);
   for (const each of lost) {

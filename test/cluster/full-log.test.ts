@@ -31,7 +31,7 @@ test("full log: the store is lost, and the log since the last snapshot exceeds m
   await lost.disk.remove("/data/member.etcd/member/store");
   await cluster.settled(lost.start());
   await cluster.until(() => !lost.running.isQuarantined, "the end of the quarantine");
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   await cluster.close();
 });

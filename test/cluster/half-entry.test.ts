@@ -35,9 +35,9 @@ test("apply: a transaction hits a corrupt record midway → no partial effects a
   // The disk can be read again.
   node.repairStore();
   await cluster.settled(node.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   for (const { running } of cluster.live) {
-    // One revision for the transaction, and one for the put of `untilEven`.
+    // One revision for the transaction, and one for the put of `untilApplied`.
     assert.equal(running.currentRevision, currentRevision + 2);
   }
   await cluster.sameHash();

@@ -437,7 +437,7 @@ export class Cluster {
     await this.untilLeader();
     await this.retried((node) => this.#tidyUp(node));
     await this.#promoteLearners();
-    await this.untilEven();
+    await this.untilApplied();
   }
 
   /** Promotes learners as an operator would, to free the learner slot for a replacement member. */
@@ -463,7 +463,7 @@ export class Cluster {
   }
 
   /** Writes a key, then waits until all live members have the same applied index. */
-  async untilEven(nodes?: readonly ClusterNode[]): Promise<void> {
+  async untilApplied(nodes?: readonly ClusterNode[]): Promise<void> {
     await this.untilLeader();
     await this.put("even", String(this.nowMs));
     await this.until(() => {

@@ -20,7 +20,7 @@ for (const operation of OPERATIONS) {
     for (let at = 0; at < KEYS; at += 1) {
       await cluster.settled(cluster.putOn(leader, `k${at}`, "v", 7n));
     }
-    await cluster.untilEven();
+    await cluster.untilApplied();
     const [node] = cluster.followers();
     assert.ok(node !== undefined);
     const { backend, store } = node.running.parts.state.current;
@@ -40,9 +40,9 @@ for (const operation of OPERATIONS) {
     node.crash();
     await cluster.settled(proposed);
     await cluster.settled(node.start());
-    await cluster.untilEven();
+    await cluster.untilApplied();
     for (const each of cluster.live) {
-      // One revision for the entry, and one for the put of `untilEven`.
+      // One revision for the entry, and one for the put of `untilApplied`.
       assert.equal(each.running.parts.state.current.store.currentRevision, currentRevision + 2);
       assert.equal(cluster.read(each, "k0"), undefined);
     }

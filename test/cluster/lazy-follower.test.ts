@@ -32,6 +32,6 @@ test("lazy replication: a follower lags further only while no client reads or wa
   for (const node of cluster.followers()) new Follower(cluster, "k", "l").follow(node);
   const watched = await entriesBehindMax(cluster, leader);
   assert.ok(2 * watched < unread, `${watched} entries behind when watched, ${unread} when not`);
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.close();
 });

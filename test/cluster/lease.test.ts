@@ -149,7 +149,7 @@ test("lease: an isolated leader → expires no lease, and soon stops renewing (L
   assert.ok(isThere(old, cluster) && isThere(second, cluster));
   assert.match((await refused).message, /timed out|no leader|not a primary/);
   cluster.network.heal();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(await cluster.settled(keepAlive(cluster, old)), 4);
   await cluster.close();
 });

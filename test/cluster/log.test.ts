@@ -34,7 +34,7 @@ async function lagging(seed: number): Promise<{
 }
 
 async function allWell(cluster: Cluster, workload: Workload): Promise<void> {
-  await cluster.untilEven();
+  await cluster.untilApplied();
   workload.check();
   await cluster.sameHash();
   await cluster.close();
@@ -43,7 +43,7 @@ async function allWell(cluster: Cluster, workload: Workload): Promise<void> {
 test("log: a follower is behind the in-memory log → it gets entries from disk, not a snapshot (RA-05)", async () => {
   const { cluster, late, workload } = await lagging(81);
   await cluster.settled(late.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(cluster.snapshotsDelivered, 0);
   await allWell(cluster, workload);
 });
@@ -55,7 +55,7 @@ test("log: the part that a follower needs is damaged → it gets a snapshot, all
     disk.flip(`${WAL}/${name}`, 20_000, 3);
   }
   await cluster.settled(late.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.ok(cluster.snapshotsDelivered > 0);
   await allWell(cluster, workload);
 });

@@ -68,7 +68,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
       "the member to come back",
     );
     await write(20);
-    await cluster.untilEven();
+    await cluster.untilApplied();
     const isCalm = (): boolean =>
       cluster.live.every(({ running }) => running.alarms().length === 0);
     await cluster.until(isCalm, "the alarm to be taken back");

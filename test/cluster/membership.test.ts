@@ -27,7 +27,7 @@ async function allWell(
   nodes: readonly ClusterNode[] = cluster.live,
 ): Promise<void> {
   await workload.finish();
-  await cluster.untilEven(nodes);
+  await cluster.untilApplied(nodes);
   workload.check(nodes);
   await cluster.sameHash(nodes);
   await cluster.close();
@@ -210,7 +210,7 @@ test("member update: other peer URLs → the member is reached there (CL-06)", a
     cluster.ask(at, (member, waiter) => member.cluster.update(id, node.peerUrls, waiter)),
   );
   await cluster.settled(node.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.deepEqual(node.running.members().find((row) => row.id === id)?.peerUrls, node.peerUrls);
   await allWell(cluster, workload);
 });

@@ -20,7 +20,7 @@ for (const [what, left] of [
     const restart = cluster.trace.last(1, new RegExp(`${node.host} info: recovered`));
     assert.match(restart, /"store-index":0,/);
     assert.equal((await node.disk.readFile(STORAGE_FILE)).toString(), "1");
-    await cluster.untilEven();
+    await cluster.untilApplied();
     assert.equal(cluster.read(node, "key"), "value");
     await cluster.close();
   });

@@ -13,7 +13,7 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   const leader = await cluster.untilLeader();
   const learner = await cluster.join("other", { isLearner: true });
   await cluster.settled(cluster.putOn(leader, "x", "old"));
-  await cluster.untilEven();
+  await cluster.untilApplied();
   const { driver, state } = leader.running.parts;
   const local = state.current;
   const base = driver.applied;

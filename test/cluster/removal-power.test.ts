@@ -88,7 +88,7 @@ for (const removed of ["follower", "leader"] as const) {
 async function removalFromFour(informed: "the removed member" | "a member with a shorter log") {
   const cluster = await Cluster.start({ seed: 41, size: 4, settings: { strictReconfig: false } });
   const leader = await cluster.untilLeader();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   const [removed, first, second] = cluster.followers() as [ClusterNode, ClusterNode, ClusterNode];
   const { driver } = leader.running.parts;
   const index = driver.lastIndex + 1;

@@ -28,7 +28,7 @@ async function lagging(
 }
 
 async function allWell(cluster: Cluster, workload: Workload): Promise<void> {
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.ok(cluster.snapshotsDelivered > 0, "the log alone did not do");
   workload.check();
   await cluster.sameHash();
@@ -38,7 +38,7 @@ async function allWell(cluster: Cluster, workload: Workload): Promise<void> {
 test("snapshot: a follower far behind → receives one and catches up (RA-05)", async () => {
   const { cluster, late, workload } = await lagging({ seed: 71 });
   await cluster.settled(late.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   // The snapshot's contents must survive a crash.
   late.crash();
   await cluster.settled(late.start());
@@ -151,7 +151,7 @@ test("membership: known right after a restart, before any entry is applied", asy
   await cluster.run(5_000);
   assert.equal(cluster.leader(), undefined, "nobody leads alone");
   cluster.network.heal();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   await cluster.close();
 });

@@ -34,7 +34,7 @@ async function writes(
 /** Checks that writes succeed, nothing is lost and all members agree, then closes the cluster. */
 async function goesOn(cluster: Cluster, workload: Workload): Promise<void> {
   await writes(cluster, workload, { count: 20, prefix: "after" });
-  await cluster.untilEven();
+  await cluster.untilApplied();
   workload.check();
   await cluster.sameHash();
   await cluster.close();
@@ -85,7 +85,7 @@ for (const part of ["follower", "leader"] as const) {
       await cluster.until(() => !wrong.running.isQuarantined, "the end of the quarantine");
       assert.ok(cluster.nowMs - sinceMs < 10_000, `healed after ${cluster.nowMs - sinceMs} ms`);
       await writes(cluster, workload, { count: 30, prefix: "after" });
-      await cluster.untilEven();
+      await cluster.untilApplied();
       for (const { running } of cluster.nodes) assert.deepEqual(running.alarms(), []);
       for (const node of cluster.nodes) await divergenceOn(node, wrong);
       const kinds = () => wrong.running.repairEvents.map(({ kind }) => kind);
@@ -120,7 +120,7 @@ test("state repair: a member diverges repeatedly → it stays quarantined and re
   assert.equal(wrong.running.repairEvents.at(-1)?.kind, "hardware");
   await writes(cluster, workload, { count: 10, prefix: "after", but: wrong });
   const others = cluster.nodes.filter((node) => node !== wrong);
-  await cluster.untilEven(others);
+  await cluster.untilApplied(others);
   workload.check(others);
   await cluster.close();
 });
@@ -135,7 +135,7 @@ test("state repair: a member that caught up from a snapshot diverges later → i
   wrong.crash();
   await writes(cluster, workload, { count: 60, prefix: "without it" });
   await cluster.settled(wrong.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.ok(cluster.snapshotsDelivered > 0, "the log alone did not do");
   wrong.misapply("wrongValue");
   await writes(cluster, workload, { count: 3, prefix: "mark", but: wrong });
@@ -144,7 +144,7 @@ test("state repair: a member that caught up from a snapshot diverges later → i
   await cluster.until(() => kinds().at(-1) === "healed", "it to be healed");
   assert.deepEqual(kinds().slice(-3), ["quarantined", "replaced", "healed"]);
   await writes(cluster, workload, { count: 20, prefix: "after" });
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   workload.check();
   await cluster.close();
@@ -171,7 +171,7 @@ test("state repair: a member restarts after its store was replaced, with its ala
   await cluster.startAll();
   await cluster.until(() => !wrong.running.isQuarantined, "the end of the quarantine");
   await writes(cluster, workload, { count: 10, prefix: "after" });
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(wrong.counts.storesReplaced, 1);
   await cluster.sameHash();
   workload.check();
@@ -381,7 +381,7 @@ test("state digest: a member whose snapshot came from etcd leads, the member tha
   late.crash();
   await writes(cluster, workload, { count: 60, prefix: "without it" });
   await cluster.settled(late.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(late.running.stateDigest, undefined, "its store came with none");
   etcd.running.cluster.moveLeader(late.id, { done: () => undefined, refused: assert.fail });
   await cluster.until(() => cluster.leader() === late, "it to lead");
@@ -389,7 +389,7 @@ test("state digest: a member whose snapshot came from etcd leads, the member tha
   await writes(cluster, workload, { count: 10, prefix: "meanwhile" });
   await cluster.run(5_000);
   await cluster.settled(knowing.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   etcd.crash();
   await cluster.run(5_000);
   await writes(cluster, workload, { count: 10, prefix: "without etcd" });
@@ -400,7 +400,7 @@ test("state digest: a member whose snapshot came from etcd leads, the member tha
     "the leader to know its digest",
   );
   await writes(cluster, workload, { count: 1, prefix: "stamped" });
-  await cluster.untilEven();
+  await cluster.untilApplied();
   const [first, ...others] = cluster.live.map(({ running }) => running.stateDigest);
   for (const other of others) assert.deepEqual(other, first);
   await goesOn(cluster, workload);

@@ -22,7 +22,7 @@ test("watch: on every member, across leader changes → every event arrives once
     await cluster.run(1_000);
   }
   await workload.finish();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.run(1_000);
   for (const follower of followers) {
     follower.check(workload.acknowledged);
@@ -57,7 +57,7 @@ test("watch: on a member that installs a snapshot → continues without missing 
   }
   await cluster.run(2_000);
   cluster.network.heal();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.run(2_000);
   assert.ok(cluster.snapshotsDelivered > 0);
   follower.check(workload.acknowledged);

@@ -19,7 +19,7 @@ test("put: on a follower → forwarded to the leader, answered where it was aske
     assert.equal(node.running.currentRevision, revision);
     assert.equal(cluster.read(node, "a"), node.host);
   }
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   await cluster.close();
 });
@@ -32,7 +32,7 @@ test("put: many at once on all members → each revision once, same everywhere",
   );
   const revisions = await cluster.settled(Promise.all(puts));
   assert.equal(new Set(revisions).size, 300);
-  await cluster.untilEven();
+  await cluster.untilApplied();
   await cluster.sameHash();
   await cluster.close();
 });
@@ -49,7 +49,7 @@ test("put: the leader crashes with writes in flight → acknowledged writes surv
     leader.crash();
     await cluster.untilLeader(leader);
     await cluster.settled(leader.start());
-    await cluster.untilEven();
+    await cluster.untilApplied();
     workload.check();
     await cluster.sameHash();
     await cluster.close();
@@ -77,7 +77,7 @@ test("put: on a minority → writes and linearizable reads fail without effect (
   const second = await cluster.untilLeader(leader);
   await cluster.settled(cluster.putOn(second, "b", "majority"));
   cluster.network.heal();
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(cluster.read(leader, "a"), "before");
   assert.equal(cluster.read(leader, "b"), "majority");
   await cluster.sameHash();
@@ -95,7 +95,7 @@ test("put: no leader until the deadline → DeadlineExceeded, and it is never ap
   const refused = refusalOf(cluster.putOn(last, "a", "no leader"));
   assert.equal(await cluster.settled(refused), errors.DeadlineExceeded);
   for (const node of rest) await cluster.settled(node.start());
-  await cluster.untilEven();
+  await cluster.untilApplied();
   assert.equal(cluster.read(last, "a"), undefined);
   await cluster.close();
 });
@@ -157,7 +157,7 @@ test("put: pending when the process ends → it fails, and a retry on another me
 test("--force-new-cluster: the only survivor of three → leads alone, with all its data", async () => {
   const cluster = await Cluster.start({ seed: 62, size: 3 });
   await cluster.put("a", "1");
-  await cluster.untilEven();
+  await cluster.untilApplied();
   for (const node of cluster.nodes) node.crash();
   const node = cluster.node(2);
   await cluster.settled(node.start({ forceNewCluster: true }));

@@ -112,7 +112,7 @@ function flagOf(command: string, name: string): string {
 }
 
 /** One complete recovery. With `random`, each step is killed once and then rerun. */
-class Story {
+class Recovery {
   readonly #shell: Shell;
   readonly #scene: Scene;
   readonly #random: Prng | undefined;
@@ -248,17 +248,17 @@ test("disaster recover: two of three members are lost under load → the printed
     t.after(() => shell.killAll());
     return shell;
   };
-  if (IS_LONG) await new Story(shellIn(directory), scene, undefined).run();
+  if (IS_LONG) await new Recovery(shellIn(directory), scene, undefined).run();
 
   let kills = 0;
   for (let number = 0; number < KILLED; number += 1) {
     const place = `${directory}/${number}`;
     mkdirSync(place);
-    const story = new Story(shellIn(place), scene, new Prng(SEED + number));
-    await story.run().catch((error: unknown) => {
+    const recovery = new Recovery(shellIn(place), scene, new Prng(SEED + number));
+    await recovery.run().catch((error: unknown) => {
       throw new Error(`SEED=${SEED + number}: ${String(error)}`, { cause: error });
     });
-    kills += story.kills;
+    kills += recovery.kills;
   }
   t.diagnostic(`steps killed: ${kills}; stories: ${KILLED}, seeds from ${SEED}`);
   assert.ok(kills >= KILLED, "steps were killed");

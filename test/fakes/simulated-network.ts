@@ -67,7 +67,7 @@ export interface OpenExchange {
 }
 
 /** A message on its way. */
-interface Parcel {
+interface InFlight {
   readonly to: bigint;
   readonly urls: readonly string[];
   readonly bytes: Buffer;
@@ -278,7 +278,7 @@ export class SimulatedNetwork implements NetworkFabric {
     return this.listener(urls)?.host ?? urls[0] ?? "nowhere";
   }
 
-  #carry(from: Endpoint, link: SimulatedLink, parcel: Parcel): void {
+  #carry(from: Endpoint, link: SimulatedLink, inFlight: InFlight): void {
     const nowMs = this.time.monotonicMs();
     let arrivalMs = nowMs + this.delayMs(link);
     if (!this.#happens(link.conditions.reorderRate)) {
@@ -290,13 +290,13 @@ export class SimulatedNetwork implements NetworkFabric {
     link.inFlight += 1;
     this.time.after(arrivalMs - nowMs, () => {
       link.inFlight -= 1;
-      const message = decodeRaftMessage(parcel.bytes);
-      const { number } = parcel;
-      const target = this.listener(parcel.urls);
+      const message = decodeRaftMessage(inFlight.bytes);
+      const { number } = inFlight;
+      const target = this.listener(inFlight.urls);
       if (link.isCut || target === undefined) {
         this.tell("lost", link.from, link.to, { number, message });
         if (link.isCut) this.counts.lostByCut += 1;
-        return this.#tellUnreachable(from, parcel.to);
+        return this.#tellUnreachable(from, inFlight.to);
       }
       target.process.enter(() => this.#deliver(from, target, { number, message }));
     });

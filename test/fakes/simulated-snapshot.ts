@@ -17,11 +17,11 @@ export function sendSimulatedSnapshot(
   message: Message,
   source: SnapshotSource,
 ): void {
-  const parcel = { bytes: marshal(encodeRaftMessage, message), to: message.to, source };
+  const inFlight = { bytes: marshal(encodeRaftMessage, message), to: message.to, source };
   const host = network.hostOf(from.peers.get(message.to) ?? []);
   const number = network.nextNumber();
   network.tell("sent", from.host, host, { number, message });
-  void send(network, from, parcel).then((isFailure) => {
+  void send(network, from, inFlight).then((isFailure) => {
     network.tell(isFailure ? "lost" : "delivered", from.host, host, { number, message });
     from.process.enter(() => {
       source.close();
@@ -30,16 +30,16 @@ export function sendSimulatedSnapshot(
   });
 }
 
-interface Parcel {
+interface InFlight {
   readonly to: bigint;
   readonly bytes: Buffer;
   readonly source: SnapshotSource;
 }
 
 /** Resolves to true if the transfer failed. */
-async function send(network: NetworkFabric, from: Endpoint, parcel: Parcel): Promise<boolean> {
+async function send(network: NetworkFabric, from: Endpoint, inFlight: InFlight): Promise<boolean> {
   for (let attempt = 1; attempt <= ATTEMPTS_MAX && from.isListening; attempt += 1) {
-    const outcome = await attemptOnce(network, from, parcel).catch(() => "broken");
+    const outcome = await attemptOnce(network, from, inFlight).catch(() => "broken");
     if (outcome !== "broken") return outcome === "refused";
     await from.process.sleep(RETRY_MS);
   }
@@ -50,16 +50,20 @@ async function send(network: NetworkFabric, from: Endpoint, parcel: Parcel): Pro
 async function attemptOnce(
   network: NetworkFabric,
   from: Endpoint,
-  parcel: Parcel,
+  inFlight: InFlight,
 ): Promise<"taken" | "refused" | "broken"> {
-  const target = await reach(network, from, from.peers.get(parcel.to) ?? []);
-  const message = decodeRaftMessage(Buffer.from(parcel.bytes));
+  const target = await reach(network, from, from.peers.get(inFlight.to) ?? []);
+  const message = decodeRaftMessage(Buffer.from(inFlight.bytes));
   const { index, term } = message.snapshot?.metadata ?? { index: 0, term: 0 };
   return network.exchange(from, target, async () => {
     const sender = from.handler.id;
     const asked = await settledIn(target, (peer) => peer.snapshotOffset(sender, index, term));
     if (asked instanceof Error) return "broken";
-    const transfer = new Transfer(network, { from, target, message, offset: asked.value }, parcel);
+    const transfer = new Transfer(
+      network,
+      { from, target, message, offset: asked.value },
+      inFlight,
+    );
     const outcome = await settledIn(target, async (peer) => {
       if (peer.clusterId !== from.handler.clusterId) throw new Error("another cluster's");
       if (!peer.admits(callerOf(from))) throw new Error("incarnation mismatch");
@@ -88,10 +92,10 @@ class Transfer implements SnapshotArrival {
   readonly #source: SnapshotSource;
   #checksum: Buffer | undefined;
 
-  constructor(network: NetworkFabric, route: Route, parcel: Parcel) {
+  constructor(network: NetworkFabric, route: Route, inFlight: InFlight) {
     this.#network = network;
     this.#route = route;
-    this.#source = parcel.source;
+    this.#source = inFlight.source;
     this.message = route.message;
     this.offset = route.offset;
     this.chunks = { [Symbol.asyncIterator]: () => this.#readChunks() };

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RunOfHand } from "./fixture.ts";
+import { HandWrittenRun } from "./fixture.ts";
 import { kv, range } from "./history.ts";
 
-function story(): RunOfHand {
-  const run = new RunOfHand();
+function story(): HandWrittenRun {
+  const run = new HandWrittenRun();
   for (const value of ["1", "2", "3"]) run.putNow("a", value);
   return run;
 }

@@ -22,7 +22,7 @@ export interface Open {
   refused(error: string): void;
 }
 
-export class RunOfHand {
+export class HandWrittenRun {
   #nowMs = 0;
   readonly recorder = new Recorder(() => (this.#nowMs += 100));
   readonly chronicle = new Map<number, HistoryEvent[]>();

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
-import { RunOfHand } from "./fixture.ts";
+import { HandWrittenRun } from "./fixture.ts";
 import { type Call, kv, type KvRequest, type Operation, range, type Response } from "./history.ts";
 import { changedSomething, explain } from "./linearizable.ts";
 
@@ -37,9 +37,9 @@ function request(prng: Prng, value: string): KvRequest {
 }
 
 /** A run of a correct store, which executes each call at one moment before its response. */
-function runOf(seed: number): RunOfHand {
+function runOf(seed: number): HandWrittenRun {
   const prng = new Prng(seed);
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   let open: Open[] = [];
   for (let step = 0; step < STEPS; step += 1) {
     const dice = prng.below(3);
@@ -61,7 +61,7 @@ function runOf(seed: number): RunOfHand {
   return run;
 }
 
-function perform(run: RunOfHand, made: KvRequest): Response {
+function perform(run: HandWrittenRun, made: KvRequest): Response {
   const { events, isSuccess, results } = run.replay.execute(made);
   if (events.length > 0) run.happens(...events);
   return { revision: run.replay.revision, isSuccess, results, ttlSeconds: 0 };

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deleteOf, putOf, RunOfHand } from "./fixture.ts";
+import { deleteOf, putOf, HandWrittenRun } from "./fixture.ts";
 import { kv, range, type Request } from "./history.ts";
 import { explain } from "./linearizable.ts";
 
 test("linearizability check: writes and reads in revision order → accepted", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.readNow("a");
   run.putNow("a", "1");
   run.readNow("a");
@@ -15,7 +15,7 @@ test("linearizability check: writes and reads in revision order → accepted", (
 });
 
 test("linearizability check: a read returns a value that was overwritten before the call → reported", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.putNow("a", "1");
   run.putNow("a", "2");
   run.readNow("a", 2);
@@ -23,7 +23,7 @@ test("linearizability check: a read returns a value that was overwritten before 
 });
 
 test("linearizability check: an old read that is serializable or concurrent with the write → accepted", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.putNow("a", "1");
   const early = run.call(kv([range("a")]));
   run.putNow("a", "2");
@@ -33,7 +33,7 @@ test("linearizability check: an old read that is serializable or concurrent with
 });
 
 test("serializability check: a read does not match the state at its revision → reported", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.putNow("a", "1");
   const wrong = [{ kind: "range", pairs: [], count: 0 }] as const;
   run.call({ ...kv([range("a")]), isSerializable: true }).done(2, wrong);
@@ -41,12 +41,12 @@ test("serializability check: a read does not match the state at its revision →
 });
 
 test("linearizability check: an acknowledged write is missing from the history → reported", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   const lost = run.call(putOf("a", "1"));
   run.putNow("a", "2");
   lost.done(2);
   assert.match(run.problems()[0]?.text ?? "", /were both told revision 2/);
-  const other = new RunOfHand();
+  const other = new HandWrittenRun();
   const open = other.call(putOf("a", "1"));
   other.call(putOf("a", "2"));
   other.put("a", "2");
@@ -55,11 +55,11 @@ test("linearizability check: an acknowledged write is missing from the history �
 });
 
 test("linearizability check: a write is applied twice, or gets a wrong response → reported", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.putNow("a", "1");
   run.put("a", "1");
   assert.match(run.problems()[0]?.text ?? "", /revision 3 is put a=1, which nobody asked for/);
-  const other = new RunOfHand();
+  const other = new HandWrittenRun();
   other.putNow("a", "1");
   const txn = other.call({
     kind: "kv",
@@ -73,7 +73,7 @@ test("linearizability check: a write is applied twice, or gets a wrong response 
 });
 
 test("linearizability check: a write of unknown outcome may apply late or never, but not twice", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.call(putOf("a", "1"));
   run.call(putOf("a", "2"));
   run.readNow("a");
@@ -86,7 +86,7 @@ test("linearizability check: a write of unknown outcome may apply late or never,
 });
 
 test("linearizability check: a write of unknown outcome is visible before it was called → reported", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.put("a", "1");
   run.readNow("a");
   run.call(putOf("a", "1"));
@@ -94,7 +94,7 @@ test("linearizability check: a write of unknown outcome is visible before it was
 });
 
 test("linearizability check: ambiguous transactions of unknown outcome → the consistent choice is found", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   const onlyIf = (value: string, then: string): Request => ({
     kind: "kv",
     compares: [{ target: "value", key: "a", value }],
@@ -114,7 +114,7 @@ test("linearizability check: ambiguous transactions of unknown outcome → the c
 });
 
 test("linearizability check: an unobserved revision → attributed to the call that fits later reads", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.putNow("a", "1");
   run.call(putOf("a", "no"));
   run.call(putOf("a", "yes"));
@@ -127,7 +127,7 @@ test("linearizability check: an unobserved revision → attributed to the call t
 });
 
 test("linearizability check: an unrequested deletion → reported, unless it is a lease expiry", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   run.putNow("a", "1", "7");
   run.putNow("b", "1", "7");
   run.delete("a", "b");
@@ -138,7 +138,7 @@ test("linearizability check: an unrequested deletion → reported, unless it is 
 });
 
 test("linearizability check: thousands of calls, many of unknown outcome → done in 5 s of CPU time", () => {
-  const run = new RunOfHand();
+  const run = new HandWrittenRun();
   for (let number = 0; number < 2_000; number += 1) {
     if (number % 5 === 0) {
       run.call(putOf("a", String(number)));

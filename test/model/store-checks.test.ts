@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RunOfHand } from "./fixture.ts";
+import { HandWrittenRun } from "./fixture.ts";
 
-function story(): RunOfHand {
-  const run = new RunOfHand();
+function story(): HandWrittenRun {
+  const run = new HandWrittenRun();
   for (const value of ["1", "2"]) run.putNow("a", value);
   return run;
 }

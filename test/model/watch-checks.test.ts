@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RunOfHand, withPrevious } from "./fixture.ts";
+import { HandWrittenRun, withPrevious } from "./fixture.ts";
 import type { HistoryEvent } from "./history.ts";
 
 /** Revisions 2 to 4: a=1, then a=2 and b=2 at once, then a is gone. */
-function story(): RunOfHand {
-  const run = new RunOfHand();
+function story(): HandWrittenRun {
+  const run = new HandWrittenRun();
   run.putNow("a", "1");
   const open = run.call({
     kind: "kv",
@@ -34,7 +34,7 @@ function story(): RunOfHand {
   return run;
 }
 
-function at(run: RunOfHand, revision: number, sub = 0): HistoryEvent {
+function at(run: HandWrittenRun, revision: number, sub = 0): HistoryEvent {
   return run.chronicle.get(revision)?.[sub] as HistoryEvent;
 }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openAlarms } from "#alarm";
-import { MemoryBackend } from "#backend";
+import { MemoryBackend } from "#fakes";
 import { DigestingBackend } from "#integrity";
 import {
   AlarmAction,

@@ -5,7 +5,7 @@
 import { test } from "node:test";
 import type { ClusterMember } from "../harness/cluster.ts";
 import { UNDER_TEST } from "../harness/process.ts";
-import { RUNS, SEED, type Story, tellStory } from "./story.ts";
+import { RUNS, SEED, type Scenario, runScenario } from "./scenario.ts";
 
 const times = `${RUNS} times under load (seed ${SEED})`;
 const isEtcd = UNDER_TEST === "etcd";
@@ -16,7 +16,7 @@ const flags = isEtcd
 const WRITES_AWAY = isEtcd ? 6_500 : 600;
 const RECEIVED = isEtcd ? /received and saved database snapshot/ : /received a snapshot/;
 
-async function sendStore({ cluster, load, random }: Story): Promise<void> {
+async function sendStore({ cluster, load, random }: Scenario): Promise<void> {
   const member = random.pick(await cluster.followers());
   await member.kill();
   await load.acknowledged(WRITES_AWAY);
@@ -27,10 +27,10 @@ async function sendStore({ cluster, load, random }: Story): Promise<void> {
 
 test(`lagging member: down for ${WRITES_AWAY} writes, ${times} → it gets a snapshot, and its watch continues`, async (t) => {
   // Use a new cluster each time, since the log is retained for 30 s after a snapshot is sent.
-  for (let run = 0; run < RUNS; run += 1) await tellStory(t, { flags }, sendStore, 1);
+  for (let run = 0; run < RUNS; run += 1) await runScenario(t, { flags }, sendStore, 1);
 });
 
-type Fault = (story: Story, member: ClusterMember) => Promise<void>;
+type Fault = (scenario: Scenario, member: ClusterMember) => Promise<void>;
 
 function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
@@ -61,8 +61,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 };
 
 test(`double fault: random faults on two members at once, ${times} → nothing is lost`, async (t) => {
-  await tellStory(t, { flags }, async (story, run) => {
-    const { cluster, random, load } = story;
+  await runScenario(t, { flags }, async (scenario, run) => {
+    const { cluster, random, load } = scenario;
     const names = Object.keys(FAULTS);
     const first = random.pick(cluster.members);
     const second = random.pick(cluster.members.filter((member) => member !== first));
@@ -70,7 +70,7 @@ test(`double fault: random faults on two members at once, ${times} → nothing i
     t.diagnostic(
       `run ${run}: ${doomed.map(([name, { name: who }]) => `${who} ${name}`).join(", ")}`,
     );
-    await Promise.all(doomed.map(async ([name, member]) => await FAULTS[name]?.(story, member)));
+    await Promise.all(doomed.map(async ([name, member]) => await FAULTS[name]?.(scenario, member)));
     await load.acknowledged(100);
   });
 });

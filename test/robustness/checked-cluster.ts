@@ -1,6 +1,6 @@
 /**
- * A cluster of real processes with traffic, a chronicler on each member, and checks on the recorded
- * history.
+ * A cluster of real processes with traffic, a historyWatcher on each member, and checks on the
+ * recorded history.
  */
 import type { Prng } from "#base";
 import { METHODS } from "../harness/client.ts";
@@ -12,7 +12,7 @@ import type { StoreContent } from "../model/store-checks.ts";
 import { Traffic } from "../model/traffic.ts";
 import { checkRun } from "../model/checker.ts";
 import { chronicleOf } from "./chronicle.ts";
-import { Chronicler } from "./chronicler.ts";
+import { HistoryWatcher } from "./history-watcher.ts";
 import { pairOf, ProcessEndpoint } from "./process-endpoint.ts";
 
 const CATCH_UP_MS_MAX = 60_000;
@@ -23,7 +23,7 @@ export class CheckedCluster {
   readonly traffic: Traffic;
   /** Members that clients do not ask: learners, and those about to be removed. */
   readonly #hidden = new Set<ClusterMember>();
-  readonly #chroniclers = new Map<ClusterMember, Chronicler>();
+  readonly #historyWatchers = new Map<ClusterMember, HistoryWatcher>();
 
   constructor(cluster: Cluster, profile: Profile, prng: Prng) {
     this.cluster = cluster;
@@ -50,12 +50,12 @@ export class CheckedCluster {
   /** Watches the member from the first revision, so that its whole history can be compared. */
   watch(member: ClusterMember): void {
     const { recorder } = this.traffic.side;
-    this.#chroniclers.set(member, new Chronicler(new ProcessEndpoint(member), recorder));
+    this.#historyWatchers.set(member, new HistoryWatcher(new ProcessEndpoint(member), recorder));
   }
 
   unwatch(member: ClusterMember): void {
-    this.#chroniclers.get(member)?.drop();
-    this.#chroniclers.delete(member);
+    this.#historyWatchers.get(member)?.drop();
+    this.#historyWatchers.delete(member);
   }
 
   /** Returns all problems so far. No request may be in flight, and all members must be running. */
@@ -77,14 +77,14 @@ export class CheckedCluster {
   }
 
   async #untilShown(revision: number): Promise<Problem[]> {
-    const behind = (): [ClusterMember, Chronicler][] =>
-      [...this.#chroniclers].filter(([, chronicler]) => chronicler.revision < revision);
+    const behind = (): [ClusterMember, HistoryWatcher][] =>
+      [...this.#historyWatchers].filter(([, historyWatcher]) => historyWatcher.revision < revision);
     await poll("everything is shown", async () => behind().length === 0, SHOWN_MS_MAX).catch(
       () => undefined,
     );
-    return behind().map(([{ name }, chronicler]) => ({
+    return behind().map(([{ name }, historyWatcher]) => ({
       check: "watch reliable",
-      text: `a watch of everything on ${name} came to ${chronicler.revision}, not ${revision}`,
+      text: `a watch of everything on ${name} came to ${historyWatcher.revision}, not ${revision}`,
     }));
   }
 
@@ -110,7 +110,7 @@ export class CheckedCluster {
   async dispose(): Promise<void> {
     this.traffic.side.isOver = true;
     this.traffic.end();
-    for (const chronicler of this.#chroniclers.values()) chronicler.drop();
+    for (const historyWatcher of this.#historyWatchers.values()) historyWatcher.drop();
     await this.cluster.dispose();
   }
 }

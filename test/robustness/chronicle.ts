@@ -1,4 +1,4 @@
-/** Merges the chroniclers' watches into one history, and diagnoses members that differ. */
+/** Merges the historyWatchers' watches into one history, and diagnoses members that differ. */
 import type { Call, HistoryEvent, Problem, Recorder, WatchRecord } from "../model/history.ts";
 import { sameEvents } from "../model/replay.ts";
 
@@ -22,7 +22,7 @@ export function chronicleOf({ watches, calls }: Pick<Recorder, "watches" | "call
   const chronicle = new Map<number, readonly HistoryEvent[]>();
   const others = new Map<string, Map<number, readonly HistoryEvent[]>>();
   for (const watch of watches) {
-    if (watch.client !== "chronicler") continue;
+    if (watch.client !== "historyWatcher") continue;
     for (const [revision, events] of byRevision(watch)) {
       const known = chronicle.get(revision);
       if (known === undefined) chronicle.set(revision, events);

@@ -5,13 +5,13 @@
  * ROBUSTNESS_RUNS sets how often each fault is injected, and SEED selects the members.
  */
 import { test } from "node:test";
-import { RUNS, SEED, tellStory } from "./story.ts";
+import { RUNS, SEED, runScenario } from "./scenario.ts";
 
 const FREEZE_MS = 5_000;
 const times = `${RUNS} times under load (seed ${SEED})`;
 
 test(`kill: the leader, ${times} → writes go on, nothing acknowledged is lost`, async (t) => {
-  await tellStory(t, {}, async ({ cluster, load }) => {
+  await runScenario(t, {}, async ({ cluster, load }) => {
     const leader = await cluster.leader();
     await leader.kill();
     await load.acknowledged(50);
@@ -20,7 +20,7 @@ test(`kill: the leader, ${times} → writes go on, nothing acknowledged is lost`
 });
 
 test(`kill: a follower, ${times} → writes go on, it catches up`, async (t) => {
-  await tellStory(t, {}, async ({ cluster, load, random }) => {
+  await runScenario(t, {}, async ({ cluster, load, random }) => {
     const follower = random.pick(await cluster.followers());
     await follower.kill();
     await load.acknowledged(50);
@@ -29,7 +29,7 @@ test(`kill: a follower, ${times} → writes go on, it catches up`, async (t) => 
 });
 
 test(`kill: all members at once, ${times} → every acknowledged write survives`, async (t) => {
-  await tellStory(t, {}, async ({ cluster }) => {
+  await runScenario(t, {}, async ({ cluster }) => {
     const members = cluster.members;
     for (const member of members) member.server.signal("SIGKILL");
     await Promise.all(members.map((member) => member.kill()));
@@ -38,7 +38,7 @@ test(`kill: all members at once, ${times} → every acknowledged write survives`
 });
 
 test(`stop: SIGTERM of the leader, ${times} → every write succeeds`, async (t) => {
-  await tellStory(t, {}, async ({ cluster, load }) => {
+  await runScenario(t, {}, async ({ cluster, load }) => {
     const leader = await cluster.leader();
     await leader.stop();
     await load.acknowledged(50);
@@ -47,7 +47,7 @@ test(`stop: SIGTERM of the leader, ${times} → every write succeeds`, async (t)
 });
 
 test(`freeze: SIGSTOP of a member for 5 s, ${times} → writes go on, no stale read after it`, async (t) => {
-  await tellStory(t, {}, async ({ cluster, load, random }, run) => {
+  await runScenario(t, {}, async ({ cluster, load, random }, run) => {
     const leader = await cluster.leader();
     // The leader first, since it resumes believing that it is still the leader.
     const member = run % 2 === 0 ? leader : random.pick(await cluster.followers());

@@ -2,62 +2,62 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember } from "../harness/cluster.ts";
-import { RUNS, SEED, type Story, tellStory } from "./story.ts";
+import { RUNS, SEED, type Scenario, runScenario } from "./scenario.ts";
 
 const times = `${RUNS} times under load (seed ${SEED})`;
 
-async function grow(story: Story, isLearner: boolean): Promise<void> {
-  const { cluster, load } = story;
+async function grow(scenario: Scenario, isLearner: boolean): Promise<void> {
+  const { cluster, load } = scenario;
   let member: ClusterMember;
   if (isLearner) {
     // A learner rejects client requests, so clients use it only after its promotion.
     member = await cluster.register(true);
-    story.hide(member);
+    scenario.hide(member);
     await member.startLearner();
     await cluster.promote(member);
-    story.reveal(member);
+    scenario.reveal(member);
   } else member = await cluster.add();
-  story.watch(member);
+  scenario.watch(member);
   await load.acknowledged(30);
 }
 
-async function shrink(story: Story, member: ClusterMember): Promise<void> {
-  const { cluster, load } = story;
+async function shrink(scenario: Scenario, member: ClusterMember): Promise<void> {
+  const { cluster, load } = scenario;
   const id = await member.id();
-  story.hide(member);
+  scenario.hide(member);
   await cluster.remove(member, id);
   await member.server.exited;
-  story.unwatch(member);
+  scenario.unwatch(member);
   await load.acknowledged(30);
 }
 
 test(`replace: a member's disk is lost, a learner takes its place, ${times} → nothing is lost (CL-08)`, async (t) => {
-  await tellStory(t, {}, async (story) => {
-    const { cluster, load, random } = story;
+  await runScenario(t, {}, async (scenario) => {
+    const { cluster, load, random } = scenario;
     const lost = random.pick(cluster.members);
     const id = await lost.id();
     await lost.kill();
     lost.wipe();
     await load.acknowledged(50);
-    story.unwatch(lost);
+    scenario.unwatch(lost);
     await cluster.remove(lost, id);
-    await grow(story, true);
+    await grow(scenario, true);
     assert.equal(cluster.members.length, 3);
   });
 });
 
-async function growAndShrink(story: Story): Promise<void> {
-  const { cluster } = story;
-  await grow(story, false);
-  await grow(story, false);
-  await grow(story, true);
-  await grow(story, true);
+async function growAndShrink(scenario: Scenario): Promise<void> {
+  const { cluster } = scenario;
+  await grow(scenario, false);
+  await grow(scenario, false);
+  await grow(scenario, true);
+  await grow(scenario, true);
   assert.equal(cluster.members.length, 5);
-  await shrink(story, await cluster.leader());
-  while (cluster.members.length > 1) await shrink(story, cluster.member(0));
+  await shrink(scenario, await cluster.leader());
+  while (cluster.members.length > 1) await shrink(scenario, cluster.member(0));
 }
 
 test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, async (t) => {
   // Use a new cluster for each run, since each new member's watch records the whole history.
-  for (let run = 0; run < RUNS; run += 1) await tellStory(t, { members: 1 }, growAndShrink, 1);
+  for (let run = 0; run < RUNS; run += 1) await runScenario(t, { members: 1 }, growAndShrink, 1);
 });

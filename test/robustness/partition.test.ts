@@ -8,7 +8,7 @@ import { METHODS } from "../harness/client.ts";
 import type { ClusterMember } from "../harness/cluster.ts";
 import { kv } from "../model/history.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
-import { RUNS, SEED, type Story, tellStory } from "./story.ts";
+import { RUNS, SEED, type Scenario, runScenario } from "./scenario.ts";
 
 const skip = namespacesMissing();
 const times = `${RUNS} times under load (seed ${SEED})`;
@@ -16,7 +16,7 @@ const times = `${RUNS} times under load (seed ${SEED})`;
 const ASK_MS = 2_500;
 
 /** Checks the member's responses while it is isolated. */
-async function askAlone({ traffic }: Story, member: ClusterMember, run: number): Promise<void> {
+async function askAlone({ traffic }: Scenario, member: ClusterMember, run: number): Promise<void> {
   const key = Buffer.from(`alone/${run}`);
   // Record the put, since it may still be applied after the partition heals.
   const put = { kind: "put", key: key.toString(), value: "x", lease: "0" } as const;
@@ -32,19 +32,19 @@ async function askAlone({ traffic }: Story, member: ClusterMember, run: number):
   assert.ok(local.ok, "a serializable read needs no majority");
 }
 
-function cutOff(name: string, choose: (story: Story) => Promise<ClusterMember>): void {
+function cutOff(name: string, choose: (scenario: Scenario) => Promise<ClusterMember>): void {
   test(`partition: ${name} cut off, ${times} → it refuses linearizable reads and writes, the others go on`, {
     skip,
   }, async (t) => {
     const network = new NamespaceNetwork();
-    await tellStory(t, { network }, async (story, run) => {
-      const member = await choose(story);
+    await runScenario(t, { network }, async (scenario, run) => {
+      const member = await choose(scenario);
       network.cut(member.place.peerHost);
       try {
-        const others = story.load.acknowledged(50);
-        await askAlone(story, member, run);
+        const others = scenario.load.acknowledged(50);
+        await askAlone(scenario, member, run);
         await others;
-        assert.notEqual(await story.cluster.leader(), member, "it still leads");
+        assert.notEqual(await scenario.cluster.leader(), member, "it still leads");
       } finally {
         network.heal(member.place.peerHost);
       }

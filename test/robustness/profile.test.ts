@@ -5,7 +5,7 @@ import { UNDER_TEST } from "../harness/process.ts";
 import { type HistoryEvent, kv, range, Recorder } from "../model/history.ts";
 import { chronicleOf } from "./chronicle.ts";
 import { runProfile } from "./run-profile.ts";
-import { SEED } from "./story.ts";
+import { SEED } from "./scenario.ts";
 
 const SECONDS = 4;
 
@@ -48,7 +48,7 @@ function recorded(...members: string[][]): Recorder {
       wantsProgress: false,
       filter: "none",
     } as const;
-    const watch = recorder.watch("chronicler", `m${at + 1}`, request);
+    const watch = recorder.watch("historyWatcher", `m${at + 1}`, request);
     const events = values.map((value, index): HistoryEvent => {
       const modRevision = index + 2;
       const pair = { key: "a", value, createRevision: 2, modRevision, version: index + 1 };

@@ -5,7 +5,7 @@
 import { test } from "node:test";
 import { FrozenDisk } from "../harness/frozen-disk.ts";
 import { poll } from "../harness/process.ts";
-import { RUNS, SEED, tellStory } from "./story.ts";
+import { RUNS, SEED, runScenario } from "./scenario.ts";
 
 const skip = FrozenDisk.missing();
 const times = `${RUNS} times under load (seed ${SEED})`;
@@ -20,7 +20,7 @@ test(`slow disk: a member's disk hangs ${STALLS} times for ${STALL_MS} ms, ${tim
   const directoryOf = (name: string): string => `${disk.path}/${name}`;
   const options = { directoryOf: (name: string) => (name === "m1" ? directoryOf(name) : "") };
   try {
-    await tellStory(t, options, async ({ cluster, load }, run) => {
+    await runScenario(t, options, async ({ cluster, load }, run) => {
       const slow = cluster.member(0);
       const wanted = run % 2 === 0 ? slow : cluster.member(1);
       await poll("leadership moves", async () => {

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { Aside } from "./aside.ts";
+import { SimWorker } from "./sim-worker.ts";
 import { FAULT_EFFECTS, type FaultKind, kindsFor } from "./faults/kinds.ts";
 import { makePlan } from "./plan.ts";
 
@@ -14,8 +14,8 @@ const SEEDS_MAX = 6;
 /** Clock drift as on a virtual machine that is starved and then runs fast to catch up. */
 const DRIFT = 15;
 
-const aside = new Aside();
-after(() => aside.close());
+const worker = new SimWorker();
+after(() => worker.close());
 
 /** The kind's counters that were higher with the fault than without it, for one seed. */
 async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
@@ -26,9 +26,9 @@ async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
   const restMaxMs = kind === "clockDrift" ? 1_000 : 60;
   const traffic = { ...planned.traffic, profile, restMaxMs, timeoutMs: 1_000 };
   const plan = { ...planned, drift: DRIFT, traffic };
-  const withFault = await aside.run({ seed, plan });
+  const withFault = await worker.run({ seed, plan });
   assert.equal(withFault.failure?.message, undefined);
-  const without = await aside.run({ seed, plan: { ...plan, faults: [] } });
+  const without = await worker.run({ seed, plan: { ...plan, faults: [] } });
   assert.equal(without.failure?.message, undefined);
   const more = withFault.figures.observations;
   const less = without.figures.observations;

@@ -152,7 +152,7 @@ class DiskLossRun {
       for (const node of cluster.nodes) await this.#start(node);
       const held = [...new Set(cluster.live.flatMap(({ running }) => running.incarnation ?? []))];
       if (held.length === 1 && cluster.nodes.every((node) => isWhole(node, cluster))) {
-        await cluster.untilEven();
+        await cluster.untilApplied();
         await cluster.sameHash();
         return commands;
       }

@@ -111,7 +111,7 @@ export class LockTraffic {
     await this.#insist(grant(lease), errors.LeaseExist.message);
     for (const old of this.#leases) await this.#insist(revoke(old), errors.LeaseNotFound.message);
     for (const recipe of [LOCK, ELECTION]) await this.#insist(recipe.acquire(lease));
-    await this.#cluster.untilEven();
+    await this.#cluster.untilApplied();
   }
 
   check(): void {

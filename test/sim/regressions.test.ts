@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { regressions } from "./cases.ts";
-import { Aside } from "./aside.ts";
+import { SimWorker } from "./sim-worker.ts";
 
-const aside = new Aside();
-after(() => aside.close());
+const worker = new SimWorker();
+after(() => worker.close());
 
 for (const [name, { plan, story }] of regressions()) {
   test(`sim: ${name} (${story}) → the run is clean`, async () => {
-    const { failure } = await aside.run({ seed: plan.seed, plan });
+    const { failure } = await worker.run({ seed: plan.seed, plan });
     assert.equal(failure?.message, undefined);
   });
 }

@@ -4,19 +4,19 @@
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { Aside } from "./aside.ts";
+import { SimWorker } from "./sim-worker.ts";
 import { oneLine } from "./report.ts";
 
 const SEEDS = Number(process.env["SIM_SEEDS"] ?? 24);
 const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 const RUN_MS = Number(process.env["SIM_MS"] ?? 15_000);
 
-const aside = new Aside();
-after(() => aside.close());
+const worker = new SimWorker();
+after(() => worker.close());
 
 for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
   test(`sim: faults and clients from seed ${seed} → nothing is lost, and all members agree`, async (t) => {
-    const outcome = await aside.run({ seed, simulatedMs: RUN_MS });
+    const outcome = await worker.run({ seed, simulatedMs: RUN_MS });
     t.diagnostic(oneLine(outcome));
     const { plan } = outcome;
     const again = `npm run sim -- --seed ${seed} --runs 1 --minutes ${RUN_MS / 60_000}`;
@@ -28,11 +28,11 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
 test("sim: the same seed twice → an identical trace", async () => {
   for (const members of [1, 3, 5]) {
     const options = { seed: FIRST, members, simulatedMs: 5_000 };
-    const first = await aside.run(options);
-    const second = await aside.run(options);
+    const first = await worker.run(options);
+    const second = await worker.run(options);
     assert.equal(second.digest, first.digest);
     assert.deepEqual(second.figures.observations, first.figures.observations);
-    const other = await aside.run({ ...options, seed: FIRST + 1_000_000 });
+    const other = await worker.run({ ...options, seed: FIRST + 1_000_000 });
     assert.notEqual(other.digest, first.digest);
   }
 });

@@ -1,4 +1,4 @@
-/** The worker thread of aside.ts: runs one simulation per message. */
+/** The worker thread of sim-worker.ts: runs one simulation per message. */
 import { parentPort } from "node:worker_threads";
 import { simulate, type SimulateOptions } from "./simulate.ts";
 

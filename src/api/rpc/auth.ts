@@ -21,7 +21,7 @@ import {
 import { deny } from "./access.ts";
 import { answering, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
 
-/** Limit on a user or role name, which is a store key. Beyond: `invalid auth management`. */
+/** Limit on a user or role name, which is a store key. If exceeded: `invalid auth management`. */
 const NAME_BYTES_MAX = 1_024;
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 

@@ -6,7 +6,7 @@ import { Counter } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 
-/** Limit on distinct versions, since clients can send anything. Beyond: counted as "other". */
+/** Limit on distinct versions, since clients can send anything. If exceeded: counted as "other". */
 const VERSIONS_MAX = 64;
 const OTHER = "other";
 

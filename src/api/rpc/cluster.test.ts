@@ -14,7 +14,7 @@ import {
   MemberUpdateRequestSchema,
   MemberUpdateResponseSchema,
 } from "#wire";
-import { Desk, memberRow, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, memberRow, seen } from "../../../test/fixtures/rpc.ts";
 
 const URLS = ["http://new:2380"];
 const addOf = (peerURLs: string[], isLearner = false) =>
@@ -25,11 +25,11 @@ const updateOf = (ID: bigint, peerURLs: string[]) =>
 const promoteOf = (ID: bigint) => encodeMessage(MemberPromoteRequestSchema, { ID });
 
 test("MemberAdd: returns the new member and all members, with no header revision (CL-01, CL-11, FR-27)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const added = memberRow(9n, { name: "", peerUrls: URLS, clientUrls: [], isLearner: true });
-  desk.member.change = { result: { member: added, members: [...desk.member.rows, added] } };
-  const answer = await desk.ok("Cluster/MemberAdd", addOf(URLS, true), MemberAddResponseSchema);
-  assert.deepEqual(desk.member.asked, [["add", URLS, true]]);
+  rpc.member.change = { result: { member: added, members: [...rpc.member.rows, added] } };
+  const answer = await rpc.ok("Cluster/MemberAdd", addOf(URLS, true), MemberAddResponseSchema);
+  assert.deepEqual(rpc.member.asked, [["add", URLS, true]]);
   const { clusterId, memberId, raftTerm, revision } = answer.header ?? {};
   assert.deepEqual([clusterId, memberId, raftTerm, revision], [77n, 1n, 5n, 0n]);
   const { ID, name, peerURLs, clientURLs, isLearner } = answer.member ?? {};
@@ -41,29 +41,29 @@ test("MemberAdd: returns the new member and all members, with no header revision
 });
 
 test("MemberAdd, MemberUpdate: invalid URLs are refused before they reach the member (CL-01, CL-06, DV-02)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   for (const urls of [[], ["bad"], ["http://a:1/path"]]) {
     for (const answer of [
-      await desk.call("Cluster/MemberAdd", addOf(urls)),
-      await desk.call("Cluster/MemberUpdate", updateOf(2n, urls)),
+      await rpc.call("Cluster/MemberAdd", addOf(urls)),
+      await rpc.call("Cluster/MemberUpdate", updateOf(2n, urls)),
     ]) {
       assert.equal(answer.code, 3);
       assert.equal(answer.message, "etcdserver: given member URLs are invalid");
     }
   }
-  assert.deepEqual(desk.member.asked, []);
+  assert.deepEqual(rpc.member.asked, []);
 });
 
 test("MemberRemove, MemberUpdate, MemberPromote: pass the request on and return the members (CL-05, CL-06, CL-08)", async () => {
-  const desk = new Desk();
-  desk.member.raftTerm = 6;
-  desk.member.change = { result: { member: undefined, members: [memberRow(1n)] } };
+  const rpc = new RpcFixture();
+  rpc.member.raftTerm = 6;
+  rpc.member.change = { result: { member: undefined, members: [memberRow(1n)] } };
   const answers = [
-    await desk.ok("Cluster/MemberRemove", removeOf(3n), MemberRemoveResponseSchema),
-    await desk.ok("Cluster/MemberUpdate", updateOf(3n, URLS), MemberUpdateResponseSchema),
-    await desk.ok("Cluster/MemberPromote", promoteOf(3n), MemberPromoteResponseSchema),
+    await rpc.ok("Cluster/MemberRemove", removeOf(3n), MemberRemoveResponseSchema),
+    await rpc.ok("Cluster/MemberUpdate", updateOf(3n, URLS), MemberUpdateResponseSchema),
+    await rpc.ok("Cluster/MemberPromote", promoteOf(3n), MemberPromoteResponseSchema),
   ];
-  assert.deepEqual(desk.member.asked, [
+  assert.deepEqual(rpc.member.asked, [
     ["remove", 3n],
     ["update", 3n, URLS],
     ["promote", 3n],
@@ -96,11 +96,11 @@ test("Cluster: membership errors carry etcd's code and message (CL-02, CL-03, CL
     ["Cluster/MemberUpdate", updateOf(3n, URLS)],
     ["Cluster/MemberPromote", promoteOf(3n)],
   ] as const;
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   for (const [error, code] of refusals) {
-    desk.member.change = error;
+    rpc.member.change = error;
     for (const [path, request] of calls) {
-      const answer = await desk.call(path, request);
+      const answer = await rpc.call(path, request);
       assert.deepEqual({ code: answer.code, message: answer.message }, seen(error));
       assert.equal(answer.code, code);
     }
@@ -108,23 +108,23 @@ test("Cluster: membership errors carry etcd's code and message (CL-02, CL-03, CL
 });
 
 test("Cluster: a malformed request fails only its own call", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   for (const name of ["MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"]) {
-    assert.equal((await desk.call(`Cluster/${name}`, Buffer.from([0x0a, 0xff]))).code, 13);
+    assert.equal((await rpc.call(`Cluster/${name}`, Buffer.from([0x0a, 0xff]))).code, 13);
   }
 });
 
 test("MemberList: is local by default, and linearizable on request (CL-07)", async () => {
-  const desk = new Desk();
-  desk.member.read = errors.NoLeader;
+  const rpc = new RpcFixture();
+  rpc.member.read = errors.NoLeader;
   const list = (linearizable: boolean) => encodeMessage(MemberListRequestSchema, { linearizable });
-  const local = await desk.ok("Cluster/MemberList", list(false), MemberListResponseSchema);
+  const local = await rpc.ok("Cluster/MemberList", list(false), MemberListResponseSchema);
   assert.equal(local.members.length, 3);
   assert.equal(local.header?.revision, 0n);
-  const refused = await desk.call("Cluster/MemberList", list(true));
+  const refused = await rpc.call("Cluster/MemberList", list(true));
   assert.deepEqual([refused.code, refused.message], [14, "etcdserver: no leader"]);
-  desk.member.read = { result: undefined };
-  const sure = await desk.ok("Cluster/MemberList", list(true), MemberListResponseSchema);
+  rpc.member.read = { result: undefined };
+  const sure = await rpc.ok("Cluster/MemberList", list(true), MemberListResponseSchema);
   assert.deepEqual(
     sure.members.map(({ ID }) => ID),
     [1n, 2n, 3n],

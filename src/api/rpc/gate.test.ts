@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import { encodeRangeRequest, emptyRangeRequest, marshal } from "#wire";
-import { Desk } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/fixtures/rpc.ts";
 
 const EMPTY = Buffer.alloc(0);
 const WANTS_LEADER = ["hasleader", "true"];
@@ -12,85 +12,85 @@ const NO_LEADER = { code: 14, message: "etcdserver: no leader" };
 const NOT_FOR_LEARNER = { code: 9, message: "etcdserver: rpc not supported for learner" };
 
 test("Gate: without a leader, only unary calls with hasleader are refused (FR-21)", async () => {
-  const desk = new Desk();
-  desk.member.lead(0n);
-  const refused = await desk.call("KV/Range", range(true), WANTS_LEADER);
+  const rpc = new RpcFixture();
+  rpc.member.lead(0n);
+  const refused = await rpc.call("KV/Range", range(true), WANTS_LEADER);
   assert.deepEqual({ code: refused.code, message: refused.message }, NO_LEADER);
-  assert.equal((await desk.call("KV/Range", range(true))).code, 0);
-  assert.equal((await desk.call("KV/Range", range(true), ["hasleader", "no"])).code, 0);
-  desk.member.lead(3n);
-  assert.equal((await desk.call("KV/Range", range(true), WANTS_LEADER)).code, 0);
+  assert.equal((await rpc.call("KV/Range", range(true))).code, 0);
+  assert.equal((await rpc.call("KV/Range", range(true), ["hasleader", "no"])).code, 0);
+  rpc.member.lead(3n);
+  assert.equal((await rpc.call("KV/Range", range(true), WANTS_LEADER)).code, 0);
 });
 
 test("Gate: a hasleader stream opened during a short election is admitted and stays open (FR-21)", async () => {
-  const desk = new Desk();
-  desk.member.lead(0n);
-  await desk.pass(1_999);
-  const watch = desk.stream("Watch/Watch", WANTS_LEADER);
-  await desk.settle();
-  desk.member.lead(3n);
-  await desk.pass(5_000);
+  const rpc = new RpcFixture();
+  rpc.member.lead(0n);
+  await rpc.pass(1_999);
+  const watch = rpc.stream("Watch/Watch", WANTS_LEADER);
+  await rpc.settle();
+  rpc.member.lead(3n);
+  await rpc.pass(5_000);
   assert.equal(watch.end, undefined);
 });
 
 test("Gate: a new hasleader stream is refused after two election timeouts without a leader (FR-21)", async () => {
-  const desk = new Desk();
-  desk.member.lead(0n);
-  await desk.pass(2_000);
-  const watch = desk.stream("Watch/Watch", WANTS_LEADER);
-  await desk.settle();
+  const rpc = new RpcFixture();
+  rpc.member.lead(0n);
+  await rpc.pass(2_000);
+  const watch = rpc.stream("Watch/Watch", WANTS_LEADER);
+  await rpc.settle();
   assert.deepEqual(watch.end, NO_LEADER);
 });
 
 test("Gate: only hasleader streams end after three election timeouts without a leader (FR-21)", async () => {
-  const desk = new Desk();
-  const watch = desk.stream("Watch/Watch", WANTS_LEADER);
-  const renewals = desk.stream("Lease/LeaseKeepAlive", WANTS_LEADER);
-  const patient = desk.stream("Watch/Watch");
-  await desk.settle();
-  desk.member.lead(0n);
-  await desk.pass(2_999);
+  const rpc = new RpcFixture();
+  const watch = rpc.stream("Watch/Watch", WANTS_LEADER);
+  const renewals = rpc.stream("Lease/LeaseKeepAlive", WANTS_LEADER);
+  const patient = rpc.stream("Watch/Watch");
+  await rpc.settle();
+  rpc.member.lead(0n);
+  await rpc.pass(2_999);
   assert.equal(watch.end, undefined);
-  await desk.pass(1);
+  await rpc.pass(1);
   assert.deepEqual(watch.end, NO_LEADER);
   assert.deepEqual(renewals.end, NO_LEADER);
   assert.equal(patient.end, undefined);
-  assert.equal(desk.member.watchesClosed, 1);
+  assert.equal(rpc.member.watchesClosed, 1);
 });
 
 test("Gate: a new leader keeps hasleader streams open and resets the timeout (FR-21)", async () => {
-  const desk = new Desk();
-  const watch = desk.stream("Watch/Watch", WANTS_LEADER);
-  await desk.settle();
-  desk.member.lead(0n);
-  await desk.pass(2_000);
-  desk.member.lead(3n);
-  await desk.pass(5_000);
-  desk.member.lead(0n);
-  await desk.pass(2_000);
+  const rpc = new RpcFixture();
+  const watch = rpc.stream("Watch/Watch", WANTS_LEADER);
+  await rpc.settle();
+  rpc.member.lead(0n);
+  await rpc.pass(2_000);
+  rpc.member.lead(3n);
+  await rpc.pass(5_000);
+  rpc.member.lead(0n);
+  await rpc.pass(2_000);
   assert.equal(watch.end, undefined);
-  await desk.pass(1_000);
+  await rpc.pass(1_000);
   assert.deepEqual(watch.end, NO_LEADER);
 });
 
 test("Gate: a hasleader stream that its client canceled is closed only once (FR-21)", async () => {
-  const desk = new Desk();
-  const watch = desk.stream("Watch/Watch", WANTS_LEADER);
-  await desk.settle();
+  const rpc = new RpcFixture();
+  const watch = rpc.stream("Watch/Watch", WANTS_LEADER);
+  await rpc.settle();
   watch.call.cancel();
-  await desk.settle();
-  assert.equal(desk.member.watchesClosed, 1);
-  desk.member.lead(0n);
-  await desk.pass(3_000);
-  assert.equal(desk.member.watchesClosed, 1);
+  await rpc.settle();
+  assert.equal(rpc.member.watchesClosed, 1);
+  rpc.member.lead(0n);
+  await rpc.pass(3_000);
+  assert.equal(rpc.member.watchesClosed, 1);
 });
 
 test("Gate: drain unsubscribes from leader changes (FR-21)", () => {
-  const desk = new Desk();
-  assert.equal(desk.member.leaderListeners, 1);
-  desk.member.lead(0n);
-  desk.rpc.drain();
-  assert.equal(desk.member.leaderListeners, 0);
+  const rpc = new RpcFixture();
+  assert.equal(rpc.member.leaderListeners, 1);
+  rpc.member.lead(0n);
+  rpc.services.drain();
+  assert.equal(rpc.member.leaderListeners, 0);
 });
 
 // Regression: calls failed with DataLoss, so clients gave up although other members were healthy.
@@ -101,72 +101,72 @@ const QUARANTINED = {
 };
 
 test("Gate: a quarantined member fails calls and open streams with Unavailable until repaired", async () => {
-  const desk = new Desk();
-  const { member } = desk;
-  const streams = [desk.stream("Watch/Watch"), desk.stream("Lease/LeaseKeepAlive")];
-  await desk.settle();
+  const rpc = new RpcFixture();
+  const { member } = rpc;
+  const streams = [rpc.stream("Watch/Watch"), rpc.stream("Lease/LeaseKeepAlive")];
+  await rpc.settle();
   member.isQuarantined = true;
-  const { code, message } = await desk.call("KV/Range", range(true));
+  const { code, message } = await rpc.call("KV/Range", range(true));
   assert.deepEqual({ code, message }, QUARANTINED);
-  await desk.pass(1_000);
-  streams.push(desk.stream("Watch/Watch"));
-  await desk.settle();
+  await rpc.pass(1_000);
+  streams.push(rpc.stream("Watch/Watch"));
+  await rpc.settle();
   for (const stream of streams) assert.deepEqual(stream.end, QUARANTINED);
-  assert.equal((await desk.call("Maintenance/Status", EMPTY)).code, 0);
+  assert.equal((await rpc.call("Maintenance/Status", EMPTY)).code, 0);
   member.isQuarantined = false;
-  assert.equal((await desk.call("KV/Range", range(true))).code, 0);
+  assert.equal((await rpc.call("KV/Range", range(true))).code, 0);
 });
 
 test("Gate: a read in progress when quarantine begins also fails with Unavailable", async () => {
-  const desk = new Desk();
-  desk.member.readIndex = (waiter) => {
-    desk.member.isQuarantined = true;
+  const rpc = new RpcFixture();
+  rpc.member.readIndex = (waiter) => {
+    rpc.member.isQuarantined = true;
     waiter.refused(errors.Corrupt);
   };
-  const { code, message } = await desk.call("KV/Range", range(false));
+  const { code, message } = await rpc.call("KV/Range", range(false));
   assert.deepEqual({ code, message }, QUARANTINED);
 });
 
 test("Gate: a cluster-wide CORRUPT alarm gives DataLoss, as in etcd, and streams stay open (MA-02)", async () => {
-  const desk = new Desk();
-  const watch = desk.stream("Watch/Watch");
-  await desk.settle();
-  desk.member.isQuarantined = true;
-  desk.member.alarmsSet = [{ memberId: 0n, alarm: 2 }];
-  assert.equal((await desk.call("KV/Range", range(true))).code, 15);
-  await desk.pass(1_000);
+  const rpc = new RpcFixture();
+  const watch = rpc.stream("Watch/Watch");
+  await rpc.settle();
+  rpc.member.isQuarantined = true;
+  rpc.member.alarmsSet = [{ memberId: 0n, alarm: 2 }];
+  assert.equal((await rpc.call("KV/Range", range(true))).code, 15);
+  await rpc.pass(1_000);
   assert.equal(watch.end, undefined);
 });
 
 test("HealthService: reports NOT_SERVING during quarantine, also to watchers (HE-01)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const told: number[] = [];
   const request = Buffer.alloc(0);
-  const watch = desk.client.stream("/grpc.health.v1.Health/Watch", {});
+  const watch = rpc.client.stream("/grpc.health.v1.Health/Watch", {});
   watch.onMessage = (message) => told.push(message[1] as number);
   watch.send(request);
   const check = async (): Promise<number | undefined> => {
     let status: number | undefined;
-    desk.client.unary("/grpc.health.v1.Health/Check", request, (_code, _text, response) => {
+    rpc.client.unary("/grpc.health.v1.Health/Check", request, (_code, _text, response) => {
       status = response?.[1];
     });
-    await desk.settle();
+    await rpc.settle();
     return status;
   };
   assert.equal(await check(), 1);
-  desk.member.isQuarantined = true;
+  rpc.member.isQuarantined = true;
   assert.equal(await check(), 2);
-  await desk.pass(1_000);
-  desk.member.isQuarantined = false;
-  await desk.pass(2_000);
+  await rpc.pass(1_000);
+  rpc.member.isQuarantined = false;
+  await rpc.pass(2_000);
   assert.deepEqual(told, [1, 2, 1]);
 });
 
 test("Gate: a learner serves only Status and serializable ranges (FR-25)", async () => {
-  const desk = new Desk();
-  desk.member.isLearner = true;
-  assert.equal((await desk.call("Maintenance/Status", EMPTY)).code, 0);
-  assert.equal((await desk.call("KV/Range", range(true))).code, 0);
+  const rpc = new RpcFixture();
+  rpc.member.isLearner = true;
+  assert.equal((await rpc.call("Maintenance/Status", EMPTY)).code, 0);
+  assert.equal((await rpc.call("KV/Range", range(true))).code, 0);
   const refused: [string, Buffer][] = [
     ["KV/Range", range(false)],
     ["KV/Put", EMPTY],
@@ -178,31 +178,31 @@ test("Gate: a learner serves only Status and serializable ranges (FR-25)", async
     ["Lease/LeaseGrant", EMPTY],
   ];
   for (const [path, request] of refused) {
-    const { code, message } = await desk.call(path, request);
+    const { code, message } = await rpc.call(path, request);
     assert.deepEqual({ code, message }, NOT_FOR_LEARNER, path);
   }
 });
 
 test("Gate: a learner refuses all streams except Snapshot (FR-25)", async () => {
-  const desk = new Desk();
-  desk.member.isLearner = true;
+  const rpc = new RpcFixture();
+  rpc.member.isLearner = true;
   for (const path of ["Watch/Watch", "Lease/LeaseKeepAlive", "KV/RangeStream"]) {
-    const stream = desk.stream(path);
+    const stream = rpc.stream(path);
     stream.call.send(EMPTY);
-    await desk.settle();
+    await rpc.settle();
     assert.deepEqual(stream.end, NOT_FOR_LEARNER, path);
   }
-  Object.assign(desk.member, { snapshot: () => new Promise(() => {}) });
-  const snapshot = desk.stream("Maintenance/Snapshot");
+  Object.assign(rpc.member, { snapshot: () => new Promise(() => {}) });
+  const snapshot = rpc.stream("Maintenance/Snapshot");
   snapshot.call.send(EMPTY);
-  await desk.settle();
+  await rpc.settle();
   assert.equal(snapshot.end, undefined);
 });
 
 test("Gate: a promoted learner serves all calls (FR-25)", async () => {
-  const desk = new Desk();
-  desk.member.isLearner = true;
-  assert.equal((await desk.call("Cluster/MemberList", EMPTY)).code, 9);
-  desk.member.isLearner = false;
-  assert.equal((await desk.call("Cluster/MemberList", EMPTY)).code, 0);
+  const rpc = new RpcFixture();
+  rpc.member.isLearner = true;
+  assert.equal((await rpc.call("Cluster/MemberList", EMPTY)).code, 9);
+  rpc.member.isLearner = false;
+  assert.equal((await rpc.call("Cluster/MemberList", EMPTY)).code, 0);
 });

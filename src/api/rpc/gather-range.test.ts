@@ -17,12 +17,14 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire";
-import { Desk, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 
-/** A Desk over a store with `keys` keys. `whole` records the sizes of unsliced range reads. */
-async function openDesk(keys: number) {
+/**
+ * A RpcFixture over a store with `keys` keys. `whole` records the sizes of unsliced range reads.
+ */
+async function openFixture(keys: number) {
   const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
   const prng = new Prng(7);
   for (let at = 0; at < keys * 2; at += 1) {
@@ -30,8 +32,8 @@ async function openDesk(keys: number) {
     tx.put(`k${prng.below(keys)}`, Buffer.from(`v${prng.below(20)}`), 0n);
     tx.end();
   }
-  const desk = new Desk();
-  const { member } = desk;
+  const rpc = new RpcFixture();
+  const { member } = rpc;
   const whole: number[] = [];
   Object.defineProperty(member, "currentRevision", { get: () => store.currentRevision });
   member.range = (request?: RangeRequest) => {
@@ -44,7 +46,7 @@ async function openDesk(keys: number) {
     openRange: store.openRange.bind(store),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, SMALL_SLICES),
   });
-  return { desk, store, whole, prng };
+  return { rpc, store, whole, prng };
 }
 
 function randomRequest(prng: Prng, newest: number): RangeRequest {
@@ -70,25 +72,25 @@ function randomRequest(prng: Prng, newest: number): RangeRequest {
 // Regression: `get --prefix --order=DESCEND --limit=1` read 300 000 keys in one step. That blocked
 // the member for 0.8 s, and eight such requests at once cost a leader its leadership.
 test("Range: sorted or filtered ranges are read in slices, and match executeRange (KV-02, KV-04, KV-08)", async () => {
-  const { desk, store, whole, prng } = await openDesk(800);
+  const { rpc, store, whole, prng } = await openFixture(800);
   for (let run = 0; run < 150; run += 1) {
     const request = randomRequest(prng, store.currentRevision);
     const wanted = executeRange(store, request, store.currentRevision);
     assert.ok(!("code" in wanted));
     const answers: Buffer[] = [];
     const bytes = marshal(encodeRangeRequest, request);
-    desk.client.unary("/etcdserverpb.KV/Range", bytes, (code, message, response) => {
+    rpc.client.unary("/etcdserverpb.KV/Range", bytes, (code, message, response) => {
       assert.equal(code, 0, message);
       answers.push(response as Buffer);
     });
-    for (let turns = 0; answers.length === 0 && turns < 10; turns += 1) await desk.settle();
+    for (let turns = 0; answers.length === 0 && turns < 10; turns += 1) await rpc.settle();
     assert.deepEqual(decodeRangeResponse(answers[0] as Buffer), wanted, JSON.stringify(request));
   }
   assert.equal(Math.max(...whole), 0);
 });
 
 test("Txn: large ranges are read in slices, all at one revision (TX-12)", async () => {
-  const { desk, store, prng } = await openDesk(800);
+  const { rpc, store, prng } = await openFixture(800);
   const ranges = Array.from({ length: 5 }, () => randomRequest(prng, store.currentRevision));
   const success = ranges.map((range) => ({ kind: "range" as const, range }));
   const request = { compare: [], success, failure: [] };
@@ -103,31 +105,31 @@ test("Txn: large ranges are read in slices, all at one revision (TX-12)", async 
     const tx = store.begin();
     tx.put(`k${store.currentRevision}`, Buffer.from("later"), 0n);
     tx.end();
-    desk.time.soon(write);
+    rpc.time.soon(write);
   };
-  const { readTxn } = desk.member;
-  Object.assign(desk.member, {
+  const { readTxn } = rpc.member;
+  Object.assign(rpc.member, {
     readTxn: (asked: TxnRequest) => {
-      desk.time.soon(write);
+      rpc.time.soon(write);
       return (readTxn as (asked: TxnRequest) => TxnResponse)(asked);
     },
   });
   const bytes = marshal(encodeTxnRequest, request);
-  desk.client.unary("/etcdserverpb.KV/Txn", bytes, (code, message, response) => {
+  rpc.client.unary("/etcdserverpb.KV/Txn", bytes, (code, message, response) => {
     assert.equal(code, 0, message);
     answers.push(response as Buffer);
   });
-  for (let turns = 0; answers.length === 0 && turns < 10; turns += 1) await desk.settle();
+  for (let turns = 0; answers.length === 0 && turns < 10; turns += 1) await rpc.settle();
   assert.deepEqual(decodeTxnResponse(answers[0] as Buffer), wanted);
   assert.ok(writes > 5);
 });
 
 // Regression: this was refused for a single key, but served at the latest revision for a range.
 test("Txn: a range at a negative revision fails with Compacted, as in etcd (TX-11)", async () => {
-  const { desk } = await openDesk(10);
+  const { rpc } = await openFixture(10);
   const range = { ...emptyRangeRequest(), key: "k", rangeEnd: "l", revision: -5 };
   const request = { compare: [], success: [{ kind: "range" as const, range }], failure: [] };
-  const { code, message } = await desk.call("KV/Txn", marshal(encodeTxnRequest, request));
+  const { code, message } = await rpc.call("KV/Txn", marshal(encodeTxnRequest, request));
   assert.deepEqual({ code, message }, seen(errors.Compacted));
 });
 
@@ -138,12 +140,12 @@ test("Range: a read in progress fails when the member is quarantined", async () 
     ["Range", SortTarget.MOD],
     ["RangeStream", SortTarget.KEY],
   ] as const) {
-    const { desk, store } = await openDesk(3000);
+    const { rpc, store } = await openFixture(3000);
     const { openRange } = store;
-    Object.assign(desk.member, {
+    Object.assign(rpc.member, {
       openRange: (query: RangeQuery) => {
-        desk.time.soon(() => {
-          desk.member.isQuarantined = true;
+        rpc.time.soon(() => {
+          rpc.member.isQuarantined = true;
         });
         return openRange.call(store, query);
       },
@@ -151,8 +153,8 @@ test("Range: a read in progress fails when the member is quarantined", async () 
     const ends: string[] = [];
     const all = { key: "k", rangeEnd: "l", serializable: true };
     const bytes = marshal(encodeRangeRequest, { ...emptyRangeRequest(), ...all, sortTarget });
-    desk.client.unary(`/etcdserverpb.KV/${method}`, bytes, (_, message) => void ends.push(message));
-    for (let turns = 0; ends.length === 0 && turns < 10; turns += 1) await desk.settle();
+    rpc.client.unary(`/etcdserverpb.KV/${method}`, bytes, (_, message) => void ends.push(message));
+    for (let turns = 0; ends.length === 0 && turns < 10; turns += 1) await rpc.settle();
     assert.deepEqual(ends, [errors.MemberQuarantined.message]);
   }
 });
@@ -160,7 +162,7 @@ test("Range: a read in progress fails when the member is quarantined", async () 
 // Regression: a small read-only transaction could request one large value thousands of times, and
 // the whole response was built before it was refused for its size.
 test("Txn: an oversized response is refused before any record is read (FR-02)", async () => {
-  const { desk, store } = await openDesk(0);
+  const { rpc, store } = await openFixture(0);
   const tx = store.begin();
   tx.put("large", Buffer.alloc(20 * 1024 * 1024), 0n);
   tx.end();
@@ -170,10 +172,10 @@ test("Txn: an oversized response is refused before any record is read (FR-02)", 
     const success = Array.from({ length: 128 }, () => ({ kind: "range" as const, range }));
     const request = marshal(encodeTxnRequest, { compare: [], success, failure: [] });
     const ends: string[] = [];
-    desk.client.unary("/etcdserverpb.KV/Txn", request, (code, message) => {
+    rpc.client.unary("/etcdserverpb.KV/Txn", request, (code, message) => {
       ends.push(`${code} ${message.replace(/\(\d+/, "(N")}`);
     });
-    for (let turns = 0; ends.length === 0 && turns < 50; turns += 1) await desk.settle();
+    for (let turns = 0; ends.length === 0 && turns < 50; turns += 1) await rpc.settle();
     const text = "grpc: trying to send message larger than max (N vs. 2147483647)";
     assert.deepEqual(ends, [`${Code.RESOURCE_EXHAUSTED} ${text}`]);
   }

@@ -10,7 +10,7 @@ import {
   type RangeResponse,
   type ResponseOp,
 } from "#wire";
-import { Desk } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/fixtures/rpc.ts";
 
 const TXN = marshal(encodeTxnRequest, {
   compare: [],
@@ -18,32 +18,32 @@ const TXN = marshal(encodeTxnRequest, {
   failure: [],
 });
 
-/** A Desk whose member has accepted one write and not applied it yet. */
+/** A RpcFixture whose member has accepted one write and not applied it yet. */
 async function writing(path: string, request: Buffer) {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   let waiter: Waiter<ApplyResponse> | undefined;
-  desk.member.propose = (_operation, waiting) => {
+  rpc.member.propose = (_operation, waiting) => {
     waiter = waiting;
   };
   const seen: [number, string][] = [];
   const onDone = (code: number, message: string) => seen.push([code, message]);
-  desk.client.unary(`/etcdserverpb.${path}`, request, onDone);
-  await desk.settle();
+  rpc.client.unary(`/etcdserverpb.${path}`, request, onDone);
+  await rpc.settle();
   assert.ok(waiter !== undefined);
-  return { desk, waiter, seen };
+  return { rpc, waiter, seen };
 }
 
 test("Txn: a response over 2 GiB fails with ResourceExhausted before it is built (FR-02)", async () => {
   // Regression: a 22 KB request read a 1 MB value 2 400 times. Encoding the response threw inside
   // the apply loop, which took that for a broken store and stopped the member.
-  const { desk, waiter, seen } = await writing("KV/Txn", TXN);
+  const { rpc, waiter, seen } = await writing("KV/Txn", TXN);
   const value = Buffer.alloc(1024 * 1024);
   const range: RangeResponse = { revision: 42, kvs: [value], more: false, count: 1 };
   const responses = Array<ResponseOp>(2_400).fill({ kind: "range", range });
   const before = process.memoryUsage().arrayBuffers;
   waiter.done({ kind: "txn", txn: { revision: 42, succeeded: true, responses } });
   assert.ok(process.memoryUsage().arrayBuffers - before < 1024 * 1024);
-  await desk.settle();
+  await rpc.settle();
   const [[code, message] = []] = seen;
   assert.equal(code, Code.RESOURCE_EXHAUSTED);
   assert.match(
@@ -56,8 +56,8 @@ for (const path of ["KV/Put", "KV/Txn", "KV/Compact", "Lease/LeaseRevoke", "Main
   test(`${path}: an error while encoding the response fails the call, not the apply loop`, async () => {
     const put = Buffer.from([10, 1, 0x78]);
     const request = path === "KV/Txn" ? TXN : path === "KV/Put" ? put : Buffer.alloc(0);
-    const { desk, waiter, seen } = await writing(path, request);
-    Object.defineProperty(desk.member, "raftTerm", {
+    const { rpc, waiter, seen } = await writing(path, request);
+    Object.defineProperty(rpc.member, "raftTerm", {
       get: () => {
         throw new Error("broken");
       },
@@ -70,7 +70,7 @@ for (const path of ["KV/Put", "KV/Txn", "KV/Compact", "Lease/LeaseRevoke", "Main
       "Maintenance/Alarm": { kind: "alarm", revision: 42, alarms: [] },
     };
     waiter.done(outcomes[path] as ApplyResponse);
-    await desk.settle();
+    await rpc.settle();
     assert.deepEqual(seen, [[Code.INTERNAL, "etcdserver: broken"]]);
   });
 }

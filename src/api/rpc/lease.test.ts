@@ -12,7 +12,7 @@ import {
   marshal,
 } from "#wire";
 import type { RpcContext } from "./context.ts";
-import { Desk, FakeMember, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, FakeMember, seen } from "../../../test/fixtures/rpc.ts";
 import { leaseMethods } from "./lease.ts";
 import { Access } from "./access.ts";
 
@@ -20,35 +20,35 @@ const renewal = (id: bigint) => marshal(encodeLeaseKeepAliveRequest, { id });
 
 test("LeaseKeepAlive: a failed renewal ends the stream with its error (LE-04, FR-32)", async () => {
   for (const error of [errors.NotPrimaryLessor, errors.Timeout, errors.NoLeader]) {
-    const desk = new Desk();
-    desk.member.renewal = error;
-    const stream = desk.stream("Lease/LeaseKeepAlive");
+    const rpc = new RpcFixture();
+    rpc.member.renewal = error;
+    const stream = rpc.stream("Lease/LeaseKeepAlive");
     stream.call.send(renewal(5n));
-    await desk.settle();
+    await rpc.settle();
     assert.deepEqual(stream.end, seen(error));
     assert.equal(stream.messages.length, 0);
   }
 });
 
 test("LeaseKeepAlive: the error also reaches a client that has half-closed (LE-04)", async () => {
-  const desk = new Desk();
-  desk.member.holdsRenewals = true;
-  const stream = desk.stream("Lease/LeaseKeepAlive");
+  const rpc = new RpcFixture();
+  rpc.member.holdsRenewals = true;
+  const stream = rpc.stream("Lease/LeaseKeepAlive");
   stream.call.send(renewal(5n));
   stream.call.halfClose();
-  await desk.settle();
+  await rpc.settle();
   assert.equal(stream.end, undefined);
-  desk.member.renewing[0]?.refused(errors.NotPrimaryLessor);
-  await desk.settle();
+  rpc.member.renewing[0]?.refused(errors.NotPrimaryLessor);
+  await rpc.settle();
   assert.deepEqual(stream.end, seen(errors.NotPrimaryLessor));
 });
 
 test("LeaseKeepAlive: an unknown lease yields TTL 0, and the stream stays open (LE-04)", async () => {
-  const desk = new Desk();
-  desk.member.renewal = { result: 0 };
-  const stream = desk.stream("Lease/LeaseKeepAlive");
+  const rpc = new RpcFixture();
+  rpc.member.renewal = { result: 0 };
+  const stream = rpc.stream("Lease/LeaseKeepAlive");
   stream.call.send(renewal(5n));
-  await desk.settle();
+  await rpc.settle();
   assert.equal(decodeLeaseKeepAliveResponse(stream.messages[0] as Buffer).ttlSeconds, 0);
   assert.equal(stream.end, undefined);
 });
@@ -74,26 +74,26 @@ test("LeaseKeepAlive: requests are paused while the client reads no responses (L
 });
 
 test("LeaseTimeToLive: returns the leader's answer or its error (LE-05)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const request = encodeMessage(LeaseTimeToLiveRequestSchema, { ID: 5n, keys: true });
-  desk.member.times = { result: { ttlSeconds: 7, grantedTtlSeconds: 60, keys: ["a", "ÿ"] } };
-  const answer = await desk.ok("Lease/LeaseTimeToLive", request, LeaseTimeToLiveResponseSchema);
+  rpc.member.times = { result: { ttlSeconds: 7, grantedTtlSeconds: 60, keys: ["a", "ÿ"] } };
+  const answer = await rpc.ok("Lease/LeaseTimeToLive", request, LeaseTimeToLiveResponseSchema);
   assert.deepEqual([answer.TTL, answer.grantedTTL], [7n, 60n]);
   assert.deepEqual(
     answer.keys.map((key) => Buffer.from(key).toString("latin1")),
     ["a", "ÿ"],
   );
-  desk.member.times = errors.Timeout;
-  const refused = await desk.call("Lease/LeaseTimeToLive", request);
+  rpc.member.times = errors.Timeout;
+  const refused = await rpc.call("Lease/LeaseTimeToLive", request);
   assert.deepEqual({ code: refused.code, message: refused.message }, seen(errors.Timeout));
 });
 
 // Regression: an etcd leader answers a follower with LeaseNotFound, which made `lease timetolive`
 // fail. Clients expect -1 for an expired lease, as the leader itself returns.
 test("LeaseTimeToLive: LeaseNotFound from the leader becomes TTL -1 (LE-05)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const request = encodeMessage(LeaseTimeToLiveRequestSchema, { ID: 5n });
-  desk.member.times = errors.LeaseNotFound;
-  const answer = await desk.ok("Lease/LeaseTimeToLive", request, LeaseTimeToLiveResponseSchema);
+  rpc.member.times = errors.LeaseNotFound;
+  const answer = await rpc.ok("Lease/LeaseTimeToLive", request, LeaseTimeToLiveResponseSchema);
   assert.deepEqual([answer.ID, answer.TTL, answer.grantedTTL], [5n, -1n, 0n]);
 });

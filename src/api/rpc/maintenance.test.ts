@@ -9,7 +9,7 @@ import {
   MoveLeaderRequestSchema,
   StatusResponseSchema,
 } from "#wire";
-import { Desk, memberRow, seen } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture, memberRow, seen } from "../../../test/fixtures/rpc.ts";
 
 const moveTo = (targetID: bigint) => encodeMessage(MoveLeaderRequestSchema, { targetID });
 const VALIDATE = 0;
@@ -20,104 +20,104 @@ const downgradeOf = (action: number, version = "") =>
   Buffer.concat([Buffer.from([0x08, action]), encodeMessage(DowngradeRequestSchema, { version })]);
 
 test("MoveLeader: works only on the leader, and only for a known voter (MA-08)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const move = async (target: bigint) => {
-    const { code, message } = await desk.call("Maintenance/MoveLeader", moveTo(target));
+    const { code, message } = await rpc.call("Maintenance/MoveLeader", moveTo(target));
     return { code, message };
   };
   assert.deepEqual(await move(3n), seen(errors.NotLeader));
-  desk.member.lead(1n);
-  desk.member.rows.push(memberRow(4n, { isLearner: true }));
+  rpc.member.lead(1n);
+  rpc.member.rows.push(memberRow(4n, { isLearner: true }));
   assert.deepEqual(await move(4n), seen(errors.BadLeaderTransferee));
   assert.deepEqual(await move(9n), seen(errors.BadLeaderTransferee));
-  assert.deepEqual(desk.member.asked, []);
+  assert.deepEqual(rpc.member.asked, []);
   assert.deepEqual(await move(1n), { code: 0, message: "" });
   assert.deepEqual(await move(3n), { code: 0, message: "" });
-  assert.deepEqual(desk.member.asked, [["move", 3n]]);
+  assert.deepEqual(rpc.member.asked, [["move", 3n]]);
 });
 
 test("MoveLeader: the response has no header, and a slow transfer times out (MA-08, FR-28)", async () => {
-  const desk = new Desk();
-  desk.member.lead(1n);
-  const { code, bytes } = await desk.call("Maintenance/MoveLeader", moveTo(2n));
+  const rpc = new RpcFixture();
+  rpc.member.lead(1n);
+  const { code, bytes } = await rpc.call("Maintenance/MoveLeader", moveTo(2n));
   assert.deepEqual([code, bytes.length], [0, 0]);
-  desk.member.move = errors.TimeoutLeaderTransfer;
-  const late = await desk.call("Maintenance/MoveLeader", moveTo(2n));
+  rpc.member.move = errors.TimeoutLeaderTransfer;
+  const late = await rpc.call("Maintenance/MoveLeader", moveTo(2n));
   assert.equal(late.code, 2);
   assert.equal(late.message, "etcdserver: request timed out, leader transfer took too long");
 });
 
 test("Downgrade: validate returns the cluster version and changes nothing (MA-09)", async () => {
-  const desk = new Desk();
-  const answer = await desk.ok(
+  const rpc = new RpcFixture();
+  const answer = await rpc.ok(
     "Maintenance/Downgrade",
     downgradeOf(VALIDATE, "3.6.11"),
     DowngradeResponseSchema,
   );
   assert.equal(answer.version, "3.7");
   assert.equal(answer.header?.revision, 42n);
-  assert.deepEqual(desk.member.asked, []);
+  assert.deepEqual(rpc.member.asked, []);
 });
 
 test("Downgrade: validate and enable refuse the same requests (MA-09)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const refused = async (version: string, error: (typeof errors)["NoLeader"]) => {
     for (const action of [VALIDATE, ENABLE]) {
-      const answer = await desk.call("Maintenance/Downgrade", downgradeOf(action, version));
+      const answer = await rpc.call("Maintenance/Downgrade", downgradeOf(action, version));
       assert.deepEqual({ code: answer.code, message: answer.message }, seen(error));
     }
   };
   await refused("six", errors.WrongDowngradeVersionFormat);
   await refused("3.5", errors.InvalidDowngradeTargetVersion);
   await refused("3.7", errors.InvalidDowngradeTargetVersion);
-  desk.member.downgrade = { enabled: true, targetVersion: "3.6.0" };
+  rpc.member.downgrade = { enabled: true, targetVersion: "3.6.0" };
   await refused("3.6", errors.DowngradeInProcess);
-  desk.member.clusterVersion = undefined;
+  rpc.member.clusterVersion = undefined;
   await refused("3.6", errors.ClusterVersionUnavailable);
-  desk.member.read = errors.NoLeader;
+  rpc.member.read = errors.NoLeader;
   await refused("3.6", errors.NoLeader);
-  assert.deepEqual(desk.member.asked, []);
+  assert.deepEqual(rpc.member.asked, []);
 });
 
 test("Downgrade: enable goes through the log (MA-09)", async () => {
-  const desk = new Desk();
-  await desk.ok("Maintenance/Downgrade", downgradeOf(ENABLE, "3.6"), DowngradeResponseSchema);
-  assert.deepEqual(desk.member.asked, [
+  const rpc = new RpcFixture();
+  await rpc.ok("Maintenance/Downgrade", downgradeOf(ENABLE, "3.6"), DowngradeResponseSchema);
+  assert.deepEqual(rpc.member.asked, [
     { kind: "downgradeInfoSet", enabled: true, version: "3.6.0" },
   ]);
-  desk.member.proposal = () => errors.Timeout;
-  const late = await desk.call("Maintenance/Downgrade", downgradeOf(ENABLE, "3.6"));
+  rpc.member.proposal = () => errors.Timeout;
+  const late = await rpc.call("Maintenance/Downgrade", downgradeOf(ENABLE, "3.6"));
   assert.deepEqual({ code: late.code, message: late.message }, seen(errors.Timeout));
 });
 
 test("Downgrade: cancel always succeeds, even with no downgrade in progress (MA-09)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const cancel = () =>
-    desk.ok("Maintenance/Downgrade", downgradeOf(CANCEL), DowngradeResponseSchema);
+    rpc.ok("Maintenance/Downgrade", downgradeOf(CANCEL), DowngradeResponseSchema);
   assert.equal((await cancel()).version, "3.7");
-  assert.deepEqual(desk.member.asked, []);
-  desk.member.downgrade = { enabled: true, targetVersion: "3.6.0" };
+  assert.deepEqual(rpc.member.asked, []);
+  rpc.member.downgrade = { enabled: true, targetVersion: "3.6.0" };
   await cancel();
-  assert.deepEqual(desk.member.asked, [{ kind: "downgradeInfoSet", enabled: false, version: "" }]);
-  desk.member.proposal = () => errors.Timeout;
+  assert.deepEqual(rpc.member.asked, [{ kind: "downgradeInfoSet", enabled: false, version: "" }]);
+  rpc.member.proposal = () => errors.Timeout;
   await cancel();
-  desk.member.read = errors.NoLeader;
+  rpc.member.read = errors.NoLeader;
   await cancel();
 });
 
 test("Downgrade: an unknown action is refused (MA-09)", async () => {
-  const desk = new Desk();
-  const answer = await desk.call("Maintenance/Downgrade", downgradeOf(99, "3.6"));
+  const rpc = new RpcFixture();
+  const answer = await rpc.call("Maintenance/Downgrade", downgradeOf(99, "3.6"));
   assert.deepEqual({ code: answer.code, message: answer.message }, seen(errors.UnknownMethod));
 });
 
 test("Status: a learner without a leader answers, and lists the errors (MA-03, FR-26)", async () => {
-  const desk = new Desk();
-  desk.member.lead(0n);
-  desk.member.isLearner = true;
-  desk.member.raftTerm = 8;
-  desk.member.downgrade = { enabled: true, targetVersion: "3.6.0" };
-  const status = await desk.ok("Maintenance/Status", Buffer.alloc(0), StatusResponseSchema);
+  const rpc = new RpcFixture();
+  rpc.member.lead(0n);
+  rpc.member.isLearner = true;
+  rpc.member.raftTerm = 8;
+  rpc.member.downgrade = { enabled: true, targetVersion: "3.6.0" };
+  const status = await rpc.ok("Maintenance/Status", Buffer.alloc(0), StatusResponseSchema);
   assert.equal(status.leader, 0n);
   assert.equal(status.isLearner, true);
   assert.equal(status.raftTerm, 8n);
@@ -130,7 +130,7 @@ test("Status: a learner without a leader answers, and lists the errors (MA-03, F
 
 test("Snapshot: the store's view is released when the server ends a stalled stream", async () => {
   // Regression: only a client's cancel ended the wait for drain, so the view pinned its pages.
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   let isReleased = false;
   async function* chunks() {
     try {
@@ -142,36 +142,36 @@ test("Snapshot: the store's view is released when the server ends a stalled stre
     }
   }
   const opened = { version: "3.7.0", chunks: chunks() };
-  Object.assign(desk.member, { snapshot: () => Promise.resolve(opened) });
-  const snapshot = desk.stream("Maintenance/Snapshot");
+  Object.assign(rpc.member, { snapshot: () => Promise.resolve(opened) });
+  const snapshot = rpc.stream("Maintenance/Snapshot");
   snapshot.call.pauseMessages();
   snapshot.call.send(Buffer.alloc(0));
-  for (let round = 0; round < 5; round += 1) await desk.settle();
+  for (let round = 0; round < 5; round += 1) await rpc.settle();
   assert.equal(isReleased, false);
   snapshot.call.send(Buffer.alloc(2_200_000));
-  for (let round = 0; round < 5; round += 1) await desk.settle();
+  for (let round = 0; round < 5; round += 1) await rpc.settle();
   assert.equal(isReleased, true);
 });
 
 /** Regression: an hourly backup to a dead mount leaked a 25 MB thread each time. */
 test("Snapshot: calls over the concurrency limit are refused until one ends (MA-07)", async () => {
-  const desk = new Desk();
-  Object.assign(desk.member, { snapshot: () => new Promise(() => {}) });
+  const rpc = new RpcFixture();
+  Object.assign(rpc.member, { snapshot: () => new Promise(() => {}) });
   const ask = () => {
-    const stream = desk.stream("Maintenance/Snapshot");
+    const stream = rpc.stream("Maintenance/Snapshot");
     stream.call.send(Buffer.alloc(0));
     return stream;
   };
   const streams = Array.from({ length: 17 }, ask);
-  await desk.settle();
+  await rpc.settle();
   assert.deepEqual(
     streams.map(({ end }) => end?.code),
     [...Array.from({ length: 16 }, () => undefined), errors.TooManyRequests.code],
   );
   streams[0]?.call.cancel();
-  await desk.settle();
+  await rpc.settle();
   const next = ask();
-  await desk.settle();
+  await rpc.settle();
   assert.equal(next.end, undefined);
 });
 
@@ -180,15 +180,15 @@ test("Snapshot: calls over the concurrency limit are refused until one ends (MA-
  * its view until the store ran out of readers, and the next apply that read a record was fatal.
  */
 test("Hash, HashKV: calls over the concurrency limit are refused until one ends (MA-05)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const done: ((outcome: object) => void)[] = [];
   const hashKv = () => new Promise((resolve) => done.push(resolve));
-  Object.assign(desk.member, { hashKv, hash: hashKv });
+  Object.assign(rpc.member, { hashKv, hash: hashKv });
   const codes: number[] = [];
   const ask = async (method: string) => {
     const path = `/etcdserverpb.Maintenance/${method}`;
-    desk.client.unary(path, Buffer.alloc(0), (code) => codes.push(code), { metadata: [] });
-    await desk.settle();
+    rpc.client.unary(path, Buffer.alloc(0), (code) => codes.push(code), { metadata: [] });
+    await rpc.settle();
   };
   for (let call = 0; call < 16; call += 1) await ask("HashKV");
   assert.deepEqual(codes, []);
@@ -196,7 +196,7 @@ test("Hash, HashKV: calls over the concurrency limit are refused until one ends 
   await ask("Hash");
   assert.deepEqual(codes.splice(0), [8, 8]);
   done[0]?.({ hash: 7, compactRevision: -1, hashRevision: 1 });
-  await desk.settle();
+  await rpc.settle();
   assert.deepEqual(codes.splice(0), [0]);
   await ask("HashKV");
   assert.deepEqual([codes.length, done.length], [0, 17]);
@@ -205,12 +205,12 @@ test("Hash, HashKV: calls over the concurrency limit are refused until one ends 
 // Regression: the header had the revision at the end of hashing, which can take seconds. Tools that
 // compare members by header revision and hash, as with etcd before 3.6, saw a mismatch.
 test("HashKV: the header has the hashed revision despite concurrent writes (MA-06)", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const hashKv = () => {
-    desk.member.currentRevision = 50;
+    rpc.member.currentRevision = 50;
     return Promise.resolve({ hash: 7, compactRevision: -1, hashRevision: 42 });
   };
-  Object.assign(desk.member, { hashKv });
-  const answer = await desk.ok("Maintenance/HashKV", Buffer.alloc(0), HashKVResponseSchema);
+  Object.assign(rpc.member, { hashKv });
+  const answer = await rpc.ok("Maintenance/HashKV", Buffer.alloc(0), HashKVResponseSchema);
   assert.deepEqual([answer.header?.revision, answer.hashRevision], [42n, 42n]);
 });

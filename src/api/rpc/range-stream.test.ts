@@ -7,12 +7,12 @@ import {
   marshal,
   type RangeRequest,
 } from "#wire";
-import { Desk } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/fixtures/rpc.ts";
 
 test("RangeStream: sees a write that is applied during its ReadIndex round (RS-07)", async () => {
   // Regression: the revision was taken when the request arrived, so followers served stale data.
-  const desk = new Desk();
-  const { member } = desk;
+  const rpc = new RpcFixture();
+  const { member } = rpc;
   member.readIndex = (waiter) => {
     member.currentRevision = 43;
     waiter.done();
@@ -22,11 +22,11 @@ test("RangeStream: sees a write that is applied during its ReadIndex round (RS-0
     revisions.push(request?.revision ?? 0);
     return { revision: 43, kvs: [], more: false, count: 0 };
   };
-  const stream = desk.stream("KV/RangeStream");
+  const stream = rpc.stream("KV/RangeStream");
   stream.call.send(
     marshal(encodeRangeRequest, { ...emptyRangeRequest(), key: "a", countOnly: true }),
   );
-  await desk.settle();
+  await rpc.settle();
   assert.deepEqual(revisions, [43]);
   const [response = Buffer.alloc(0)] = stream.messages;
   // RangeStreamResponse { range_response = 1 }, whose own first field is the header.

@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { WatchSink } from "#watch";
-import { Desk } from "../../../test/fixtures/rpc.ts";
+import { RpcFixture } from "../../../test/fixtures/rpc.ts";
 
 /** Regression: an 8 MB delete sent to 200 clients with `prev_kv` took 2.6 GB. */
 test("Watch: 8 MB of events for 20 clients are held in memory once", async () => {
-  const desk = new Desk();
+  const rpc = new RpcFixture();
   const sinks: WatchSink[] = [];
-  const open = desk.member.openWatchStream.bind(desk.member);
-  Object.assign(desk.member, {
+  const open = rpc.member.openWatchStream.bind(rpc.member);
+  Object.assign(rpc.member, {
     openWatchStream(sink: WatchSink) {
       sinks.push(sink);
       return open();
     },
   });
-  for (let at = 0; at < 20; at += 1) desk.stream("Watch/Watch");
-  await desk.settle();
+  for (let at = 0; at < 20; at += 1) rpc.stream("Watch/Watch");
+  await rpc.settle();
   assert.equal(sinks.length, 20);
   const events = Buffer.alloc(8_000_000);
   const before = process.memoryUsage().arrayBuffers;

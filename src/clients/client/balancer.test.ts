@@ -18,7 +18,7 @@ test("Balancer: reads go round-robin to all connected endpoints", async () => {
 test("Balancer: an endpoint that returned UNAVAILABLE is avoided for a while", async () => {
   const world = new World(3);
   await world.connectAll();
-  world.server(1).fate = () => errors.NoLeader;
+  world.server(1).behavior = () => errors.NoLeader;
   for (let count = 0; count < 12; count += 1) await world.end(world.client.kv.get("k"));
   assert.equal(world.server(1).asked.length, 1);
   await world.pass(4_000);
@@ -66,12 +66,12 @@ test("Link: keepalive drops a silent server, and its read is retried on another"
   const world = new World(2, { timeoutMs: 60_000 });
   await world.connectAll();
   const silent = world.server(0);
-  for (const server of world.servers) server.fate = () => "silence";
+  for (const server of world.servers) server.behavior = () => "silence";
   const call = world.client.kv.get("k");
   await world.untilTrue(() => world.asked.length === 1);
   const asked = silent.asked.length === 1 ? silent : world.server(1);
   const other = asked === silent ? world.server(1) : silent;
-  other.fate = () => Buffer.alloc(0);
+  other.behavior = () => Buffer.alloc(0);
   asked.isStopped = true;
   const beganMs = world.time.monotonicMs();
   await world.end(call);
@@ -85,7 +85,7 @@ test("Balancer: a server that stops responding gets no new calls after one secon
   const world = new World(2);
   await world.connectAll();
   const [stopped, other] = [world.server(0), world.server(1)];
-  stopped.fate = () => "silence";
+  stopped.behavior = () => "silence";
   const ends: Promise<unknown>[] = [];
   for (let count = 0; count < 40; count += 1) {
     ends.push(world.client.kv.get("k"));
@@ -101,7 +101,7 @@ test("Balancer: a draining server finishes its calls, and new calls go elsewhere
   const world = new World(2);
   await world.connectAll();
   const [leaving, staying] = [world.server(0), world.server(1)];
-  leaving.fate = () => "silence";
+  leaving.behavior = () => "silence";
   let isEnded = false;
   const held = world.client.kv.get("k", { endpoint: "s0:1" }).finally(() => {
     isEnded = true;
@@ -147,7 +147,7 @@ test("setEndpoints: a write in flight on a removed endpoint completes first", as
   // Regression: the write failed with an unknown outcome.
   const world = new World(2);
   await world.connectAll();
-  for (const server of world.servers) server.fate = () => "silence";
+  for (const server of world.servers) server.behavior = () => "silence";
   const call = world.client.kv.put("k", "v");
   await world.untilTrue(() => world.asked.length === 1);
   const asked = world.server(world.server(0).asked.length === 1 ? 0 : 1);
@@ -165,7 +165,7 @@ test("setEndpoints: a write in flight on a removed endpoint completes first", as
 
 test("Client.close: ends a call in flight on a removed endpoint", async () => {
   const world = new World(2);
-  world.server(0).fate = () => "silence";
+  world.server(0).behavior = () => "silence";
   const call = world.client.kv.put("k", "v", { endpoint: "s0:1" });
   await world.untilTrue(() => world.asked.length === 1);
   world.client.setEndpoints(["s1:1"]);
@@ -207,10 +207,10 @@ test("setEndpoints: calls pinned to a removed endpoint keep waiting for it", asy
 test("setEndpoints: a pinned read is retried on a removed endpoint after a disconnect", async () => {
   const world = new World(2);
   const server = world.server(0);
-  server.fate = () => "silence";
+  server.behavior = () => "silence";
   const call = world.client.kv.get("k", { endpoint: "s0:1" });
   await world.untilTrue(() => world.asked.length === 1);
-  server.fate = () => rangeAnswer("v");
+  server.behavior = () => rangeAnswer("v");
   world.client.setEndpoints(["s1:1"]);
   server.kill();
   server.isDown = false;
@@ -241,7 +241,7 @@ test("Balancer: an unpinned call never goes to an endpoint that is not configure
   const world = new World(2, { endpoints: ["http://s0:1"] });
   const [own, other] = [world.server(0), world.server(1)];
   own.isDown = true;
-  for (const server of [own, other]) server.fate = () => headerAnswer();
+  for (const server of [own, other]) server.behavior = () => headerAnswer();
   const put = world.client.kv.put("k", "v");
   await world.settle();
   await world.end(world.client.at("http://s1:1").status());

@@ -22,10 +22,10 @@ test("Lock: a waiter whose watch is compacted reads the queue again and acquires
   // resume, and the waiter failed with "compacted".
   const world = new World(1);
   const server = world.server(0);
-  server.fate = () => grantAnswer(7n, 60);
+  server.behavior = () => grantAnswer(7n, 60);
   const session = await world.end(world.client.session());
   const answers = [txnAnswer(undefined, 5), txnAnswer(5, 10), txnAnswer(undefined, 10)];
-  server.fate = () => answers.shift() ?? "silence";
+  server.behavior = () => answers.shift() ?? "silence";
   const lock = world.client.lock("lock", session);
   await world.untilTrue(() => server.watches[0]?.creates.length === 2);
   server.watches[0]?.created(1);
@@ -36,7 +36,7 @@ test("Lock: a waiter whose watch is compacted reads the queue again and acquires
 
 test("Election.observe: reports the current leader after its watch is compacted", async () => {
   const world = new World(1);
-  world.server(0).fate = () => rangeAnswer("first");
+  world.server(0).behavior = () => rangeAnswer("first");
   const leaders = world.client.election("e").observe();
   const next = async (): Promise<string | undefined> => {
     return (await world.end(leaders.next())).value?.value.toString();
@@ -44,9 +44,9 @@ test("Election.observe: reports the current leader after its watch is compacted"
   assert.equal(await next(), "first");
   const second = next();
   await overtake(world, 1);
-  world.server(0).fate = () => headerAnswer();
+  world.server(0).behavior = () => headerAnswer();
   await overtake(world, 2);
-  world.server(0).fate = () => rangeAnswer("second");
+  world.server(0).behavior = () => rangeAnswer("second");
   assert.equal(await second, "second");
   world.client.close();
 });

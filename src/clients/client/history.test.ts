@@ -19,7 +19,7 @@ async function resumedWatch(world: World) {
 test("Watch: resuming on a member that merely lags does not end the watch", async () => {
   const world = new World(1);
   const { watch, server, stream } = await resumedWatch(world);
-  server.fate = () => headerAnswer(25);
+  server.behavior = () => headerAnswer(25);
   stream.created(2, 15);
   await world.untilTrue(() => stream.creates.length === 2);
   assert.equal(stream.creates[1]?.startRevision, 21);
@@ -32,7 +32,7 @@ test("Watch: resuming on a member that merely lags does not end the watch", asyn
 test("Watch: after a lower revision, events are withheld until a reset is ruled out", async () => {
   const world = new World(1);
   const { watch, server, stream } = await resumedWatch(world);
-  server.fate = () => headerAnswer(16);
+  server.behavior = () => headerAnswer(16);
   stream.created(2, 15);
   stream.events(2, [21]);
   await assert.rejects(world.end(watch.next()), {

@@ -70,7 +70,7 @@ function assertInTime(lostMs: number, ttlMs: number): void {
 test("Session: is lost before its lease expires if the first renewal gets no response", async () => {
   // Regression: the client waited 10 s whatever the TTL, so a lock had two holders for up to 8 s.
   const world = new World(1);
-  world.server(0).fate = () => grantAnswer(LEASE, 2);
+  world.server(0).behavior = () => grantAnswer(LEASE, 2);
   const session = await world.end(world.client.session({ ttlSeconds: 2 }));
   assertInTime(await lostAfter(world, session), 2_000);
   world.client.close();
@@ -80,7 +80,7 @@ test("Session: the TTL counts from when the grant was sent, not from a late resp
   const world = new World(1);
   await world.connectAll();
   const server = world.server(0);
-  server.fate = () => grantAnswer(LEASE, 9);
+  server.behavior = () => grantAnswer(LEASE, 9);
   server.isStopped = true;
   const opening = world.client.session({ ttlSeconds: 9 });
   await world.pass(3_000);
@@ -92,7 +92,7 @@ test("Session: the TTL counts from when the grant was sent, not from a late resp
 test("Session: time spent waiting for a connection does not count against the TTL", async () => {
   const world = new World(1);
   const server = world.server(0);
-  server.fate = () => grantAnswer(LEASE, 2);
+  server.behavior = () => grantAnswer(LEASE, 2);
   server.isDown = true;
   const opening = world.client.session({ ttlSeconds: 2 });
   await world.pass(5_000);

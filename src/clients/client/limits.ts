@@ -1,8 +1,10 @@
 /** Limits of the client library, each with what happens when it is reached. */
 
-/** Default timeout of a unary call. Beyond: DEADLINE_EXCEEDED. */
+/** Default timeout of a unary call. If exceeded: DEADLINE_EXCEEDED. */
 export const TIMEOUT_MS_DEFAULT = 10_000;
-/** Time from the first packet to the server's HTTP/2 settings. Beyond: the endpoint has failed. */
+/**
+ * Time from the first packet to the server's HTTP/2 settings. If exceeded: the endpoint has failed.
+ */
 export const CONNECT_TIMEOUT_MS_DEFAULT = 5_000;
 /** Reconnect backoff: starts at the minimum and doubles with each failure, up to the maximum. */
 export const RECONNECT_MS_MIN = 50;
@@ -15,19 +17,19 @@ export const JITTER = 0.2;
 export const SUSPECT_MS = 3_000;
 /** Other endpoints are preferred to one with pending calls and no response for this long. */
 export const SILENT_MS = 1_000;
-/** Attempts per call. Beyond: the call fails with its last error. */
+/** Attempts per call. If exceeded: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
 /** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */
 export const RETRY_MS_MIN = 25;
 export const RETRY_MS_MAX = 1_000;
-/** Calls that wait for a connection. Beyond: RESOURCE_EXHAUSTED. */
+/** Calls that wait for a connection. If exceeded: RESOURCE_EXHAUSTED. */
 export const WAITING_CALLS_MAX = 100_000;
 /**
- * Pinned endpoints besides the configured ones. Beyond: the least recently used is closed, and
+ * Pinned endpoints besides the configured ones. If exceeded: the least recently used is closed, and
  * calls that wait for it get RESOURCE_EXHAUSTED.
  */
 export const EXTRA_ENDPOINTS_MAX = 64;
-/** Unread messages buffered per stream. Beyond: flow control pauses the server. */
+/** Unread messages buffered per stream. If exceeded: flow control pauses the server. */
 export const STREAM_MESSAGES_MAX = 16;
 /** Default maximum request size, the same as in etcd's clients. */
 export const SEND_BYTES_MAX_DEFAULT = 2 * 1024 * 1024;
@@ -41,12 +43,12 @@ export const KEEPALIVE_TIMEOUT_MS_DEFAULT = 3_000;
 /** Sent to servers as `client-api-version` (FR-22). */
 export const CLIENT_API_VERSION = "3.7";
 /**
- * Unread events buffered per watch. Beyond: the watch is cancelled on the server, and resumes where
- * it stopped once the reader has emptied the queue.
+ * Unread events buffered per watch. If exceeded: the watch is cancelled on the server, and resumes
+ * where it stopped once the reader has emptied the queue.
  */
 export const WATCH_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 export const WATCH_QUEUE_BATCHES_MAX = 256;
-/** Buffered fragments of one response. Beyond: the complete revisions are delivered early. */
+/** Buffered fragments of one response. If exceeded: the complete revisions are delivered early. */
 export const WATCH_FRAGMENTS_BYTES_MAX = 8 * 1024 * 1024;
 /** Interval of the check for leases that are due for renewal. */
 export const LEASE_TICK_MS = 250;

@@ -8,7 +8,7 @@ import type { Session } from "./session.ts";
 /** Opens a session on a server where the lock holder's key has create revision `holder`. */
 async function open(holder: number): Promise<{ world: World; session: Session }> {
   const world = new World(1);
-  world.server(0).fate = (path) => {
+  world.server(0).behavior = (path) => {
     if (path.endsWith("LeaseGrant")) return grantAnswer(7n, 3_600);
     const isJoin = world.asked.filter((name) => name === "Txn").length === 1;
     return isJoin || holder === 10 ? txnAnswer(undefined, holder) : txnAnswer(holder, 10);

@@ -2,16 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import type { ClientOptions } from "./client.ts";
-import { type Fate, World } from "../../../test/fixtures/client.ts";
+import { type Behavior, World } from "../../../test/fixtures/client.ts";
 import { STREAMS } from "./methods.ts";
 
 const TOKEN = Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);
 
 /** Servers with auth enabled. `login` gives the outcome of each Authenticate call. */
-function guarded(count: number, login: () => Fate, options: Partial<ClientOptions> = {}): World {
+function guarded(
+  count: number,
+  login: () => Behavior,
+  options: Partial<ClientOptions> = {},
+): World {
   const world = new World(count, { user: { name: "root", password: "secret" }, ...options });
   for (const server of world.servers) {
-    server.fate = (path) => (path.endsWith("Authenticate") ? login() : Buffer.alloc(0));
+    server.behavior = (path) => (path.endsWith("Authenticate") ? login() : Buffer.alloc(0));
   }
   return world;
 }
@@ -21,7 +25,7 @@ test("Core.login: calls share one token, which is replaced when rejected (FR-34)
   const server = world.server(0);
   let token = 0;
   let isValid = true;
-  server.fate = (path) => {
+  server.behavior = (path) => {
     if (path.endsWith("Authenticate")) {
       token += 1;
       isValid = true;
@@ -34,7 +38,7 @@ test("Core.login: calls share one token, which is replaced when rejected (FR-34)
   await world.end(world.client.kv.put("k", "v"));
   assert.deepEqual(server.asked, ["Authenticate", "Range", "Range", "Put", "Authenticate", "Put"]);
   assert.deepEqual(server.metadata, [undefined, "t1", "t1", "t1", undefined, "t2"]);
-  server.fate = (path) => {
+  server.behavior = (path) => {
     return path.endsWith("Authenticate") ? errors.AuthFailed : errors.InvalidAuthToken;
   };
   await assert.rejects(world.end(world.client.kv.get("k")), /authentication failed/);
@@ -54,7 +58,7 @@ test("credentialHeaders: a client that uses TLS gives none for a plaintext URL",
 test("Core.login: calls carry no token while auth is not enabled", async () => {
   const world = new World(1, { user: { name: "root", password: "secret" } });
   const server = world.server(0);
-  server.fate = (path) => {
+  server.behavior = (path) => {
     return path.endsWith("Authenticate") ? errors.AuthNotEnabled : Buffer.alloc(0);
   };
   await world.end(world.client.kv.get("a"));
@@ -89,8 +93,8 @@ test("Core.login: uses the pinned endpoint if no configured one is connected", a
 });
 
 test("Core.login: retries on another member if the first has no leader", async () => {
-  const fates: Fate[] = [errors.NoLeader, TOKEN];
-  const world = guarded(2, () => fates.shift() ?? "silence");
+  const behaviors: Behavior[] = [errors.NoLeader, TOKEN];
+  const world = guarded(2, () => behaviors.shift() ?? "silence");
   await world.end(world.client.kv.put("k", "v"));
   assert.deepEqual(world.asked.toSorted(), ["Authenticate", "Authenticate", "Put"]);
   world.client.close();
@@ -114,8 +118,8 @@ test("Core.login: calls and streams honor their timeout and signal while it hang
 });
 
 test("Core.login: after it times out, a call with time left logs in again", async () => {
-  const fates: Fate[] = ["silence", TOKEN];
-  const world = guarded(1, () => fates.shift() ?? "silence", { timeoutMs: 1_000 });
+  const behaviors: Behavior[] = ["silence", TOKEN];
+  const world = guarded(1, () => behaviors.shift() ?? "silence", { timeoutMs: 1_000 });
   const short = world.client.kv.get("k");
   const long = world.client.kv.get("k", { timeoutMs: 5_000 });
   await assert.rejects(world.end(short), /deadline exceeded/);
@@ -128,8 +132,8 @@ test("snapshot: logs in again if the token has expired", async () => {
   // Regression: the token was not renewed, so of hourly snapshots only the first succeeded.
   const world = guarded(1, () => TOKEN);
   await world.end(world.client.kv.get("k"));
-  const fates: Fate[] = [errors.InvalidAuthToken, TOKEN, Buffer.alloc(0)];
-  world.server(0).fate = () => fates.shift() ?? "silence";
+  const behaviors: Behavior[] = [errors.InvalidAuthToken, TOKEN, Buffer.alloc(0)];
+  world.server(0).behavior = () => behaviors.shift() ?? "silence";
   const snapshot = await world.end(world.client.at("s0:1").snapshot());
   assert.equal((await world.end(snapshot.next())).done, false);
   assert.deepEqual(world.asked.slice(2), ["Snapshot", "Authenticate", "Snapshot"]);

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { Code, errors } from "#errors";
 import { GRPC_LIMITS_DEFAULT } from "#grpc";
 import { ClientError } from "./error.ts";
-import { type Fate, headerAnswer, rangeAnswer, World } from "../../../test/fixtures/client.ts";
+import { type Behavior, headerAnswer, rangeAnswer, World } from "../../../test/fixtures/client.ts";
 
-const CHANGED: Fate = errors.LeaderChanged;
+const CHANGED: Behavior = errors.LeaderChanged;
 
 function failure(promise: Promise<unknown>): Promise<ClientError> {
   return promise.then(
@@ -22,7 +22,7 @@ test("UnaryCall: a read is retried on other endpoints at once after UNAVAILABLE 
   await world.connectAll();
   let refusals = 2;
   for (const server of world.servers) {
-    server.fate = () => {
+    server.behavior = () => {
       refusals -= 1;
       return refusals >= 0 ? CHANGED : rangeAnswer("at last");
     };
@@ -40,7 +40,7 @@ test("UnaryCall: a read is retried on other endpoints at once after UNAVAILABLE 
 
 test("UnaryCall: a read is retried with backoff until its deadline (FR-34)", async () => {
   const world = new World(2, { timeoutMs: 4_000 });
-  for (const server of world.servers) server.fate = () => CHANGED;
+  for (const server of world.servers) server.behavior = () => CHANGED;
   const error = await world.end(failure(world.client.kv.get("k")));
   assert.equal(error.code, Code.DEADLINE_EXCEEDED);
   assert.equal(error.message, "context deadline exceeded");
@@ -53,7 +53,7 @@ test("UnaryCall: a read is retried with backoff until its deadline (FR-34)", asy
 for (const refusal of [errors.LeaderChanged, errors.Timeout, errors.NoLeader]) {
   test(`UnaryCall: a write is not retried after "${refusal.message}" (FR-34)`, async () => {
     const world = new World(3);
-    for (const server of world.servers) server.fate = () => refusal;
+    for (const server of world.servers) server.behavior = () => refusal;
     const error = await world.end(failure(world.client.kv.put("k", "v")));
     assert.equal(error.message, refusal.message);
     assert.equal(error.code, Code.UNAVAILABLE);
@@ -64,7 +64,7 @@ for (const refusal of [errors.LeaderChanged, errors.Timeout, errors.NoLeader]) {
 
 test("UnaryCall: a write is not retried if its connection breaks in flight (FR-34)", async () => {
   const world = new World(2);
-  for (const server of world.servers) server.fate = () => "silence";
+  for (const server of world.servers) server.behavior = () => "silence";
   const ended = failure(world.client.kv.put("k", "v"));
   await world.untilTrue(() => world.asked.length === 1);
   for (const server of world.servers) if (server.asked.length === 1) server.kill();
@@ -79,7 +79,7 @@ test("UnaryCall: a write is not retried if its connection breaks in flight (FR-3
 test("UnaryCall: a write that a server rejected unread is retried elsewhere (FR-34)", async () => {
   const world = new World(2);
   const http2 = { ...GRPC_LIMITS_DEFAULT.http2, queuedBytesRefuse: -1 };
-  for (const server of world.servers) server.fate = () => headerAnswer();
+  for (const server of world.servers) server.behavior = () => headerAnswer();
   world.server(0).restart({ limits: { http2 } });
   for (let count = 0; count < 4; count += 1) await world.end(world.client.kv.put("k", "v"));
   assert.equal(world.server(0).asked.length, 0);
@@ -89,12 +89,12 @@ test("UnaryCall: a write that a server rejected unread is retried elsewhere (FR-
 
 test("UnaryCall: a write is retried after gRPC's no-connection errors (FR-34)", async () => {
   const world = new World(1);
-  const fates: Fate[] = [
+  const behaviors: Behavior[] = [
     { code: Code.UNAVAILABLE, message: "there is no connection available" },
     { code: Code.UNAVAILABLE, message: "there is no address available" },
     headerAnswer(),
   ];
-  world.server(0).fate = () => fates.shift() ?? "silence";
+  world.server(0).behavior = () => behaviors.shift() ?? "silence";
   await world.end(world.client.kv.put("k", "v"));
   assert.deepEqual(world.asked, ["Put", "Put", "Put"]);
   world.client.close();
@@ -102,8 +102,8 @@ test("UnaryCall: a write is retried after gRPC's no-connection errors (FR-34)", 
 
 test("UnaryCall: a call that a learner rejects goes to another member (FR-25, FR-34)", async () => {
   const world = new World(2);
-  world.server(0).fate = () => errors.NotSupportedForLearner;
-  world.server(1).fate = () => headerAnswer();
+  world.server(0).behavior = () => errors.NotSupportedForLearner;
+  world.server(1).behavior = () => headerAnswer();
   for (let count = 0; count < 4; count += 1) await world.end(world.client.kv.put("k", "v"));
   assert.equal(world.server(1).asked.length, 4);
   assert.ok(world.server(0).asked.length <= 1);
@@ -112,8 +112,8 @@ test("UnaryCall: a call that a learner rejects goes to another member (FR-25, FR
 
 test("UnaryCall: a write with isRepeatable is retried like a read", async () => {
   const world = new World(1);
-  const fates: Fate[] = [CHANGED, headerAnswer()];
-  world.server(0).fate = () => fates.shift() ?? "silence";
+  const behaviors: Behavior[] = [CHANGED, headerAnswer()];
+  world.server(0).behavior = () => behaviors.shift() ?? "silence";
   await world.end(world.client.kv.put("k", "v", { isRepeatable: true }));
   assert.deepEqual(world.asked, ["Put", "Put"]);
   world.client.close();
@@ -121,8 +121,8 @@ test("UnaryCall: a write with isRepeatable is retried like a read", async () => 
 
 test("UnaryCall: a repeatable write is retried after a server-side timeout", async () => {
   const world = new World(1);
-  const fates: Fate[] = [errors.DeadlineExceeded, headerAnswer()];
-  world.server(0).fate = () => fates.shift() ?? "silence";
+  const behaviors: Behavior[] = [errors.DeadlineExceeded, headerAnswer()];
+  world.server(0).behavior = () => behaviors.shift() ?? "silence";
   await world.end(world.client.kv.put("k", "v", { isRepeatable: true }));
   assert.deepEqual(world.asked, ["Put", "Put"]);
   world.client.close();
@@ -132,7 +132,7 @@ test("UnaryCall: a read is retried on other members if one returns DATA_LOSS", a
   // Regression: older Holdfast members return this during repair, so one read in three failed.
   const world = new World(3);
   await world.connectAll();
-  world.server(0).fate = () => errors.Corrupt;
+  world.server(0).behavior = () => errors.Corrupt;
   await world.end(Promise.all(Array.from({ length: 9 }, () => world.client.kv.get("k"))));
   assert.ok(world.server(0).asked.length > 0);
   world.client.close();
@@ -141,7 +141,7 @@ test("UnaryCall: a read is retried on other members if one returns DATA_LOSS", a
 test("UnaryCall: after DATA_LOSS a read tries each member once; a write is not retried", async () => {
   const world = new World(3);
   await world.connectAll();
-  for (const server of world.servers) server.fate = () => errors.Corrupt;
+  for (const server of world.servers) server.behavior = () => errors.Corrupt;
   assert.equal((await world.end(failure(world.client.kv.get("k")))).id, "Corrupt");
   assert.deepEqual(
     world.servers.map(({ asked }) => asked.length),
@@ -157,7 +157,7 @@ test("UnaryCall: after DATA_LOSS a read tries each member once; a write is not r
 
 test("UnaryCall: other errors fail the call at once", async () => {
   const world = new World(2);
-  for (const server of world.servers) server.fate = () => errors.Compacted;
+  for (const server of world.servers) server.behavior = () => errors.Compacted;
   const error = await world.end(failure(world.client.kv.get("k", { revision: 1 })));
   assert.equal(error.id, "Compacted");
   assert.equal(world.asked.length, 1);
@@ -166,7 +166,7 @@ test("UnaryCall: other errors fail the call at once", async () => {
 
 test("UnaryCall: fails with DEADLINE_EXCEEDED if the server does not respond (FR-33)", async () => {
   const world = new World(1);
-  world.server(0).fate = () => "silence";
+  world.server(0).behavior = () => "silence";
   await world.connectAll();
   const beganMs = world.time.monotonicMs();
   const error = await world.end(failure(world.client.kv.get("k", { timeoutMs: 1_000 })));
@@ -218,7 +218,7 @@ test("UnaryCall: can be aborted before it starts, while it waits and in flight",
   const before = await failure(world.client.kv.get("k", { signal: control.signal }));
   assert.equal(before.code, Code.CANCELLED);
   world.server(0).isDown = false;
-  world.server(0).fate = () => "silence";
+  world.server(0).behavior = () => "silence";
   const second = new AbortController();
   const underWay = failure(world.client.kv.get("k", { signal: second.signal }));
   await world.untilTrue(() => world.asked.length === 1);
@@ -257,7 +257,7 @@ test("UnaryCall: a request above sendBytesMax is not sent", async () => {
 
 test("UnaryCall: a response above receiveBytesMax is rejected (FR-01)", async () => {
   const world = new World(1, { receiveBytesMax: 100 });
-  world.server(0).fate = () => rangeAnswer("x".repeat(200));
+  world.server(0).behavior = () => rangeAnswer("x".repeat(200));
   const error = await world.end(failure(world.client.kv.get("k")));
   assert.equal(error.code, Code.RESOURCE_EXHAUSTED);
   assert.match(error.message, /larger than max/);
@@ -266,17 +266,17 @@ test("UnaryCall: a response above receiveBytesMax is rejected (FR-01)", async ()
 
 test("UnaryCall: a malformed response fails with INTERNAL, and later calls work", async () => {
   const world = new World(1);
-  world.server(0).fate = () => Buffer.from([0xff, 0xff, 0xff]);
+  world.server(0).behavior = () => Buffer.from([0xff, 0xff, 0xff]);
   const error = await world.end(failure(world.client.kv.get("k")));
   assert.equal(error.code, Code.INTERNAL);
-  world.server(0).fate = () => rangeAnswer("v");
+  world.server(0).behavior = () => rangeAnswer("v");
   await world.end(world.client.kv.get("k"));
   world.client.close();
 });
 
 test("Client.close: fails a call that is backing off at once", async () => {
   const world = new World(1);
-  world.server(0).fate = () => CHANGED;
+  world.server(0).behavior = () => CHANGED;
   const waiting = failure(world.client.kv.get("k"));
   await world.untilTrue(() => world.asked.length === 5);
   await world.settle();
@@ -286,7 +286,7 @@ test("Client.close: fails a call that is backing off at once", async () => {
 
 test("Client.close: fails waiting and in-flight calls, and closes all connections", async () => {
   const world = new World(2);
-  world.server(0).fate = () => "silence";
+  world.server(0).behavior = () => "silence";
   world.server(1).isDown = true;
   const underWay = failure(world.client.kv.get("k"));
   const pinned = failure(world.client.at("http://s1:1").status());

@@ -230,7 +230,7 @@ test("ClientWatchHub: a watch fails if its token is still rejected after two new
   // Regression: each rejection reset the login count, so it logged in forever.
   const world = new World(1, { user: { name: "root", password: "secret" } });
   const server = world.server(0);
-  server.fate = () => Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);
+  server.behavior = () => Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);
   const { end } = read(world.client.watch("k"));
   const { message } = errors.InvalidAuthToken;
   const cancelReason = `rpc error: code = Unauthenticated desc = ${message}`;

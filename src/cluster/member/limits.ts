@@ -1,6 +1,6 @@
 /** Limits of the member's queues and slices; see base/limits.ts for those that clients see. */
 
-/** Proposals waiting for a batch. Beyond: `too many requests`. */
+/** Proposals waiting for a batch. If exceeded: `too many requests`. */
 export const PROPOSALS_MAX = 20_000;
 /** The limit of one batch of proposals. The rest waits for the next batch. */
 export const BATCH_ENTRIES_MAX = 4_096;
@@ -19,31 +19,33 @@ export const WATCH_STEP_WORK = 2_000;
 export const TICK_INTERVAL_MS = 50;
 /** How often to check whether a key index checkpoint is due. */
 export const CHECKPOINT_CHECK_MS = 5_000;
-/** Applied but uncommitted bytes. Beyond: proposing and applying pause until the store commits. */
+/**
+ * Applied but uncommitted bytes. If exceeded: proposing and applying pause until the store commits.
+ */
 export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
-/** Bytes of forwarded proposals waiting for a batch. Beyond: dropped. */
+/** Bytes of forwarded proposals waiting for a batch. If exceeded: dropped. */
 export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
 /** An unanswered ReadIndex request is resent after this long, as in etcd. */
 export const READ_RETRY_MS = 500;
-/** Reads waiting for a round. Beyond: `too many requests`. */
+/** Reads waiting for a round. If exceeded: `too many requests`. */
 export const READS_WAITING_MAX = 50_000;
 /**
  * Unapplied entries with which a member that is working through a large entry still passes its
- * probes. Beyond: it is catching up, and probes wait like other reads.
+ * probes. If exceeded: it is catching up, and probes wait like other reads.
  */
 export const PROBE_LAG_ENTRIES_MAX = 5_000;
 /** Bytes of committed entries handed to the machine and not yet applied. */
 export const APPLYING_BYTES_MAX = 8 * 1024 * 1024;
-/** Bytes of a leader's log that are not committed yet. Beyond: proposals wait. */
+/** Bytes of a leader's log that are not committed yet. If exceeded: proposals wait. */
 export const UNCOMMITTED_BYTES_MAX = 256 * 1024 * 1024;
-/** Bytes of appends that a follower has not acknowledged. Beyond: the leader sends no more. */
+/** Bytes of appends that a follower has not acknowledged. If exceeded: the leader sends no more. */
 export const INFLIGHT_BYTES_MAX = 64 * 1024 * 1024;
-/** Bytes queued for the WAL. Beyond: a follower drops appends, as if lost in transit. */
+/** Bytes queued for the WAL. If exceeded: a follower drops appends, as if lost in transit. */
 export const LOG_WAITING_BYTES_MAX = 2 * INFLIGHT_BYTES_MAX;
-/** Pending membership changes and leadership transfers. Beyond: refused. */
+/** Pending membership changes and leadership transfers. If exceeded: refused. */
 export const CHANGES_WAITING_MAX = 1_000;
 export const TRANSFERS_WAITING_MAX = 1_000;
-/** Unanswered requests that only the leader can serve. Beyond: `too many requests`. */
+/** Unanswered requests that only the leader can serve. If exceeded: `too many requests`. */
 export const FORWARDED_REQUESTS_MAX = 50_000;
 /** A request that no leader answered is retried after this long (LE-04). */
 export const FORWARD_RETRY_MS = 50;

@@ -1,6 +1,6 @@
 /** The limits of the peer transport, each with what happens when it is reached. */
 
-/** Messages queued for one stream (PE-36). Beyond: dropped, and reported unreachable. */
+/** Messages queued for one stream (PE-36). If exceeded: dropped, and reported unreachable. */
 export const STREAM_QUEUE_MESSAGES_MAX = 4096;
 /** Bytes queued for one stream. Further messages are dropped, and reported unreachable. */
 export const STREAM_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
@@ -19,18 +19,18 @@ export const PIPELINE_WORKERS = 4;
 export const PIPELINE_QUEUE_MAX = 64;
 export const PIPELINE_BYTES_MAX = STREAM_QUEUE_BYTES_MAX;
 
-/** One message, or all entries of one append frame (PE-31). Beyond: the stream is closed. */
+/** One message, or all entries of one append frame (PE-31). If exceeded: the stream is closed. */
 export const FRAME_BYTES_MAX = 512 * 1024 * 1024;
-/** Entries of one append frame, more than 1 MiB can hold. Beyond: the stream is closed. */
+/** Entries of one append frame, more than 1 MiB can hold. If exceeded: the stream is closed. */
 export const FRAME_ENTRIES_MAX = 1024 * 1024;
 /** Memory allocated up front for an untrusted length prefix; the rest grows as bytes arrive. */
 export const TRUSTED_BYTES = 1024 * 1024;
-/** The Raft message that precedes a snapshot file (PE-04). Beyond: 400. */
+/** The Raft message that precedes a snapshot file (PE-04). If exceeded: 400. */
 export const SNAPSHOT_MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
-/** Body of a lease request (PE-09) and of other small peer RPCs. Beyond: 400. */
+/** Body of a lease request (PE-09) and of other small peer RPCs. If exceeded: 400. */
 export const FORWARDED_BYTES_MAX = 64 * 1024;
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
-/** A response that lists all keys of a lease (PE-10). Beyond: the request fails. */
+/** A response that lists all keys of a lease (PE-10). If exceeded: the request fails. */
 export const LEASE_ANSWER_BYTES_MAX = 512 * 1024 * 1024;
 
 /** A stream idle for this long is closed (PE-34). Link heartbeats are sent at a third of it. */
@@ -63,8 +63,8 @@ export const CLOSE_MS = 200;
 /** The timeout of a peer RPC is this plus two election timeouts, like etcd's request timeout. */
 export const REQUEST_TIMEOUT_BASE_MS = 5_000;
 /**
- * Concurrent peer RPCs to one member, each on its own connection. Beyond: they wait, because the
- * peer accepts a limited number of connections and Raft needs some of them.
+ * Concurrent peer RPCs to one member, each on its own connection. If exceeded: they wait, because
+ * the peer accepts a limited number of connections and Raft needs some of them.
  */
 export const FORWARDED_CONCURRENCY = 8;
 /** Timeout of a HashKV request, which reads the whole store. */

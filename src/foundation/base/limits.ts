@@ -3,15 +3,15 @@
  * needs stays in that module.
  */
 
-/** Largest request, before it is proposed (surface FR-03). Beyond: `request is too large`. */
+/** Largest request, before it is proposed (surface FR-03). If exceeded: `request is too large`. */
 export const REQUEST_BYTES_MAX = 1_572_864;
-/** What gRPC messages may exceed REQUEST_BYTES_MAX by (FR-01). Beyond: ResourceExhausted. */
+/** What gRPC messages may exceed REQUEST_BYTES_MAX by (FR-01). If exceeded: ResourceExhausted. */
 export const GRPC_OVERHEAD_BYTES = 512 * 1024;
-/** Operations in one level of a transaction (FR-09). Beyond: `too many operations`. */
+/** Operations in one level of a transaction (FR-09). If exceeded: `too many operations`. */
 export const TXN_OPS_MAX = 128;
-/** Largest response. Beyond: ResourceExhausted, although a write is still applied. */
+/** Largest response. If exceeded: ResourceExhausted, although a write is still applied. */
 export const RESPONSE_BYTES_MAX = 0x7fff_ffff;
-/** Seconds a lease may live (LE-01). Beyond: `too large lease TTL`. */
+/** Seconds a lease may live (LE-01). If exceeded: `too large lease TTL`. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
-/** Bytes that the store may hold unless told otherwise (QU-01). Beyond: NOSPACE. */
+/** Bytes that the store may hold unless told otherwise (QU-01). If exceeded: NOSPACE. */
 export const QUOTA_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024;

@@ -96,7 +96,7 @@ export class ChildMember {
   }
 
   /** The exit reason from the last log or error line. Skips the usage that follows a flag error. */
-  get lastWords(): string {
+  get lastOutput(): string {
     if (!existsSync(this.plan.logFile)) return "";
     const text = readFileSync(this.plan.logFile).subarray(-LOG_TAIL_BYTES).toString("utf8");
     const lines = text.trimEnd().split("\n");

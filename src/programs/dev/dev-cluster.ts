@@ -174,7 +174,7 @@ class DevCluster {
       this.#screen.say(`${member.name} is down (${how})`);
       return;
     }
-    this.#screen.say(`${member.name} exited unexpectedly (${how}): ${member.lastWords}`);
+    this.#screen.say(`${member.name} exited unexpectedly (${how}): ${member.lastOutput}`);
     // An exit before the cluster was ever ready means bad flags or a bad data directory.
     if (!this.#isReady) this.#stop(1);
   }

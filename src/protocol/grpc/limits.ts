@@ -3,17 +3,17 @@ import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX } from "#bas
 import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from "#http2";
 
 export interface GrpcLimits {
-  /** Largest message received (FR-01). Beyond: RESOURCE_EXHAUSTED, before it is buffered. */
+  /** Largest message received (FR-01). If exceeded: RESOURCE_EXHAUSTED, before it is buffered. */
   readonly receiveMessageBytesMax: number;
-  /** Largest message sent (FR-02). Beyond: RESOURCE_EXHAUSTED. */
+  /** Largest message sent (FR-02). If exceeded: RESOURCE_EXHAUSTED. */
   readonly sendMessageBytesMax: number;
   /**
    * Per-connection budget for partial messages, undelivered messages and HTTP request bodies. Above
-   * BUDGET_LOW_SHARE of it, streams in the middle of a message get window one at a time. Beyond:
-   * RESOURCE_EXHAUSTED.
+   * BUDGET_LOW_SHARE of it, streams in the middle of a message get window one at a time. If
+   * exceeded: RESOURCE_EXHAUSTED.
    */
   readonly bufferedBytesMax: number;
-  /** Body of a plain HTTP request. Beyond: status 413. */
+  /** Body of a plain HTTP request. If exceeded: status 413. */
   readonly httpBodyBytesMax: number;
   /** Reading from a socket is paused while more than this is buffered for writing to it. */
   readonly socketBytesPause: number;
@@ -45,5 +45,5 @@ export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;
 export const TICK_MS = 50;
 /** Time that the peer gets to read the last bytes of a closing connection. */
 export const CLOSE_GRACE_MS = 5_000;
-/** Calls of a client that wait for the server's stream limit. Beyond: RESOURCE_EXHAUSTED. */
+/** Calls of a client that wait for the server's stream limit. If exceeded: RESOURCE_EXHAUSTED. */
 export const CLIENT_WAITING_CALLS_MAX = 100_000;

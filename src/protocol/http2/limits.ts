@@ -3,24 +3,29 @@
  * `Http2Limits`, so that tests can make them small; the defaults stand here.
  */
 export interface Http2Limits {
-  /** Streams of the peer open at once (SETTINGS_MAX_CONCURRENT_STREAMS). Beyond: REFUSED_STREAM. */
+  /**
+   * Streams of the peer open at once (SETTINGS_MAX_CONCURRENT_STREAMS). If exceeded:
+   * REFUSED_STREAM.
+   */
   readonly concurrentStreamsMax: number;
   /**
-   * Streams that a client opens on one connection. Beyond: the next `tick` acts as if a GOAWAY had
-   * arrived. The rest of the 2^30 IDs, which cannot be reused, is headroom until that tick.
+   * Streams that a client opens on one connection. If exceeded: the next `tick` acts as if a GOAWAY
+   * had arrived. The rest of the 2^30 IDs, which cannot be reused, is headroom until that tick.
    */
   readonly openedStreamsMax: number;
-  /** Receive window of a stream. Beyond: FLOW_CONTROL_ERROR on the stream. */
+  /** Receive window of a stream. If exceeded: FLOW_CONTROL_ERROR on the stream. */
   readonly streamWindowBytes: number;
-  /** Receive window of the connection. Beyond: FLOW_CONTROL_ERROR on the connection. */
+  /** Receive window of the connection. If exceeded: FLOW_CONTROL_ERROR on the connection. */
   readonly connectionWindowBytes: number;
-  /** Decoded header list, by RFC 9113 6.5.2's measure. Beyond: ENHANCE_YOUR_CALM on the stream. */
+  /**
+   * Decoded header list, by RFC 9113 6.5.2's measure. If exceeded: ENHANCE_YOUR_CALM on the stream.
+   */
   readonly headerListBytesMax: number;
-  /** One header block on the wire. Beyond: ENHANCE_YOUR_CALM on the connection. */
+  /** One header block on the wire. If exceeded: ENHANCE_YOUR_CALM on the connection. */
   readonly headerBlockBytesMax: number;
-  /** CONTINUATION frames in one header block. Beyond: ENHANCE_YOUR_CALM on the connection. */
+  /** CONTINUATION frames in one header block. If exceeded: ENHANCE_YOUR_CALM on the connection. */
   readonly continuationFramesMax: number;
-  /** Bytes written but not yet taken by the driver. Beyond: the connection is closed. */
+  /** Bytes written but not yet taken by the driver. If exceeded: the connection is closed. */
   readonly outputBytesMax: number;
   /**
    * Bytes blocked by flow control, over all streams. Queuing more while above this limit closes the
@@ -36,7 +41,9 @@ export interface Http2Limits {
   readonly overheadFramesMax: number;
   /** How much the count of such overhead frames decays each second. */
   readonly overheadFramesPerSecond: number;
-  /** Streams opened and at once reset by the peer, or broken by it. Beyond: ENHANCE_YOUR_CALM. */
+  /**
+   * Streams opened and at once reset by the peer, or broken by it. If exceeded: ENHANCE_YOUR_CALM.
+   */
   readonly rapidResetsMax: number;
   /** How much the count of such resets decays each second. */
   readonly rapidResetsPerSecond: number;
@@ -74,7 +81,8 @@ export const OVERHEAD_FRAMES_PER_USEFUL = 4;
 /** A peer that has not sent its SETTINGS by then is dropped. */
 export const HANDSHAKE_MS = 120_000;
 /**
- * Largest frame payload accepted: the minimum SETTINGS_MAX_FRAME_SIZE. Beyond: FRAME_SIZE_ERROR.
+ * Largest frame payload accepted: the minimum SETTINGS_MAX_FRAME_SIZE. If exceeded:
+ * FRAME_SIZE_ERROR.
  */
 export const FRAME_BYTES_MAX = 16_384;
 /** HPACK dynamic table size (RFC 7541's default), even if the peer allows a larger one. */
@@ -83,7 +91,7 @@ export const HEADER_TABLE_BYTES = 4_096;
 export const CACHED_BLOCK_BYTES_MAX = 64;
 /** Slots in that cache; a power of two. A newer block evicts an older one. */
 export const CACHED_BLOCKS = 32;
-/** Largest window and window increment (RFC 9113 6.9.1). Beyond: FLOW_CONTROL_ERROR. */
+/** Largest window and window increment (RFC 9113 6.9.1). If exceeded: FLOW_CONTROL_ERROR. */
 export const WINDOW_BYTES_MAX = 0x7fff_ffff;
 /** Queue size at which `sendData` returns false; the stream's owner should wait for `onDrain`. */
 export const STREAM_QUEUE_HIGH_BYTES = 256 * 1024;

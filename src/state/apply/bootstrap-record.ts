@@ -5,7 +5,7 @@
 import { type Backend, CLUSTER_ORIGIN, CLUSTER_TOKENS } from "#backend";
 import { type ClusterOrigin, parseOrigin } from "#io";
 
-/** Beyond: the token that was published longest ago is forgotten. */
+/** If exceeded: the token that was published longest ago is forgotten. */
 const TOKENS_MAX = 16;
 const TOKEN_ID = /^[0-9a-f]{1,16}$/;
 /** Bootstraps and restores both write term 1, so the first leader has a later one. */

@@ -8,7 +8,10 @@ import type { Clock, Logger } from "#io";
 import { type Listing, NotAnAgent } from "../ports.ts";
 import type { HostReport } from "../report.ts";
 
-/** URLs that are polled besides --join and the members'. Beyond: new ones wait for a free place. */
+/**
+ * URLs that are polled besides --join and the members'. If exceeded: new ones wait for a free
+ * place.
+ */
 const LEARNED_MAX = 64;
 /** A learned URL that has not responded for this long is dropped. */
 const FORGET_MS = 600_000;

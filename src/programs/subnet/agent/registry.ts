@@ -36,7 +36,7 @@ const DEAF_MS = 500;
 const RESTORE_BATCH = 50;
 /** Hosts that did not start the epoch restore within this time whatever is still missing. */
 const RESTORE_JITTER_MS = 1_000;
-/** Listings in one attempt to synchronize. Beyond: the attempt fails and is repeated. */
+/** Listings in one attempt to synchronize. If exceeded: the attempt fails and is repeated. */
 const LISTINGS_MAX = 5;
 
 export class Registry {

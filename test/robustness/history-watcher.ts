@@ -1,5 +1,5 @@
 /**
- * Watches all keys on one member from the first revision. The chroniclers of all members together
+ * Watches all keys on one member from the first revision. The watchers of all members together
  * give the history, and must agree with each other.
  */
 import type { Endpoint } from "../model/endpoint.ts";
@@ -14,7 +14,7 @@ const EVERYTHING = {
 } as const;
 const RETRY_MS = 20;
 
-export class Chronicler {
+export class HistoryWatcher {
   readonly #endpoint: Endpoint;
   readonly #recorder: Recorder;
   #current: WatchRecord | undefined;
@@ -31,7 +31,7 @@ export class Chronicler {
   #open(): void {
     if (this.#isOver) return;
     const request = { ...EVERYTHING, startRevision: this.#next };
-    const watch = this.#recorder.watch("chronicler", this.#endpoint.name, request);
+    const watch = this.#recorder.watch("historyWatcher", this.#endpoint.name, request);
     this.#current = watch;
     const again = (): void => {
       if (this.#current !== watch) return;
@@ -48,7 +48,7 @@ export class Chronicler {
         const last = response.events.at(-1);
         if (last !== undefined) this.#next = last.pair.modRevision + 1;
         if (!response.isCanceled) return;
-        // The other members' chroniclers cover the revisions that were compacted meanwhile.
+        // The other members' historyWatchers cover the revisions that were compacted meanwhile.
         this.#next = Math.max(this.#next, response.compactRevision);
         again();
       },

@@ -33,7 +33,7 @@ const PROFILE = {
   isPatient: true,
 };
 
-export class Story extends CheckedCluster {
+export class Scenario extends CheckedCluster {
   readonly random = new Prng(SEED);
   #resetMs = 0;
   #isStarted = false;
@@ -109,28 +109,30 @@ export class Story extends CheckedCluster {
 const NOT_ANSWERED = "no answer yet";
 
 /** Starts a cluster, then `runs` times applies load, injects the fault and checks the result. */
-export async function tellStory(
+export async function runScenario(
   t: TestContext,
   options: Partial<ClusterOptions>,
-  fault: (story: Story, run: number) => Promise<void>,
+  fault: (scenario: Scenario, run: number) => Promise<void>,
   runs = RUNS,
 ): Promise<void> {
-  const story = new Story(await Cluster.start(UNDER_TEST, { members: 3, ...options }));
+  const scenario = new Scenario(await Cluster.start(UNDER_TEST, { members: 3, ...options }));
   try {
     for (let run = 0; run < runs; run += 1) {
-      await story.warm();
-      await fault(story, run);
-      await story.settle(`run ${run}, seed ${SEED}`);
-      t.diagnostic(`run ${run}: longest time without an acknowledged write ${story.gapMs | 0} ms`);
+      await scenario.warm();
+      await fault(scenario, run);
+      await scenario.settle(`run ${run}, seed ${SEED}`);
+      t.diagnostic(
+        `run ${run}: longest time without an acknowledged write ${scenario.gapMs | 0} ms`,
+      );
     }
-    const { answered, refusals } = story.traffic.side;
+    const { answered, refusals } = scenario.traffic.side;
     t.diagnostic(`${answered} requests answered, ${refusals} not, or refused`);
   } catch (error) {
-    for (const member of story.cluster.members) {
+    for (const member of scenario.cluster.members) {
       t.diagnostic(`${member.name}:\n${member.server.tail(15)}`);
     }
     throw error;
   } finally {
-    await story.dispose();
+    await scenario.dispose();
   }
 }

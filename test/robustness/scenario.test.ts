@@ -5,29 +5,29 @@ import { METHODS } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { UNDER_TEST } from "../harness/process.ts";
 import { kv } from "../model/history.ts";
-import { Story } from "./story.ts";
+import { Scenario } from "./scenario.ts";
 
 const ALL = { key: Buffer.from("a"), rangeEnd: Buffer.from("z") };
 
-test("Story: unrecorded writes, impossible responses and unexpected errors → each is reported", async () => {
-  const story = new Story(await Cluster.start(UNDER_TEST, { members: 3 }));
+test("Scenario: unrecorded writes, impossible responses and unexpected errors → each is reported", async () => {
+  const scenario = new Scenario(await Cluster.start(UNDER_TEST, { members: 3 }));
   try {
-    await story.warm();
-    await story.rest();
-    assert.deepEqual(story.strangeRefusals(), []);
-    assert.deepEqual(await story.verdict({ haveLeasesEnded: false }), []);
+    await scenario.warm();
+    await scenario.rest();
+    assert.deepEqual(scenario.strangeRefusals(), []);
+    assert.deepEqual(await scenario.verdict({ haveLeasesEnded: false }), []);
 
-    const { client } = story.cluster.member(1);
+    const { client } = scenario.cluster.member(1);
     const { kvs } = await client.must(METHODS.range, ALL);
     const [first] = kvs;
     assert.ok(first !== undefined, "the load wrote too little");
     const key = first.key.toString();
-    const { recorder } = story.traffic.side;
+    const { recorder } = scenario.traffic.side;
 
     // A recorded write of unknown outcome is accepted.
     recorder.call("late", "m2", kv([{ kind: "put", key, value: "another", lease: "0" }]));
     await client.must(METHODS.put, { key: first.key, value: Buffer.from("another") });
-    assert.deepEqual(await story.verdict({ haveLeasesEnded: false }), []);
+    assert.deepEqual(await scenario.verdict({ haveLeasesEnded: false }), []);
 
     // Leases that end during the verdict. Runs used to fail wrongly when a key was deleted between
     // reading the chronicle and reading the watches.
@@ -40,14 +40,14 @@ test("Story: unrecorded writes, impossible responses and unexpected errors → e
         value: Buffer.from("x"),
         lease: id,
       });
-      const verdict = story.verdict({ haveLeasesEnded: false });
+      const verdict = scenario.verdict({ haveLeasesEnded: false });
       await client.must(METHODS.leaseRevoke, { id });
       assert.deepEqual(await verdict, [], `round ${round}`);
     }
 
     // An unrecorded write is reported.
     await client.must(METHODS.put, { key: first.key, value: Buffer.from("a third") });
-    const found = await story.verdict({ haveLeasesEnded: false });
+    const found = await scenario.verdict({ haveLeasesEnded: false });
     assert.match(found[0]?.text ?? "", /=a third, which nobody asked for/);
 
     // A response with a revision that no member has, and then an unexpected error.
@@ -56,10 +56,10 @@ test("Story: unrecorded writes, impossible responses and unexpected errors → e
     const results = [{ kind: "put", previous: undefined }] as const;
     const response = { revision: 1_000_000, isSuccess: true, results, ttlSeconds: 0 };
     recorder.returned(call, { kind: "ok", response });
-    assert.equal((await story.verdict({ haveLeasesEnded: false }))[0]?.check, "linearizable");
+    assert.equal((await scenario.verdict({ haveLeasesEnded: false }))[0]?.check, "linearizable");
     call.outcome = { kind: "unknown", error: "3 etcdserver: something strange" };
-    assert.deepEqual(story.strangeRefusals(), ["kv: 3 etcdserver: something strange"]);
+    assert.deepEqual(scenario.strangeRefusals(), ["kv: 3 etcdserver: something strange"]);
   } finally {
-    await story.dispose();
+    await scenario.dispose();
   }
 });

@@ -6,8 +6,8 @@ import { Worker } from "node:worker_threads";
 import type { Outcome } from "./outcome.ts";
 import type { SimulateOptions } from "./simulate.ts";
 
-export class Aside {
-  readonly #worker = new Worker(new URL("./worker.ts", import.meta.url));
+export class SimWorker {
+  readonly #worker = new Worker(new URL("./sim-worker.ts", import.meta.url));
 
   /** Calls must not overlap. */
   run(options: SimulateOptions): Promise<Outcome> {
