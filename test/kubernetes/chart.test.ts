@@ -25,7 +25,12 @@ interface StatefulSet {
   readonly podManagementPolicy: string;
   readonly updateStrategy: { rollingUpdate?: { partition?: number } };
   readonly volumeClaimTemplates: unknown;
-  readonly template: { spec: { containers: { args: string[] }[] } };
+  readonly template: {
+    spec: {
+      securityContext: Record<string, unknown>;
+      containers: { image: string; args: string[] }[];
+    };
+  };
 }
 
 function read(path: string): string {
@@ -39,8 +44,8 @@ function specOf<Spec>(manifest: string, kind: string): Spec {
   return found?.spec ?? assert.fail(`no ${kind} in:\n${manifest}`);
 }
 
-function template(values: object): Promise<CommandResult> {
-  const args = ["template", "db", join(ROOT, CHART), "--namespace=prod", "--values=-"];
+function template(values: object, release = "db"): Promise<CommandResult> {
+  const args = ["template", release, join(ROOT, CHART), "--namespace=prod", "--values=-"];
   return run("helm", args, { input: stringify(values) });
 }
 
@@ -102,7 +107,7 @@ test("chart: any number of replicas → at most the first three bootstrap, all t
 test("chart: backups, quota, extra flags and no TLS → the server gets them", { skip }, async () => {
   const { flags, listenPeerUrls } = await configOf({
     tls: { enabled: false },
-    storage: { quotaBytes: 20_000_000_000 },
+    storage: { expandedSize: "40G", quotaBytes: 20_000_000_000 },
     backup: { claimName: "backups", periodSeconds: 3_600, restore: true },
     extraArgs: ["--auto-compaction-retention=1h"],
   });
@@ -114,19 +119,58 @@ test("chart: backups, quota, extra flags and no TLS → the server gets them", {
   assert.equal(flags["auto-compaction-retention"], "1h");
 });
 
+test("chart: no quota is given → 40 % of the volume, up to 8 GiB", { skip }, async () => {
+  for (const [size, quota] of [
+    ["1Gi", 429_496_729],
+    ["2.5G", 1e9],
+    ["1Ti", 2 ** 33],
+  ] as const) {
+    assert.equal((await configOf({ storage: { size } })).flags["quota-backend-bytes"], quota, size);
+  }
+});
+
+test("chart: another user, or none, and a registry with a port → the pod has them", {
+  skip,
+}, async () => {
+  const podOf = async (values: object) =>
+    specOf<StatefulSet>(await render(values), "StatefulSet").template.spec;
+  const ids = ({ runAsNonRoot, runAsUser, runAsGroup, fsGroup }: Record<string, unknown>) => [
+    runAsNonRoot,
+    runAsUser,
+    runAsGroup,
+    fsGroup,
+  ];
+  const image = { repository: "reg:5000/hf", tag: "1@sha256:0a" };
+  const chosen = await podOf({ image, user: { id: 1_000_680_000, groupId: 0 } });
+  assert.equal(chosen.containers[0]?.image, "reg:5000/hf:1@sha256:0a");
+  assert.deepEqual(ids(chosen.securityContext), [true, 1_000_680_000, 0, 0]);
+  const assigned = await podOf({ user: { assignedByPlatform: true } });
+  assert.deepEqual(ids(assigned.securityContext), [true, undefined, undefined, undefined]);
+});
+
 test("chart: wrong values → an error that names them", { skip }, async () => {
-  const cases: [object, RegExp][] = [
+  const cases: [object, RegExp, release?: string][] = [
     [{ replicas: 8 }, /replicas/],
     [{ replicaCount: 5 }, /replicaCount/],
     [{ storage: { size: "20GB" } }, /storage.size/],
+    [{ storage: { size: "500Mi" } }, /1G or more/],
+    [{ storage: { size: "1Gi", quotaBytes: 2 ** 33 } }, /more than half of the volume's 1Gi/],
+    [{ image: { repository: "reg:5000/hf:0.3.0" } }, /move it to image.tag/],
+    [{ image: { tag: "hf:0.3.0" } }, /image.tag/],
+    [{ extraArgs: ["--data-dir=/x"] }, /--data-dir, which the chart sets/],
+    [{ extraArgs: ["--client-cert-auth"] }, /--client-cert-auth, which the chart sets/],
+    [{ extraArgs: ["--config-file=/x"] }, /ignores the chart's flags/],
+    [{ extraArgs: ["--size 3"] }, /extraArgs/],
+    [{}, /cannot name a Service/, "my.rel"],
+    [{}, /cannot name a Service/, "1st"],
     [{ fullnameOverride: "a".repeat(53) }, /more than 52 characters/],
     [{ tls: { serverSecret: "one", peerSecret: "one" } }, /any client could join/],
     [{ backup: { restore: true } }, /needs backup.claimName/],
     [{ alerts: { enabled: true } }, /needs podMonitor.enabled/],
     [{ ...MONITORED, alerts: { enabled: true, disabled: ["Typo"] } }, /no alert Typo/],
   ];
-  for (const [values, message] of cases) {
-    const { code, stderr } = await template(values);
+  for (const [values, message, release] of cases) {
+    const { code, stderr } = await template(values, release);
     assert.equal(code, 1, JSON.stringify(values));
     assert.match(stderr, message);
   }

@@ -8,9 +8,9 @@ fullnameOverride: ""
 replicas: 3
 
 image:
-  # Build it from deploy/container/Dockerfile, and push it to your registry.
+  # Build it from deploy/container/Dockerfile, and push it to your registry. Leave the tag out.
   repository: holdfast
-  # The default is the chart's appVersion.
+  # TAG or TAG@DIGEST. The default is the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -20,8 +20,18 @@ storage:
   size: 20Gi
   # The default is the cluster's default class. Every write waits for this disk.
   className: ""
-  # Size of the data at which writes are refused. Keep it under half of `size`.
-  quotaBytes: 8589934592
+  # If you have expanded the claims by hand, their size now. Only the quota depends on it.
+  expandedSize: ""
+  # Size of the data at which writes are refused: at most half of the volume. 0 means 40 % of the
+  # volume, up to 8 GiB.
+  quotaBytes: 0
+
+# Whom the pods run as. The group owns the data volumes and can read the secrets.
+user:
+  id: 65532
+  groupId: 65532
+  # Leaves both out, for a platform that assigns a user and an fsGroup, as OpenShift does.
+  assignedByPlatform: false
 
 # Two secrets, each with ca.crt, tls.crt and tls.key. Use a different CA for each: whoever has a
 # certificate from the peer CA can join the cluster. Renewed secrets need no restart.
@@ -53,7 +63,7 @@ alerts:
   # Names of alerts to leave out.
   disabled: []
 
-# More server flags, as --name=value (docs/reference/flags.md).
+# More server flags, as --name=value (docs/reference/flags.md). Those that the chart sets are refused.
 extraArgs: []
 
 resources:

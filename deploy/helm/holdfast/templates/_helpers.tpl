@@ -4,6 +4,9 @@
 {{- if gt (len $name) 52 -}}
 {{- fail (printf "the name %s has more than 52 characters; set fullnameOverride" $name) -}}
 {{- end -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) -}}
+{{- fail (printf "%s cannot name a Service, which must start with a letter and have no dots; choose another release name, or set fullnameOverride" $name) -}}
+{{- end -}}
 {{- $name -}}
 {{- end -}}
 

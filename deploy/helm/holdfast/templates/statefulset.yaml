@@ -5,10 +5,10 @@
 {{- if and .Values.backup.restore (not .Values.backup.claimName) -}}
 {{- fail "backup.restore needs backup.claimName" -}}
 {{- end -}}
-{{- $firstPods := list -}}
-{{- range until (int (min 3 .Values.replicas)) -}}
-{{- $firstPods = append $firstPods (printf "%s-%d" $name .) -}}
+{{- if regexMatch "@|:[^/]*$" .Values.image.repository -}}
+{{- fail (printf "image.repository %s has a tag or a digest; move it to image.tag, as TAG or TAG@DIGEST" .Values.image.repository) -}}
 {{- end -}}
+{{- include "holdfast.checkExtraArgs" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -64,9 +64,13 @@ spec:
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
+        {{- with .Values.user }}
+        {{- if not .assignedByPlatform }}
+        runAsUser: {{ int64 .id }}
+        runAsGroup: {{ int64 .groupId }}
+        fsGroup: {{ int64 .groupId }}
+        {{- end }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
@@ -88,42 +92,7 @@ spec:
             - name: PEERS
               value: {{ $name }}-peers.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
           args:
-            - agent
-            - --name=$(POD_NAME)
-            # The identity follows the volume, not the node.
-            - --host-id=$(POD_NAME)
-            - --advertise-address=$(POD_NAME).$(PEERS)
-            - --join=srv+_peer._tcp.$(PEERS)
-            # Every replica votes, up to seven. A standby is never ready, and would block rolling updates.
-            - --size=7
-            # Only the first pods create the cluster, and only together. Pods that are added later
-            # cannot create a second one, even while these are down and missing from DNS.
-            # Scaling needs no change here.
-            - --bootstrap-hosts={{ join "," $firstPods }}
-            - --bootstrap-expect={{ len $firstPods }}
-            - --data-dir=/var/lib/holdfast/data
-            - --listen-metrics-urls=http://0.0.0.0:2381
-            {{- if .Values.tls.enabled }}
-            - --cert-file=/tls/server/tls.crt
-            - --key-file=/tls/server/tls.key
-            - --trusted-ca-file=/tls/server/ca.crt
-            - --client-cert-auth=true
-            - --peer-cert-file=/tls/peer/tls.crt
-            - --peer-key-file=/tls/peer/tls.key
-            - --peer-trusted-ca-file=/tls/peer/ca.crt
-            - --peer-client-cert-auth=true
-            # A wildcard certificate matches a pod only through reverse DNS, which lags a restart.
-            - --peer-skip-client-san-verification=true
-            {{- end }}
-            - --quota-backend-bytes={{ int64 .Values.storage.quotaBytes }}
-            {{- if .Values.backup.claimName }}
-            - --backup-location=/backup/{{ $name }}
-            - --backup-period={{ int64 .Values.backup.periodSeconds }}s
-            - --backup-retention={{ .Values.backup.retention }}
-            {{- end }}
-            {{- if .Values.backup.restore }}
-            - --initial-restore-from=/backup/{{ $name }}
-            {{- end }}
+            {{- include "holdfast.args" . | nindent 12 }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}

@@ -1,0 +1,75 @@
+{{/* The arguments that the chart sets, as a YAML list. */}}
+{{- define "holdfast.args" -}}
+{{- $name := include "holdfast.name" . -}}
+{{- $firstPods := list -}}
+{{- range until (int (min 3 .Values.replicas)) -}}
+{{- $firstPods = append $firstPods (printf "%s-%d" $name .) -}}
+{{- end -}}
+- agent
+- --name=$(POD_NAME)
+# The identity follows the volume, not the node.
+- --host-id=$(POD_NAME)
+- --advertise-address=$(POD_NAME).$(PEERS)
+- --join=srv+_peer._tcp.$(PEERS)
+# Every replica votes, up to seven. A standby is never ready, and would block rolling updates.
+- --size=7
+# Only the first pods create the cluster, and only together. Pods that are added later
+# cannot create a second one, even while these are down and missing from DNS.
+# Scaling needs no change here.
+- --bootstrap-hosts={{ join "," $firstPods }}
+- --bootstrap-expect={{ len $firstPods }}
+- --data-dir=/var/lib/holdfast/data
+- --listen-metrics-urls=http://0.0.0.0:2381
+{{- if .Values.tls.enabled }}
+- --cert-file=/tls/server/tls.crt
+- --key-file=/tls/server/tls.key
+- --trusted-ca-file=/tls/server/ca.crt
+- --client-cert-auth=true
+- --peer-cert-file=/tls/peer/tls.crt
+- --peer-key-file=/tls/peer/tls.key
+- --peer-trusted-ca-file=/tls/peer/ca.crt
+- --peer-client-cert-auth=true
+# A wildcard certificate matches a pod only through reverse DNS, which lags a restart.
+- --peer-skip-client-san-verification=true
+{{- end }}
+- --quota-backend-bytes={{ include "holdfast.quotaBytes" . }}
+{{- if .Values.backup.claimName }}
+- --backup-location=/backup/{{ $name }}
+- --backup-period={{ int64 .Values.backup.periodSeconds }}s
+- --backup-retention={{ .Values.backup.retention }}
+{{- end }}
+{{- if .Values.backup.restore }}
+- --initial-restore-from=/backup/{{ $name }}
+{{- end }}
+{{- end -}}
+
+{{- define "holdfast.checkExtraArgs" -}}
+{{- $own := list -}}
+{{- range include "holdfast.args" . | fromYamlArray -}}
+{{- $own = append $own (splitList "=" . | first) -}}
+{{- end -}}
+{{- range .Values.extraArgs -}}
+{{- $flag := splitList "=" . | first -}}
+{{- if has $flag $own -}}
+{{- fail (printf "extraArgs has %s, which the chart sets itself; remove it, and see values.yaml for what can be changed" $flag) -}}
+{{- end -}}
+{{- if eq $flag "--config-file" -}}
+{{- fail "extraArgs has --config-file, with which the server ignores the chart's flags; pass the options as flags" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The volume also holds the WAL, and a second copy of the data during a defragmentation. */}}
+{{- define "holdfast.quotaBytes" -}}
+{{- $size := .Values.storage.expandedSize | default .Values.storage.size -}}
+{{- $units := dict "M" 1e6 "G" 1e9 "T" 1e12 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- $bytes := mulf (regexFind "^[0-9.]+" $size) (get $units (regexFind "[A-Za-z]+$" $size)) | int64 -}}
+{{- if lt $bytes 1000000000 -}}
+{{- fail (printf "a volume of %s leaves no space beside the WAL; set storage.size to 1G or more" $size) -}}
+{{- end -}}
+{{- $quota := int64 .Values.storage.quotaBytes | default (min 8589934592 (div (mul $bytes 2) 5)) -}}
+{{- if gt $quota (div $bytes 2) -}}
+{{- fail (printf "storage.quotaBytes is %d, more than half of the volume's %s, so the disk could fill up first; lower it, or raise storage.size (storage.expandedSize for existing volumes)" $quota $size) -}}
+{{- end -}}
+{{- $quota -}}
+{{- end -}}
