@@ -5,7 +5,7 @@
 import { enableCompileCache } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Verb } from "#server/run";
+import type { Verb } from "#cli";
 import { printAll, STDERR, STDOUT } from "#host/print";
 
 const root = dirname(fileURLToPath(import.meta.resolve("holdfast/package.json")));

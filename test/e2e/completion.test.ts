@@ -8,7 +8,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { Background, holdfastCommand, run, temporaryDirectory } from "../harness/process.ts";
+import { Background, holdfastCommand, ROOT, run, temporaryDirectory } from "../harness/process.ts";
 
 /** Pairs of a typed line and its only completion. */
 const LINES: Readonly<Record<string, readonly (readonly [string, string])[]>> = {
@@ -29,6 +29,12 @@ const LINES: Readonly<Record<string, readonly (readonly [string, string])[]>> = 
     ["etcdutl hashkv snap.db --re", "etcdutl hashkv snap.db --rev "],
   ],
 };
+/** Either script completes all of `holdfast` in bash and zsh, where it replaces the packaged one. */
+const HOLDFAST_LINES = [
+  ["holdfast ag", "holdfast agent "],
+  ["holdfast ctl lease k", "holdfast ctl lease keep-alive "],
+  ["holdfast utl snapshot re", "holdfast utl snapshot restore "],
+] as const;
 /** Timeout for a shell on a busy machine. */
 const SHELL_MS_MAX = 30_000;
 const NONE = temporaryDirectory("completion");
@@ -73,7 +79,12 @@ async function typed(shell: string, script: string, lines: readonly string[]): P
     bash: "bash --norc --noprofile -i",
     zsh: "zsh -f -i",
   };
-  const env = { TERM: "dumb", PS1: "", COLUMNS: "500" };
+  const env = {
+    TERM: "dumb",
+    PS1: "",
+    COLUMNS: "500",
+    PATH: `${join(ROOT, "bin")}:${process.env.PATH}`,
+  };
   const terminal = new Background("script", ["-qec", start[shell] ?? "", "/dev/null"], env);
   try {
     for (const line of BEGIN[shell]?.(script) ?? []) terminal.write(`${line}\n`);
@@ -101,14 +112,15 @@ describe("shell completion", { concurrency: true }, () => {
         const skip = missing(shell, "script");
         if (skip !== undefined) return t.skip(skip);
         const script = await scriptOf(verb, shell);
+        const lines = [...cases, ...HOLDFAST_LINES];
         const found = await typed(
           shell,
           script,
-          cases.map(([line]) => line),
+          lines.map(([line]) => line),
         );
         assert.deepEqual(
           found,
-          cases.map(([, whole]) => whole),
+          lines.map(([, whole]) => whole),
         );
       });
     }

@@ -3,7 +3,7 @@
  * registrations for etcdctl and etcdutl are left out: etcd's own packages may provide those.
  */
 import { join } from "node:path";
-import { VERBS } from "../../src/programs/server/config/command-line.ts";
+import { VERBS } from "#cli";
 import { output, ROOT } from "./command.ts";
 
 const VERB_LIST = [...VERBS].join(" ");
@@ -16,33 +16,16 @@ function scriptOf(verb: string, shell: string): string {
 function functionsOf(shell: string): string {
   return COMPLETED.map((verb) => scriptOf(verb, shell))
     .join("")
-    .replaceAll(/^(#|complete |compdef ).*\n/gm, "")
-    .replaceAll(/\b_etcd(?=[cu]tl)/g, "_holdfast_");
+    .replaceAll(/^(#.*|compdef .*|complete .* etcd[cu]tl)\n/gm, "");
 }
 
 export function bashCompletion(): string {
-  return `${functionsOf("bash")}
-_holdfast() {
-  if [ "$COMP_CWORD" = 1 ]; then
-    COMPREPLY=($(compgen -W "${VERB_LIST}" -- "\${COMP_WORDS[1]}"))
-    return
-  fi
-  case \${COMP_WORDS[1]} in ${COMPLETED.join(" | ")}) "_holdfast_\${COMP_WORDS[1]}" ;; esac
-}
-complete -o bashdefault -o default -F _holdfast holdfast
-`;
+  return functionsOf("bash");
 }
 
-/** The body of an autoloaded function. */
+/** The body of the autoloaded function, which redefines itself. */
 export function zshCompletion(): string {
-  return `#compdef holdfast
-${functionsOf("zsh")}
-if (( CURRENT == 2 )); then compadd ${VERB_LIST}; return; fi
-case \${words[2]} in
-  ${COMPLETED.join(" | ")}) "_holdfast_\${words[2]}" ;;
-  *) _files ;;
-esac
-`;
+  return `#compdef holdfast\n${functionsOf("zsh")}_holdfast\n`;
 }
 
 export function fishCompletion(): string {

@@ -20,7 +20,7 @@ function offered(lines: readonly (readonly string[])[]): string[] {
     (words) => `
 COMP_WORDS=(${words.map((word) => `'${word}'`).join(" ")})
 COMP_CWORD=${words.length - 1}
-_etcdctl
+$(complete -p ${words[0]} | grep -o ' _[a-z_]*')
 echo "\${COMPREPLY[*]}"`,
   );
   const bash = spawnSync("bash", ["--norc"], { input: bashScript + asks.join("\n") });
@@ -37,7 +37,8 @@ test("completion bash: offers commands, subcommands, flags and values (CT-30)", 
     ["etcdctl", "get", "--sort-by", "M"],
     ["etcdctl", "--endpoints", "lease", "get", "--keys"],
     ["holdfast", "ctl", "mem"],
-    ["holdfast", "c"],
+    ["holdfast", "ct"],
+    ["holdfast", "ag"],
     ["etcdctl", "watch", "a", "--", "--pre"],
     ["etcdctl", "get", "a", "--pref"],
   ]);
@@ -50,6 +51,7 @@ test("completion bash: offers commands, subcommands, flags and values (CT-30)", 
     "--keys-only",
     "member",
     "ctl",
+    "agent",
     "",
     "--prefix",
   ]);

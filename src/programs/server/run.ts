@@ -2,8 +2,6 @@
 import { printAll, STDOUT } from "#host/print";
 import { textFor } from "./config/texts.ts";
 
-export type { Verb } from "./config/command-line.ts";
-
 export async function runServer(parts: readonly string[], isAgent: boolean): Promise<void> {
   const text = textFor(parts, isAgent);
   if (text !== undefined) printAll(STDOUT, text);

@@ -1,7 +1,10 @@
 /**
- * Completion scripts for bash and zsh: shared lookup functions, plus a wrapper for each shell. Both
- * complete the program under its own name and as a subcommand of holdfast.
+ * Completion scripts for bash and zsh: shared lookup functions, plus a wrapper for each shell.
+ *
+ * A shell keeps one completion per command, so a verb's script replaces whatever completed
+ * `holdfast` before. Each therefore completes all of it, and loads another verb's functions on demand.
  */
+import { VERBS } from "../verbs.ts";
 import {
   type CompletionTable,
   pathFlags,
@@ -11,23 +14,40 @@ import {
   valueFlags,
 } from "./table.ts";
 
-export function bashCompletion(table: CompletionTable): string {
-  const skipVerb =
-    table.verb === undefined
-      ? ""
-      : `  case \${COMP_WORDS[0]##*/} in
-    holdfast)
-      if [ "$COMP_CWORD" = 1 ]; then COMPREPLY=($(compgen -W ${table.verb} -- "$cur")); return; fi
-      [ "\${COMP_WORDS[1]}" = ${table.verb} ] || return
-      first=2 ;;
-  esac
+const VERB_LIST = [...VERBS].join(" ");
+
+const BASH_HOLDFAST = `_holdfast() {
+  local verb=\${COMP_WORDS[1]}
+  COMPREPLY=()
+  if [ "$COMP_CWORD" = 1 ]; then COMPREPLY=($(compgen -W "${VERB_LIST}" -- "$verb")); return; fi
+  case $verb in ctl | utl) ;; *) return ;; esac
+  declare -F "_holdfast_$verb" >/dev/null ||
+    eval "$("\${COMP_WORDS[0]}" "$verb" completion bash 2>/dev/null | sed '/^complete /d')"
+  if declare -F "_holdfast_$verb" >/dev/null; then "_holdfast_$verb"; fi
+}
+complete -o bashdefault -o default -F _holdfast holdfast
 `;
+
+const ZSH_HOLDFAST = `_holdfast() {
+  local verb=\${words[2]}
+  if (( CURRENT == 2 )); then compadd ${VERB_LIST}; return; fi
+  case $verb in ctl | utl) ;; *) _files; return ;; esac
+  (( $+functions[_holdfast_$verb] )) ||
+    eval "$("\${words[1]}" $verb completion zsh 2>/dev/null | sed '/^compdef /d')"
+  (( $+functions[_holdfast_$verb] )) && _holdfast_$verb
+}
+compdef _holdfast holdfast
+`;
+
+export function bashCompletion(table: CompletionTable): string {
+  const prefix = prefixOf(table);
   return `# bash completion for ${table.name}; load it with: source <(${table.name} completion bash)
 ${functions(table)}
-_${table.name}() {
+${prefix}() {
   local cur=\${COMP_WORDS[COMP_CWORD]} place= flag= word i first=1
+  [ "\${COMP_WORDS[0]##*/}" != holdfast ] || first=2
   COMPREPLY=()
-${skipVerb}  for ((i = first; i < COMP_CWORD; i++)); do
+  for ((i = first; i < COMP_CWORD; i++)); do
     word=\${COMP_WORDS[i]}
     if [ -n "$flag" ]; then
       [ "$word" = = ] || flag=
@@ -35,47 +55,40 @@ ${skipVerb}  for ((i = first; i < COMP_CWORD; i++)); do
     fi
     case $word in
       --) return ;;
-      -*) if _${table.name}_takes "$word"; then flag=$word; fi ;;
-      *) place=$(_${table.name}_step "$place" "$word") ;;
+      -*) if ${prefix}_takes "$word"; then flag=$word; fi ;;
+      *) place=$(${prefix}_step "$place" "$word") ;;
     esac
   done
   [ "$cur" != = ] || cur=
   if [ -n "$flag" ]; then
-    if _${table.name}_is_file "$flag"; then COMPREPLY=($(compgen -f -- "$cur")); return; fi
-    COMPREPLY=($(compgen -W "$(_${table.name}_values "$place" "$flag")" -- "$cur"))
+    if ${prefix}_is_file "$flag"; then COMPREPLY=($(compgen -f -- "$cur")); return; fi
+    COMPREPLY=($(compgen -W "$(${prefix}_values "$place" "$flag")" -- "$cur"))
   elif [[ $cur == -* ]]; then
-    COMPREPLY=($(compgen -W "$(_${table.name}_flags "$place")" -- "$cur"))
+    COMPREPLY=($(compgen -W "$(${prefix}_flags "$place")" -- "$cur"))
   else
-    COMPREPLY=($(compgen -W "$(_${table.name}_parts "$place")" -- "$cur"))
+    COMPREPLY=($(compgen -W "$(${prefix}_parts "$place")" -- "$cur"))
   fi
 }
-complete -o bashdefault${table.takesPaths ? " -o default" : ""} -F _${table.name} ${commandNames(table)}
-`;
+complete -o bashdefault${table.takesPaths ? " -o default" : ""} -F ${prefix} ${table.name}
+${table.verb === undefined ? "" : BASH_HOLDFAST}`;
 }
 
 export function zshCompletion(table: CompletionTable): string {
-  const skipVerb =
-    table.verb === undefined
-      ? ""
-      : `  if [[ \${words[1]:t} == holdfast ]]; then
-    if (( CURRENT == 2 )); then compadd ${table.verb}; return; fi
-    [[ \${words[2]} == ${table.verb} ]] || return 1
-    first=3
-  fi
-`;
+  const prefix = prefixOf(table);
   return `#compdef ${commandNames(table)}
 # zsh completion for ${table.name}; load it with: source <(${table.name} completion zsh)
 ${functions(table)}
-_${table.name}() {
+${prefix}() {
   local cur=\${words[CURRENT]} place= flag= word i first=2
-${skipVerb}  for (( i = first; i < CURRENT; i++ )); do
+  [[ \${words[1]:t} != holdfast ]] || first=3
+  for (( i = first; i < CURRENT; i++ )); do
     word=\${words[i]}
     if [[ -n $flag ]]; then flag=; continue; fi
     case $word in
       --) _files; return ;;
       -*=*) ;;
-      -*) if _${table.name}_takes "$word"; then flag=$word; fi ;;
-      *) place=$(_${table.name}_step "$place" "$word") ;;
+      -*) if ${prefix}_takes "$word"; then flag=$word; fi ;;
+      *) place=$(${prefix}_step "$place" "$word") ;;
     esac
   done
   if [[ -z $flag && $cur == --*=* ]]; then
@@ -83,16 +96,20 @@ ${skipVerb}  for (( i = first; i < CURRENT; i++ )); do
     compset -P '*='
   fi
   if [[ -n $flag ]]; then
-    if _${table.name}_is_file "$flag"; then _files; return; fi
-    compadd -- $(_${table.name}_values "$place" "$flag")
+    if ${prefix}_is_file "$flag"; then _files; return; fi
+    compadd -- $(${prefix}_values "$place" "$flag")
   elif [[ $cur == -* ]]; then
-    compadd -- $(_${table.name}_flags "$place")
+    compadd -- $(${prefix}_flags "$place")
   else
-    compadd -- $(_${table.name}_parts "$place")${table.takesPaths ? " || _files" : ""}
+    compadd -- $(${prefix}_parts "$place")${table.takesPaths ? " || _files" : ""}
   fi
 }
-compdef _${table.name} ${commandNames(table)}
-`;
+compdef ${prefix} ${table.name}
+${table.verb === undefined ? "" : ZSH_HOLDFAST}`;
+}
+
+function prefixOf({ name, verb }: CompletionTable): string {
+  return verb === undefined ? `_${name}` : `_holdfast_${verb}`;
 }
 
 function commandNames({ name, verb }: CompletionTable): string {
@@ -101,6 +118,7 @@ function commandNames({ name, verb }: CompletionTable): string {
 
 /** Functions that both shells understand. No variable may be called path: it is zsh's own PATH. */
 function functions(table: CompletionTable): string {
+  const prefix = prefixOf(table);
   const parts = [...partsOf(table)].map(([path, words]) => row(`"${path}"`, [...words]));
   const flags = table.commands.map(({ entry, flags: own }) =>
     row(`"${entry.name}"`, spellings(own)),
@@ -109,36 +127,36 @@ function functions(table: CompletionTable): string {
     row(name === "" ? `*" ${flag}"` : `"${name} ${flag}"`, known),
   );
   return `
-_${table.name}_parts() {
+${prefix}_parts() {
   case $1 in
 ${parts.join("\n")}
   esac
 }
-_${table.name}_flags() {
+${prefix}_flags() {
   case $1 in
 ${flags.join("\n")}
   esac
   echo "${spellings(table.globals).join(" ")}"
 }
-_${table.name}_values() {
+${prefix}_values() {
   case "$1 $2" in
 ${values.join("\n")}
   esac
 }
-_${table.name}_takes() {
+${prefix}_takes() {
   case $1 in
     ${valueFlags(table).join(" | ")}) return 0 ;;
   esac
   return 1
 }
-_${table.name}_is_file() {
+${prefix}_is_file() {
   case $1 in
     ${pathFlags(table).join(" | ") || "''"}) return 0 ;;
   esac
   return 1
 }
-_${table.name}_step() {
-  case " $(_${table.name}_parts "$1" | tr '\\n' ' ') " in
+${prefix}_step() {
+  case " $(${prefix}_parts "$1" | tr '\\n' ' ') " in
     *" $2 "*) if [ -n "$1" ]; then echo "$1 $2"; else echo "$2"; fi ;;
     *) echo "$1" ;;
   esac

@@ -1,5 +1,5 @@
 /** The command line and the environment, read as Go's flag package and etcd do. */
-import { FlagError, scanGoFlags } from "#cli";
+import { FlagError, scanGoFlags, VERBS } from "#cli";
 import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag, FLAGS, isRemoved } from "./flag-table.ts";
 import { readBool, readDurationMs, readInteger } from "./flag-value.ts";
@@ -9,21 +9,6 @@ import { minorVersionOf } from "./versions.ts";
 export type Settings = Map<string, string>;
 
 const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
-
-/** Subcommands of `holdfast`. One is only recognized as the first argument. */
-const VERB_NAMES = [
-  "agent",
-  "console",
-  "ctl",
-  "dev",
-  "disaster",
-  "guard",
-  "health",
-  "subnet",
-  "utl",
-] as const;
-export type Verb = (typeof VERB_NAMES)[number];
-export const VERBS: ReadonlySet<string> = new Set(VERB_NAMES);
 
 /** Subcommand names reserved for future versions. */
 const LATER_VERBS: ReadonlySet<string> = new Set(["restore"]);
