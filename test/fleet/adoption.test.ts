@@ -71,3 +71,21 @@ test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(
 test("fleet: upgrades and adopts a cluster of the released version", { skip: skipRelease() }, (t) =>
   adopt(t, checkOutRelease("0.1.0")),
 );
+
+test("fleet: agents start on the data of separate clusters → each warns, and health fails", async (t) => {
+  const fleet = await Fleet.create(t, 2, []);
+  const { program, args } = holdfastCommand();
+  await Promise.all(
+    fleet.hosts.map(async (host) => {
+      await ready(host.start({ command: [program, ...args, ...fleet.flags] }));
+      await host.server?.stop();
+      await ready(host.start());
+      await host.server?.says(
+        /h\d \(\S+\) belongs to another cluster.*move its data directory aside/,
+      );
+    }),
+  );
+  const { code, stdout } = await ctl([fleet.endpoints, "health"]);
+  assert.match(stdout, /the endpoints belong to 2 different clusters/);
+  assert.equal(code, 5);
+});

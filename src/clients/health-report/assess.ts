@@ -72,7 +72,8 @@ function verdictOf(poll: ClusterPoll, minor: number): Pick<Assessment, "verdict"
   const verdicts = poll.members.map(({ health }) => health.verdict);
   const { line, isHealthy } = clusterVerdict(verdicts, minor);
   // Each side of a conflict passes /health as long as it has a leader.
-  if (isHealthy && poll.members.some(hasConflict)) return { verdict: "degraded", isHealthy: false };
+  const isSplit = poll.members.some(hasConflict) || (poll.differentClusters?.length ?? 0) > 0;
+  if (isHealthy && isSplit) return { verdict: "degraded", isHealthy: false };
   return { verdict: line.trimEnd().replace("cluster is ", ""), isHealthy };
 }
 

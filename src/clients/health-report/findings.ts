@@ -40,7 +40,15 @@ export function clusterFindings(poll: ClusterPoll, voting: Voting): Finding[] {
   // The members' own advice is more exact than "start them, or recover from a disaster".
   const isExplained =
     longest.length > 0 || reported.some(({ state }) => state.endsWith("-no-quorum"));
-  return [...longest, ...(isExplained ? [] : quorumFindings(voting)), ...ownerlessAlarms(poll)];
+  const { differentClusters: clusters = [] } = poll;
+  const isSplit =
+    clusters.length > 0 && !longest.some(({ state }) => state === "incarnation-conflict");
+  return [
+    ...longest,
+    ...(isSplit ? [diagnose("different-clusters", { name: "", clusters })] : []),
+    ...(isExplained ? [] : quorumFindings(voting)),
+    ...ownerlessAlarms(poll),
+  ];
 }
 
 function quorumFindings({ failureTolerance, voters, hasMissing, hasLeader }: Voting): Finding[] {

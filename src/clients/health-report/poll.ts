@@ -11,6 +11,7 @@ import {
   type StatusResponse,
 } from "#client";
 import { findingText } from "#runbook";
+import { clusterAt, differentClusters } from "./endpoint-clusters.ts";
 import { checkMember, healthByStatus, type MemberHealth } from "./member-check.ts";
 import { MetricsPage } from "./metrics-page.ts";
 import { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
@@ -38,6 +39,8 @@ export interface ClusterPoll {
   readonly members: readonly MemberPoll[];
   /** The alarms of all members, from the first member that responded. */
   readonly alarms: readonly MemberAlarm[];
+  /** If the endpoints belong to several clusters, a description of each. `members` are of one. */
+  readonly differentClusters?: readonly string[];
 }
 
 class CredentialsNeeded extends Error {
@@ -70,6 +73,7 @@ export async function pollCluster(
   endpoints: readonly string[] = [],
 ): Promise<ClusterPoll> {
   const { clusterId, members } = await listMembers(reader, endpoints);
+  const clusters = endpoints.length > 1 ? endpoints.map((url) => clusterAt(reader, url)) : [];
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
   const alarms = Promise.any(urls.map((url) => reader.alarms(url))).catch(() => []);
   const first = await Promise.all(members.map((member) => pollMember(reader, member, clusterId)));
@@ -83,7 +87,11 @@ export async function pollCluster(
     if (member.clientUrls.length > 0 || known === undefined) return poll;
     return await pollMember(reader, { ...member, ...known }, clusterId);
   });
-  return { members: await Promise.all(polls), alarms: await alarms };
+  return {
+    members: await Promise.all(polls),
+    alarms: await alarms,
+    differentClusters: differentClusters(await Promise.all(clusters)),
+  };
 }
 
 async function listMembers(

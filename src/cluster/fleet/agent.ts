@@ -5,10 +5,10 @@
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
 import type { Timer } from "#io";
-import { DuplicateLog } from "./duplicate-ids.ts";
 import { decideHost, type HostDecision } from "./host/decide.ts";
 import { Neighbors } from "./host/neighbors.ts";
 import { type HostState, HostStorage } from "./host/storage.ts";
+import { HostWarnings } from "./host-warnings.ts";
 import { LocalMember, parseId } from "./local-member.ts";
 import { Manager } from "./manager.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
@@ -39,7 +39,7 @@ export class Agent {
   readonly #storage: HostStorage;
   readonly #neighbors: Neighbors;
   readonly #observer: Observer;
-  readonly #duplicates: DuplicateLog;
+  readonly #warnings: HostWarnings;
   #ticket: string;
   #state: HostState = { peerUrls: [] };
   /** True until the directory has been read, so that nobody takes this host for an empty one. */
@@ -61,7 +61,7 @@ export class Agent {
     this.#ticket = this.#random();
     this.#storage = new HostStorage(disk, settings.dataDirectory, settings.walDirectory);
     const validMs = REPORT_TIMEOUTS * settings.electionTimeoutMs;
-    this.#duplicates = new DuplicateLog(logger, validMs);
+    this.#warnings = new HostWarnings(logger, validMs);
     this.#neighbors = new Neighbors({
       boot: this.#boot,
       peerUrls: settings.peerUrls,
@@ -213,7 +213,7 @@ export class Agent {
     void this.#poll();
     const input = this.#observerInput();
     this.#observer.tick(input);
-    this.#duplicates.update(input.hosts, this.#options.clock.monotonicMs());
+    this.#warnings.update(input.hosts, this.#options.clock.monotonicMs());
     this.#running?.local.followAddresses(this.#neighbors.reports());
     this.#running?.manager.tick();
     if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);

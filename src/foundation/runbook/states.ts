@@ -249,6 +249,13 @@ const CLUSTER_STATES = {
       "stop the process that does not belong there; if it should be this member, correct its " +
         "--initial-cluster-token and --initial-cluster, and move its data directory aside",
     ),
+  "different-clusters": ({ clusters }: Facts<{ clusters: readonly string[] }>) =>
+    error(
+      `the endpoints belong to ${clusters.length} different clusters: ${clusters.join("; ")}`,
+      "what a client writes through one endpoint is missing at another",
+      "correct the endpoints; if they should be one cluster, choose the one to keep, stop the " +
+        "other hosts, move their data directories aside and let them join it",
+    ),
   isolated: (_: Facts) =>
     error(
       "it has no leader",

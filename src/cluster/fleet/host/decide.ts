@@ -52,7 +52,7 @@ export function decideHost(
 }
 
 /** Only `holdfast disaster` names a predecessor. A restore or a second bootstrap does not. */
-function succeeds({ member }: HostReport, cluster: ClusterRef | undefined): boolean {
+export function succeeds({ member }: HostReport, cluster: ClusterRef | undefined): boolean {
   return member?.record?.predecessors.some((lost) => isSameCluster(lost, cluster)) === true;
 }
 

@@ -464,3 +464,34 @@ test("health: a leaderless member of another cluster at a member's address → r
   const explained = await withDetails({ clusterId: "bad", findings: [finding] });
   assert.match(explained.problems[1] ?? "", /--join-incarnation=1/);
 });
+
+test("health: endpoints of different clusters → not healthy, and each cluster is named", async () => {
+  const check = async (others: readonly Fake[], incarnations: Record<string, string>) => {
+    const all = [...PLAIN, ...others];
+    const reachable = clusterReaderOf(all);
+    const get = async (url: string): Promise<string> => {
+      const page = await reachable.get(url);
+      const incarnation = incarnations[new URL(url).hostname];
+      return url.endsWith("/version") ? JSON.stringify({ incarnation }) : page;
+    };
+    const reader = { ...reachable, get, list: clusterReaderOf(PLAIN).list };
+    const poll = await pollCluster(
+      reader,
+      all.map(({ name }) => `http://${name}:2379`),
+    );
+    const assessment = assess(poll, 7);
+    return [assessment.isHealthy, ...listedProblems(assessment)];
+  };
+  const twin = { id: 1n, name: "d" };
+  assert.deepEqual(await check([twin], { b: "aa", c: "aa", d: "bb" }), [
+    false,
+    "the endpoints belong to 2 different clusters: " +
+      "http://a:2379, http://b:2379, http://c:2379 (cluster 9, incarnation aa); " +
+      "http://d:2379 (cluster 9, incarnation bb)",
+  ]);
+  const [isHealthy, problem] = await check([{ ...twin, clusterId: 7n }], {});
+  assert.equal(isHealthy, false);
+  assert.match(String(problem), /\(cluster 9\); http:..d:2379 \(cluster 7\)$/);
+  // A proxy or an etcd member tells no incarnation, and a former member may be down.
+  assert.deepEqual(await check([twin, { id: 5n, name: "e", state: "down" }], { a: "aa" }), [true]);
+});

@@ -1,0 +1,57 @@
+/**
+ * Finds out which cluster each endpoint belongs to. Clusters that were started with the same flags
+ * have the same cluster ID and member IDs, and differ only in their incarnation.
+ */
+import type { StatusResponse } from "#client";
+
+/** Either part is undefined if the endpoint does not tell. etcd has no incarnation. */
+export interface EndpointCluster {
+  readonly endpoint: string;
+  readonly clusterId: bigint | undefined;
+  readonly incarnation: string | undefined;
+}
+
+interface Source {
+  get(url: string): Promise<string>;
+  status(endpoint: string): Promise<StatusResponse>;
+}
+
+export async function clusterAt(source: Source, endpoint: string): Promise<EndpointCluster> {
+  const [status, version] = await Promise.all([
+    source.status(endpoint).catch(() => undefined),
+    source.get(`${endpoint}/version`).catch(() => ""),
+  ]);
+  const incarnation = /"incarnation":"([0-9a-f]+)"/.exec(version)?.[1];
+  return { endpoint, clusterId: status?.header.clusterId, incarnation };
+}
+
+/** Describes each cluster that is known to differ from another. Empty if there is only one. */
+export function differentClusters(all: readonly EndpointCluster[]): string[] {
+  const differ = <T>(a: T | undefined, b: T | undefined): boolean =>
+    a !== undefined && b !== undefined && a !== b;
+  const clusters: EndpointCluster[][] = [];
+  const known = all.filter(
+    ({ clusterId, incarnation }) => (clusterId ?? incarnation) !== undefined,
+  );
+  for (const one of known) {
+    const same = clusters.find((cluster) =>
+      cluster.every(
+        (other) =>
+          !differ(one.clusterId, other.clusterId) && !differ(one.incarnation, other.incarnation),
+      ),
+    );
+    if (same === undefined) clusters.push([one]);
+    else same.push(one);
+  }
+  return clusters.length > 1 ? clusters.map(clusterText) : [];
+}
+
+function clusterText(cluster: readonly EndpointCluster[]): string {
+  const id = cluster.find((one) => one.clusterId !== undefined)?.clusterId;
+  const incarnation = cluster.find((one) => one.incarnation !== undefined)?.incarnation;
+  const identity = [
+    ...(id === undefined ? [] : [`cluster ${id.toString(16)}`]),
+    ...(incarnation === undefined ? [] : [`incarnation ${incarnation}`]),
+  ];
+  return `${cluster.map(({ endpoint }) => endpoint).join(", ")} (${identity.join(", ")})`;
+}

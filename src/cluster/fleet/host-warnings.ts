@@ -1,0 +1,53 @@
+/** Logs the problems among a fleet's hosts that only an operator can resolve. */
+import type { Logger } from "#io";
+import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
+import { succeeds } from "./host/decide.ts";
+import type { ObserverInput } from "./observer.ts";
+import { type ClusterRef, isSameCluster } from "./record.ts";
+import type { HostReport } from "./report.ts";
+
+/** Logs each problem once, and again if it comes back. */
+export class HostWarnings {
+  readonly #logger: Logger;
+  /** A host that has moved is reported at both addresses for up to this long. */
+  readonly #delayMs: number;
+  #problems = new Map<string, { readonly sinceMs: number; isLogged: boolean }>();
+
+  constructor(logger: Logger, delayMs: number) {
+    this.#logger = logger;
+    this.#delayMs = delayMs;
+  }
+
+  update(hosts: ObserverInput["hosts"], nowMs: number): void {
+    const before = this.#problems;
+    this.#problems = new Map();
+    for (const text of [...duplicatesAmong(hosts).map(duplicateText), ...foreignTexts(hosts)]) {
+      const problem = before.get(text) ?? { sinceMs: nowMs, isLogged: false };
+      this.#problems.set(text, problem);
+      if (problem.isLogged || nowMs - problem.sinceMs <= this.#delayMs) continue;
+      problem.isLogged = true;
+      this.#logger.warn(text);
+    }
+  }
+}
+
+/** One for each host of another cluster. After `holdfast disaster`, hosts change over by themselves. */
+function foreignTexts(hosts: ObserverInput["hosts"]): string[] {
+  const [{ cluster: own }] = hosts;
+  if (own === undefined) return [];
+  const isReplaced = (old: ClusterRef, by: ClusterRef): boolean =>
+    hosts.some((host) => isSameCluster(host.cluster, by) && succeeds(host, old));
+  return hosts.flatMap(({ name, peerUrls, cluster }: HostReport) => {
+    if (cluster === undefined || isSameCluster(cluster, own)) return [];
+    if (isReplaced(cluster, own) || isReplaced(own, cluster)) return [];
+    return (
+      `${name} (${peerUrls[0]}) belongs to another cluster: ${clusterText(cluster)}, while this ` +
+      `host belongs to ${clusterText(own)}. They share no data. Choose the cluster to keep; on ` +
+      "each host of the other, stop the agent, move its data directory aside and start it again"
+    );
+  });
+}
+
+function clusterText({ id, incarnation }: ClusterRef): string {
+  return incarnation === undefined ? id : `${id} (incarnation ${incarnation})`;
+}
