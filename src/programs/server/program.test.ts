@@ -150,6 +150,17 @@ test("program: mistakes on the command line → exit 2 with usage; bad values �
   assert.match(absent.output, /^holdfast: --proxy is not supported.*\n$/);
 });
 
+test("program: the unit's environment → an invalid option exits with 2, a transient error with 1", async (t) => {
+  const unit = new URL("../../../deploy/systemd/holdfast.service", import.meta.url);
+  const [, name = "", value = ""] =
+    /^Environment=(\w+)=(.*)$/m.exec(readFileSync(unit, "utf8")) ?? [];
+  const exit = (env: Record<string, string>) => new Program(t, [], { env }).exit();
+  const invalid = { ETCD_QUOTA_BACKEND_BYTES: "8GB" };
+  const unmounted = { ETCD_CONFIG_FILE: join(temporary(t), "absent.yaml") };
+  const environments = [invalid, { ...invalid, [name]: value }, { ...unmounted, [name]: value }];
+  assert.deepEqual(await Promise.all(environments.map(exit)), [1, 2, 1]);
+});
+
 test("program: logs the readiness lines that tools wait for, and exits 0 on SIGTERM (FR-13)", async (t) => {
   const directory = temporary(t);
   for (const compat of ["3.4", "3.7"]) {

@@ -9,7 +9,7 @@ import { errorText, userText } from "#base";
 import { failureOf, type HostLogger, openLog, systemTimers } from "#host";
 import type { Logger } from "#io";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
-import { ConfigError } from "./config/config-error.ts";
+import { ConfigError, TransientConfigError } from "./config/config-error.ts";
 import type { ServerConfig } from "./config/config.ts";
 import { endProcess } from "./process/end-process.ts";
 import { applyFileRules } from "./config/file-rules.ts";
@@ -68,7 +68,7 @@ async function allSettings(
   try {
     text = userText(readFileSync(path), "it", { replacesInvalid: true });
   } catch (error) {
-    throw new ConfigError(`--config-file ${path} cannot be read: ${failureOf(error)}`);
+    throw new TransientConfigError(`--config-file ${path} cannot be read: ${failureOf(error)}`);
   }
   const { readConfigFile } = await import("./config/config-file.ts");
   const given = readConfigFile(path, text, warn);
@@ -244,7 +244,10 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
     if (!(error instanceof FlagError) && !(error instanceof ConfigError)) throw error;
     const usage = error instanceof FlagError ? `\n${USAGE}` : "";
     print(STDERR, `holdfast: ${error.message}\n${usage}`);
-    process.exit(error instanceof FlagError ? 2 : 1);
+    // Without the variable, the codes are etcd's. With it, 2 means that a restart cannot help.
+    const isStrict = process.env["HOLDFAST_STRICT_EXIT_CODE"] === "1";
+    const isFinal = isStrict && !(error instanceof TransientConfigError);
+    process.exit(error instanceof FlagError || isFinal ? 2 : 1);
   }
   const { config, warnings } = planned;
   let logger: HostLogger;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TransientConfigError } from "../config/config-error.ts";
 import { isLoopback, parseJoinEntry } from "./join-addresses.ts";
 import { addressToward, type Network, nextAddress } from "./own-address.ts";
 
@@ -31,6 +32,9 @@ test("addressToward: returns a loopback address only if every --join address is 
     await assert.rejects(addressToward(join(list), up), /\(no late\).*--advertise-address/);
   }
   await assert.rejects(addressToward(join("self,other"), hostAt(undefined)), /no route to 192/);
+  // Under systemd, only a transient error is retried.
+  await assert.rejects(addressToward(join("other"), hostAt(undefined)), TransientConfigError);
+  await assert.rejects(addressToward([], up), (error) => !(error instanceof TransientConfigError));
 });
 
 test("nextAddress: moves off an address that is gone, and never to loopback", async () => {

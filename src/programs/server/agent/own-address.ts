@@ -3,7 +3,7 @@ import { createSocket } from "node:dgram";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { errorText } from "#base";
-import { ConfigError } from "../config/config-error.ts";
+import { ConfigError, TransientConfigError } from "../config/config-error.ts";
 import { type Dns, isLoopback, type JoinEntry, SYSTEM_DNS } from "./join-addresses.ts";
 
 export interface Network {
@@ -61,7 +61,8 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
       ? "--join is not set;"
       : `no entry of --join resolves to another host and has a route${details}; ` +
         "start again when the network and DNS are up, or";
-  throw new ConfigError(`cannot tell this host's address, because ${why} set --advertise-address`);
+  const message = `cannot tell this host's address, because ${why} set --advertise-address`;
+  throw join.length === 0 ? new ConfigError(message) : new TransientConfigError(message);
 }
 
 /**

@@ -5,3 +5,6 @@ export class ConfigError extends Error {
     this.name = "ConfigError";
   }
 }
+
+/** An option depends on something that may be there at the next start, such as DNS or a mount. */
+export class TransientConfigError extends ConfigError {}
