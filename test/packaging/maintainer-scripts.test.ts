@@ -62,7 +62,7 @@ describe("Debian maintainer scripts", { skip }, () => {
     assert.notEqual(await property("MainPID", "holdfast"), pid);
   });
 
-  test("prerm: called twice, with a masked unit → nothing runs, and the alias is gone", async () => {
+  test("prerm: called twice, with a masked unit → nothing runs, and its links are gone", async () => {
     await host.sh("systemctl enable holdfast; systemctl mask holdfast");
     await script("prerm remove");
     await script("prerm remove");

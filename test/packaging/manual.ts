@@ -5,14 +5,12 @@ import { join } from "node:path";
 import { parsePage } from "../harness/pages.ts";
 import { ROOT, run, temporaryDirectory } from "../harness/process.ts";
 
-const PAGE = "docs/operating/install.md";
-
 /** The code blocks between a heading and the next one. */
-export function commandsOf(heading: string): string[] {
-  const sections = readFileSync(join(ROOT, PAGE), "utf8").split(/^#{2,} /m);
+export function commandsOf(heading: string, page = "docs/operating/install.md"): string[] {
+  const sections = readFileSync(join(ROOT, page), "utf8").split(/^#{2,} /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
-  const { blocks } = parsePage(PAGE, section);
-  assert.ok(blocks.length > 0, `${PAGE} has no commands under "${heading}"`);
+  const { blocks } = parsePage(page, section);
+  assert.ok(blocks.length > 0, `${page} has no commands under "${heading}"`);
   return blocks.map(({ code }) => code);
 }
 

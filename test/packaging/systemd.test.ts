@@ -3,7 +3,7 @@
  * Two install the Debian package and one the archive. Each test builds on those before it.
  */
 import assert from "node:assert/strict";
-import { cpSync, readdirSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { ROOT, temporaryDirectory } from "../harness/process.ts";
@@ -43,10 +43,24 @@ async function assertServes(host: Machine): Promise<void> {
 test("install.md: this test covers every shipped systemd unit", () => {
   const units = readdirSync(join(ROOT, "deploy/systemd")).filter((name) => !name.endsWith(".env"));
   assert.deepEqual(units.sort(), [
+    "holdfast-etcd-alias",
     "holdfast-guard@.service",
     "holdfast-subnet.service",
     "holdfast.service",
   ]);
+});
+
+test("install.md: its commands name this version's files, so older ones may lie beside them", () => {
+  const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  for (const section of ["Debian package", "Archive", "npm package"]) {
+    const [commands = ""] = commandsOf(section);
+    assert.equal(/holdfast[-_]([\d.]*\d)/.exec(commands)?.[1], version, section);
+    assert.doesNotMatch(commands, /\*/, section);
+  }
+});
+
+test("install.md: the trial member does not use the unit's data directory", () => {
+  assert.doesNotMatch(commandsOf("Start a member").join(""), /\/var\/lib\/holdfast/);
 });
 
 describe("install.md under systemd", { skip }, () => {
@@ -146,11 +160,15 @@ describe("install.md under systemd", { skip }, () => {
   });
 
   step(
-    "holdfast.service: stopped as etcd.service → a clean exit; an invalid flag → stays down",
+    "holdfast.service: stopped as etcd.service → a clean exit; an invalid variable or flag → stays down",
     async () => {
       const host = hosts[1];
       await host.sh("systemctl stop etcd");
       assert.equal(await property(host, "Result"), "success");
+      await host.sh("echo ETCD_QUOTA_BACKEND_BYTES=8GB >>/etc/holdfast/holdfast.env");
+      assert.notEqual((await host.attempt("systemctl start holdfast")).code, 0);
+      assert.equal(await property(host, "ActiveState"), "failed");
+      await host.sh("sed -i '$d' /etc/holdfast/holdfast.env");
       await host.sh(`mkdir -p /run/systemd/system/holdfast.service.d; cd "$_"
       printf '[Service]\\nExecStart=\\nExecStart=/opt/holdfast/bin/holdfast agent --typo\\n' >typo.conf
       systemctl daemon-reload`);

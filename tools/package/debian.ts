@@ -17,6 +17,7 @@ import type { Architecture } from "./tree.ts";
 
 const TEMPLATES = join(import.meta.dirname, "debian");
 const DEBIAN_ARCHITECTURE = { x64: "amd64", arm64: "arm64" } as const;
+const GENERATOR = "holdfast-etcd-alias";
 const CONFIGURATION = ["holdfast.env", "holdfast-subnet.env"];
 
 export interface DebianOptions {
@@ -56,6 +57,8 @@ function layOut(tree: string, root: string): void {
   for (const path of globSync(join(systemd, "*.service"))) {
     write(join(root, "usr/lib/systemd/system", basename(path)), readFileSync(path));
   }
+  const generator = readFileSync(join(systemd, GENERATOR));
+  write(join(root, "usr/lib/systemd/system-generators", GENERATOR), generator, 0o755);
   for (const name of CONFIGURATION) {
     write(join(root, "etc/holdfast", name), readFileSync(join(systemd, name)), 0o640);
   }
