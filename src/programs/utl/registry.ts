@@ -75,6 +75,7 @@ export function runUtl(words: readonly string[], io: CliOutput): Promise<number>
   return runProgram(
     {
       name: "etcdutl",
+      verb: "utl",
       summary: "administration tool for snapshots, backups and the data of stopped members",
       commands: COMMANDS.map(explainingFileErrors),
       globalFlags: [
