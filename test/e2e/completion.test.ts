@@ -29,7 +29,7 @@ const LINES: Readonly<Record<string, readonly (readonly [string, string])[]>> = 
     ["etcdutl hashkv snap.db --re", "etcdutl hashkv snap.db --rev "],
   ],
 };
-/** Either script completes all of `holdfast` in bash and zsh, where it replaces the packaged one. */
+/** In bash and zsh either script replaces the packaged one, so it completes all of `holdfast`. */
 const HOLDFAST_LINES = [
   ["holdfast ag", "holdfast agent "],
   ["holdfast ctl lease k", "holdfast ctl lease keep-alive "],

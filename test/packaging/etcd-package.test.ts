@@ -1,4 +1,4 @@
-/** migration.md, followed literally on a host with Debian's etcd-server. The tests build on each other. */
+/** migration.md, followed literally beside Debian's etcd-server. The tests build on each other. */
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";

@@ -2,7 +2,7 @@
  * Completion scripts for bash and zsh: shared lookup functions, plus a wrapper for each shell.
  *
  * A shell keeps one completion per command, so a verb's script replaces whatever completed
- * `holdfast` before. Each therefore completes all of it, and loads another verb's functions on demand.
+ * `holdfast` before. Each therefore completes all of it, and loads other verbs on demand.
  */
 import { VERBS } from "../verbs.ts";
 import {
