@@ -1,6 +1,6 @@
 /** Reads the password for `user add` and `user passwd`. It is never silently cut or empty. */
 import { userText } from "#base";
-import { badArgs, CliError, type CliIo } from "#cli";
+import { badArgs, type CliError, type CliIo } from "#cli";
 
 /** Prompts twice on the terminal if `isAsked`, otherwise reads stdin. Throws CliError. */
 export async function askNewPassword(io: CliIo, name: string, isAsked: boolean): Promise<string> {

@@ -1,6 +1,6 @@
 /** `alarm list` and `alarm disarm` (CT-13). */
 import type { Command } from "../command.ts";
-import { badArgs, CliError } from "#cli";
+import { badArgs, type CliError } from "#cli";
 import { printAlarms } from "../print/maintenance.ts";
 
 export const alarmList: Command = {
