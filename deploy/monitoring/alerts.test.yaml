@@ -330,7 +330,7 @@ tests:
     interval: 1m
     input_series:
       - { series: 'holdfast_repair_events_total{job="a", instance="h1", kind="damage"}', values: _x10 1x89 2x20 }
-      - { series: 'holdfast_repair_events_total{job="a", instance="h2", kind="room"}', values: _x10 1x110 }
+      - { series: 'holdfast_repair_events_total{job="a", instance="h2", kind="space recovered"}', values: _x10 1x110 }
     promql_expr_test:
       - expr: *firing
         eval_time: 11m

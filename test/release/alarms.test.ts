@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openAlarms } from "#alarm";
-import { MemoryBackend } from "#fakes";
+import { MemoryBackend } from "#fakes/memory-backend";
 import { DigestingBackend } from "#integrity";
 import {
   AlarmAction,

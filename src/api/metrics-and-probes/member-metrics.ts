@@ -3,14 +3,8 @@ import { type ErrorId, errors } from "#errors";
 import type { Member, MemberMetrics } from "#member";
 import { alarmName } from "#wire";
 import type { CheckCounts } from "./checks.ts";
-import {
-  counter,
-  gauge,
-  histogramOf,
-  type MetricSource,
-  type Sample,
-  withAlias,
-} from "#prometheus";
+import { counter, gauge, histogramOf, type MetricSource, type Sample } from "#prometheus";
+import { eventKindName } from "#runbook";
 
 export interface MemberMetricsOptions {
   readonly member: Member;
@@ -154,6 +148,20 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
 
 /** Integrity and repair metrics, which etcd does not have (docs/design/integrity.md). */
 function integrityMetrics(member: Member, metrics: MemberMetrics): MetricSource[] {
+  const events = (
+    name: string,
+    help: string,
+    kindName: (kind: string) => string,
+  ): MetricSource => ({
+    name,
+    help,
+    type: "counter",
+    samples: () =>
+      [...(metrics.repair?.events ?? [])].map(([kind, value]) => ({
+        labels: { kind: kindName(kind) },
+        value,
+      })),
+  });
   return [
     gauge("holdfast_quarantined", "1 while this member is quarantined.", () =>
       member.isQuarantined ? 1 : 0,
@@ -178,16 +186,12 @@ function integrityMetrics(member: Member, metrics: MemberMetrics): MetricSource[
       "Completed scrubber passes over store and WAL.",
       () => metrics.repair?.verifyPasses ?? 0,
     ),
-    ...withAlias("holdfast_care_events_total", {
-      name: "holdfast_repair_events_total",
-      help: "Integrity and repair events, by kind.",
-      type: "counter",
-      samples: () =>
-        [...(metrics.repair?.events ?? [])].map(([kind, value]) => ({
-          labels: { kind },
-          value,
-        })),
-    }),
+    events("holdfast_repair_events_total", "Integrity and repair events, by kind.", eventKindName),
+    events(
+      "holdfast_care_events_total",
+      "Alias of holdfast_repair_events_total, with the kinds as they are stored.",
+      (kind) => kind,
+    ),
   ];
 }
 

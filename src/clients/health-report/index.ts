@@ -1,4 +1,5 @@
 /** Assesses a cluster through its client URLs: what `holdfast health` prints, for any program. */
+export { eventKindName } from "#runbook";
 export { type Assessment, assess } from "./assess.ts";
 export { bytesText, type MemberRow, secondsText } from "./member-row.ts";
 export {

@@ -1,5 +1,5 @@
 /** Collects events: those that members and agents record, and changes between two observations. */
-import type { MemberRow, RepairEventRow } from "#health-report";
+import { eventKindName, type MemberRow, type RepairEventRow } from "#health-report";
 import type { FleetView, TimelineEvent } from "./api.ts";
 import type { Observation } from "./cluster-view.ts";
 
@@ -21,7 +21,12 @@ export class Timeline {
   addRepairs(events: readonly RepairEventRow[]): void {
     for (const { member, at, kind, found, why, done } of events) {
       const detail = `Reason: ${why}. Action: ${done}.`;
-      this.#add({ at, kind: "integrity", text: `${member}, ${kind}: ${found}`, detail });
+      this.#add({
+        at,
+        kind: "integrity",
+        text: `${member}, ${eventKindName(kind)}: ${found}`,
+        detail,
+      });
     }
   }
 

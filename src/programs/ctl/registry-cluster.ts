@@ -100,9 +100,15 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Cluster",
     name: "repair log",
-    aliases: ["care log"],
     summary: "Shows the members' integrity and repair events",
     load: async () => (await import("./commands/repair-log.ts")).repairEvents,
+  },
+  {
+    group: "Cluster",
+    name: "care log",
+    isHidden: true,
+    summary: "Alias of repair log, with the event kinds as they are stored",
+    load: async () => (await import("./commands/repair-log.ts")).storedRepairEvents,
   },
   {
     group: "Cluster",

@@ -63,7 +63,8 @@ test("ctl help: lists all commands, a group, one command, and the global options
   const root = await run([]);
   assert.equal(root.code, 0);
   for (const { name, summary } of COMMANDS) {
-    assert.ok(root.stdout.includes(name) && root.stdout.includes(summary), name);
+    const isListed = root.stdout.includes(name) && root.stdout.includes(summary);
+    assert.equal(isListed, name !== "care log", name);
   }
   assert.equal((await run(["--help"])).stdout, root.stdout);
   assert.match((await run(["lease"])).stdout, /lease timetolive {2}/);

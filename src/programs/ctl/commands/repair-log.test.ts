@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { parseRepairEvents } from "#health-report";
-import { repairEvents, eventsText } from "./repair-log.ts";
+import { eventsText, repairEvents, storedRepairEvents } from "./repair-log.ts";
 
 const row = {
   at: "2026-11-21T17:00:00.000Z",
@@ -28,4 +31,26 @@ test("parseRepairEvents: returns undefined for an invalid page, and tolerates mi
   }
   assert.equal(parseRepairEvents('{"log":[null,{"kind":7}]}', "m1")?.length, 2);
   assert.match(repairEvents.description ?? "", /merged by time/);
+});
+
+test("repair log: prints an event's standard kind, and its alias prints the stored kind", async (t) => {
+  const page = JSON.stringify({ log: [{ ...row, kind: "room" }] });
+  const server = createServer((_request, response) => response.end(page)).listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const endpoints = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const members = [{ id: 1n, name: "m1", clientUrls: endpoints }];
+  const cluster = { memberList: async () => ({ members }) };
+  const flags = { text: () => "", on: () => true, isGiven: () => false };
+  const kinds: string[] = [];
+  const context = {
+    format: "json",
+    flags,
+    client: async () => ({ endpoints, cluster, credentialHeaders: () => ({}) }),
+    out: (text: string) => kinds.push(JSON.parse(text)[0].kind),
+  };
+  for (const command of [repairEvents, storedRepairEvents]) {
+    await command.run(context as never, [], flags as never);
+  }
+  assert.deepEqual(kinds, ["space recovered", "room"]);
 });

@@ -59,7 +59,10 @@ function memberAtRest(): Member {
       snapshotSaveSeconds: histogram,
       authRevision: 1,
       repair: {
-        events: new Map([["damage", 1]]),
+        events: new Map([
+          ["damage", 1],
+          ["room", 2],
+        ]),
         mismatches: 0,
         verifiedBytes: 0,
         verifyPasses: 0,
@@ -207,6 +210,8 @@ test("metrics: repair events are counted under their name and its alias", async 
   const page = await metricsPage();
   assert.ok(page.includes('\nholdfast_repair_events_total{kind="damage"} 1\n'));
   assert.ok(page.includes('\nholdfast_care_events_total{kind="damage"} 1\n'));
+  assert.ok(page.includes('\nholdfast_repair_events_total{kind="space recovered"} 2\n'));
+  assert.ok(page.includes('\nholdfast_care_events_total{kind="room"} 2\n'));
 });
 
 test("metrics: the latest backup is reported, and nothing if backups are disabled", async () => {
