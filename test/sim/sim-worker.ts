@@ -7,7 +7,7 @@ import type { Outcome } from "./outcome.ts";
 import type { SimulateOptions } from "./simulate.ts";
 
 export class SimWorker {
-  readonly #worker = new Worker(new URL("./sim-worker.ts", import.meta.url));
+  readonly #worker = new Worker(new URL("./worker.ts", import.meta.url));
 
   /** Calls must not overlap. */
   run(options: SimulateOptions): Promise<Outcome> {
