@@ -30,7 +30,7 @@ export interface EntryApplierOptions {
   readonly consistency: Pick<Consistency, "entry">;
   readonly repair: Pick<MemberRepair, "recheckSpaceAlarm">;
   readonly auth: Pick<AuthService, "applied">;
-  readonly features: Pick<Features, "requireSupport">;
+  readonly features: Pick<Features, "reloadRecord">;
   readonly watch: Pick<WatchPump, "hub" | "step">;
   readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
   readonly clock: Clock;
@@ -126,6 +126,8 @@ export class EntryApplier implements Applier {
   }
 
   #applied({ header, operation }: RaftRequest, outcome: ApplyOutcome): void {
+    // The entry sets the feature record even if it fails because its member was removed.
+    if (operation.kind === "memberAttributesSet") this.#options.features.reloadRecord();
     if (outcome instanceof EtcdError) return;
     const { state, cluster, proposer, repair, auth } = this.#options;
     if (operation.kind === "txn") this.operations.txns += 1;
@@ -135,7 +137,6 @@ export class EntryApplier implements Applier {
     else if (operation.kind === "auth")
       auth.applied(operation.auth, state.current.machine.appliedIndex);
     else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
-    else if (operation.kind === "memberAttributesSet") this.#options.features.requireSupport();
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
     else if (operation.kind === "clusterVersionSet") proposer.releaseHeld();
     else if (operation.kind === "alarm") {

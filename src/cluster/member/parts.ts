@@ -522,7 +522,7 @@ export class MemberParts {
       this.cluster.restored(confState, previous.machine.members());
       driver.reads.appliedTo(driver.applied);
       answerCovered(driver, timers, settings.heartbeatMs);
-      this.features.requireSupport();
+      this.features.reloadRecord();
       this.watch.hub.storeReplaced();
       this.stateRepair.storeReplaced();
       this.repair.recheckSpaceAlarm();

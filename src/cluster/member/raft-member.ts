@@ -77,7 +77,7 @@ export class RaftMember implements Member {
       timers.every(settings.heartbeatMs, () => this.#onHeartbeat()),
       timers.every(TICK_INTERVAL_MS, () => this.#onTick()),
     ];
-    parts.features.requireSupport();
+    parts.features.reloadRecord();
     parts.rollback.start();
     driver.wake();
     cluster.elections.campaignIfAlone();

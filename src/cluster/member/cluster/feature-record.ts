@@ -13,6 +13,8 @@ export interface FeatureRecord {
   readonly inUse: readonly string[];
 }
 
+type Releases = readonly (readonly [id: bigint, release: PeerRelease | undefined])[];
+
 /** What one member knows about another's release. */
 export interface ReleaseFacts {
   /** From the last Raft stream that was established since this process started. */
@@ -41,11 +43,30 @@ export function decideRelease(facts: ReleaseFacts): PeerRelease | undefined {
   return isCurrent ? (announced ?? recorded) : (recorded ?? announced);
 }
 
-/** Equal records give equal text, if `members` is in the same order. */
-export function encodeFeatureRecord(
-  members: readonly (readonly [id: bigint, release: PeerRelease | undefined])[],
+export function isSameRelease(a: PeerRelease | undefined, b: PeerRelease | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return a.version === b.version && isSameList(a.features, b.features);
+}
+
+/** Whether `record` holds these releases and features, and no others. */
+export function isRecorded(
+  record: FeatureRecord,
+  members: Releases,
   inUse: readonly string[],
-): string {
+): boolean {
+  const known = members.filter(([, release]) => release !== undefined);
+  return (
+    isSameList(record.inUse, inUse) &&
+    known.length === Object.keys(record.members).length &&
+    known.every(([id, release]) => isSameRelease(release, record.members[formatId(id)]))
+  );
+}
+
+function isSameList(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((item, at) => item === b[at]);
+}
+
+export function encodeFeatureRecord(members: Releases, inUse: readonly string[]): string {
   const rows = members.map(([id, release]) => [formatId(id), release] as const);
   return JSON.stringify({ members: Object.fromEntries(rows), inUse });
 }

@@ -27,6 +27,8 @@ import {
   decodeFeatureRecord,
   encodeFeatureRecord,
   type FeatureRecord,
+  isRecorded,
+  isSameRelease,
   type ReleaseFacts,
 } from "./feature-record.ts";
 
@@ -52,9 +54,11 @@ export interface FeaturesOptions {
 
 export class Features implements MemberFeatures {
   readonly #options: FeaturesOptions;
-  /** The stored text that `#decoded` was made from. */
+  /** The stored text that `#record` was decoded from. */
   #text: string | undefined;
-  #decoded = EMPTY;
+  #record = EMPTY;
+  /** `#text` holds nothing that decoding dropped. */
+  #isExact = false;
   /** Announcements that were made before the member's row in the record last changed. */
   readonly #superseded = new WeakSet<PeerRelease>();
   #updateAtMs = 0;
@@ -103,11 +107,42 @@ export class Features implements MemberFeatures {
     return obstacles;
   }
 
-  /**
-   * Stops a downgraded member before it serves state that it does not understand. Called at start
-   * and whenever the record may have changed.
-   */
-  requireSupport(): void {
+  /** Call it at start, and whenever the stored record may have changed. */
+  reloadRecord(): void {
+    const text = this.#options.state.current.machine.featureRecord;
+    if (text === this.#text) return;
+    const previous = this.#record;
+    this.#text = text;
+    this.#record = this.#decode(text);
+    this.#isExact = JSON.stringify(this.#record) === text;
+    this.#supersedeAnnouncements(previous);
+    this.#requireSupport();
+  }
+
+  #decode(text: string | undefined): FeatureRecord {
+    try {
+      return text === undefined ? EMPTY : decodeFeatureRecord(text);
+    } catch (error) {
+      this.#options.logger.warn("ignoring an invalid feature record; the leader will replace it", {
+        error: errorText(error),
+      });
+      return EMPTY;
+    }
+  }
+
+  /** A member whose row has changed may have restarted since it announced its release here. */
+  #supersedeAnnouncements(previous: FeatureRecord): void {
+    const { state, network } = this.#options;
+    for (const { id } of state.current.machine.members()) {
+      const key = formatId(id);
+      if (isSameRelease(previous.members[key], this.#record.members[key])) continue;
+      const announced = network.releaseOf(id);
+      if (announced !== undefined) this.#superseded.add(announced);
+    }
+  }
+
+  /** Stops a downgraded member before it serves state that it does not understand. */
+  #requireSupport(): void {
     const known: readonly string[] = PEER_FEATURES;
     const missing = this.#record.inUse.filter((feature) => !known.includes(feature));
     if (missing.length === 0) return;
@@ -130,8 +165,8 @@ export class Features implements MemberFeatures {
     // A single member that uses no feature has nothing to negotiate.
     if (members.length === 1 && inUse.length === 0 && machine.featureRecord === undefined) return;
     const releases = members.map((member) => [member.id, this.releaseOf(member.id)] as const);
+    if (this.#isExact && isRecorded(this.#record, releases, inUse)) return;
     const features = encodeFeatureRecord(releases, inUse);
-    if (features === machine.featureRecord) return;
     this.#isProposing = true;
     // After a refusal the record still differs, so a later tick proposes it again.
     const settled = (): void => void (this.#isProposing = false);
@@ -156,28 +191,5 @@ export class Features implements MemberFeatures {
     const isConnected = id === this.#options.id || network.connectedSinceMs(id) !== undefined;
     const isCurrent = isConnected || (announced !== undefined && !this.#superseded.has(announced));
     return { announced, isCurrent, recorded };
-  }
-
-  get #record(): FeatureRecord {
-    const text = this.#options.state.current.machine.featureRecord;
-    if (text === this.#text) return this.#decoded;
-    const previous = this.#decoded;
-    this.#text = text;
-    this.#decoded = EMPTY;
-    try {
-      if (text !== undefined) this.#decoded = decodeFeatureRecord(text);
-    } catch (error) {
-      this.#options.logger.warn("ignoring an invalid feature record; the leader will replace it", {
-        error: errorText(error),
-      });
-    }
-    for (const { id } of this.#options.state.current.machine.members()) {
-      const [before, now] = [previous, this.#decoded].map(({ members }) =>
-        JSON.stringify(members[formatId(id)]),
-      );
-      const announced = this.#options.network.releaseOf(id);
-      if (announced !== undefined && before !== now) this.#superseded.add(announced);
-    }
-    return this.#decoded;
   }
 }
