@@ -5,26 +5,14 @@
  * other direction are events: the callbacks below, and `attach` on the driver and the peer handler,
  * which are built first because everything else sends through them.
  */
-import type { Backend } from "#backend";
 import { GRPC_OVERHEAD_BYTES, parentOf } from "#base";
-import { type DataDirectory, formatId, type SnapshotInbox, writePeers } from "#datadir";
-import { type EventLog, IncarnationFilter } from "#integrity";
-import type {
-  Clock,
-  ClusterOrigin,
-  Digests,
-  Disk,
-  Entropy,
-  Logger,
-  PeerHandler,
-  PeerMember,
-  PeerNetwork,
-  Timers,
-} from "#io";
+import { formatId, writePeers } from "#datadir";
+import { IncarnationFilter } from "#integrity";
+import type { ClusterOrigin, PeerNetwork } from "#io";
 import type { Evidence } from "#raft";
-import { RangeReader, type Wal } from "#wal";
+import { RangeReader } from "#wal";
 import type { Message, Snapshot } from "#wire";
-import { AuthService, type AuthSettings } from "./auth/auth-service.ts";
+import { AuthService } from "./auth/auth-service.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
 import { Features } from "./cluster/features.ts";
 import { EntryApplier } from "./entry-applier.ts";
@@ -34,84 +22,28 @@ import { Lifecycle } from "./lifecycle.ts";
 import { OVERLAY_BYTES_MAX } from "./limits.ts";
 import { AppliedLog } from "./log/applied-log.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
-import { RaftStorage, type StoredLog } from "./log/raft-storage.ts";
+import { RaftStorage } from "./log/raft-storage.ts";
 import { PeerSide } from "./peer-side.ts";
 import { MemberRepair } from "./repair/member-repair.ts";
 import { Replacements } from "./repair/replacements.ts";
-import { type BootState, RollbackRecovery } from "./repair/rollback-recovery.ts";
+import { RollbackRecovery } from "./repair/rollback-recovery.ts";
 import { StateRepair } from "./repair/state-repair.ts";
 import { answerCovered } from "./replication/covered-proposals.ts";
 import { Driver } from "./replication/driver.ts";
 import { LeaderForwarder } from "./replication/leader-forwarder.ts";
 import { Proposer } from "./replication/proposer.ts";
 import { ReadBarrier } from "./replication/read-barrier.ts";
-import { electionTicksOf, type MemberSettings, requestTimeoutMsOf } from "./settings.ts";
-import { Snapshots, type SnapshotsOptions } from "./snapshot/snapshots.ts";
+import { electionTicksOf, requestTimeoutMsOf } from "./settings.ts";
+import { Snapshots } from "./snapshot/snapshots.ts";
 import { AlarmRaiser } from "./alarms/alarm-raiser.ts";
 import { AutoCompactor, proposeAutoCompaction } from "./compaction/auto-compactor.ts";
 import { LocalReads } from "./reads/local-reads.ts";
-import type { LocalStore } from "./store/local-store.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
 import { StateRef } from "./store/state-ref.ts";
 import { WatchPump } from "./reads/watch-pump.ts";
 import { IncarnationMonitor } from "./repair/incarnation-monitor.ts";
 import { SelfDiagnosis } from "./repair/self-diagnosis.ts";
-import type { Discovery } from "./startup/discovery.ts";
-
-/** What every component may use: the member's identity, its settings and the injected I/O. */
-export interface MemberEnvironment {
-  readonly id: bigint;
-  readonly clusterId: bigint;
-  /** Reported to peers, for example "3.7.1". */
-  readonly serverVersion: string;
-  readonly settings: MemberSettings;
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly entropy: Entropy;
-  readonly digests: Digests;
-  readonly logger: Logger;
-}
-
-/** What startup recovered from the data directory. */
-export interface RecoveredMember {
-  readonly paths: DataDirectory;
-  readonly local: LocalStore;
-  /** Set when `local` is empty because the store was lost, and a peer must send its own. */
-  readonly storeLoss: Error | undefined;
-  readonly wal: Wal;
-  readonly log: StoredLog;
-  /** Index of the newest snapshot record in the WAL. */
-  readonly snapshotIndex: number;
-  readonly inbox: SnapshotInbox;
-  readonly eventLog: EventLog;
-  readonly boot: BootState;
-  /** Members known from outside the log, which a joining member needs to find the others. */
-  readonly knownPeers: readonly PeerMember[];
-  /** The data directory's incarnation at startup, known even if the store was lost. */
-  readonly incarnation: string | undefined;
-  /** Used while the store is empty: the origin from the WAL, or that of the joined cluster. */
-  readonly origin: ClusterOrigin | undefined;
-}
-
-/** What the member's owner provides, and is notified of. */
-export interface MemberOwner {
-  readonly name: string;
-  readonly discovery?: Discovery;
-  readonly tokenId?: string | undefined;
-  readonly keptMinorVersion?: number | undefined;
-  readonly auth: AuthSettings;
-  readonly progressIntervalMs: number;
-  readonly openBackend: SnapshotsOptions["openBackend"];
-  readonly openStore: (backend: Backend) => Promise<LocalStore>;
-  readonly openNetwork: (handler: PeerHandler) => PeerNetwork;
-  /** The member was given a new id after a disk rollback: close it and open it again. */
-  readonly onReplaced: () => void;
-  /** The member cannot continue, and the process is expected to exit. Called once. */
-  readonly onFatal: (error: Error) => void;
-  /** The cluster removed this member. Called once. */
-  readonly onRemoved: () => void;
-}
+import type { MemberEnvironment, MemberOwner, RecoveredMember } from "./inputs.ts";
 
 export class MemberParts {
   readonly lifecycle: Lifecycle;
