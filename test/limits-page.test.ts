@@ -17,7 +17,7 @@ import { requestTimeoutMsOf } from "../src/cluster/member/settings.ts";
 import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/store/local-store.ts";
 import { readCommandLine } from "../src/programs/server/config/command-line.ts";
 import { resolveConfig } from "../src/programs/server/config/server-config.ts";
-import { SETTINGS } from "./cluster/harness.ts";
+import { MEMBER_SETTINGS } from "./fixtures/member-settings.ts";
 import { readPages } from "./harness/pages.ts";
 
 const PAGE = readPages().find(({ path }) => path === "docs/limits.md")?.text ?? "";
@@ -55,7 +55,7 @@ function tableOf(heading: string): Record<string, number[]> {
 
 test("limits page: requests → the values in the code", () => {
   const timeoutMs = (electionTimeoutMs: number) =>
-    requestTimeoutMsOf({ ...SETTINGS, electionTimeoutMs });
+    requestTimeoutMsOf({ ...MEMBER_SETTINGS, electionTimeoutMs });
   assert.deepEqual(tableOf("Requests"), {
     "Request size": [REQUEST_BYTES_MAX],
     "gRPC message received": [GRPC_OVERHEAD_BYTES],

@@ -23,26 +23,7 @@ import { Invariants } from "./invariants.ts";
 import { type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
 import { Trace } from "./trace.ts";
 import { systemCaller } from "../../src/cluster/member/auth/auth-service.ts";
-
-export const SETTINGS: MemberSettings = {
-  quotaBytes: 0,
-  requestBytesMax: 1_572_864,
-  commitInterval: { intervalMs: 500, operations: 10_000 },
-  snapshotCount: 10_000,
-  snapshotCatchUpEntries: 5_000,
-  walsMax: 5,
-  electionTimeoutMs: 1_000,
-  heartbeatMs: 100,
-  electionTickAdvance: true,
-  preVote: true,
-  strictReconfig: true,
-  learnersMax: 1,
-  compactStepRecords: 1_000,
-  compactRestMs: 10,
-  retention: { mode: "off" },
-  keysOnlyWithLease: false,
-  rollbackProtection: "detect",
-};
+import { MEMBER_SETTINGS } from "../fixtures/member-settings.ts";
 
 export interface ClusterOptions {
   readonly seed: number;
@@ -101,7 +82,7 @@ export class Cluster {
     this.#options = options;
     this.trace = new Trace(options.traceFile);
     this.prng = new Prng(options.seed);
-    this.settings = { ...SETTINGS, ...options.settings };
+    this.settings = { ...MEMBER_SETTINGS, ...options.settings };
     this.#startMs = this.time.monotonicMs();
     this.network = new SimulatedNetwork({
       time: this.time,

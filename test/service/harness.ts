@@ -30,6 +30,7 @@ import {
   type PutRequest,
   type RangeRequest,
 } from "#wire";
+import { MEMBER_SETTINGS } from "../fixtures/member-settings.ts";
 
 const SILENT: Logger = {
   debug: () => undefined,
@@ -38,26 +39,6 @@ const SILENT: Logger = {
   error: () => undefined,
   isEnabled: () => false,
   child: () => SILENT,
-};
-
-const SETTINGS: MemberSettings = {
-  quotaBytes: 0,
-  requestBytesMax: 1_572_864,
-  commitInterval: { intervalMs: 500, operations: 10_000 },
-  snapshotCount: 10_000,
-  snapshotCatchUpEntries: 5_000,
-  walsMax: 5,
-  electionTimeoutMs: 1_000,
-  heartbeatMs: 100,
-  electionTickAdvance: true,
-  preVote: true,
-  strictReconfig: true,
-  learnersMax: 1,
-  compactStepRecords: 1_000,
-  compactRestMs: 10,
-  retention: { mode: "off" },
-  keysOnlyWithLease: false,
-  rollbackProtection: "detect",
 };
 
 const MEMBERS = [{ name: "default", peerUrls: ["http://localhost:2380"] }];
@@ -131,7 +112,7 @@ export class Service {
   }
 
   async #start(): Promise<void> {
-    const settings = { ...SETTINGS, ...this.#options.settings };
+    const settings = { ...MEMBER_SETTINGS, ...this.#options.settings };
     this.backend = new MemoryBackend({ storage: this.storage });
     this.member = await this.until(
       openMember({
