@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
 import { counter, gauge, openMonitoring } from "#metrics-and-probes";
+import { diagnose } from "#runbook";
 import type { HttpResponse } from "#io";
 import {
   encodeAlarmRequest,
@@ -107,6 +108,20 @@ test("monitoring: /livez and /readyz, alone, verbose and with exclusions (HT-04,
   assert.match(String(body), /\[-\]data_corruption failed: alarm activated: CORRUPT/);
   assert.equal((await get("/readyz?exclude=data_corruption")).status, 200);
   assert.equal((await get("/livez")).status, 200);
+});
+
+test("monitoring: a disk rollback fails the check time_travel, which requests may call disk_rollback (HT-05)", async (t) => {
+  const { service, get } = await setUp();
+  const finding = diagnose("rolled-back", { name: "default", evidence: "its log ends at 3" });
+  t.mock.getter(service.member, "rollbackEvidence", () => "its log ends at 3");
+  t.mock.method(service.member, "findings", () => [{ ...finding, isBlocking: true }]);
+  assert.equal((await get("/readyz")).status, 503);
+  for (const name of ["time_travel", "disk_rollback"]) {
+    const [status, body] = answer(await get(`/readyz/${name}`));
+    assert.equal(status, 503);
+    assert.match(String(body), /^\[-\]time_travel failed: .*its log ends at 3/);
+    assert.equal((await get(`/readyz?exclude=${name}`)).status, 200);
+  }
 });
 
 test("monitoring: a read hits a corrupt record → DataLoss, one CORRUPT alarm, and /health reports it (HT-01, MA-02)", async () => {

@@ -21,6 +21,9 @@ export const READY_CHECKS: Checks = new Map<string, Check>([
   ["non_learner", nonLearner],
 ]);
 
+/** Other names that requests may use for a check. Responses and metrics use only its own name. */
+export const CHECK_ALIASES: Readonly<Record<string, string>> = { time_travel: "disk_rollback" };
+
 /** A quarantined member rejects reads while it waits for a new store, and must not be restarted. */
 function localRead(probe: Probe): string | undefined {
   return probe.member.isQuarantined ? undefined : serializableRead(probe);
@@ -89,7 +92,7 @@ export async function runChecks(
   const lines: string[] = [];
   let hasFailed = false;
   for (const [name, check] of checks) {
-    if (excluded.has(name)) continue;
+    if (excluded.has(name) || excluded.has(CHECK_ALIASES[name] ?? name)) continue;
     const failure = await check(probe);
     if (OWN_CHECKS.has(check) && failure === undefined) continue;
     counts.note(type, name, failure === undefined);

@@ -14,7 +14,14 @@ import {
 } from "#io";
 import { type Audience, audienceOf } from "./audience.ts";
 import { detailsOf } from "./details-page.ts";
-import { CheckCounts, type Checks, LIVE_CHECKS, READY_CHECKS, runChecks } from "./checks.ts";
+import {
+  CHECK_ALIASES,
+  CheckCounts,
+  type Checks,
+  LIVE_CHECKS,
+  READY_CHECKS,
+  runChecks,
+} from "./checks.ts";
 import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
 import { healthMetrics, memberMetrics } from "./member-metrics.ts";
@@ -76,7 +83,8 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
       runChecks(probe, { type, checks: subset, counts }, request);
     probes.set(`/${type}`, run(checks));
     for (const [name, check] of checks) {
-      probes.set(`/${type}/${name}`, run(new Map([[name, check]])));
+      const route = run(new Map([[name, check]]));
+      probes.set(`/${type}/${name}`, route).set(`/${type}/${CHECK_ALIASES[name] ?? name}`, route);
     }
   }
   const details = byAudience(options, (who) => detailsOf(member, who, options.warnings?.() ?? []));
