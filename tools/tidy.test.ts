@@ -16,6 +16,7 @@ import {
   show,
   size,
   tested,
+  words,
   world,
 } from "./tidy.ts";
 import { parseSource } from "./source.ts";
@@ -167,6 +168,23 @@ test("tidy: banned words are found in code, and to-do markers in comments too", 
     found.map((line) => line.split(" ")[0]),
     ["src/a/a.ts:1", "src/a/a.ts:2", "src/a/a.ts:3", "src/a/a.ts:4", "src/a/a.test.ts:1"],
   );
+});
+
+test("tidy: a retired word → refused in names, comments and messages, but not in an old name", () => {
+  const code = [
+    "const hasRoom = PIECE_BYTES > 0;",
+    "// Try anew.",
+    'fail("the record is rotten");',
+    'const paths = ["/care", "care.jsonl"], headroom = 1; // It measures the beginning.',
+    "this.measures.add();",
+  ].join("\n");
+  assert.deepEqual(messages(words, { "src/a.ts": code }).sort(), [
+    'src/a.ts:1 "PIECE": say chunk, segment',
+    'src/a.ts:1 "Room": say space, capacity',
+    'src/a.ts:2 "anew": say again',
+    'src/a.ts:3 "rotten": say corruption',
+    'src/a.ts:5 "measures": say metrics',
+  ]);
 });
 
 test("tidy: a long line and a long file → refused", () => {

@@ -19,6 +19,7 @@ import {
   SUITES,
   UNTESTED,
 } from "./layers.ts";
+import { OLD_NAMES, RETIRED_NAMES, RETIRED_WORDS } from "./retired-words.ts";
 import { lineAt, parseSource, resolveImport } from "./source.ts";
 import type { SourceFile } from "./source.ts";
 
@@ -252,6 +253,31 @@ export const bans: Rule = (tree) =>
     ...matches(file, "ban", BANNED_TEXT, (text) => `"${text}": do it or say why not`, file.text),
   ]);
 
+/** Old public and stored names keep a retired word: they start a literal, or are part of a path. */
+const NOT_AN_OLD_NAME = '(?<!["`/])';
+const LISTS_RETIRED_WORDS = /^tools\/(retired-words|tidy\.test)\.ts$/;
+
+/** Each thing has one name, the standard one. */
+export const words: Rule = (tree) =>
+  [...tree.files.values()]
+    .filter(({ path }) => !LISTS_RETIRED_WORDS.test(path))
+    .flatMap((file) => {
+      const find = (terms: Readonly<Record<string, string>>, text: string): Finding[] =>
+        Object.entries(terms).flatMap(([term, standard]) => {
+          if (OLD_NAMES[file.path]?.includes(term) === true) return [];
+          const pattern = new RegExp(`${NOT_AN_OLD_NAME}\\b(?:${term})\\b`, "gi");
+          return matches(file, "word", [pattern], (word) => `"${word}": say ${standard}`, text);
+        });
+      const names = file.code.replace(/(?<=[a-z])(?=[A-Z])|_/g, " ");
+      const prose = file.text.replace(/\w+/g, (word, at: number) =>
+        file.code[at] === " " ? word : " ",
+      );
+      return [
+        ...find({ ...RETIRED_WORDS, ...RETIRED_NAMES }, names),
+        ...find(RETIRED_WORDS, prose),
+      ];
+    });
+
 /** A line of `code` without what its blanked literals took; `line` is the same line of the text. */
 function withoutGaps(code: string, line: string): string {
   const indent = /^ */.exec(line)?.[0] ?? "";
@@ -366,6 +392,7 @@ export const RULES: readonly Rule[] = [
   nodeModules,
   world,
   bans,
+  words,
   size,
   dead,
   tested,

@@ -18,7 +18,7 @@ async function open(t: TestContext) {
     return round();
   };
   const { time } = service;
-  const seams = { clock: time, timers: time, backgroundTimers: time };
+  const fakes = { clock: time, timers: time, backgroundTimers: time };
   const connect = () => {
     const [ours, theirs] = connectionPair();
     ends.push(ours, theirs);
@@ -26,7 +26,7 @@ async function open(t: TestContext) {
     return Promise.resolve(Object.assign(ours, { start: () => undefined }));
   };
   const entropy = { bytes: (count: number) => Buffer.alloc(count, 1) };
-  const client = new Client({ endpoints: ["m:1"] }, { ...seams, entropy, open: connect });
+  const client = new Client({ endpoints: ["m:1"] }, { ...fakes, entropy, open: connect });
   t.after(() => client.close());
   const end = <T>(promise: Promise<T>): Promise<T> => service.until(promise);
   const commit = client.kv.commit.bind(client.kv);

@@ -264,14 +264,14 @@ describe("etcdctl", { skip }, () => {
 
   test("etcdctl: lock → one holder at a time, handed on at release (HE-02)", async () => {
     await told(async (where) => {
-      const first = background(where, ["lock", "door"]);
-      await first.until((text) => text.includes("door/"));
-      const second = background(where, ["lock", "door", "echo", "inside"]);
+      const first = background(where, ["lock", "mutex"]);
+      await first.until((text) => text.includes("mutex/"));
+      const second = background(where, ["lock", "mutex", "echo", "inside"]);
       const waiters = async (): Promise<number> => {
-        const keys = await must(where, ["get", "door/", "--prefix", "--keys-only"]);
-        return keys.split("\n").filter((line) => line.startsWith("door/")).length;
+        const keys = await must(where, ["get", "mutex/", "--prefix", "--keys-only"]);
+        return keys.split("\n").filter((line) => line.startsWith("mutex/")).length;
       };
-      await poll("two wait at the door", async () => (await waiters()) === 2);
+      await poll("two wait for the lock", async () => (await waiters()) === 2);
       const whileHeld = second.stdout;
       const code = await first.end();
       const inner = await second.exited;

@@ -49,7 +49,7 @@ export class Totals {
       `${this.runs} runs, ${this.failed} failed; ${(this.simulatedMs / HOUR_MS).toFixed(2)} ` +
         `simulated hours in ${(this.wallMs / 1_000).toFixed(0)} s: ` +
         `${this.timesRealTime.toFixed(0)} times real time, ` +
-        `${(this.cpuMs / 1_000 / Math.max(1, this.runs)).toFixed(2)} s of processor time a run`,
+        `${(this.cpuMs / 1_000 / Math.max(1, this.runs)).toFixed(2)} s of CPU time a run`,
       `${operations} (${perSecond} a simulated second); ${seen("leaderships")} elections won, ` +
         `${seen("snapshots")} snapshots delivered, ${seen("restarts")} restarts, ` +
         `${seen("membershipChanges")} changes of the membership`,

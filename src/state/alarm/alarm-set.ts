@@ -99,7 +99,7 @@ class AlarmRows {
     return this.alarms.find((alarm) => compare(alarm, wanted) === 0);
   }
 
-  /** Returns false if there is no room. */
+  /** Returns false if the set is full. */
   add(alarm: AlarmMember): boolean {
     if (this.alarms.length >= ALARMS_MAX) return false;
     this.#backend.put("alarm", this.#key(alarm), EMPTY);

@@ -175,7 +175,7 @@ test("ClusterChanges: a change that is invalid at apply time has no effect and r
   applyNext();
   applyNext();
   assert.deepEqual(answers, ["first: http://m4:2380 of 4", "second: PeerURLExist"]);
-  assert.equal(reconfigured[1], 0n, "the consensus is told of a change that changes nothing");
+  assert.equal(reconfigured[1], 0n, "Raft must get an empty change");
   assert.deepEqual(effects, ["added"]);
 });
 

@@ -97,7 +97,7 @@ function sorted(ids: Iterable<bigint>): bigint[] {
 /** Raft must accept every change that the table accepted. */
 function follow(config: Config, change: ConfChange): Config {
   const outcome = applyConfChange(config, asConfChangeV2(change));
-  assert.ok(outcome.kind === "changed", "the consensus refuses what the table took");
+  assert.ok(outcome.kind === "changed", "Raft must accept what the member table accepted");
   return outcome.config;
 }
 

@@ -1,0 +1,45 @@
+/** Private terms that the project no longer uses, as patterns, each with the standard term. */
+
+/** Retired in names, comments and messages. */
+export const RETIRED_WORDS: Readonly<Record<string, string>> = {
+  "accuse[ds]?": "divergent",
+  anew: "again",
+  "askers?": "client",
+  care: "integrity, repair",
+  "the consensus": "Raft",
+  "cure[ds]?": "replacement",
+  "doors?": "listener, entry point",
+  doubts: "unresolved mismatches",
+  "duels?": "A/B benchmark",
+  floors: "watermarks, layers",
+  "found(?:ers?|ing)": "bootstrap",
+  "judge[ds]?": "check, checker",
+  "mend(?:s|ed)?": "repair",
+  moot: "ignored",
+  "pieces?": "chunk, segment",
+  "processor time": "CPU time",
+  rhythm: "commit interval",
+  room: "space, capacity",
+  "rot(?:ten)?": "corruption",
+  "(?:second|third) API": "v2 API, v3 API",
+  "troubles?": "problem",
+  "young heap": "young generation",
+};
+
+/** Retired in names only: in a sentence they have an ordinary meaning too. */
+export const RETIRED_NAMES: Readonly<Record<string, string>> = {
+  "(?:store|snapshot|open) images?|image (?:path|name|reader)": "snapshot",
+  beginning: "start mode",
+  "lives version": "boot epoch",
+  "may stand": "campaign",
+  measures: "metrics",
+  "memory medium": "stable storage",
+  "(?:read stamp|stamp entry)": "entry digest",
+};
+
+/** Files that keep a public or stored name, with the patterns that they may match. */
+export const OLD_NAMES: Readonly<Record<string, readonly string[]>> = {
+  "src/cluster/integrity/event-log.ts": ["room", "care"],
+  "src/programs/ctl/health/show.ts": ["troubles?"],
+  "src/programs/ctl/health/health.test.ts": ["troubles?"],
+};
