@@ -7,7 +7,7 @@ import { openHttpClient, systemClock, systemTimers } from "#host";
 import { readAll } from "./body.ts";
 import { CLUSTER_ID, startTestMember, type TestMember } from "../../../test/fixtures/peer.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
-import { FORWARDED_CONCURRENCY } from "./limits.ts";
+import { ANSWER_BYTES_MAX, FORWARDED_CONCURRENCY } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 
 async function startPair(t: TestContext): Promise<[TestMember, TestMember]> {
@@ -89,6 +89,22 @@ test("ForwardedRequests: 1,000 simultaneous renewals all succeed, with limited c
   await b.kill();
   const late = await Promise.allSettled(renewals());
   assert.ok(late.every(({ status }) => status === "rejected"));
+});
+
+test("ForwardedRequests: a failed request to a member that responds leaves queued renewals alone", async (t) => {
+  const [a, b] = await startPair(t);
+  const { network } = a.peers;
+  const renewed = Promise.withResolvers<number>();
+  const name = "n".repeat(ANSWER_BYTES_MAX);
+  b.handler.renew = () => renewed.promise;
+  b.handler.promoted = async () => b.handler.members().map((member) => ({ ...member, name }));
+  const tooLarge = network.promote(b.id, 9n);
+  const renewals = Promise.allSettled(
+    Array.from({ length: 2 * FORWARDED_CONCURRENCY }, () => network.keepAlive(b.id, 1n)),
+  );
+  await assert.rejects(tooLarge);
+  renewed.resolve(60);
+  for (const result of await renewals) assert.deepEqual(result, { status: "fulfilled", value: 60 });
 });
 
 test("ForwardedRequests: leaseTimes returns TTLs and binary keys, or LeaseNotFound (PE-10)", async (t) => {

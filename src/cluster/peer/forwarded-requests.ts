@@ -60,6 +60,8 @@ export class ForwardedRequests {
   readonly #context: Context;
   readonly #picker: UrlPicker;
   #inFlight = 0;
+  /** Responses that have begun to arrive. */
+  #responses = 0;
   readonly #waiting: Waiter[] = [];
 
   constructor(context: Context, picker: UrlPicker) {
@@ -162,17 +164,22 @@ export class ForwardedRequests {
     throw known(text) ?? unexpected(answer);
   }
 
-  /** Sends once a slot is free. If the member is unreachable, all queued requests fail too. */
+  /**
+   * Sends once a slot is free. If it fails and the member has responded to nothing meanwhile, the
+   * queued requests fail too, so that their callers can turn to a new leader.
+   */
   async #request(request: PeerRequest): Promise<Answer> {
     if (this.#inFlight >= FORWARDED_CONCURRENCY) {
       await new Promise<void>((begin, fail) => this.#waiting.push({ begin, fail }));
     } else {
       this.#inFlight += 1;
     }
+    const responses = this.#responses;
     try {
       return await this.#requestNow(request);
     } catch (error) {
-      for (const waiter of this.#waiting.splice(0)) waiter.fail(error);
+      const isUnreachable = this.#responses === responses;
+      if (isUnreachable) for (const waiter of this.#waiting.splice(0)) waiter.fail(error);
       throw error;
     } finally {
       // Deferred, because the connection is reusable only after the response has been handled.
@@ -208,6 +215,7 @@ export class ForwardedRequests {
           connectTimeoutMs: dialTimeoutMs,
           answerTimeoutMs: timeoutMs,
         });
+        this.#responses += 1;
         const bytes = await readAll(answer.body, answerBytesMax, timeoutMs);
         return { status: answer.status, body: bytes };
       } catch (error) {
