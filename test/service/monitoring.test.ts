@@ -219,6 +219,17 @@ test("monitoring: /debug/vars shows the raft state as JSON (HT-08)", async () =>
   const status = body["raft.status"] as Record<string, unknown>;
   assert.equal(status["id"], service.member.id.toString(16));
   assert.equal(status["raftState"], "StateLeader");
+  assert.equal(status["vote"], status["id"]);
+});
+
+test("monitoring: /debug/vars shows a vote for another member, or 0 for none (HT-08)", async (t) => {
+  const { get, service } = await setUp();
+  const status = service.member.status();
+  for (const raftVote of [0xabn, 0n]) {
+    t.mock.method(service.member, "status", () => ({ ...status, raftVote }));
+    const body = JSON.parse(String((await get("/debug/vars")).body));
+    assert.equal(body["raft.status"].vote, raftVote.toString(16));
+  }
 });
 
 test("monitoring: the metrics port has the health pages and no more (HT-11)", async () => {

@@ -161,7 +161,7 @@ function debugVariables({ member, variables }: MonitoringOptions, audience: Audi
     "raft.status": {
       id: member.id.toString(16),
       term: now.raftTerm,
-      vote: member.id.toString(16),
+      vote: now.raftVote.toString(16),
       commit: now.raftIndex,
       lead: now.leader.toString(16),
       raftState: isLeader ? "StateLeader" : "StateFollower",

@@ -135,6 +135,7 @@ export class RaftMember implements Member {
     return {
       leader: this.leader,
       raftTerm: this.raftTerm,
+      raftVote: driver.vote,
       raftIndex: driver.committed,
       raftAppliedIndex: driver.applied,
       isLearner: this.isLearner,

@@ -41,6 +41,8 @@ export interface MemberStatus {
   /** The leader's ID, or 0n if none is known. */
   readonly leader: bigint;
   readonly raftTerm: number;
+  /** The member that this one voted for in that term, or 0n. */
+  readonly raftVote: bigint;
   /** The commit index. */
   readonly raftIndex: number;
   readonly raftAppliedIndex: number;

@@ -36,6 +36,7 @@ function memberAtRest(): Member {
       raftTerm: 2,
       raftIndex: 3,
       raftAppliedIndex: 3,
+      raftVote: 1n,
       isLearner: false,
       dbSizeBytes: 4,
       dbSizeInUseBytes: 4,
