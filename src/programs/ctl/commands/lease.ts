@@ -2,6 +2,7 @@
 import { hex16 } from "#base";
 import type { LeaseKeepAliveResponse } from "#client";
 import { badArgs, CliError, CliExit, Exit, exitCodeOfSignal, parseInt64, switchFlag } from "#cli";
+import { errors } from "#errors";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import {
@@ -116,6 +117,14 @@ async function keepAlive(context: Context, id: bigint): Promise<void> {
   context.io.onInterrupt(ended.resolve);
   const interruption = await ended.promise.finally(() => keeper.stop());
   if (interruption !== undefined) throw new CliExit(exitCodeOfSignal(interruption));
+  // Both causes of a loss have the code NotFound. Only the cluster's verdict has this text.
+  if ((keeper.lost.reason as Error).message !== errors.LeaseNotFound.message) {
+    throw new CliError(
+      `cannot renew lease ${hex16(id)}: no member confirmed a renewal in time, and the lease may ` +
+        'still exist; check the cluster with "endpoint health"',
+      Exit.BAD_CONNECTION,
+    );
+  }
   if (context.format === "simple") context.out(`lease ${hex16(id)} expired or revoked.\n`);
 }
 
