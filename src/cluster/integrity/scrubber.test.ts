@@ -24,7 +24,7 @@ async function setUp(rows: number, firstPassMs?: number) {
   for (let number = 0; number < rows; number += 1) {
     backend.put("key", rowKey(number), Buffer.alloc(300, number));
   }
-  const state = { backend: backend as Backend, found: [] as string[] };
+  const state = { backend: backend as Backend, found: [] as string[], warned: [] as unknown[] };
   const scrubber = new Scrubber({
     backend: () => state.backend,
     log,
@@ -32,6 +32,7 @@ async function setUp(rows: number, firstPassMs?: number) {
     clock: time,
     timers: time,
     firstPassMs,
+    logger: { warn: (_message, fields) => void state.warned.push(fields?.["error"]) },
     onStoreDamage: (error) => void state.found.push(`store: ${error.name}`),
     onLogDamage: (error) => void state.found.push(`log: ${error.name}`),
   });
@@ -72,11 +73,11 @@ async function setUpWaiting() {
 }
 
 test("Scrubber: close() during a pending read ends the pass after that read", async () => {
-  const { scrubber, log, slice } = await setUpWaiting();
+  const { scrubber, log, state, slice } = await setUpWaiting();
   const closed = scrubber.close();
   slice.resolve({ bytes: 300, next: rowKey(1) });
   await closed;
-  assert.equal(scrubber.passes, 0);
+  assert.deepEqual([scrubber.passes, state.warned], [0, []]);
   await log.close();
 });
 
@@ -86,6 +87,18 @@ test("Scrubber: corruption in a store that has since been replaced is not report
   slice.reject(new CorruptRecord("key", rowKey(3), 1, 2));
   await run(70_000, 1_000);
   assert.deepEqual([state.found, scrubber.passes], [[], 1]);
+  await scrubber.close();
+  await log.close();
+});
+
+test("Scrubber: a read error other than corruption is logged, and the pass is retried", async () => {
+  const { scrubber, log, state, run, sound, slice } = await setUpWaiting();
+  slice.reject(new Error("out of memory"));
+  await run(1_000, 1_000);
+  assert.deepEqual([state.found, state.warned], [[], ["out of memory"]]);
+  state.backend = sound;
+  await run(70_000, 1_000);
+  assert.equal(scrubber.passes, 1);
   await scrubber.close();
   await log.close();
 });
@@ -144,6 +157,7 @@ test("Scrubber: EMFILE is retried later, and not reported as WAL corruption", as
   disk.failNext("open", "EMFILE");
   await run(6_000, 1_000);
   assert.deepEqual([state.found, scrubber.passes], [[], 0]);
+  assert.match(String(state.warned), /EMFILE/);
   await run(70_000, 1_000);
   assert.deepEqual([state.found, scrubber.passes], [[], 1]);
   disk.failNext("open", "EIO");

@@ -5,8 +5,8 @@
  * The first pass starts shortly after startup, and later ones hourly. A small store takes seconds.
  */
 import type { Backend } from "#backend";
-import { toError } from "#base";
-import type { Clock, Disk, Timer, Timers } from "#io";
+import { errorText, toError } from "#base";
+import type { Clock, Disk, Logger, Timer, Timers } from "#io";
 import { type GrowingLog, verifyLog } from "#wal";
 import { isDamage } from "./damage.ts";
 
@@ -30,6 +30,7 @@ export interface ScrubberOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly logger: Pick<Logger, "warn">;
   /** Delay before the first pass. Defaults to 5 s. */
   readonly firstPassMs?: number | undefined;
   readonly onStoreDamage: (error: Error) => void;
@@ -89,7 +90,9 @@ export class Scrubber {
         lo = next;
       } catch (error) {
         // If the store was replaced meanwhile, the error does not concern the new one.
-        if (isDamage(error) && !this.#isClosed && scanned === backend()) onStoreDamage(error);
+        if (this.#isClosed || scanned !== backend()) return false;
+        if (isDamage(error)) onStoreDamage(error);
+        else this.#warn("cannot verify the store's checksums; retrying in a minute", error);
         return false;
       }
     }
@@ -104,10 +107,15 @@ export class Scrubber {
       return true;
     } catch (error) {
       if (error instanceof Stopped) return true;
-      if (SHORTAGES.has((error as { code?: unknown }).code)) return false;
-      onLogDamage(toError(error));
+      const isShortage = SHORTAGES.has((error as { code?: unknown }).code);
+      if (isShortage) this.#warn("cannot verify the WAL's checksums; retrying in a minute", error);
+      else onLogDamage(toError(error));
       return false;
     }
+  }
+
+  #warn(message: string, error: unknown): void {
+    this.#options.logger.warn(message, { error: errorText(error) });
   }
 
   async #pause(bytes: number): Promise<void> {

@@ -66,6 +66,7 @@ export class MemberRepair {
       timers,
       backend: () => state.current.backend,
       log: options.wal,
+      logger: options.logger,
       firstPassMs: settings.verifyAfterMs,
       onStoreDamage: (error) => this.report(error),
       onLogDamage: (error) => void this.#rotateCorruptWal(error),
