@@ -64,6 +64,7 @@ test("holdfast disaster recover: --yes recovers, keeps the old data and prints n
   assert.equal(kept.length, 1);
   const inspected = await disaster(directory);
   assert.match(inspected.stdout, /recovered +yes, and not started since/);
+  assert.match(inspected.stdout, /revision +1000000021, 20 keys/);
   assert.equal(inspected.code, 1, "it is a cluster of one: there is nothing to recover");
 });
 

@@ -20,4 +20,9 @@ test("bumpRevision: the store opens at the new revision, with earlier ones compa
   assert.equal(store.compactRevision, 1_000_000_002);
   assert.equal(store.changesFrom(3, 10), "compacted");
   assert.ok(store.get("k", 0) !== undefined);
+  assert.equal(store.keyCount, 1, "the empty record is not a key");
+  const next = store.begin();
+  next.put("other", Buffer.from("v"), 0n);
+  next.end();
+  assert.equal(store.keyCount, 2);
 });

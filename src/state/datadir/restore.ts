@@ -99,10 +99,9 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     await writeWhole(disk, mark, Buffer.from("see docs/operating/backup.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
     const old = new OldCluster();
-    const { revision, hasBumpRecord } = await restoreStore(options, paths.store, members, old);
+    const revision = await restoreStore(options, paths.store, members, old);
     if (old.compat !== undefined) await writeCompat(disk, root, old.compat);
-    // The index counts the record of a revision bump as a key with an empty name.
-    const keys = (await countKeys(options, paths.store)) - (hasBumpRecord ? 1 : 0);
+    const keys = await countKeys(options, paths.store);
     await makeLog(options, paths.wal, { members, clusterId, nodeId: own.id });
     await removeAll(disk, [mark]);
     await disk.syncDirectory(root);
@@ -215,14 +214,14 @@ function goBytes(hex: string): string {
   return `[${[...Buffer.from(hex, "hex")].join(" ")}]`;
 }
 
+/** Returns the revision of the restored store. */
 async function restoreStore(
   options: RestoreOptions,
   directory: string,
   members: readonly Identified[],
   old: OldCluster,
-): Promise<{ revision: number; hasBumpRecord: boolean }> {
+): Promise<number> {
   const { revisionBump } = options;
-  let hasBumpRecord = revisionBump > 0;
   let revision = 0;
   await importStore({
     ...options,
@@ -232,7 +231,6 @@ async function restoreStore(
     keeps: (table, { key, value }) => {
       old.read(table, key, value);
       if (table === "key") revision = Math.max(revision, Number(key.readBigUInt64BE(0)));
-      if (table === "key" && value.length === 0) hasBumpRecord = true;
       // The newest revisions may have been deletions, which compaction removes completely.
       if (table === "meta" && isCompactRevision(key)) {
         revision = Math.max(revision, Number(value.readBigUInt64BE(0)));
@@ -263,7 +261,7 @@ async function restoreStore(
       bumpRevision(backend, revision);
     },
   });
-  return { revision, hasBumpRecord };
+  return revision;
 }
 
 function isCompactRevision(key: Buffer): boolean {

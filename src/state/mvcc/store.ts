@@ -58,12 +58,15 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   /** After a failed checkpoint, the next is not due until `#tailRecords` reaches this. */
   #retryRecords = 0;
   #isWriting = false;
+  /** 1 if the index has the empty key, which is the record of a revision bump. It never goes. */
+  readonly #bumpKeys: number;
 
   constructor(parts: StoreParts) {
     this.backend = parts.backend;
     this.index = parts.index;
     this.currentRevision = parts.currentRevision;
-    this.keyCount = parts.index.liveKeys;
+    this.#bumpKeys = Number(parts.index.locate("", parts.currentRevision));
+    this.keyCount = parts.index.liveKeys - this.#bumpKeys;
     this.#tailRecords = parts.tailRecords;
     this.compaction = parts.compaction;
     this.#checkpoint = parts.checkpoint;
@@ -179,7 +182,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     this.#isWriting = false;
     if (changeCount === 0) return;
     this.currentRevision += 1;
-    this.keyCount = this.index.liveKeys;
+    this.keyCount = this.index.liveKeys - this.#bumpKeys;
     this.#tailRecords += changeCount;
   }
 
