@@ -125,6 +125,11 @@ test("flag values: durations, bools, integers and lists as Go reads them", () =>
   assert.deepEqual(readList("b, a,,b"), ["b", "a"]);
 });
 
+test("readInteger: a leading zero means octal, as in Go, unless the digits rule that out", () => {
+  const texts = ["010", "-010", "0_10", "0o10", "0", "00", "09"];
+  assert.deepEqual(texts.map(readInteger), [8, -8, 8, 8, 0, 0, 9]);
+});
+
 // Regression: a variable left in a unit file from an older etcd failed the start with exit code 2,
 // after which systemd does not restart the service.
 test("readEnvironment: variables of older etcd versions → reported as unknown, whatever their value", () => {

@@ -20,13 +20,15 @@ function ifValid<T>(parse: (text: string) => T, text: string): T | undefined {
 }
 
 /**
- * Decimal, or with the prefix 0x, 0o or 0b; underscores may separate digits. A 64-bit value that a
- * number cannot hold, which operators use for "unlimited", becomes the largest one that it can.
+ * Decimal, or with the prefix 0x, 0o, 0b or, for octal, 0; underscores may separate digits. Go
+ * rejects "09", but earlier releases read it as 9. A 64-bit value that a number cannot hold, which
+ * operators use for "unlimited", becomes the largest one that it can.
  */
 export function readInteger(text: string): number | undefined {
   const match = /^([+-]?)(0[xX][0-9a-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+|\d[\d_]*)$/.exec(text);
   if (match === null) return undefined;
-  const magnitude = Number((match[2] as string).replaceAll("_", "").toLowerCase());
+  const digits = (match[2] as string).replaceAll("_", "");
+  const magnitude = Number(/^0[0-7]+$/.test(digits) ? `0o${digits}` : digits);
   if (Number.isNaN(magnitude) || magnitude > 2 ** 64) return undefined;
   const value = Math.min(magnitude, Number.MAX_SAFE_INTEGER);
   return match[1] === "-" ? -value : value;
