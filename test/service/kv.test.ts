@@ -255,6 +255,23 @@ test("service: compaction makes older revisions unreadable, and rejects compacte
   assert.equal((await compact(99)).code, Code.OUT_OF_RANGE);
 });
 
+test("service: an exception while answering a physical compaction fails only that call", async (t) => {
+  const service = await withKeys(5);
+  const finished = Promise.withResolvers<void>();
+  t.mock.method(service.member.maintenance, "compactionFinished", () => finished.promise);
+  const request = marshal(encodeCompactionRequest, { revision: 4, physical: true });
+  const answering = service.call("/etcdserverpb.KV/Compact", request);
+  await service.pass(100);
+  const broken = t.mock.getter(service.member, "currentRevision", () => {
+    throw new Error("a bug");
+  });
+  finished.resolve();
+  await finished.promise;
+  broken.mock.restore();
+  assert.equal((await answering).code, Code.INTERNAL);
+  bytesOf(await service.range({ key: "k", rangeEnd: "l" }));
+});
+
 test("service: acknowledged writes outlive a crash, with the same revisions", async () => {
   const service = await withKeys(20);
   const before = bytesOf(await service.range({ key: "k", rangeEnd: "l" }));

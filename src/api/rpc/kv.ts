@@ -250,7 +250,8 @@ function compact(context: RpcContext, call: ServerStream, bytes: Buffer): void {
     answering(context, call, (response) => {
       if (response.kind !== "compaction") return stopped();
       if (!request.physical) return answer(response.revision);
-      member.maintenance.compactionFinished().then(() => answer(member.currentRevision), stopped);
+      const finished = () => attempt(context, call, () => answer(member.currentRevision));
+      member.maintenance.compactionFinished().then(finished, stopped);
     }),
   );
 }
