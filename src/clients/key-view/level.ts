@@ -8,6 +8,8 @@ import { quote } from "#base";
 
 /** Keys per page. */
 export const PAGE_KEYS = 256;
+/** Keys per page with values. It is small because a value may be 1.5 MiB by default. */
+const SIZED_KEYS = 64;
 
 export interface LevelEntry {
   /** The key, or the directory's prefix including the separator. */
@@ -25,12 +27,17 @@ export interface KeyReader {
   count(from: Buffer, to: Buffer): Promise<number>;
 }
 
+export interface SizeReader {
+  /** Bytes of the keys and values in [from, to). Reads every value. */
+  readonly bytes: (from: Buffer, to: Buffer) => Promise<number>;
+}
+
 export interface KeyPage {
   readonly keys: readonly Buffer[];
   readonly hasMore: boolean;
 }
 
-export function keyReaderOf(client: Client, timeoutMs: number): KeyReader {
+export function keyReaderOf(client: Client, timeoutMs: number): KeyReader & SizeReader {
   let revision = 0;
   const range = async (from: Buffer, to: Buffer, more: object): Promise<RangeResponse> => {
     const span = to.length === 0 ? { fromKey: true } : { rangeEnd: to };
@@ -47,6 +54,16 @@ export function keyReaderOf(client: Client, timeoutMs: number): KeyReader {
       return { keys: kvs.map(({ key }) => Buffer.from(key)), hasMore: more };
     },
     count: async (from, to) => (await range(from, to, { countOnly: true })).count,
+    bytes: async (from, to) => {
+      let bytes = 0;
+      for (let at = from; ; ) {
+        const { kvs, more } = await range(at, to, { limit: SIZED_KEYS });
+        for (const { key, value } of kvs) bytes += key.length + value.length;
+        const last = kvs.at(-1);
+        if (!more || last === undefined) return bytes;
+        at = Buffer.concat([last.key, ZERO]);
+      }
+    },
   };
 }
 

@@ -1,13 +1,10 @@
 /** `tree`: shows the keys as a tree, with counts and sizes. */
-import type { Client } from "#client";
 import { badArgs, CliError, countFlag, Exit, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { keyReaderOf } from "#key-view";
 import { writeTree } from "../keys/tree.ts";
 
 const LINES_MAX = 10_000;
-/** Keys per page with --sizes. It is small because a value may be 1.5 MiB by default. */
-const SIZED_KEYS = 64;
 
 export const SEPARATOR_FLAG = textFlag("separator", "/", "separator between the parts of a key");
 
@@ -37,35 +34,17 @@ export const tree: Command = {
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }
-    const client = await context.client();
-    const { timeoutMs } = context;
+    const reader = keyReaderOf(await context.client(), context.timeoutMs);
     await writeTree(
-      keyReaderOf(client, timeoutMs),
+      reader,
       Buffer.from(args[0] ?? ""),
       {
         separator,
         depth,
         linesMax: LINES_MAX,
-        bytesOf: flags.on("sizes") ? (from, to) => bytesOf(client, timeoutMs, from, to) : undefined,
+        bytesOf: flags.on("sizes") ? reader.bytes : undefined,
       },
       (line) => context.out(`${line}\n`),
     );
   },
 };
-
-async function bytesOf(
-  client: Client,
-  timeoutMs: number,
-  from: Buffer,
-  to: Buffer,
-): Promise<number> {
-  const span = to.length === 0 ? { fromKey: true } : { rangeEnd: to };
-  let bytes = 0;
-  for (let at = from.length === 0 ? Buffer.of(0) : from; ; ) {
-    const { kvs, more } = await client.kv.get(at, { ...span, limit: SIZED_KEYS, timeoutMs });
-    for (const { key, value } of kvs) bytes += key.length + value.length;
-    const last = kvs.at(-1);
-    if (!more || last === undefined) return bytes;
-    at = Buffer.concat([last.key, Buffer.of(0)]);
-  }
-}

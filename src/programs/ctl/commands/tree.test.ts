@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type CliIo, Flags, parseFlags } from "#cli";
+import type { Client, GetOptions } from "#client";
+import { Context } from "../context.ts";
+import { GLOBAL_FLAGS } from "../globals.ts";
+import { CTL } from "../registry.ts";
+import { tree } from "./tree.ts";
+
+test("tree --sizes: reads keys and sizes at one revision, while the store changes", async () => {
+  let current = 10;
+  /** The only key has as many bytes of value as the revision says. */
+  const get = async (_key: Buffer, { revision }: GetOptions) => {
+    const kvs = [{ key: Buffer.from("k"), value: Buffer.alloc(revision || current) }];
+    return { header: { revision: current++ }, kvs, count: 1, more: false };
+  };
+  class Here extends Context {
+    override client(): Promise<Client> {
+      return Promise.resolve({ kv: { get } } as unknown as Client);
+    }
+  }
+  const flags = new Flags([...tree.flags, ...GLOBAL_FLAGS]);
+  const words = ["--sizes"];
+  const { args } = parseFlags(words, flags);
+  const printed: string[] = [];
+  const stdout = (text: unknown) => void printed.push(String(text));
+  const io = { env: {}, stdout } as Partial<CliIo> as CliIo;
+  await tree.run(new Here({ program: CTL, io, flags, words }), args, flags);
+  assert.deepEqual(printed, ["(all keys)  1 key, 11 B\n", "└── k  11 B\n"]);
+});
