@@ -3,7 +3,14 @@
  * working, and it recovers without an operator.
  */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { Prng } from "#base";
@@ -141,14 +148,21 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
     await cluster.assertAlike();
   });
 
-  test("store: overwritten or deleted while the member is down → the member starts and gets a peer's store", async () => {
+  test("store: truncated, overwritten or deleted while the member is down → the member starts and gets a peer's store", async () => {
+    // After more rounds, three further stores could exceed a follower's daily limit.
+    if (ROUNDS > 3) {
+      await cluster.dispose();
+      await begin();
+    }
     await fill(100);
-    for (const how of ["cut", "gone"] as const) {
+    for (const how of ["truncated", "overwritten", "deleted"] as const) {
       const victim = await pick();
       await written(victim);
       await victim.stop();
       const path = storeFileOf(victim);
-      if (how === "gone") rmSync(path);
+      if (how === "deleted") rmSync(path);
+      // The two meta pages stay, and point to pages beyond the end of the file.
+      else if (how === "truncated") truncateSync(path, 8192);
       else writeFileSync(path, readFileSync(path).fill(0xa5, 8192));
       await victim.start();
       await healed(victim, 7, 100);
