@@ -196,6 +196,12 @@ export const MEMBER: readonly Mutant[] = [
         search: "    this.#deadlines.startAll(this.#leases.values(), nowMs, extendMs);\n",
         replace: "",
       },
+      // Disable the assertion, so that the checker has to find it.
+      {
+        file: "src/state/lease/lessor.ts",
+        search: "assert(this.#deadlines.size === this.size,",
+        replace: "assert(true,",
+      },
     ],
     trial: { kind: "simulate", members: 3, traffic: { profile: "put-delete-lease" } },
   },

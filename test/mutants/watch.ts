@@ -90,6 +90,12 @@ export const WATCH: readonly Mutant[] = [
         search: "    if (watch.nextRevision > list.firstRevision) {",
         replace: "    if (watch.nextRevision > list.firstRevision + 1_000_000) {",
       },
+      // Disable the assertion, so that the checker has to find it.
+      {
+        file: "src/state/watch/delivery.ts",
+        search: "assert(first.revision >= watch.nextRevision,",
+        replace: "assert(true,",
+      },
     ],
     trial: { kind: "simulate", traffic: { slowness: 0.4 } },
   },
