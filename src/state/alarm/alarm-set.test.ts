@@ -61,7 +61,7 @@ test("AlarmSet: unknown actions and types are rejected and change nothing (MA-01
   assert.deepEqual(alarms.list(), []);
 });
 
-test("AlarmSet: an unscoped alarm affects the cluster until the last of its type is cleared (MA-02)", () => {
+test("AlarmSet: a cluster-wide alarm stays in effect until the last of its type is cleared (MA-02)", () => {
   const alarms = openAlarms(new MemoryBackend());
   assert.deepEqual([alarms.isCapped, alarms.isCorrupt], [false, false]);
   ask(alarms, ACTIVATE, NOSPACE, 1n);
@@ -119,7 +119,7 @@ test("AlarmSet: malformed rows are ignored", () => {
   assert.deepEqual(openAlarms(backend).list(), []);
 });
 
-test("AlarmSet: an optional alarm survives a restart and a cluster-wide one, and is cleared with it", () => {
+test("AlarmSet: an isOptional alarm survives a restart, and is cleared together with an equal cluster-wide alarm", () => {
   const backend = new MemoryBackend();
   const scoped = { alarm: CORRUPT, memberId: 1n, isScoped: true };
   openAlarms(backend).apply({ action: ACTIVATE, ...scoped, isOptional: true });

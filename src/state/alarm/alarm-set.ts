@@ -5,8 +5,8 @@
  * alarm for any member ID, though, so the set has a limit (ALARMS_MAX). The limit is part of the
  * state machine: every member rejects the same entry.
  *
- * Optional alarms (`AlarmRequest.isOptional`) are kept apart, and never influence the others. For
- * those, the rules must stay exactly as in 0.1.0, or mixed clusters would apply writes differently.
+ * Optional alarms, which older releases skip, are kept apart and never affect the required ones.
+ * Required alarms must follow the rules of 0.1.0, or mixed clusters would apply writes differently.
  *
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
@@ -49,7 +49,7 @@ function decodeRow(key: Buffer): AlarmMember | undefined {
   }
 }
 
-/** Whether a row of the table `alarm` must be left out of a store for etcd. */
+/** Whether a row of table `alarm` is a member-scoped alarm, which etcd must not receive. */
 export function isHiddenAlarmRow({ key }: Row): boolean {
   const alarm = decodeRow(key);
   return alarm !== undefined && isHiddenFromEtcd(alarm);
@@ -85,7 +85,7 @@ export function openAlarms(backend: Backend): AlarmSet {
 
 /** The rows of the table whose keys end with `suffix`. */
 class AlarmRows {
-  /** Invariant: no two equal by `compare`, the same as the table. */
+  /** Invariant: these are the alarms in the table's rows, without duplicates. */
   readonly alarms: AlarmMember[] = [];
   readonly #backend: Backend;
   readonly #suffix: Buffer;
@@ -124,7 +124,7 @@ class AlarmRows {
 class StoredAlarms implements AlarmSet {
   readonly #required: AlarmRows;
   readonly #optional: AlarmRows;
-  /** Both kinds, sorted by `compare`. Of two equal ones, only the required one. */
+  /** Required and optional alarms, sorted. Of two equal alarms, only the required one is kept. */
   #alarms: AlarmMember[] = [];
   isCapped = false;
   isCorrupt = false;
@@ -161,7 +161,7 @@ class StoredAlarms implements AlarmSet {
     const alarm = alarmOf(memberId, type, isScoped || isOptional);
     const rows = isOptional ? this.#optional : this.#required;
     const known = this.#required.find(alarm) ?? rows.find(alarm);
-    // NOSPACE changes scope as the other members' free space changes.
+    // NOSPACE moves between member-scoped and cluster-wide as other members' free space changes.
     const mayChange = type === AlarmType.NOSPACE && !isOptional;
     const isScopeChanged = mayChange && isScoped !== (known?.isScoped ?? false);
     if (known !== undefined && !isScopeChanged) return [alarm];

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { BootstrapRecord } from "./bootstrap-record.ts";
 
-test("BootstrapRecord: the origin is fixed by the first leader's term, despite later writes", () => {
+test("BootstrapRecord: whether the cluster began empty or restored is fixed at the first election, despite later writes", () => {
   for (const [isRestored, origin] of [
     [true, "restored"],
     [false, "empty"],
@@ -23,7 +23,7 @@ test("BootstrapRecord: the origin is fixed by the first leader's term, despite l
   }
 });
 
-test("BootstrapRecord: a cluster started by an earlier release has no origin", () => {
+test("BootstrapRecord: it is unknown whether a cluster started by an earlier release began empty or restored", () => {
   const backend = new MemoryBackend();
   backend.setApplied({ index: 90, term: 4 });
   const record = new BootstrapRecord(backend, () => true);

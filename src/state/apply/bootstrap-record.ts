@@ -5,7 +5,7 @@
 import { type Backend, CLUSTER_ORIGIN, CLUSTER_TOKENS } from "#backend";
 import { type ClusterOrigin, parseOrigin } from "#io";
 
-/** If exceeded: the token that was published longest ago is forgotten. */
+/** How many cluster tokens are kept. Beyond that, the least recently published is dropped. */
 const TOKENS_MAX = 16;
 const TOKEN_ID = /^[0-9a-f]{1,16}$/;
 /** Bootstraps and restores both write term 1, so the first leader has a later one. */
@@ -24,7 +24,7 @@ export class BootstrapRecord {
     this.#tokenIds = backend.get("cluster", CLUSTER_TOKENS)?.toString().split(",") ?? [];
   }
 
-  /** Undefined for an empty store, and for a cluster that etcd or an earlier release began. */
+  /** How the cluster began. Undefined for an empty store, or if etcd or an old release began it. */
   get origin(): ClusterOrigin | undefined {
     const { index, term } = this.#backend.applied;
     if (index === 0 || term > BOOTSTRAP_TERM) return this.#origin;
@@ -35,7 +35,7 @@ export class BootstrapRecord {
     return this.#tokenIds;
   }
 
-  /** Call it before an entry of `term` is applied. The first leader's entry stores the origin. */
+  /** Call before applying an entry of `term`. In the first leader's term, persists `origin`. */
   enterTerm(term: number): void {
     if (term <= BOOTSTRAP_TERM || this.#backend.applied.term > BOOTSTRAP_TERM) return;
     this.#origin = this.origin;

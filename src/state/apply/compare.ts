@@ -75,7 +75,7 @@ function holdsFor(compare: Compare, kv: EncodedKeyValue): boolean {
   }
 }
 
-/** The operand if it is the one that the target asks for, else zero (TX-08). */
+/** The number to compare against; zero if the operand's kind does not match the target (TX-08). */
 function numberOperand(compare: Compare): number {
   const operand = compare.operand;
   if (operand === undefined) return 0;

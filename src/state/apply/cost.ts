@@ -26,7 +26,7 @@ function costOfBranch(operations: readonly RequestOp[]): number {
   return cost;
 }
 
-/** 0 for an operation that only deletes. */
+/** The bytes that a v2 request may add to the store; 0 if it only deletes. */
 export function costOfV2({ method, key, value }: V2Request): number {
   return method === "PUT" || method === "POST" ? PUT_OVERHEAD_BYTES + key.length + value.length : 0;
 }
@@ -46,7 +46,7 @@ export function costOfOperation(operation: RaftOperation): number {
   }
 }
 
-/** Whether it can delete an unbounded number of keys, and so take seconds to apply. */
+/** Whether the operation can delete an unbounded number of keys, and so take seconds to apply. */
 export function deletesMany(operation: RaftOperation | RequestOp): boolean {
   switch (operation.kind) {
     case "leaseRevoke":

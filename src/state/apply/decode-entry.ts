@@ -5,7 +5,7 @@ import { decodeRaftRequest, type Entry, type RaftRequest } from "#wire";
 /** An operation of etcd's own downgrade tests, which has no effect there either. */
 const DOWNGRADE_VERSION_TEST = 9_900;
 
-/** The other members apply this entry, so skipping it would make this member's state differ. */
+/** A committed entry that cannot be decoded. Fatal: skipping it would make this member diverge. */
 export class InapplicableEntry extends Error {
   constructor({ index }: Entry, reason: string) {
     super(
@@ -16,7 +16,7 @@ export class InapplicableEntry extends Error {
   }
 }
 
-/** For a normal entry that is not empty. Throws InapplicableEntry. */
+/** Decodes the request in a normal, non-empty entry. Throws InapplicableEntry. */
 export function decodeEntry(entry: Entry): RaftRequest {
   let request: RaftRequest;
   try {

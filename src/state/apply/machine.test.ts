@@ -282,7 +282,7 @@ test("Machine: the cluster version is persisted, and a malformed one is refused"
   assert.equal(after.backend.get("cluster", Buffer.from("clusterVersion"))?.toString(), "3.7.0");
 });
 
-test("Machine: the first valid incarnation is kept, and a malformed one is ignored", async () => {
+test("Machine: the first valid incarnation (a random ID of the cluster) is kept, and a malformed one is ignored", async () => {
   const fixture = await openFixture();
   const set = (incarnation: string) => {
     const operation = { kind: "clusterVersionSet", version: "3.7.0", incarnation } as const;

@@ -335,7 +335,7 @@ class StateMachine implements Machine {
     return isWaited ? new ResponseRecords(this.#settings, this.#budget) : undefined;
   }
 
-  /** Readers and watchers see the writes from here on, so the entry must end in this slice. */
+  /** Makes the writes visible to readers and watchers, so the entry must not yield after this. */
   #publish(tx: WriteTransaction): void {
     const changes = tx.end();
     if (changes !== undefined) this.onChanges(changes);
@@ -399,7 +399,7 @@ class StateMachine implements Machine {
     if (!VERSION_PATTERN.test(version)) return errors.NotCapable;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
     this.#clusterVersion = version;
-    // The first incarnation wins: a later proposer did not know of it yet.
+    // Keep the first incarnation ID: a leader proposes another only if it has not seen that yet.
     if (this.#incarnation === undefined && INCARNATION_PATTERN.test(incarnation ?? "")) {
       this.#incarnation = incarnation;
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));

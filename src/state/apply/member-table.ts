@@ -9,7 +9,7 @@ import type { MemberRecord } from "./types.ts";
 const SCAN_ROWS = 1_000;
 const EMPTY = Buffer.alloc(0);
 const REMOVED = Buffer.from("removed");
-/** Cannot match inside a string, where the quotes would be escaped. */
+/** Finds the numeric "id" field. It cannot match inside a JSON string, where quotes are escaped. */
 const BARE_ID = /"id"\s*:\s*(\d+)/;
 
 export function encodeMemberRecord(member: MemberRecord): string {
@@ -104,7 +104,7 @@ function idOf(key: Buffer): bigint | undefined {
   return /^[0-9a-f]{1,16}$/.test(text) ? BigInt(`0x${text}`) : undefined;
 }
 
-/** ID-04: lowercase hex without leading zeros. */
+/** A member's row key is its ID in lowercase hex without leading zeros (ID-04). */
 function rowKey(id: bigint): Buffer {
   return Buffer.from(BigInt.asUintN(64, id).toString(16));
 }

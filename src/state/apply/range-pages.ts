@@ -26,7 +26,7 @@ export class RangePages {
     this.#rest = query;
   }
 
-  /** An empty array at the end. */
+  /** Returns the next page of records, or an empty array at the end of the range. */
   next(): RecordRef[] {
     const query = this.#rest;
     if (query === undefined) return [];

@@ -16,7 +16,7 @@ function range(fixture: Fixture, key: string, more: Partial<RangeRequest>) {
   return answer;
 }
 
-/** a: created 2, modified 5, version 2, value 9. b: 3, 3, 1, "5". c: 4, 6, 2, "7". */
+/** Create and mod revision, version, value: a = 2, 5, 2, 9; b = 3, 3, 1, 5; c = 4, 6, 2, 7. */
 async function sample(): Promise<Fixture> {
   const fixture = await openFixture();
   for (const [key, value] of ["a1", "b5", "c3", "a9", "c7"])

@@ -90,7 +90,7 @@ export function isWanted(kv: EncodedKeyValue, request: RangeRequest): boolean {
   return minCreateRevision === 0 || create >= minCreateRevision;
 }
 
-/** Takes records in key order. Ties stay in key order, even when descending. */
+/** Sorts `kvs`, which must be in key order. Ties stay in key order, even when descending. */
 function sorted(kvs: EncodedKeyValue[], target: number, order: number): EncodedKeyValue[] {
   const isDescending = order === SortOrder.DESCEND;
   switch (target) {

@@ -19,7 +19,7 @@ function isRange(operation: RequestOp): boolean {
   return operation.kind === "range";
 }
 
-/** A compaction waits for the task, if one is returned, until it is finished or canceled. */
+/** A large read returns a task, which delays compaction until it is finished or canceled. */
 export function startReadTxn(
   store: Store,
   txn: TxnRequest,

@@ -22,7 +22,7 @@ import { Ranking } from "./ranking.ts";
 
 export interface ResponseSettings {
   readonly bytesMax: number;
-  /** Each record of a response is an object on the V8 heap. */
+  /** Limits the record count too, because each record of a response is an object on the V8 heap. */
   readonly recordsMax: number;
   /** As in `executeRange`. */
   readonly keysOnlyWithLease: boolean;
@@ -60,7 +60,7 @@ export class ResponseRecords {
     if (this.tooLarge !== undefined) return response;
     const query = this.#queryOf(request, view.revision);
     response.count = view.count(query);
-    // Counting at a past revision visits every key changed since, so it uses up the slice.
+    // Counting at a past revision visits every key changed since, so yield right afterwards.
     const isPast = request.revision > 0 && request.rangeEnd !== "";
     if (this.#budget.spend(isPast ? this.#budget.left : 1)) yield;
     if (request.countOnly || response.count === 0) return response;
@@ -98,7 +98,7 @@ export class ResponseRecords {
     };
   }
 
-  /** The records of the answer, last first. Sets `response.more`. */
+  /** Selects the records for the response, in reverse order. Sets `response.more`. */
   *#select(pages: RangePages, request: RangeRequest, response: RangeResponse): Sliced<RecordRef[]> {
     const { sortTarget, sortOrder } = request;
     const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;

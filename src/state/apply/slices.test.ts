@@ -33,7 +33,7 @@ const ALL_SMALL = compareOf("k", {
   operand: { kind: "value", value: Buffer.from("w") },
 });
 
-/** KEYS keys of lease 7, put in a random order. */
+/** A store with `KEYS` keys, attached to lease 7 and written in random order. */
 async function filled(settings: Partial<ApplySettings>): Promise<Fixture> {
   const fixture = await openFixture(new MemoryBackend(), {
     ...DEFAULT_APPLY_SETTINGS,

@@ -273,7 +273,7 @@ test("txn: a range at a compacted or future revision is refused (TX-11)", async 
   assert.equal(range.range.revision, 6);
 });
 
-test("txn: one with only top-level ranges is read-only, and runs outside the log (TX-12)", async () => {
+test("txn: a transaction with only top-level ranges is read-only, and runs outside the log (TX-12)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   fixture.put("b", "2");

@@ -34,10 +34,10 @@ export type ApplyResponse =
     }
   | { readonly kind: "leaseRevoke"; readonly revision: number }
   | { readonly kind: "leaseCheckpoint" }
-  /** No outcome for an entry that has no response. */
+  /** `outcome` is undefined for a v2 SYNC entry, which has no response. */
   | { readonly kind: "v2"; readonly outcome: V2Outcome | undefined }
   | { readonly kind: "alarm"; readonly alarms: AlarmMember[]; readonly revision: number }
-  /** `index` is that of the entry; it is part of a simple token. */
+  /** `index` is the entry's log index, which becomes part of a "simple" auth token. */
   | { readonly kind: "auth"; readonly index: number }
   | { readonly kind: "clusterVersionSet" }
   | { readonly kind: "memberAttributesSet" }
@@ -99,12 +99,12 @@ export interface Machine {
    * a new one (docs/operating/backup.md). Undefined until decided.
    */
   readonly incarnation: string | undefined;
-  /** A key, lease, user or role is stored, or a key once was. */
+  /** Whether the store holds a key, lease, user or role, or has ever held a key. */
   readonly holdsData: boolean;
   readonly bootstrap: Pick<BootstrapRecord, "origin" | "tokenIds">;
-  /** The JSON that the agents last wrote (src/cluster/fleet/record.ts); undefined if none has. */
+  /** The JSON that `holdfast agent` processes share (src/cluster/fleet/record.ts), if any. */
   readonly fleetRecord: string | undefined;
-  /** The JSON that a leader last wrote (member/cluster/feature-record.ts), if any has. */
+  /** The leader's JSON record of cluster features (member/cluster/feature-record.ts), if any. */
   readonly featureRecord: string | undefined;
   /** The members as of the applied index, sorted by id. */
   members(): readonly MemberRecord[];

@@ -29,7 +29,7 @@ function setUp() {
   return { backend, store };
 }
 
-test("auth store: opened again from its rows → the same users, rights and revision", () => {
+test("auth store: reopening it from the backend gives the same users, permissions and revision", () => {
   const { backend, store } = setUp();
   const again = new AuthStore(backend);
   assert.deepEqual([again.isEnabled, again.revision], [true, store.revision]);
@@ -60,7 +60,7 @@ test("Authorizer: repeated puts on a lease check its keys once, until another us
   assert.equal(put("ann", "a"), errors.PermissionDenied);
 });
 
-test("auth mode: an authEnabled row alone is enforced in etcd's store, and suspended in 0.1.0's", () => {
+test("migrateAuthMode: enabled authentication is enforced in a store from etcd, and suspended in one from Holdfast 0.1.0", () => {
   const modeWith = (digestIndex: number | undefined) => {
     const backend = new MemoryBackend();
     backend.put("auth", Buffer.from("authEnabled"), Buffer.of(1));
@@ -69,7 +69,7 @@ test("auth mode: an authEnabled row alone is enforced in etcd's store, and suspe
     if (digestIndex !== undefined) putDigest(digestIndex);
     backend.setApplied({ index: 9, term: 1 });
     migrateAuthMode(backend);
-    // The first decision stands when the member has written its own digest.
+    // A second migration must not change the mode, even though the digest is now current.
     putDigest(9);
     migrateAuthMode(backend);
     return readAuthMode(backend);

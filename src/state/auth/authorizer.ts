@@ -13,16 +13,16 @@ type Denial = EtcdError | undefined;
 /** The keys attached to a lease; none for a lease that does not exist. */
 export type LeaseKeys = (leaseId: bigint) => Iterable<Key>;
 
-/** Beyond this many entries the cache of checked leases starts again. */
+/** Beyond this many entries, the cache of lease permission checks is cleared. */
 const CHECKED_LEASES_MAX = 10_000;
 
 export class Authorizer {
   readonly #store: AuthReader;
   readonly #leaseKeys: LeaseKeys;
   /**
-   * For a lease, a user who may write all its keys at `#checkedRevision`. Without it, attaching n
-   * keys to one lease costs n^2 checks. Every key is attached by a put that passed `checkPut`, and
-   * only that method writes the cache, so it never changes a result.
+   * Caches, per lease, a user who may write all its keys at auth revision `#checkedRevision`.
+   * Otherwise attaching n keys to a lease would cost n^2 checks. The cache never changes a result:
+   * only `checkPut` writes it, and every key is attached by a put that passed `checkPut`.
    */
   readonly #checkedLeases = new Map<bigint, string>();
   #checkedRevision = 0;
@@ -48,7 +48,7 @@ export class Authorizer {
     return store.may(caller.username, access, key, rangeEnd) ? undefined : errors.PermissionDenied;
   }
 
-  /** Whoever renews, revokes or extends a lease decides the fate of all its keys (LE-12). */
+  /** Using a lease affects all its keys, so the caller needs `access` to each of them (LE-12). */
   checkLease(caller: Caller, access: Access, leaseId: bigint): Denial {
     if (leaseId === 0n || this.checkRoot(caller) === undefined) return undefined;
     if (access === "write" && this.#isChecked(caller, leaseId)) return undefined;
@@ -59,7 +59,7 @@ export class Authorizer {
     return undefined;
   }
 
-  /** Call it from the apply only, for every put. */
+  /** Call for every applied put, and only during apply, because it updates `#checkedLeases`. */
   checkPut(caller: Caller, put: PutRequest): Denial {
     if (!this.#store.isEnabled) return undefined;
     const denial = this.#checkPutKey(caller, put) ?? this.checkLease(caller, "write", put.lease);
@@ -77,14 +77,14 @@ export class Authorizer {
     return denial ?? (prevKv ? this.checkRange(caller, "read", key, rangeEnd) : undefined);
   }
 
-  /** Both branches at every depth, whichever of them would run. Apply only, as `checkPut`. */
+  /** Checks both branches at every depth, whichever would run. Call only during apply. */
   checkTxn(caller: Caller, txn: TxnRequest): Denial {
     return this.#store.isEnabled ? this.#checkTxn(caller, txn, true) : undefined;
   }
 
   /**
-   * The keys that an operation names, without those of its leases. It reads users and roles only,
-   * and may be called outside the apply.
+   * Checks the keys that an operation names, but not the other keys of its leases. It reads only
+   * users and roles, so it may be called outside apply.
    */
   checkKeys(caller: Caller, op: RequestOp): Denial {
     return this.#store.isEnabled ? this.#checkOp(caller, op, false) : undefined;

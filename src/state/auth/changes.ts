@@ -21,12 +21,12 @@ export function needsRoot({ type }: AuthRequest): boolean {
 /** An error means that nothing changed. The caller has checked `needsRoot`. */
 export function applyAuthRequest(store: AuthStore, request: AuthRequest): Outcome {
   const { revision, writes } = store;
-  // An imported store may come without root, so only a change for the worse is a bug.
+  // An imported store may already lack root, so assert only that no request causes a lockout.
   const wasLockedOut = isLockedOut(store);
   const outcome = dispatch(store, request);
   if (store.writes !== writes) {
     assert(outcome === undefined, "auth: a refused request must not change a user or role");
-    // Otherwise cached rights and older tokens would stay valid.
+    // Without a new auth revision, cached permissions and older tokens would stay valid.
     assert(store.revision === revision + 1, "auth: a change must make exactly one revision");
   }
   assert(wasLockedOut || !isLockedOut(store), "auth: root must keep its role while auth is on");

@@ -29,11 +29,11 @@ export function writeAuthMode(backend: Rows, mode: "off" | "on"): void {
 }
 
 /**
- * Adds the second row to a store that has authentication on and lacks it. Call it before entries
- * are applied, and outside the state digest: each member does this when it first opens the store.
+ * Adds the enforcement row if authentication is on and the row is missing. Each member does this
+ * when it first opens the store, so call it before entries are applied, outside the state digest.
  *
- * Only Holdfast keeps the digest row current, and today's Holdfast writes the second row no later
- * than that one. So a current digest identifies a store of 0.1.0, and any other comes from etcd.
+ * etcd never updates the state digest, and Holdfast after 0.1.0 writes the enforcement row no later
+ * than the digest. So a store with a current digest is from 0.1.0, and any other is from etcd.
  */
 export function migrateAuthMode(backend: Rows & Pick<Backend, "applied">): void {
   if (readAuthMode(backend) === "off" || backend.get("auth", ENFORCEMENT_KEY) !== undefined) return;

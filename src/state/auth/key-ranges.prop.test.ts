@@ -21,7 +21,7 @@ test("key ranges: a range is contained exactly when each of its keys is granted 
       const keys = ALL_KEYS.filter((key) => key === asked.key || has(asked, key));
       const expected = keys.every((key) => granted.some((one) => has(one, key)));
       const found = new KeyRanges(granted).contains(asked.key, asked.rangeEnd);
-      // Among several permissions etcd can miss the key of an empty range (permission-tree.ts).
+      // With several permissions, etcd may wrongly deny an empty range (permission-tree.ts).
       if (has(asked, asked.key) || granted.length < 2 || !expected) assert.equal(found, expected);
     }),
     { seed: 1, numRuns: 5_000 },

@@ -20,7 +20,7 @@ export class KeyRanges {
   /** Sorted half-open intervals that neither overlap nor touch. */
   readonly #intervals: { readonly start: Key; end: Key }[] = [];
   readonly #permissions: readonly Interval[];
-  /** Built for the first empty range. */
+  /** Built lazily, when an empty or inverted range is first checked. */
   #tree: PermissionTree | undefined;
 
   constructor(ranges: readonly KeyRange[]) {
@@ -29,7 +29,7 @@ export class KeyRanges {
       end: endOf(key, rangeEnd),
     }));
     const sorted = this.#permissions
-      // etcd 3.4 stored such permissions, and they grant nothing.
+      // etcd 3.4 stored permissions with empty or inverted ranges, which grant nothing.
       .filter(({ start, end }) => start < end)
       .sort((a, b) => (a.start < b.start ? -1 : Number(a.start > b.start)));
     for (const interval of sorted) {

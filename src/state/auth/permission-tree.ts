@@ -8,7 +8,7 @@
  */
 import type { Key } from "#base";
 
-/** Half-open. */
+/** The key range [start, end). */
 export interface Interval {
   readonly start: Key;
   readonly end: Key;
@@ -27,7 +27,7 @@ const OTHER = { left: "right", right: "left" } as const;
 export class PermissionTree {
   readonly #root: Node | undefined;
 
-  /** In etcd's order: by role as the user lists them, then as each role lists them. */
+  /** `permissions` must be in etcd's order: by the user's role list, then by each role's list. */
   constructor(permissions: readonly Interval[]) {
     let root: Node | undefined;
     for (const permission of permissions) {

@@ -14,7 +14,7 @@ const REVISION_KEY = Buffer.from("authRevision");
 const FIRST_REVISION = 1;
 const SCAN_ROWS = 1_000;
 
-/** What a user's roles add up to. */
+/** The combined permissions of a user's roles. */
 interface Rights {
   readonly isRoot: boolean;
   readonly read: KeyRanges;

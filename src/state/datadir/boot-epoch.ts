@@ -12,11 +12,11 @@ import { readWhole } from "./whole-file.ts";
 const LOSS_REASONS = [
   /** The disk lacks state that the member had acknowledged, or its WAL is corrupt. */
   "rolled-back",
-  /** It was rolled back unnoticed, and has run on since. */
+  /** The member's disk was rolled back unnoticed, and the member has run on it since. */
   "forked",
-  /** It has served before, and started without data. */
+  /** The member has served before, but started with an empty data directory. */
   "empty",
-  /** A leader lacks entries that are committed here: the loss is that leader's. */
+  /** The leader lacks entries that this member has committed, so the leader lost data. */
   "diverged",
   /** As "diverged", after an operator chose the leader's history. */
   "overruled",
@@ -25,9 +25,9 @@ const LOSS_REASONS = [
 /** Why a member may no longer take part in Raft under its id. */
 export interface Loss {
   readonly reason: (typeof LOSS_REASONS)[number];
-  /** For operators only. */
+  /** A description for operators. */
   readonly evidence: string;
-  /** Set if the leader reported it as a voter; its own data may predate its promotion. */
+  /** Set if the leader reported this member as a voter; local data may predate the promotion. */
   readonly wasVoter?: boolean;
 }
 
@@ -50,7 +50,7 @@ const BOOTS_MAX = 256;
 export interface StoredBootEpoch extends BootEpoch {
   /** Oldest first. */
   readonly boots?: readonly BootRecord[];
-  /** These three are a `Loss`; see `lossIn`. */
+  /** These three fields store why the member is quarantined; `lossIn` reads them as a `Loss`. */
   readonly lost?: string;
   readonly lostReason?: Loss["reason"];
   readonly wasVoter?: boolean;
@@ -71,7 +71,7 @@ export function lossIn({ lost, lostReason, wasVoter }: StoredBootEpoch): Loss | 
   return { reason: lostReason ?? reasonOf(lost), evidence: lost, ...(wasVoter && { wasVoter }) };
 }
 
-/** Holdfast 0.2 and older stored only the evidence. These are their texts. */
+/** Infers the quarantine reason from its description, which is all that 0.2 and older stored. */
 function reasonOf(evidence: string): Loss["reason"] {
   if (evidence === "its data directory was empty") return "empty";
   return evidence.startsWith("log diverges") ? "diverged" : "rolled-back";

@@ -22,8 +22,8 @@ export async function unmarkForced(disk: Disk, { forced }: DataDirectory): Promi
 }
 
 /**
- * Whether the flag has taken effect and another member has run since. One that was added and never
- * started holds no data, and forcing again is how etcd's users take such an addition back.
+ * Whether the flag has taken effect and another member has run since. A member that was added but
+ * never started does not count: it holds no data, and etcd users force again to undo the addition.
  */
 export async function isForceLeftOver(disk: Disk, paths: DataDirectory): Promise<boolean> {
   if (!(await disk.exists(paths.forced))) return false;

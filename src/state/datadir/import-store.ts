@@ -31,7 +31,7 @@ export interface ImportOptions {
   readonly disk: Disk;
   readonly timers: Timers;
   readonly snapshotPath: string;
-  /** Emptied first. Must be on the same file system as the store that it will replace. */
+  /** Where the store is built; emptied first. Must share a file system with the old store. */
   readonly directory: string;
   readonly openBackend: (directory: string) => Promise<Backend>;
   /** The applied point that the sender declared. Defaults to the one in the snapshot. */
@@ -159,7 +159,7 @@ class Import {
     const { point, newPoint, snapshotPath } = this.#options;
     if (newPoint !== undefined) return newPoint;
     if (point === undefined) return found;
-    // etcd before 3.5 keeps no term, and may lag behind by entries that changed nothing.
+    // etcd before 3.5 stores no term, and its stored index may omit entries that changed nothing.
     if (found.index <= point.index) return point;
     throw new SnapshotRefused(
       snapshotPath,

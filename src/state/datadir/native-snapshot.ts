@@ -12,7 +12,7 @@ import type { Disk, OpenFile, SnapshotSource } from "#io";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;
-/** Sent in one event-loop iteration of the leader, so kept small to limit client latency. */
+/** The leader sends a chunk in one event-loop iteration, so small chunks limit client latency. */
 const CHUNK_BYTES = 256 * 1024;
 /** How many offsets are read to estimate how much of a store is in the page cache. */
 const SAMPLES = 32;

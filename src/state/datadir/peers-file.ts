@@ -14,9 +14,9 @@ export interface KnownPeers {
   readonly id: bigint;
   /** Includes this member. */
   readonly members: readonly PeerMember[];
-  /** The incarnation of this directory's data. Missing until applied, and in the first release. */
+  /** The cluster incarnation ID of this data. Missing until applied, and in Holdfast 0.1.0. */
   readonly incarnation?: string | undefined;
-  /** The origin of the cluster that this member joined. Known before any data is received. */
+  /** Whether the joined cluster began empty or restored. Known before any data is received. */
   readonly origin?: ClusterOrigin | undefined;
 }
 

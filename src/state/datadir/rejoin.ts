@@ -42,7 +42,7 @@ export interface Rejoin {
   readonly origin?: ClusterOrigin | undefined;
 }
 
-/** A `Rejoin.label`. Data of another incarnation may be the only copy, and is never removed. */
+/** The suffix for moved-aside data. Another cluster's data may be the only copy, so it is kept. */
 export function asideLabel(
   wallMs: number,
   reason: "time-travel" | "empty" | `incarnation-${string}`,
@@ -94,7 +94,7 @@ async function moveAside(
   { name, label }: { readonly name: string; readonly label: string },
 ): Promise<void> {
   if (!(await disk.exists(`${directory}/${name}`))) return;
-  // Labels are exact to the second, within which a member can rejoin twice.
+  // The label's timestamp is in seconds, so two rejoins in one second need distinct names.
   let target = `${directory}/${name}${MARK}${label}`;
   while (await disk.exists(target)) target += "+";
   await disk.rename(`${directory}/${name}`, target);

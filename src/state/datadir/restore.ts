@@ -177,7 +177,7 @@ function identify(options: RestoreOptions): {
 /** Rejects with DataDirectoryError, in etcdutl's words, when either directory holds anything. */
 export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory, walDirectory } = place;
-  // An agent restores into the directory in which it runs, beside data that it has moved aside.
+  // `holdfast agent` restores into its own directory, which holds its files and quarantined data.
   const hasAgent = await disk.exists(`${dataDirectory}/agent.sock`);
   const names = hasAgent ? await disk.list(dataDirectory) : [];
   const agents = names.filter((name) => /^agent\.|\.quarantine-/.test(name));

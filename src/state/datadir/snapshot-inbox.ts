@@ -27,7 +27,7 @@ export interface SnapshotName {
 }
 
 export interface Arrival extends SnapshotName {
-  /** See SnapshotSource.isCold. */
+  /** The store is mostly outside the sender's page cache, so the receiver does not cache it. */
   readonly isCold?: boolean;
   /** Where in the file the chunks begin. */
   readonly offset: number;

@@ -27,7 +27,7 @@ export interface TakeStoreOptions {
   readonly disk: Disk;
   /** The received file, which is truncated and moved. */
   readonly snapshotPath: string;
-  /** Emptied first. Must be on the same file system as the store that it will replace. */
+  /** Where the store is built; emptied first. Must share a file system with the old store. */
   readonly directory: string;
   readonly openBackend: (directory: string) => Promise<Backend>;
   /** The applied point that the sender declared. */

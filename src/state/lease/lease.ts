@@ -8,12 +8,12 @@ export interface Lease {
 
   /** When the lease expires; Infinity on a member that is not primary. */
   expiryMs: number;
-  /** Its key in the expiry heap. Invariant: <= expiryMs unless the lease has expired. */
+  /** The lease's priority in the expiry heap. Invariant: <= expiryMs unless it has expired. */
   expiryWakeMs: number;
   expiryPosition: number;
   /** When its remaining TTL is next checkpointed; Infinity while it has no deadline. */
   checkpointMs: number;
-  /** Its key in the checkpoint heap. Invariant: <= checkpointMs. */
+  /** The lease's priority in the checkpoint heap. Invariant: <= checkpointMs. */
   checkpointWakeMs: number;
   checkpointPosition: number;
   /** `dueCheckpoints` returned a checkpoint that is neither applied nor known to be dropped. */

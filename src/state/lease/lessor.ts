@@ -43,7 +43,7 @@ class StoredLessor implements Lessor {
       const lease = decodeLeaseRow(row);
       this.#leases.set(lease.id, lease);
     } catch (error) {
-      // The row passed its checksum, so a malformed one is not corrupt but foreign. Skip it.
+      // Skip a malformed row: it passed its checksum, so another program wrote it that way.
       if (!(error instanceof MalformedError)) throw error;
     }
   }

@@ -69,7 +69,7 @@ export interface CheckpointPlace {
 /** The row in table `local` that describes the valid file. */
 interface CheckpointRecord {
   readonly file: string;
-  /** Later revisions are to be read from the records. */
+  /** The checkpoint's revision. Later revisions must be replayed from the store's records. */
   readonly revision: number;
   readonly sizeBytes: number;
   readonly keys: number;
@@ -82,7 +82,7 @@ export interface LoadedIndex {
 
 /** How a checkpoint shares the event loop with writes. */
 export interface Pacing {
-  /** Awaited after each slice. While behind its pace, a checkpoint yields only between blocks. */
+  /** Awaited after each slice, or only between blocks while writes outrun the checkpoint. */
   rest(): Promise<void>;
   /** Records written to the store since the checkpoint began. */
   newRecords(): number;

@@ -39,7 +39,7 @@ export class CompactionHashes {
     this.#job = { hash, revision, compactRevision, next: lowestKey(0) };
   }
 
-  /** Hashes up to `rowsMax` records. False when none were left. */
+  /** Hashes up to `rowsMax` records. Returns whether any remain. */
   step(rowsMax: number): boolean {
     const job = this.#job;
     if (job === undefined) return false;
@@ -54,7 +54,7 @@ export class CompactionHashes {
       const outcome = { hash: hash.value, compactRevision, hashRevision };
       this.#kept = [...this.#kept, outcome].slice(-KEPT_MAX);
     } catch (error) {
-      // The compaction may be about to remove the corrupt record; the scrubber reports any other.
+      // On a corrupt record, skip the hash: compaction removes the record or the scrubber finds it.
       if (!isStoreDamage(error)) throw error;
     }
     this.#job = undefined;

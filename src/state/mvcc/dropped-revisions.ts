@@ -48,7 +48,7 @@ export class DroppedRevisions {
     return this.isSorted && this.#heads.size === 0 && this.#groups.size === 0;
   }
 
-  /** Takes a list over from the index. */
+  /** Takes ownership of a list of revisions that the key index has dropped. */
   add(head: number): void {
     if (head !== 0) this.#unsorted.push(head);
   }

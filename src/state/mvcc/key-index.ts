@@ -158,7 +158,7 @@ export class KeyIndex {
     let leaf: Leaf | undefined = this.#tree.leaf;
     let position = this.#tree.position;
     while (leaf !== undefined) {
-      // A leaf with nothing live and nothing newer holds nothing for this revision.
+      // Skip a leaf that has no live keys and has not changed since `revision`.
       const isSkippable: boolean = leaf.live === 0 && leaf.newest <= revision;
       const end = isSkippable ? 0 : leaf.count;
       for (; position < end; position += 1) {

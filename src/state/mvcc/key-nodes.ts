@@ -21,7 +21,7 @@ export const CHILDREN_MAX = PAGE_WORDS;
 const CHUNK_PAGES = 1_024;
 /** Heads are compared as signed numbers. Flipping this bit gives them unsigned byte order. */
 const SIGN = 0x8000_0000;
-/** Value of `skip` while the heads are not computed. */
+/** Value of `skip` while a node's heads (4 cached bytes of each key) are not computed. */
 const UNKNOWN = -1;
 
 /** Value of `liveBefore` when it is unknown. */
@@ -62,7 +62,7 @@ export class Leaf {
   readonly base: number;
   /** The number of entries in the node. */
   count = 0;
-  /** Length of the key prefix that precedes the head. */
+  /** Length of the prefix that all keys of the node share. A key's head is the next 4 bytes. */
   skip = UNKNOWN;
   live = 0;
   newest = 0;
@@ -141,7 +141,7 @@ export function searchBranch(branch: Branch, key: Key): number {
   const { words, base, separators } = branch;
   const count = separators.length;
   const head = headOf(key, branch.skip);
-  // Fast path for ascending inserts. The outermost nodes skip nothing, so heads are often equal.
+  // Fast path for ascending inserts. Rightmost nodes have `skip` 0, so their key heads often tie.
   if (head === words[base + count - 1] && (separators[count - 1] as Key) <= key) return count;
   let low = 0;
   let high = count;
@@ -219,7 +219,7 @@ export function setFences(node: Node, keys: KeySlots, lo: Key | undefined, hi: K
   for (let at = 0; at < count; at += 1) words[base + at] = slotHead(keys, node.slotAt(at), skip);
 }
 
-/** Recomputes the heads of a branch. */
+/** Recomputes the cached 4-byte heads of a branch's separator keys. */
 export function refreshBranch(branch: Branch): void {
   const { words, base, separators, skip } = branch;
   for (let at = 0; at < separators.length; at += 1) {

@@ -33,14 +33,14 @@ const INLINE_BYTES_MAX = 1_000;
 const LONG = LENGTH_MASK;
 /** Offset of the handle in the run of a long key. */
 const HANDLE = 1;
-/** Field offsets in a rest: CREATE and VERSION in floats, the others in 32-bit words. */
+/** Offsets in a slot's second run ("rest"): CREATE and VERSION in floats, the others in words. */
 const CREATE = 1;
 const VERSION = 2;
 const LEASE = 6;
 const SUB = 8;
 const OLDER = 9;
 const REST_UNITS = 5;
-/** Slots are kept as signed words. */
+/** Slot numbers are stored as signed 32-bit integers, which limits the number of chunks. */
 const CHUNKS_MAX = 2 ** (31 - CHUNK_BITS);
 
 interface Chunk {
@@ -55,7 +55,7 @@ export class KeySlots {
   readonly #chunks: Chunk[] = [];
   /** First unused unit of the last chunk. */
   #unused = CHUNK_UNITS;
-  /** Released runs, indexed by size in units. */
+  /** Free lists of released memory, indexed by size in 8-byte units. */
   readonly #free: (NumberList | undefined)[] = [];
   readonly #long = new LongKeys();
 
@@ -227,14 +227,14 @@ export class KeySlots {
     this.#chunk(rest).words[2 * (rest & CHUNK_MASK) + LEASE] = node;
   }
 
-  /** Address of the slot's rest; -1 if it has none. */
+  /** Address of the slot's extra fields (its "rest"); -1 if it has none. */
   #rest(slot: number): number {
     const { words } = this.#chunk(slot);
     const at = 2 * (slot & CHUNK_MASK);
     return (words[at + 1] as number) < 0 ? (words[at] as number) : -1;
   }
 
-  /** Address of the slot's rest, which is created from the inline fields if it is missing. */
+  /** Address of the slot's extra fields, which are created from the inline ones if missing. */
   #ensureRest(slot: number): number {
     const known = this.#rest(slot);
     if (known >= 0) return known;

@@ -56,7 +56,7 @@ export class KeyTree {
   /** Where the last `seek` ended. */
   leaf: Leaf;
   position = 0;
-  /** Branches above that leaf, and the child taken in each. The first `#depth` are valid. */
+  /** The branches on the last `seek`'s path, and the child taken in each; `#depth` are valid. */
   readonly #path: Branch[] = [];
   readonly #pathPositions: number[] = [];
   #depth = 0;
@@ -113,7 +113,7 @@ export class KeyTree {
     touchNode(this.leaf, main, liveChange);
   }
 
-  /** After a `seek` that did not find the key of `slot`: puts it there, not live. */
+  /** Inserts the key of `slot`, as not live, where a `seek` has just failed to find it. */
   insert(slot: number): void {
     const leaf = this.leaf;
     const slots = this.#slots;
@@ -257,7 +257,7 @@ export class KeyTree {
     assert(entries === this.size, "size must equal the number of entries");
   }
 
-  /** Live entries among the first `end`. */
+  /** Counts the live keys among the leaf's first `end` entries. */
   #countLeaf(leaf: Leaf, end: number): number {
     let count = 0;
     for (let at = 0; at < end; at += 1) {
@@ -315,7 +315,7 @@ export class KeyTree {
     return undefined;
   }
 
-  /** The separator after that node. */
+  /** The separator after the node at `depth` of the path of the last seek. */
   #highFence(depth: number): Key | undefined {
     for (let above = depth - 1; above >= 0; above -= 1) {
       const { separators } = this.#path[above] as Branch;
@@ -325,7 +325,7 @@ export class KeyTree {
     return undefined;
   }
 
-  /** After a change of the separators around a child of the branch at `depth` of the path. */
+  /** Updates the key heads of a child of the branch at `depth`, after its separators changed. */
   #refenceChild(depth: number, position: number): void {
     const { separators, children } = this.#path[depth] as Branch;
     const low = position > 0 ? separators[position - 1] : this.#lowFence(depth);

@@ -26,7 +26,7 @@ export function* sortedSlotsOf(
   return sorted;
 }
 
-/** Bottom-up. Runs that are in order already are skipped, as all are after a restart. */
+/** Bottom-up merge sort. Skips runs that are already in order, as all are after a restart. */
 function* mergeSort(items: Int32Array, slots: KeySlots, budget: WorkBudget): Sliced<void> {
   const isBefore = (a: number | undefined, b: number | undefined): boolean =>
     slots.compareSlots(a as number, b as number) < 0;

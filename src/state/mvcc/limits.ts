@@ -6,7 +6,7 @@ export const LISTED_CHANGES_MAX = 5_000;
 export const SORTED_LEASE_KEYS_MAX = 10_000;
 /** Rows that restore and HashKV process before yielding to the event loop. */
 export const SLICE_ROWS = 500;
-/** Keys visited, or revisions sorted, per record of a compaction step's budget: they cost less. */
+/** A compaction step may visit this many keys or revisions for the cost of deleting one record. */
 export const STEPS_PER_RECORD = 4;
 /**
  * Steps that a compaction waits for readers of the revisions it removes: about ten seconds at the
@@ -20,15 +20,15 @@ export const SLICE_KEYS = 5_000;
 /** Minimum number of records written since the last checkpoint before another is due. */
 export const CHECKPOINT_RECORDS = 100_000;
 /**
- * A checkpoint is due when those records reach this share of the indexed revisions. This bounds the
- * replay after a crash, and costs each put the writing of ten index revisions.
+ * A checkpoint is due when the records written since the last one reach this share of the indexed
+ * revisions. This bounds the replay after a crash, at a cost of ten revisions written per put.
  */
 export const CHECKPOINT_REVISIONS_SHARE = 0.1;
-/** A checkpoint is also due after this share of the keys, which comes first with a long history. */
+/** A checkpoint is also due when the new records reach this share of the key count. */
 export const CHECKPOINT_KEYS_SHARE = 0.5;
 /**
- * Revisions that a checkpoint writes for each new record before it rests. Without this pace, heavy
- * writes would leave it far out of date by the time it is complete.
+ * Revisions that a running checkpoint must write per new record before it may pause. Otherwise
+ * heavy writes would leave it far out of date by the time it is complete.
  */
 export const CHECKPOINT_PACE = 20;
 /** Share of the free disk space that a checkpoint may use. A larger one is abandoned. */

@@ -3,7 +3,7 @@
  *
  * Shape: a cell is the key's length (u32) and the key. Its size is rounded up by at most an eighth,
  *   so that released cells fit other keys. A handle is block number * BLOCK_BYTES + offset.
- * Limits: shared blocks are never freed. A very long key has a block of its own, which is.
+ * Limits: shared blocks are never freed. A very long key gets its own block, freed with the key.
  */
 const BLOCK_BYTES = 1024 * 1024;
 const SHARED_CELL_BYTES_MAX = BLOCK_BYTES / 16;

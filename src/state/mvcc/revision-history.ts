@@ -25,14 +25,14 @@ const SUB_MASK = 0x7fff_ffff;
 export interface Cut {
   /** First node of the list that remains; 0 = none. */
   head: number;
-  /** First node of what was taken off; 0 = nothing. */
+  /** First node of the list of dropped revisions; 0 = none. */
   dropped: number;
 }
 
 export class RevisionHistory {
   readonly #floats: Float64Array[] = [];
   readonly #words: Uint32Array[] = [];
-  /** First node never used. */
+  /** The lowest node number that has never been allocated. */
   #unused = 1;
   #free = 0;
   /** The number of revisions held. */
@@ -113,7 +113,7 @@ export class RevisionHistory {
     if (last === 0) return;
     const isLastDropped = this.isTombstone(last) && this.main(last) < revision;
     const end = isLastDropped ? 0 : last;
-    // Every node whose jump crosses the cut lies on the way to it, because intervals nest.
+    // Fix jump pointers into the dropped part. Jumps nest, so all are on the search path to `last`.
     let node = head;
     while (node !== last) {
       const jump = this.#word(node, JUMP);

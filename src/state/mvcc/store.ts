@@ -58,7 +58,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   /** After a failed checkpoint, the next is not due until `#tailRecords` reaches this. */
   #retryRecords = 0;
   #isWriting = false;
-  /** 1 if the index has the empty key, which is the record of a revision bump. It never goes. */
+  /** 1 if the index has the empty key, which a restore's revision bump leaves permanently. */
   readonly #bumpKeys: number;
 
   constructor(parts: StoreParts) {

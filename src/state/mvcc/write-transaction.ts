@@ -41,7 +41,7 @@ export class StoreTransaction implements WriteTransaction {
   readonly #host: TransactionHost;
   /** The revision that this transaction makes, if it changes anything. */
   readonly #main: number;
-  /** Empty again once there are more than LISTED_CHANGES_MAX. */
+  /** The transaction's changes; emptied once there are more than LISTED_CHANGES_MAX. */
   #changes: Change[] = NO_CHANGES;
   #count = 0;
   #puts = 0;

@@ -20,7 +20,7 @@ export class Listing {
     this.#index = index;
   }
 
-  /** To be called before the entry gets another node. */
+  /** Call before an entry is updated, so that the listing keeps its old contents. */
   updating(entry: Entry): void {
     if (!this.#replaced.has(entry)) this.#replaced.set(entry, entry.node);
   }

@@ -20,7 +20,7 @@ export class V2Permissions {
   checkRead(caller: Caller, key: Key): EtcdError | undefined {
     const kind = this.#store.kindOf(key);
     if (kind !== undefined) return this.check(caller, "read", key, kind);
-    // Either permission is enough to learn that nothing is there.
+    // The key does not exist. Read permission for it as a file or as a directory may reveal that.
     return this.check(caller, "read", key, "file") && this.check(caller, "read", key, "directory");
   }
 

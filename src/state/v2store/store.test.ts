@@ -40,7 +40,7 @@ function randomRequest(prng: Prng, timeMs: number): V2Request {
     dir: prng.chance(0.2),
     recursive: prng.chance(0.2),
     prevExist: prng.pick([undefined, undefined, true, false]),
-    // Coarse, so that many nodes expire at the same moment.
+    // Round expiry times to 20 ms, so that many nodes expire at the same moment.
     expiresAtMs: prng.chance(0.4) ? (Math.floor(timeMs / 20) + 1) * 20 : 0,
     timeMs,
   };
@@ -128,7 +128,7 @@ test("v2 store: writes between the slices of a large listing → it shows the st
   }
 });
 
-test("v2 store: a large directory is deleted → in slices, between which readers see all of it", () => {
+test("v2 store: a large directory is deleted in slices, between which readers still see all of it", () => {
   const backend = new MemoryBackend();
   const store = largeStore(backend);
   const removed: number[] = [];

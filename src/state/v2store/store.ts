@@ -30,7 +30,7 @@ type ListOptions = Parameters<V2Reader["get"]>[1];
 
 export type V2Outcome = V2Event | V2Failure;
 
-/** What a request amounts to; also the name under which it is counted. */
+/** The v2 action that a request performs, such as "set"; also its name in the statistics. */
 export function actionOf(request: V2Request): Exclude<V2Action, "expire"> {
   const isConditional = request.prevIndex !== 0n || request.prevValue !== "";
   if (request.method === "DELETE") return isConditional ? "compareAndDelete" : "delete";

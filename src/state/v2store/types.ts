@@ -86,7 +86,7 @@ export interface V2Reader {
   /**
    * The node, then the nodes below it in depth-first order: its children, or with `recursive` all
    * descendants. Hidden nodes, whose names start with "_", are left out of listings. A large
-   * listing is a task, whose result is of the index at which it began.
+   * listing returns a task, whose result shows the tree as it was when the task began.
    */
   get(
     key: Key,

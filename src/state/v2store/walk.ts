@@ -8,7 +8,7 @@ const VISIT_UNITS = 1 / 8;
 const RUN_LENGTH = 512;
 
 export interface WalkOptions {
-  /** Levels below the top. */
+  /** How many levels below the starting entry are visited. */
   readonly depth: number;
   readonly sorted: boolean;
   /** Whether names that start with "_" are included. */
@@ -48,12 +48,12 @@ export function* walk(top: Entry, options: WalkOptions, budget: WorkBudget): Sli
   return found;
 }
 
-/** One step, but only a copy of pointers. */
+/** Copies a directory's child list without yielding, which is cheap: it copies only pointers. */
 export function currentChildren({ children }: Entry): Entry[] {
   return children === undefined ? [] : Array.from(children.values());
 }
 
-/** A merge sort. */
+/** A merge sort, so that it can yield between steps. */
 function* sortByName(entries: readonly Entry[], budget: WorkBudget): Sliced<Entry[]> {
   let runs: Entry[][] = [];
   for (let at = 0; at < entries.length; at += RUN_LENGTH) {

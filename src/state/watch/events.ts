@@ -9,7 +9,7 @@ import type { WatchedStore } from "./types.ts";
 /** A response ends at the next whole revision once it holds this much. */
 export const RESPONSE_BYTES_TARGET = 1024 * 1024;
 
-/** One change; `encoded` makes the bytes of its event when first asked. */
+/** One change to a key, with its watch event, which is encoded on first use. */
 export class ChangeRef {
   readonly change: Change;
   readonly revision: number;
@@ -66,11 +66,11 @@ export interface EventList {
 export interface CollectedEvents {
   readonly first: ChangeRef;
   readonly count: number;
-  /** Undefined when they are to be sent in fragments. */
+  /** The encoded events; undefined if they are to be sent in fragments. */
   readonly whole: Buffer | undefined;
 }
 
-/** `refs` is not empty and in order. */
+/** Groups changes into responses. `refs` must be non-empty and in revision order. */
 export function listEvents(
   refs: readonly ChangeRef[],
   store: WatchedStore,

@@ -34,7 +34,7 @@ export class Fragments {
     const refs = slice === "compacted" ? [] : refsOf(slice);
     const first = refs[0];
     if (first === undefined || first.revision > revision) {
-      // Compacted, or replaced by a store that lacks the remaining changes.
+      // The remaining changes were compacted, or the store was replaced by one that lacks them.
       stream.cancelCompacted(watch);
       return 1;
     }

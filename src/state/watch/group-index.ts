@@ -12,7 +12,7 @@ export class GroupIndex {
   readonly #ranges = new IntervalTree<WatchGroup[]>();
   #stabbed: WatchGroup[][] = [];
 
-  /** The group of a shape, made if there is none. */
+  /** Returns the group of watches with this range, filters and prev_kv, creating it if needed. */
   groupOf(shape: WatchShape): WatchGroup {
     const groups = this.#at(shape) ?? [];
     for (const group of groups) {
@@ -51,7 +51,7 @@ export class GroupIndex {
     for (const groups of found) groups.forEach(visit);
   }
 
-  /** Gives `ref` to each group that sees it; groups that had collected nothing go to `touched`. */
+  /** Adds the change to each matching group. A group's first change also adds it to `touched`. */
   collect(ref: ChangeRef, touched: WatchGroup[]): void {
     const key = ref.change.key;
     const points = this.#points.get(key);

@@ -40,7 +40,7 @@ export class History implements WatchedStore {
     return this.#store.get(key, revision);
   }
 
-  /** For the first reader, seeds the cache with the changes that are still `undelivered`. */
+  /** Adjusts the count of lagging readers. The first one seeds the cache with `undelivered`. */
   readersChanged(by: number, undelivered: () => RevisionChanges[]): void {
     if (this.#readers === 0 && by > 0) for (const changes of undelivered()) this.#keep(changes);
     this.#readers += by;
@@ -93,7 +93,7 @@ export class History implements WatchedStore {
   changesWithin(main: number, sub: number, maxChanges: number): RevisionChanges[] | "compacted" {
     const kept = this.#kept.get(main);
     if (kept === undefined) return this.#store.changesWithin(main, sub, maxChanges);
-    // The `sub` of a change is its position: a revision is kept whole.
+    // Revisions are cached whole, so a change's sub-revision is its position in the list.
     const changes =
       this.#cursors.get(main)?.read(sub, maxChanges) ?? kept.changes.slice(sub, sub + maxChanges);
     if (changes === "compacted") {

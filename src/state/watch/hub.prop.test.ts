@@ -67,7 +67,7 @@ class Client {
   #created: WatchCreateRequest | undefined;
   isFull = false;
   isClosed = false;
-  /** Revision at the latest progress request that was not answered; 0 = all were. */
+  /** The revision at the latest unanswered progress request; 0 if none is pending. */
   asked = 0;
   #sentRevision = 0;
 
@@ -84,7 +84,7 @@ class Client {
     assert.equal(this.#created, undefined, "a create request is answered at once");
   }
 
-  /** The watch of a response that is not complete. */
+  /** The ID of the watch whose fragmented response is still incomplete, if any. */
   get inFragments(): WatchId | undefined {
     for (const [id, { isInFragments }] of this.watching) if (isInFragments) return id;
     return undefined;

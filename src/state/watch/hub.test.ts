@@ -66,7 +66,7 @@ function watchOf(overrides: Partial<WatchCreateRequest>): WatchCreateRequest {
   };
 }
 
-/** "put a=1@2" */
+/** Formats a response as text, such as "put a=1@2" for key a, value 1, revision 2. */
 function textOf(response: Recorded): string {
   switch (response.kind) {
     case "events": {

@@ -66,7 +66,7 @@ class Hub implements WatchHub, StreamHost {
   }
 
   notify(changes: RevisionChanges): void {
-    // A snapshot or a repair may move the revision either way, but `storeReplaced` follows it.
+    // Revisions are consecutive, except after a snapshot or repair, which calls `storeReplaced`.
     assert(
       changes.revision === this.#live.lastRevision + 1,
       "watch: revisions must be consecutive",
@@ -180,7 +180,7 @@ class Hub implements WatchHub, StreamHost {
 
   /** The live queue is over its limits: switches all watches to history. */
   #overflow(): void {
-    // A temporary reader makes the history cache what the live queue is about to drop.
+    // Register a temporary history reader, so that the changes the live queue drops get cached.
     this.historyReadersChanged(1);
     this.#sendBehind(this.#live.reset());
     this.historyReadersChanged(-1);

@@ -111,7 +111,7 @@ export class Laggards {
   #open(): number {
     const stream = this.#queue.shift();
     if (stream === undefined) {
-      // Start small again: the next watch may need only one change.
+      // Shrink the history slice when idle: the next lagging watch may need only one change.
       this.#sliceChanges = Math.min(this.#sliceChanges, SLICE_CHANGES_FIRST);
       return 0;
     }
@@ -149,7 +149,7 @@ export class Laggards {
     return { lo, hi, refs, refsByKey, refsByGroup: new Map(), shared, large, streams };
   }
 
-  /** Starts a round for the first revision from `lo` on, which is large. */
+  /** Starts a catch-up round for the first revision >= `lo`, which is too large to read at once. */
   #openLarge(first: HubStream, lo: number): number {
     const slice = this.#history.changesWithin(lo, 0, 1);
     const revision = slice === "compacted" ? undefined : slice[0]?.revision;

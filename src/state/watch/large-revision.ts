@@ -31,7 +31,7 @@ export interface LargeRevisionOptions {
   readonly store: WatchedStore;
   readonly index: GroupIndex;
   readonly revision: number;
-  /** The watches that wait for the revision. The first one's group is never postponed. */
+  /** Watches that wait for the revision. This pass always serves the first watch's group. */
   readonly watches: readonly Watch[];
   /** From this size on, a watch that accepts fragments gets them. */
   readonly fragmentedBytes: number;
@@ -84,7 +84,7 @@ export class LargeRevision {
     return collector !== undefined && (collector.chunks !== undefined || watch.isFragmenting);
   }
 
-  /** For a watch that the pass covers, once it is read. Undefined when it sees no change. */
+  /** The events for a watch that this finished pass covers; undefined if no change matches it. */
   eventsOf(watch: Watch): CollectedEvents | undefined {
     const collector = this.#collectors.get(watch.group) as Collector;
     const { first, count, chunks } = collector;
@@ -121,7 +121,7 @@ export class LargeRevision {
     collector.encodedEvents = [];
   }
 
-  /** False when only the first watch's group holds anything. */
+  /** Frees memory by leaving the largest group to a later pass. False if no group qualifies. */
   #postponeLargest(): boolean {
     const kept = this.#options.watches[0]?.group;
     let largest: WatchGroup | undefined;

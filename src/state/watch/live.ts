@@ -40,7 +40,7 @@ export class LiveQueue {
   #batch: Batch | undefined;
   /** Every synced watch has been sent its events up to here. */
   deliveredRevision: number;
-  /** Last revision of the newest batch taken. A watch past it may be synced (see `Laggards`). */
+  /** Last revision of the newest batch in delivery. A watch whose cursor is past it can sync. */
   handedRevision: number;
 
   constructor(
@@ -61,7 +61,7 @@ export class LiveQueue {
     return this.#batch === undefined && this.#pending.length === 0;
   }
 
-  /** The newest revision that was pushed or passed. */
+  /** The newest revision given to `push` or `pass`. */
   get lastRevision(): number {
     return this.#pending.at(-1)?.revision ?? this.handedRevision;
   }

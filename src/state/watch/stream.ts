@@ -86,7 +86,7 @@ export class HubStream implements WatchStream, WatchOwner {
     if (change !== 0) this.#host.historyReadersChanged(change);
   }
 
-  /** Nothing but answers to the client's requests may be sent now. */
+  /** Whether events must wait. Replies to the client's requests may still be sent. */
   get isBlocked(): boolean {
     return !this.hasCapacity || this.fragmented !== undefined;
   }

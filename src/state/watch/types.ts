@@ -78,7 +78,7 @@ export interface WatchStats {
   readonly slowWatchers: number;
   /** Events handed to sinks since the start, one for each watcher that got it. */
   readonly eventsSent: number;
-  /** Changes notified and not yet handed out. */
+  /** Changes passed to `notify` and not yet delivered to watches. */
   readonly pendingChanges: number;
 }
 
@@ -86,8 +86,8 @@ export interface WatchHub {
   /** Takes one revision's changes; cheap, delivers nothing. Revisions come in order. */
   notify(changes: RevisionChanges): void;
   /**
-   * Hands out what is notified, then history to watches that are behind: about `workMax` units (one
-   * unit is one response or one change read). True = call again soon, there is more to do.
+   * Delivers new changes, then history to watches that are behind: about `workMax` units (one unit
+   * is one response or one change read). Returns true if work remains, so call again soon.
    */
   step(workMax: number): boolean;
   /**

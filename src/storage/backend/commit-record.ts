@@ -17,7 +17,7 @@ import type { AppliedPoint, Table } from "./types.ts";
 const KEY = Buffer.from("lastCommit", "latin1");
 const FIELD_BYTES = 8;
 const RECORD_BYTES = (TABLE_NAMES.length + 2) * FIELD_BYTES;
-/** A file with more pages than this has seen a commit. */
+/** A file with more pages than this is not new, so it must contain a commit record. */
 const UNUSED_PAGES_MAX = 64;
 
 /** Must be called at the end of a write transaction. */

@@ -329,7 +329,7 @@ class LmdbBackend implements Backend {
   /** Runs on the writer thread, between batches, when the file does not change. */
   async verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
     if (this.#isClosed) throw new BackendFailed("the store is closed", "CLOSED");
-    // The file would be replaced before the thread got to it. Report no progress.
+    // Defragmentation would replace the file before it could be checked, so report no progress.
     if (this.#isDefragmenting) return { bytes: 0, next: lo };
     const { descriptor } = this.#file;
     const reply = await this.#channel.request({
@@ -468,7 +468,7 @@ function openFile(path: string): OpenFile {
 
 async function closeFile({ environment, descriptor }: OpenFile): Promise<void> {
   await environment.root.close();
-  // Not awaited: it is slow, and a failure only means that the space is freed all at once.
+  // Freeing the file is slow, so do not wait. On failure, its space is just freed all at once.
   void closeGradually(descriptor).catch(() => undefined);
 }
 

@@ -9,7 +9,7 @@ const LOWEST_KEY = Buffer.of(0);
 export const META_INDEX_KEY = Buffer.from(META_CONSISTENT_INDEX, "latin1");
 export const META_TERM_KEY = Buffer.from(META_TERM, "latin1");
 
-/** The second argument is missing in lmdb's types. */
+/** Declares the second argument of `getBinaryFast`, which lmdb-js's types omit. */
 interface FastDatabase {
   getBinaryFast(key: Buffer, options?: object): Uint8Array | undefined;
 }
@@ -34,7 +34,7 @@ export function borrowRecord(
 ): Buffer | undefined {
   const found = (database as FastDatabase).getBinaryFast(key);
   if (found === undefined) return undefined;
-  // Large values come as plain views of the map.
+  // lmdb-js returns a large value as a Uint8Array over the memory map instead of a Buffer.
   return checkedValue(table, key, Buffer.isBuffer(found) ? found : copyOf(found, found.length));
 }
 

@@ -60,7 +60,7 @@ class SnapshotThread implements BboltSnapshot, StartedSnapshot {
     const snapshot = Promise.withResolvers<BboltSnapshot>();
     this.viewed = viewed.promise;
     this.snapshot = snapshot.promise;
-    // A caller may await only one of them; the other must not become an unhandled rejection.
+    // A caller may await only one of these promises; the other must not be an unhandled rejection.
     viewed.promise.catch(() => undefined);
     snapshot.promise.catch(() => undefined);
     this.#settle = {

@@ -56,7 +56,7 @@ const APPEND = { append: true };
 /** With less than this free, a disk counts as full. */
 const FULL_BYTES = 1024 * 1024;
 
-/** Shared segments by number. */
+/** The shared-memory segments that hold batches, by ID (segment-pool.ts). */
 const memory = new Map<number, Buffer>();
 let environment: Environment | undefined;
 let path = "";

@@ -16,7 +16,7 @@ import { type AppliedPoint, KEY_BYTES_MAX, TABLES, type Table } from "./types.ts
 export const TABLE_NAMES: readonly Table[] = [...TABLES, "local"];
 export const OPERATION_HEADER_BYTES = 8;
 export const DELETE_MARK = 0xffffffff;
-/** The key is greater than every key put into the table before. */
+/** Marks a put whose key is greater than every key put into the table before. */
 export const FLAG_APPEND = 1;
 /** The table whose keys arrive in ascending order. */
 export const APPEND_TABLE: Table = "key";
@@ -90,7 +90,7 @@ export class Batch {
     copyShort(key, bytes, keyAt);
     let checksum = 0;
     if (value !== undefined) {
-      // Into shared memory `set` copies a byte at a time, and `fill` with memcpy.
+      // When the target is shared memory, `set` copies bytewise, while `fill` uses memcpy.
       if (valueBytes > SET_BYTES_MAX) bytes.fill(value, valueAt, valueAt + valueBytes);
       else bytes.set(value, valueAt);
       checksum = rowChecksum(bytes, keyAt, valueAt, valueAt + valueBytes);

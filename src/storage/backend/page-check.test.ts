@@ -90,7 +90,7 @@ test("checkFile: accepts a store whose large values were put and deleted in one 
   await again.close();
 });
 
-test("checkPages: always detects corrupt branch pages, and corrupt key leaves only in a whole check", async (t) => {
+test('checkPages: detects corrupt branch pages in either mode, and corrupt leaves of table `key` only in "whole" mode', async (t) => {
   const directory = temporary(t);
   const backend = await openLmdbBackend({ directory });
   for (let revision = 1; revision <= 400; revision += 1) {
@@ -196,6 +196,6 @@ test("checkPages: checks 1.5 million free pages within the writer thread's heap 
   const resourceLimits = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
   const workerData = { url, pageBytes: PAGE_BYTES, ...freePages(1_500_000) };
   const thread = new Worker(code, { eval: true, workerData, resourceLimits });
-  // Rejects with what the thread throws, and with its end for want of memory.
+  // Rejects if the thread throws or runs out of memory.
   assert.deepEqual(await once(thread, "exit"), [0]);
 });

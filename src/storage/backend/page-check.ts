@@ -33,7 +33,7 @@ const INTEGER_KEYS = 0x08;
 const ENCRYPTED = 0x2000;
 /** Upper bound for a plausible map size or transaction ID. */
 const NUMBER_MAX = 2 ** 46;
-/** As lmdb-js writes the names of tables: C strings. */
+/** lmdb-js stores table names as NUL-terminated strings. */
 const nameOf = (table: Table): string => `${table}\0`;
 const NAMES: ReadonlySet<string> = new Set(TABLE_NAMES.map(nameOf));
 const KEYS = nameOf("key");
@@ -102,7 +102,7 @@ function newestMetaPage(file: PageFile): MetaPage {
   const metas = [readMetaPage(file, 0), readMetaPage(file, 1)] as const;
   const newest = metas[0].transaction >= metas[1].transaction ? 0 : 1;
   const { transaction } = metas[newest];
-  // Readers find the meta page of a transaction by its lowest bit.
+  // LMDB picks a transaction's meta page by the lowest bit of its ID, so the two must match.
   if (transaction % 2 !== newest)
     fail(`unexpected transaction ${transaction} in meta page ${newest}`);
   return metas[newest];

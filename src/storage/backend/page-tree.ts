@@ -125,14 +125,14 @@ export class PageWalk {
     }
   }
 
-  /** Reads only the pages that `part` needs. Returns the first key after it, if any. */
+  /** Reads only the pages that hold the rows of `part`. Returns the next key after them, if any. */
   walkPart(tree: Tree, part: Part, visitor: LeafVisitor): Buffer | undefined {
     const of: WalkedTree = { visitor, isIntegerKey: false, part };
     if (tree.root >= 0) this.#page(tree.root, tree.depth, EVERYWHERE, of);
     return of.next;
   }
 
-  /** Marks pages as taken. */
+  /** Marks `count` pages as in use, to detect pages that are referenced twice. */
   take(page: number, count: number): void {
     const { lastPage, taken } = this.#options;
     if (!(page >= 2 && count >= 1 && page + count - 1 <= lastPage)) {
@@ -375,7 +375,7 @@ function compare(
   return readNumber(a, aLo) - readNumber(b, bLo);
 }
 
-/** Exact below 2^53; whatever is larger is beyond every limit here. */
+/** Reads a u64. Values above 2^53 are rounded, but still fail every bounds check. */
 export function readNumber(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 0x1_0000_0000;
 }

@@ -35,11 +35,11 @@ export const META_TERM = "term";
 export const META_DIGEST = Buffer.from("holdfast_digest2");
 
 /**
- * Key of table `cluster`: the agents' record. Members without the fleet skip the field that carries
- * it, so it is left out of the state digest and never makes a mixed cluster diverge.
+ * Key of table `cluster`: the record shared by `holdfast agent` processes. Older members do not
+ * store it, so it is left out of the state digest, or a mixed cluster would appear to diverge.
  */
 export const CLUSTER_FLEET = Buffer.from("fleet");
-/** Key of table `cluster`: the feature record. Left out of the digest for the same reason. */
+/** Key of table `cluster`: the feature record. Not in the digest, as older members lack it. */
 export const CLUSTER_FEATURES = Buffer.from("features");
 /** Keys of table `cluster`: see apply/bootstrap-record.ts. Left out of the digest likewise. */
 export const CLUSTER_ORIGIN = Buffer.from("origin");

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import type { PageCheck } from "./page-check.ts";
 
 const NAME = "in-use";
-/** The largest files that get a whole check, after zero and after one unclean exit. */
+/** Size limits for checking every page of the file, after zero and after one unclean exit. */
 const WHOLE_BYTES_MAX = [64 * 1024 * 1024, 1024 * 1024 * 1024] as const;
 
 export interface UseMark {

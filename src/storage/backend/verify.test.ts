@@ -11,7 +11,7 @@ import { type Backend, PAGE_BYTES } from "./types.ts";
 
 const ROUNDS = Number(process.env["PROP_RUNS"] ?? 0) > 1_000 ? 2_000 : 40;
 const START = Buffer.alloc(0);
-/** Few of these fit into a page, so that the trees are deep. */
+/** Long keys, so that few fit into a page and the trees are deep. */
 const KEY_BYTES = 900;
 
 function keyOf(number: number): Buffer {

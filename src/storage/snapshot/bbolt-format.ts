@@ -42,7 +42,7 @@ export interface Meta {
   readonly pageBytes: number;
   readonly rootPage: number;
   readonly freelistPage: number;
-  /** Pages that the file has, the metas included. */
+  /** The number of pages in the file, including the meta pages. */
   readonly pageCount: number;
   readonly transaction: number;
 }
@@ -74,7 +74,7 @@ export function putPageHeader(
   into.writeUInt32LE(page.overflow, at + 12);
 }
 
-/** A whole number below 2^53. */
+/** Writes `value`, an integer below 2^53, as a little-endian u64. */
 export function putU64(into: Buffer, at: number, value: number): void {
   into.writeUInt32LE(value % 0x1_0000_0000, at);
   into.writeUInt32LE(Math.floor(value / 0x1_0000_0000), at + 4);

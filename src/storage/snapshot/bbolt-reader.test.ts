@@ -25,7 +25,7 @@ async function sample(): Promise<Buffer> {
   return bytes.subarray(0, bytes.length - 32);
 }
 
-/** Pages with a flag, by id. */
+/** Returns the IDs of the pages that have `flag`. */
 function pagesWith(bytes: Buffer, flag: number): number[] {
   const found: number[] = [];
   for (let id = 2; id * PAGE < bytes.length; id += 1) {

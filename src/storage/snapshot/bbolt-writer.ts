@@ -164,7 +164,7 @@ function writePage(out: ChunkWriter, id: number, page: PageDraft, leafFlags: num
   putPageHeader(header, 0, { id, flags, count, overflow: page.pages - 1 });
   out.write(header);
   const elementsBytes = count * ELEMENT_BYTES;
-  // Make each position relative to its element: the remaining elements plus the data offset.
+  // bbolt stores a key's position relative to its element, so add the remaining elements' size.
   const field = isLeaf ? 4 : 0;
   for (let at = 0; at < elementsBytes; at += ELEMENT_BYTES) {
     const place = elements.readUInt32LE(at + field);

@@ -3,14 +3,14 @@ import type { OpenFile } from "#io";
 import { SnapshotCorrupt } from "./errors.ts";
 
 export interface OtherFormat {
-  /** Completes "the file is". */
+  /** The words that follow "the file is" in the error message. */
   readonly description: string;
   readonly advice: string;
   /** Set for a compressed stream. */
   readonly compression?: string;
 }
 
-/** Covers the last of the signatures. */
+/** Bytes read from the start of the file: enough to include every format signature. */
 const HEAD_BYTES = 512;
 
 const compressed = (name: string, command: string): OtherFormat => ({
@@ -56,7 +56,7 @@ export async function otherFormatOf(file: OpenFile): Promise<OtherFormat | undef
   for (const [offset, signature, format] of SIGNATURES) {
     if (head.toString("hex", offset, offset + signature.length / 2) === signature) return format;
   }
-  // A bbolt file begins with page number 0, and a segment with the length of a record.
+  // A bbolt file begins with page number 0, and a WAL segment with a non-zero record length.
   return file.path.endsWith(".wal") && head.readBigUInt64LE(0) !== 0n ? WAL_SEGMENT : undefined;
 }
 

@@ -7,7 +7,7 @@ export interface LeafRow extends BucketRow {
   readonly isBucket: boolean;
 }
 
-/** Rows are views of the page. `newestBefore` is the last key before it; keys must ascend. */
+/** A leaf's rows, as views. Keys must ascend from `newestBefore`, the previous leaf's last. */
 export function leafRows(
   pages: PageSource,
   page: Page,

@@ -59,7 +59,7 @@ export class PageSource {
     this.path = file.path;
   }
 
-  /** Finds the newer of the valid metas. Throws SnapshotCorrupt when there is none. */
+  /** Opens the file at its newest valid meta page. Throws SnapshotCorrupt if there is none. */
   static async open(file: OpenFile, reusesBuffers = false): Promise<PageSource> {
     const sizeBytes = await file.size();
     const head = Buffer.alloc(Math.min(sizeBytes, PAGE_BYTES_MAX + PAGE_BYTES_MIN));
@@ -193,7 +193,7 @@ export class PageSource {
   }
 }
 
-/** The meta at `at`; undefined when it is not whole or its checksum is wrong. */
+/** Parses the meta page at `at`; undefined if it is truncated or its checksum is wrong. */
 function parseMeta(bytes: Buffer, at: number): Meta | undefined {
   const lo = at + PAGE_HEADER_BYTES;
   if (lo + META_BYTES + 8 > bytes.length) return undefined;

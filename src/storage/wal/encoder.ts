@@ -9,7 +9,7 @@ import { assert, ByteWriter, crc32c, sizeOfUint } from "#base";
 import { encodeEntry, type Entry, sizeEntry } from "#wire";
 import { FRAME_BYTES, RecordType } from "./record.ts";
 
-/** Type (2), a 5-byte crc with its tag (6) and the tag of the data (1). */
+/** A record's header bytes: 2 for the type, 6 for a 5-byte CRC with its tag, 1 for the data tag. */
 const FIELD_BYTES = 9;
 /** Maximum frame overhead: length word, fields, data length and padding. */
 const OVERHEAD_BYTES_MAX = FRAME_BYTES + FIELD_BYTES + 6 + 7;

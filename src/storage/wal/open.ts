@@ -28,7 +28,7 @@ export interface CreateWalOptions extends WalOptions {
   };
 }
 
-/** The rename that publishes a new WAL: of its directory or, if that exists, of its segment. */
+/** The rename that publishes a new WAL: its directory or, if that already exists, its segment. */
 interface Draft {
   readonly file: string;
   readonly from: string;

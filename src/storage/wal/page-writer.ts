@@ -12,7 +12,7 @@ import type { OpenFile } from "#io";
 
 /** At least the sector size of common disks and the block size of common file systems. */
 const PAGE_BYTES = 4096;
-/** A larger batch takes several writes. Only the part that batches have used is resident. */
+/** Size of the write buffer; a larger batch takes several writes. Unused parts use no memory. */
 const STAGED_BYTES_MAX = 2 * 1024 * 1024;
 
 export function pageStart(offset: number): number {

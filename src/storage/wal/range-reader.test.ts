@@ -59,7 +59,7 @@ test("RangeReader: skips entries that a later leader replaced (WL-08)", async ()
     const got = await reader.read(lo, 41, 1e9, termOf);
     assert.deepEqual(got, wanted.slice(lo - 1));
   }
-  // Marks set by one read serve the next, forwards and backwards.
+  // Later reads start from positions that earlier reads saved, in either direction.
   const reader = new RangeReader(disk, wal);
   for (const lo of [30, 14, 15, 1, 39, 16]) {
     assert.deepEqual(await reader.read(lo, lo + 2, 1e9, termOf), wanted.slice(lo - 1, lo + 1));

@@ -89,14 +89,14 @@ export class WalReader {
   }
 
   /**
-   * The terms of the entries read from disk, based at the position before the first usable one.
-   * Complete once `batches` has ended, after which the caller owns it.
+   * The terms of the entries read from disk. `baseIndex` is the index before the first usable
+   * entry. Complete once `batches` has ended, after which the caller owns it.
    */
   get terms(): TermRuns {
     return this.#terms ?? new TermRuns(this.from.index, this.from.term);
   }
 
-  /** Known once `batches` has ended. */
+  /** Where appending resumes. Known once `batches` has ended. */
   get tail(): WalTail | undefined {
     return this.#tail;
   }
@@ -211,7 +211,7 @@ export class WalReader {
     return index === this.from.index + 1 ? this.from.term : 0;
   }
 
-  /** The first entry read becomes the base, unless the term of its predecessor is known. */
+  /** Records an entry's term. `#terms` starts at the previous index if that one's term is known. */
   #addTerm(index: number, term: number): void {
     if (this.#terms !== undefined && index > this.#terms.baseIndex) {
       this.#terms.append(index, term);

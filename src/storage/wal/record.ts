@@ -44,9 +44,9 @@ export function marshalMetadata(metadata: WalMetadata): Buffer {
 }
 
 function encodeMetadata(writer: ByteWriter, metadata: WalMetadata): void {
-  writer.byte(0x08); // 1 NodeID
+  writer.byte(0x08); // Field 1: NodeID
   writer.big(metadata.nodeId);
-  writer.byte(0x10); // 2 ClusterID
+  writer.byte(0x10); // Field 2: ClusterID
   writer.big(metadata.clusterId);
 }
 
@@ -59,12 +59,12 @@ export function marshalSnapshot(snapshot: WalSnapshot): Buffer {
 }
 
 function encodeWalSnapshot(writer: ByteWriter, snapshot: WalSnapshot): void {
-  writer.byte(0x08); // 1 index
+  writer.byte(0x08); // Field 1: index
   writer.uint(snapshot.index);
-  writer.byte(0x10); // 2 term
+  writer.byte(0x10); // Field 2: term
   writer.uint(snapshot.term);
   if (snapshot.confState === undefined) return;
-  writer.byte(0x1a); // 3 conf_state
+  writer.byte(0x1a); // Field 3: conf_state
   const mark = writer.beginMessage();
   encodeConfState(writer, snapshot.confState);
   writer.endMessage(mark);

@@ -22,7 +22,7 @@ export interface TornTail {
 }
 
 interface BrokenFrame {
-  /** Window positions: the fault, and the latest point where zeros start if the tail is torn. */
+  /** Window positions. The tail is torn if the file is all zeros from `tornBelow` on. */
   readonly faultAt: number;
   readonly tornBelow: number;
   readonly found: string;

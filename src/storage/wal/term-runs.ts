@@ -61,7 +61,7 @@ export class TermRuns {
     let run = starts.length - 1;
     if ((starts[run] as number) <= index) return this.#terms[run];
     let lo = 0;
-    // starts[lo] <= index < starts[run]
+    // Binary search. Invariant: starts[lo] <= index < starts[run].
     while (run - lo > 1) {
       const middle = (lo + run) >> 1;
       if ((starts[middle] as number) <= index) lo = middle;

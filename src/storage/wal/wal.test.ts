@@ -17,7 +17,7 @@ import {
 
 const SEGMENT_BYTES = 8192;
 
-/** Appends until the log has `count` segments; the next free index. */
+/** Appends until the log has `count` segments, and returns the next free index. */
 async function fill(
   wal: Awaited<ReturnType<typeof newLog>>["wal"],
   count: number,
@@ -299,7 +299,7 @@ test("Wal.append: asserts on an index gap or a decreasing term", async () => {
 
 test("Wal: ENOSPC while zeros are written ahead does not fail an append", async () => {
   const disk = new SimulatedDisk();
-  // Only zeros are written in runs of this size.
+  // Fail only the preallocation writes, which are the only ones of this size.
   disk.onCall = (operation, _path, _offset, bytes) => {
     if (bytes === 512 * 1024) disk.failNext(operation, "ENOSPC", 0);
   };

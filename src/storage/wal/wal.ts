@@ -78,7 +78,7 @@ const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 /** The next segment is preallocated when this many bytes remain in the active one. */
 const PREALLOCATE_BEFORE_BYTES = 16_000_000;
 const PREALLOCATE_BYTES = 4 * 1024 * 1024;
-/** No zeros are written after a larger batch: the disk is busy (docs/design/storage.md). */
+/** Skip preallocation after a batch above this size: the disk is busy (docs/design/storage.md). */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
 export class Wal {
@@ -106,7 +106,7 @@ export class Wal {
   #hardState: HardState;
   /** `#hardState` is newer than what was encoded. */
   #isStateWaiting = false;
-  /** A caller is waiting for that hard state, so it must be written even without other records. */
+  /** A caller is waiting for `#hardState`, so it must be written even without other records. */
   #isStateDue = false;
   #snapshotIndex: number;
   #releasedIndex = 0;
@@ -227,14 +227,14 @@ export class Wal {
     this.#isStateWaiting = true;
     this.#isStateDue = true;
     await this.#flush();
-    // Sealing that batch queued the new segment's header as another batch. Wait for it too.
+    // The first flush queued the new segment's header as another batch. Wait for that too.
     await this.#flush();
     return (this.#segments.at(-1) as Segment).firstIndex;
   }
 
   /**
-   * Nothing up to `index` will be read again: the store has it durably and no follower needs it.
-   * Not past the newest snapshot record. `purge` removes the files.
+   * Lets `purge` remove entries up to `index`: the store has them durably and no follower needs
+   * them. `index` must not exceed that of the newest snapshot record.
    */
   release(index: number): void {
     assert(

@@ -25,8 +25,8 @@ export async function copyCompat(disk: Disk, from: string, to: string): Promise<
 }
 
 /**
- * The minor version to run as; undefined if the member was not imported. A `given` one replaces the
- * stored one, since the cluster version may follow it and cannot fall back by itself.
+ * The etcd minor version to run as; undefined if the member was not imported. A `given` version is
+ * persisted, because the cluster version may rise to it and does not go back down by itself.
  */
 export async function settleCompat(
   disk: Disk,

@@ -81,7 +81,7 @@ class Machine {
     if (this.#left === 0) this.disk.crash(this.#prng);
   }
 
-  /** False if `work` finished first. */
+  /** Cuts power after `steps` disk operations. Returns false if `work` finished first. */
   async crashAfter(
     steps: number,
     prng: Prng,

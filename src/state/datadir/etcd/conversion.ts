@@ -19,9 +19,9 @@ export type Area = "member" | "snap" | "wal";
 
 export interface Replacement {
   readonly area: Area;
-  /** Set aside, in this order, if they exist. */
+  /** Files to set aside, in this order, if they exist. */
   readonly old: readonly string[];
-  /** Already written to `stagedPath`. */
+  /** The new files, already written to `stagedPath`. */
   readonly staged: readonly string[];
 }
 
@@ -76,7 +76,7 @@ export async function discardStaged({ disk, paths }: ConversionPlace): Promise<v
   }
 }
 
-/** Steps 2 to 4. Resolves with the suffix of the files that were set aside. */
+/** Lists and performs the renames (steps 2 to 4 above). Resolves with the old files' suffix. */
 export async function commitConversion(
   place: ConversionPlace,
   { kind, wallMs }: { readonly kind: "import" | "export"; readonly wallMs: number },

@@ -48,7 +48,7 @@ export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): 
   try {
     await stageStore(options, state);
     await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
-    // Holdfast peers may remember an earlier run of this member. A new base makes them forget it.
+    // Peers may remember this member's boot epoch from before an export. A new `base` resets that.
     const epoch = Math.floor(clock.wallMs() / 1_000);
     await writeBootEpoch(disk, stagedPath(paths, "member", "epoch"), {
       epoch,
@@ -105,7 +105,7 @@ async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise
 function isRewritten(table: EtcdTable, key: Buffer): boolean {
   // A digest row is left over from an export, and etcd did not keep it current.
   if (table === "meta") return key.equals(META_DIGEST) || key.equals(META_CONF_STATE);
-  // etcdutl's restore keeps the origin of the cluster that the snapshot came from.
+  // After an etcdutl restore, the `origin` row still describes the snapshot's old cluster.
   if (table === "cluster") return key.equals(CLUSTER_VERSION) || key.equals(CLUSTER_ORIGIN);
   return table === "members" || table === "members_removed";
 }
@@ -124,6 +124,6 @@ function describeCluster(backend: Backend, { membership, incarnation }: EtcdStat
     backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   }
   backend.put("meta", META_CONF_STATE, encodeConfStateRow(confStateOf(membership)));
-  // etcd enforced it, even if an earlier Holdfast had suspended it.
+  // etcd enforced authentication, even if an earlier Holdfast had suspended it.
   if (readAuthMode(backend) !== "off") writeAuthMode(backend, "on");
 }

@@ -22,11 +22,11 @@ import {
 export interface EtcdState {
   readonly metadata: WalMetadata;
   readonly storePath: string;
-  /** The bbolt file's applied point. At index 0 it counts as empty, and `entries` has it all. */
+  /** The bbolt file's applied point. At index 0 the file is ignored and `entries` is replayed. */
   readonly point: AppliedPoint;
   /** The membership as of `point`. */
   readonly membership: Membership;
-  /** Announced by a Holdfast leader up to `point`; etcd does not store it. */
+  /** The cluster's incarnation ID, if a Holdfast leader logged one by `point`. etcd ignores it. */
   readonly incarnation: string | undefined;
   /** All entries after `point`, committed or not. */
   readonly entries: readonly Entry[];
@@ -42,7 +42,7 @@ export interface EtcdState {
 interface BboltState {
   readonly path: string;
   readonly index: number;
-  /** 0 before etcd 3.5. */
+  /** 0 if the file is from etcd before 3.5, which stored no term. */
   readonly term: number;
   readonly membership: Membership;
   readonly incarnation: string | undefined;
@@ -52,7 +52,7 @@ interface BboltState {
 const NOBODY: Membership = { members: [], removed: [], version: undefined };
 /** Larger entries are not decoded in the search for those that describe the cluster. */
 const CLUSTER_ENTRY_BYTES_MAX = 4096;
-/** An etcdserverpb.Request up to its path: an ID, a method that writes, and a key under `/1`. */
+/** Matches the start of a v2 write (etcdserverpb.Request): ID, PUT or POST, a path under `/1`. */
 const V2_WRITE = /^\cH.{1,10}\cR(?:\cCPUT|\cDPOST)\cZ.{1,3}\/1\//s;
 
 /** Throws DataDirectoryError, WalCorrupt or SnapshotCorrupt. */
