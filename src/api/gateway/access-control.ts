@@ -36,7 +36,7 @@ export function withAccessControl(options: AccessOptions, handler: HttpHandler):
   };
 }
 
-/** Undefined if everything is allowed. */
+/** The allowed origins or hosts in lower case; undefined if the list allows all. */
 function restriction(list: readonly string[]): ReadonlySet<string> | undefined {
   if (list.length === 0 || list.includes("*")) return undefined;
   return new Set(list.map((entry) => entry.toLowerCase()));

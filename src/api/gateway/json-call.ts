@@ -20,9 +20,9 @@ import type { MethodTypes } from "./schema.ts";
 
 /** Bytes of a response that are transcoded in one event-loop iteration: about 2 ms. */
 const SLICE_BYTES = 256 * 1024;
-/** A unary response beyond this is sent in chunks. */
+/** A unary response with more JSON text than this is sent in chunks. */
 const UNARY_TEXT_MAX = 256 * 1024;
-/** Some clients parse each chunk of a stream on its own, so messages up to this size are one. */
+/** Stream messages up to this size go in one chunk, since some clients parse each chunk alone. */
 const STREAM_TEXT_MAX = 16 * 1024 * 1024;
 /** Requests of a stream that are decoded in one event-loop iteration. */
 const REQUESTS_PER_SLICE = 64;
@@ -48,7 +48,7 @@ export class JsonCall implements LocalReceiver {
   #isFeeding = false;
   #encoder: ProtoToJson | undefined;
   #text = "";
-  /** Steps of the response that wait for the event loop or for the client. */
+  /** Queued work on the response, waiting for the next event-loop iteration or a slow client. */
   #backlog: (() => void)[] = [];
   #isOutputFull = false;
   #isPumping = false;
@@ -65,7 +65,7 @@ export class JsonCall implements LocalReceiver {
     };
   }
 
-  /** The client is gone. */
+  /** Cancels the call because the client has disconnected. */
   cancel(): void {
     this.call.cancel();
     this.#backlog = [];
@@ -104,7 +104,7 @@ export class JsonCall implements LocalReceiver {
     else this.#feedSoon();
   }
 
-  /** Undefined at the end of the input, and if the call was failed. */
+  /** The next request as protobuf; undefined at the end of the input, or if the call has failed. */
   #nextRequest(reader: JsonReader): Buffer | undefined {
     const { method, types, messageBytesMax: max } = this.#target;
     this.#hasRequest = method.kind !== "stream";

@@ -103,7 +103,7 @@ function countNames(value: unknown): number {
   return count;
 }
 
-/** `json` must be valid. */
+/** Marks each key that repeats within its object, so that parsing keeps it. Needs valid JSON. */
 function markRepeatedNames(json: string): string {
   const objects: Set<string>[] = [];
   return json.replace(STRING_OR_BRACE, (token: string, quoted?: string, colon?: string) => {

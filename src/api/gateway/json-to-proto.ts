@@ -98,7 +98,7 @@ function integerOf(value: unknown): bigint | undefined {
 
 /** Standard or URL-safe alphabet, padded or not. Buffer.from alone would skip invalid input. */
 function decodeBase64(given: string): Buffer | undefined {
-  // `base64` wraps its output at 76 columns.
+  // Line breaks are allowed, because the `base64` command wraps its output at 76 columns.
   const text = given.includes("\n") ? given.replace(/[\r\n]/g, "") : given;
   if (!STANDARD_BASE64.test(text) && !URL_BASE64.test(text)) return undefined;
   const rest = text.length % 4;

@@ -8,7 +8,7 @@ export const JSON_HEADERS = { "content-type": "application/json" };
 export interface Output {
   /** Called when the output can accept more data. */
   onDrain: () => void;
-  /** A message, or a part of a large one. False: wait for `onDrain`. */
+  /** Writes a message, or part of a large one. Returns false if the caller must await `onDrain`. */
   write(text: string, endsMessage: boolean): boolean;
   finish(code: Code, message: string): void;
 }
@@ -42,8 +42,8 @@ export class ChannelOutput implements Output {
 }
 
 /**
- * The HTTP status depends on what a call does first, so the response starts only then. A unary
- * response of ordinary size is sent whole, anything else through a channel.
+ * Starts the HTTP response at the call's first message or error, which decides the HTTP status. A
+ * unary response of ordinary size is sent whole; anything else is streamed.
  */
 export class HttpOutput implements Output {
   onDrain = (): void => {};
@@ -51,7 +51,7 @@ export class HttpOutput implements Output {
   readonly #format: ErrorFormat;
   #state: "new" | "opening" | "responded" = "new";
   #open: ChannelOutput | undefined;
-  /** Calls that were made while the channel was opening, to replay once it is open. */
+  /** `write` and `finish` calls made before the response stream opened, to replay once it has. */
   #early: ((output: Output) => void)[] = [];
 
   constructor(respond: (response: HttpResponse) => void, format: ErrorFormat) {

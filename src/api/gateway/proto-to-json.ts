@@ -55,7 +55,7 @@ export class ProtoToJson {
     return text;
   }
 
-  /** False if the field is cut off. */
+  /** Transcodes the next field. Returns false if its bytes have not all arrived yet. */
   #readField(reader: ByteReader, frame: Frame): boolean {
     if (!hasVarint(reader)) return false;
     const tag = reader.tag();

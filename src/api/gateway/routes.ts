@@ -1,6 +1,6 @@
 /** The gateway's URL paths and the gRPC methods behind them. */
 
-/** By service; each path is relative to the version prefix. */
+/** For each gRPC service, its methods by URL path. Paths omit the version prefix, such as /v3/. */
 const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "etcdserverpb.KV": {
     "kv/range": "Range",
@@ -66,7 +66,7 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** "kv/put" -> "/etcdserverpb.KV/Put". */
+/** gRPC paths by gateway path: "kv/put" -> "/etcdserverpb.KV/Put". */
 export const ROUTES: ReadonlyMap<string, string> = new Map(
   Object.entries(PATHS).flatMap(([service, paths]) =>
     Object.entries(paths).map(([path, method]) => [path, `/${service}/${method}`] as const),

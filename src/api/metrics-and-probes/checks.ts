@@ -32,7 +32,7 @@ function localRead(probe: Probe): string | undefined {
 function dataCorruption({ member }: Probe): string | undefined {
   const isCorrupt = alarmsOf(member).some(({ alarm }) => alarm === AlarmType.CORRUPT);
   const advice = findingsText(member, ["store-repair", "faulty-hardware"]);
-  // The alarm needs a quorum, and a quarantined member may never apply it.
+  // Fail even without a CORRUPT alarm: it needs a quorum, and this member may never apply it.
   if (!isCorrupt) return advice;
   return `alarm activated: CORRUPT${advice === undefined ? "" : `; ${advice}`}`;
 }
@@ -51,7 +51,7 @@ function incarnation({ member }: Probe): string | undefined {
   return findingsText(member, ["incarnation-conflict", "stranded"]);
 }
 
-/** The member's blocking findings among `states`, on one line. */
+/** The member's problems of the kinds in `states` that block it from serving, on one line. */
 function findingsText(member: Probe["member"], states: readonly StateName[]): string | undefined {
   const found = member
     .findings()
@@ -76,7 +76,7 @@ export class CheckCounts {
 }
 
 export interface CheckPage {
-  /** "livez", "readyz". */
+  /** The page's name: "livez" or "readyz". */
   readonly type: string;
   readonly checks: Checks;
   readonly counts: CheckCounts;

@@ -24,7 +24,7 @@ export function detailsOf(
     isQuarantined: member.isQuarantined,
   };
   const findings = member.findings();
-  // Parsing keeps the texts, and drops the addresses of peers.
+  // `parseFindings` strips the peer addresses, which an unauthenticated caller must not see.
   if (audience === "stranger") return { ...open, findings: parseFindings(findings), needs: "user" };
   const members = member.members().map((row) => ({ ...row, id: row.id.toString(16) }));
   const forUsers = { ...open, members, findings, warnings };

@@ -29,7 +29,7 @@ import { healthMetrics, memberMetrics } from "./member-metrics.ts";
 export interface MonitoringOptions {
   readonly member: Member;
   readonly timers: Timers;
-  /** "3.7.1". */
+  /** The etcd version to report, such as "3.7.1". */
   readonly serverVersion: string;
   /** The etcd minor version to behave as. It selects the fields of /health and /version. */
   readonly minorVersion: number;
@@ -151,7 +151,7 @@ function metricsPage(sources: readonly MetricSource[]): HttpResponse {
   };
 }
 
-/** HT-08. The command line is for root: it may hold a cluster token or a password. */
+/** /debug/vars (HT-08). Only root sees the command line, which may hold a token or a password. */
 function debugVariables({ member, variables }: MonitoringOptions, audience: Audience): object {
   const now = member.status();
   const isLeader = now.leader === member.id;

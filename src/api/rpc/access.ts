@@ -15,7 +15,7 @@ import {
   type TxnRequest,
 } from "#wire";
 
-/** "handler": the method is public, or its handler or its apply checks the keys that it touches. */
+/** Who may call a method. "handler": it is public, or keys are checked in its handler or apply. */
 type Requirement = "handler" | "user" | "root";
 type Range = Pick<RangeRequest, "key" | "rangeEnd">;
 
@@ -77,7 +77,7 @@ export class Access {
     return { username, authRevision: store.revision };
   }
 
-  /** The check of a method that does not depend on keys (CL-09, MA-10). */
+  /** Checks that the caller is a user, or root, if the method requires that (CL-09, MA-10). */
   admit(call: ServerCall, request: Buffer | undefined): void {
     if (!this.#auth.store.isEnabled) return;
     const requirement = requirementOf(call.path, request);
@@ -125,7 +125,7 @@ export class Access {
     return caller;
   }
 
-  /** The keys that the write names. The apply checks those of its leases. */
+  /** Checks permission for the keys that a write names. Its leases' keys are checked at apply. */
   requireWrite(call: ServerCall, write: RequestOp): Caller {
     const caller = this.callerOf(call);
     this.#deny(call, caller, this.#auth.authorizer.checkKeys(caller, write));

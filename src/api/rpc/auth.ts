@@ -84,8 +84,8 @@ async function change(
   request: AuthRequest,
 ): Promise<void> {
   const { member, access } = context;
-  // The apply checks this too. Checking here keeps unauthorized callers out of bcrypt's queue and
-  // the log.
+  // Root is checked again at apply. This early check keeps unauthorized callers from queueing
+  // bcrypt work and from growing the log.
   await promised<void>((waiter) => member.readIndex(waiter));
   deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
   const isNew = request.type === "userAdd" || request.type === "roleAdd";

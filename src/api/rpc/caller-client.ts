@@ -110,7 +110,7 @@ export class CallerClient {
     };
     watch.onResume = send;
     send();
-    // Not from `onMessage`, which runs while the watch hub walks its watchers.
+    // Cancel here, not in `onMessage`, which runs while the watch hub iterates over its watchers.
     await promise.finally(() => watch.cancel());
   }
 

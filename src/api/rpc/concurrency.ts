@@ -38,7 +38,7 @@ const NOT_LEADER = new EtcdError("ElectionNotLeader", Code.UNKNOWN, "election: n
 const NO_LEADER = new EtcdError("ElectionNoLeader", Code.UNKNOWN, "election: no leader");
 const NO_LEADER_KEY = new EtcdError("NoLeaderKey", Code.UNKNOWN, '"leader" field must be provided');
 
-/** One election timeout apart. */
+/** Attempts to delete the key of a waiter that gave up, made one election timeout apart. */
 const WITHDRAW_ATTEMPTS_MAX = 60;
 
 interface Session {
@@ -49,7 +49,7 @@ interface Session {
 
 type Handler = (session: Session, request: Buffer) => Promise<void>;
 
-/** `methods` is the complete table; it is read when a call is made. */
+/** `methods` is the table of all gRPC methods, through which KV, Lease and Watch are called. */
 export function concurrencyMethods(context: RpcContext, methods: MethodTable): [string, Method][] {
   const method = (handler: Handler, kind: "unary" | "server_stream" = "unary"): Method => ({
     kind,
@@ -122,7 +122,7 @@ async function contend(
       await withdraw(context, place.key, queue.withdrawal(place));
       throw error;
     }
-    // Another call with this lease may have deleted the key as it left. This one still waits.
+    // Another call with the same lease may have deleted the shared key, so join the queue again.
     place = await queue.join(lease, contender.value).catch((error: unknown) => {
       throw failedWith(error, errors.LeaseNotFound) ? contender.removed : error;
     });
@@ -193,7 +193,7 @@ async function observe(session: Session, bytes: Buffer): Promise<void> {
     let key = kv === undefined ? undefined : keyValueKey(kv);
     if (kv !== undefined) call.send(leaderResponse(session, kv, revision));
     await client.watchUntil([queue.range], revision + 1, (event, now) => {
-      // The first key that appears in an empty queue leads.
+      // If there was no candidate, the first key to be created is the leader's.
       key ??= keyValueKey(event.kv);
       if (keyValueKey(event.kv) !== key) return false;
       if (event.type === "put") call.send(leaderResponse(session, event.kv, now));

@@ -18,7 +18,7 @@ export interface RpcOptions {
   readonly logger: Logger;
   readonly txnOpsMax: number;
   readonly requestBytesMax: number;
-  /** "3.7.1": the version that Status answers. */
+  /** The etcd version that Status reports, such as "3.7.1". */
   readonly serverVersion: string;
   /** keys_only responses include the lease, as before etcd 3.7 (KV-06). */
   readonly keysOnlyWithLease: boolean;

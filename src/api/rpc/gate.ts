@@ -13,8 +13,8 @@ import { quarantineErrorOf, failCall } from "./context.ts";
 /** Election timeouts without a leader before streams end. Long, since reopening is costly. */
 const ELECTIONS_WITHOUT_LEADER = 3;
 /**
- * Election timeouts for which new streams are still admitted after the leader is lost. etcd's
- * followers take up to as long to notice, and the dead leader's watches move to them meanwhile.
+ * Election timeouts for which new streams are still admitted after the leader is lost. etcd takes
+ * up to as long to notice the loss, so clients of a dead leader can reopen their watches meanwhile.
  */
 const GRACE_ELECTION_TIMEOUTS = 2;
 const STATUS = "/etcdserverpb.Maintenance/Status";

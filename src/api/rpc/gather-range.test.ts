@@ -124,7 +124,7 @@ test("Txn: large ranges are read in slices, all at one revision (TX-12)", async 
   assert.ok(writes > 5);
 });
 
-// Regression: this was refused for a single key, but served at the latest revision for a range.
+// Regression: a negative revision failed for one key, but read the latest revision for a range.
 test("Txn: a range at a negative revision fails with Compacted, as in etcd (TX-11)", async () => {
   const { rpc } = await openFixture(10);
   const range = { ...emptyRangeRequest(), key: "k", rangeEnd: "l", revision: -5 };

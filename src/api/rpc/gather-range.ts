@@ -49,7 +49,7 @@ function openGathering(
   const { member, keysOnlyWithLease } = context;
   const revision = request.revision > 0 ? request.revision : currentRevision;
   const isByKey = request.sortTarget === SortTarget.KEY;
-  // With order NONE and another target than the key, etcd sorts the first `limit` + 1 records.
+  // With sort order NONE and a non-key sort target, etcd sorts only the first `limit` + 1 records.
   const readsAll = hasRevisionFilter(request) || (!isByKey && request.sortOrder !== SortOrder.NONE);
   const cursor = member.kv.openRange({
     key: request.key,

@@ -23,17 +23,17 @@ import { attemptNext, failCall, headerOf, refuseCall, type RpcContext } from "./
 import { ListCursor } from "./list-cursor.ts";
 import { RANGE_BUFFER_BYTES } from "./range-buffers.ts";
 
-/** A slice ends here or with its buffer, after about a millisecond. */
+/** The most records read in one event-loop iteration: about a millisecond of work. */
 const SLICE_RECORDS = 512;
 /** Most bytes that one response buffers, enough for the pages that Kubernetes asks for. */
 const HELD_BYTES_MAX = 4 * 1024 * 1024;
 
-/** True for unfiltered ranges in key order, up or down. All others are gathered first. */
+/** True for unfiltered ranges sorted by key. All others must be read whole before sending. */
 export function isStreamable(request: RangeRequest): boolean {
   return request.sortTarget === SortTarget.KEY && !hasRevisionFilter(request);
 }
 
-/** `gathered`: the answer to a request that is not streamable. */
+/** `gathered`: the records already read by gather-range.ts, if the request is not streamable. */
 export function serveLargeRange(
   context: RpcContext,
   call: ServerStream,

@@ -53,7 +53,7 @@ test("LeaseKeepAlive: an unknown lease yields TTL 0, and the stream stays open (
   assert.equal(stream.end, undefined);
 });
 
-/** Regression: the pause was lifted at once, so responses piled up until memory ran out. */
+/** Regression: the paused stream resumed at once, so responses piled up until memory ran out. */
 test("LeaseKeepAlive: requests are paused while the client reads no responses (LE-04)", () => {
   const state = { isPaused: false };
   const call = {

@@ -52,7 +52,7 @@ function grant(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member, writer } = context;
   const request = decodeLeaseGrantRequest(bytes);
   if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return failCall(call, errors.LeaseTTLTooLarge);
-  // Id and TTL are settled before the proposal, so that every member stores the same (DV-06).
+  // Choose the ID and TTL before proposing, so that every member stores the same values (DV-06).
   const leaseGrant = {
     id: request.id === 0n ? member.leases.newId() : request.id,
     ttlSeconds: member.leases.effectiveTtlSeconds(request.ttlSeconds),
@@ -119,7 +119,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
         settled();
       },
       refused: (error) => {
-        // Fail first, or `settled` would end a half-closed stream with OK (LE-04).
+        // Send the error before calling `settled`, which ends a half-closed stream with OK (LE-04).
         refuseCall(context, call, error);
         settled();
       },

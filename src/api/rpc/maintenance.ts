@@ -82,7 +82,7 @@ function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeAlarmRequest(bytes);
   const refusal = checkAlarm(request);
   if (refusal !== undefined) return failCall(call, refusal);
-  // Raising a member's CORRUPT alarm again keeps its scope, which earlier releases cannot change.
+  // A CORRUPT alarm limited to one member stays so if raised again: old releases cannot widen it.
   const isRaisedForOne = ({ memberId, alarm: type, isScoped }: AlarmMember): boolean =>
     isScoped === true && memberId === request.memberId && type === AlarmType.CORRUPT;
   if (request.alarm === AlarmType.CORRUPT && context.member.alarms().some(isRaisedForOne)) {

@@ -1,10 +1,10 @@
-/** Nested transactions that pass validation, and still must not enter the log. */
+/** Detects nested transactions that are valid but must not be proposed: empty or very deep ones. */
 import { TXN_OPS_MAX } from "#base";
 import { isOldRelease } from "#io";
 import type { RequestOp, TxnRequest, TxnResponse } from "#wire";
 import type { RpcContext } from "./context.ts";
 
-/** 0.1 and 0.2 refuse, in the apply, a transaction that goes deeper than this. */
+/** Holdfast 0.1 and 0.2 refuse to apply a transaction that is nested deeper than this. */
 const OLD_DEPTH_MAX = 128;
 
 export function namesKey({ compare, success, failure }: TxnRequest): boolean {
@@ -12,7 +12,7 @@ export function namesKey({ compare, success, failure }: TxnRequest): boolean {
   return compare.length > 0 || success.some(hasKey) || failure.some(hasKey);
 }
 
-/** For a transaction that names no key. */
+/** The response to a transaction that contains nothing but empty nested transactions. */
 export function emptyResponseTo({ success }: TxnRequest): TxnResponse {
   const responses = success.flatMap((op) =>
     op.kind === "txn" ? [{ kind: op.kind, txn: emptyResponseTo(op.txn) }] : [],

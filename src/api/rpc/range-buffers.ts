@@ -4,12 +4,12 @@
  */
 import { assert, ByteWriter } from "#base";
 
-/** A buffer is full from this size on. The record that fills it may end beyond. */
+/** A buffer counts as full at this size, though its last record may extend past it. */
 export const RANGE_BUFFER_BYTES = 256 * 1024;
 const CAPACITY_BYTES = RANGE_BUFFER_BYTES + 32 * 1024;
 /** Once the buffers in use reach this size, responses stop buffering after their current slice. */
 const IN_USE_BYTES_MAX = 16 * 1024 * 1024;
-/** Enough for a few pages of Kubernetes objects at once. */
+/** The most free buffers kept for reuse: enough for a few pages of Kubernetes objects. */
 const FREE_MAX = 16;
 
 export class RangeBuffers {
@@ -25,7 +25,7 @@ export class RangeBuffers {
     return false;
   }
 
-  /** An empty writer, even when exhausted. The caller must `release` it. */
+  /** Returns an empty writer, even above the memory limit. The caller must `release` it. */
   acquire(): ByteWriter {
     const writer = this.#free.pop() ?? new ByteWriter(CAPACITY_BYTES);
     this.#inUse.add(writer);

@@ -29,6 +29,6 @@ test("RangeStream: sees a write that is applied during its ReadIndex round (RS-0
   await rpc.settle();
   assert.deepEqual(revisions, [43]);
   const [response = Buffer.alloc(0)] = stream.messages;
-  // RangeStreamResponse { range_response = 1 }, whose own first field is the header.
+  // Skip the two-byte tag and length of field 1 to reach the RangeResponse and its header.
   assert.equal(decodeHeaderOf(response.subarray(2)).revision, 43);
 });

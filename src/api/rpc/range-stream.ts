@@ -27,7 +27,7 @@ import {
 import { asUnaryRange } from "./sorted-range-stream.ts";
 import { checkRange } from "./validate.ts";
 
-/** Records in the first message; doubled and halved after it by size (RS-03). */
+/** Records in the first message. The count then doubles or halves with message size (RS-03). */
 const FIRST_CHUNK_RECORDS = 10;
 const SLICE_BYTES = 64 * 1024;
 

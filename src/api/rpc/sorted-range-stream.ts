@@ -14,7 +14,7 @@ function fieldPrefix(lengthBytes: number): Uint8Array {
   return Uint8Array.of(...bytes, rest);
 }
 
-/** `call` as the unary handler must see it: it wraps the response and then ends the stream. */
+/** Adapts a stream for the unary Range handler: its response is sent as the only message. */
 export function asUnaryRange(call: ServerStream): ServerStream {
   let bytesLeft = 0;
   const sendChunk = (chunk: Uint8Array, isLent?: boolean): boolean => {

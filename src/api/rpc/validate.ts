@@ -49,7 +49,7 @@ export function checkTxn(request: TxnRequest, operationsMax: number): Refusal {
 export function checkAlarm(request: AlarmRequest): Refusal {
   const { action, alarm } = request;
   if (action < AlarmAction.GET || action > AlarmAction.DEACTIVATE) return errors.InvalidAlarm;
-  // Only members raise it. An operator may disarm it if the member will not come back.
+  // Only members raise TIME_TRAVEL (a rolled-back disk), but an operator may list or disarm it.
   if (alarm === AlarmType.TIME_TRAVEL && action !== AlarmAction.ACTIVATE) return undefined;
   const isKnown = alarm >= AlarmType.NONE && alarm <= AlarmType.CORRUPT;
   return isKnown ? undefined : errors.InvalidAlarm;

@@ -68,7 +68,7 @@ export class WaitQueue {
     const key = this.range.key + lease.toString(16);
     let found: { createRevision: number; modRevision: number } | undefined;
     for (;;) {
-      // Adoption is a second step, so a call whose client has given up adopts nothing.
+      // An existing key is rewritten only in a second round, and not if the client has given up.
       this.#client.throwIfOver();
       const put = { ...emptyPutRequest(), key, lease, value: value ?? Buffer.alloc(0) };
       put.ignoreValue = found !== undefined && value === undefined;
@@ -149,9 +149,9 @@ export async function leaseOrDefault(client: CallerClient, lease: bigint): Promi
 }
 
 /**
- * Unlock and Resign: deletes `key`, if it has `createRevision` where one is given. The delete is
- * tied to a state that was read while the caller still waited, so it cannot take the lock from a
- * later call. Resolves to the store's revision.
+ * Unlock and Resign: deletes `key`, if it has `createRevision` where one is given. The delete
+ * compares a mod revision read before the client gave up, so a delayed delete cannot release a lock
+ * that a later call acquired. Resolves to the store's revision.
  */
 export async function release(
   client: CallerClient,
@@ -162,7 +162,7 @@ export async function release(
   try {
     found = pairAt(await client.txn({ compare: [], success: [get(key)], failure: [] }), 0);
   } catch (error) {
-    // etcd's Unlock needs only write permission.
+    // As in etcd, Unlock needs only write permission: if the read is denied, delete without it.
     if (createRevision !== undefined || !failedWith(error, errors.PermissionDenied)) throw error;
     return client.delete(key);
   }
@@ -183,7 +183,7 @@ export function createdAt({ key, createRevision }: Place): Compare {
   return { result: CompareResult.EQUAL, target: CompareTarget.CREATE, key, rangeEnd: "", operand };
 }
 
-/** 0 = the key does not exist. */
+/** A compare of the key's mod revision; 0 means that the key does not exist. */
 function modifiedAt(key: Key, modRevision: number): Compare {
   const operand = { kind: "modRevision", value: modRevision } as const;
   return { result: CompareResult.EQUAL, target: CompareTarget.MOD, key, rangeEnd: "", operand };

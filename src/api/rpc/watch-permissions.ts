@@ -4,7 +4,7 @@ import type { Key } from "#base";
 import type { WatchId } from "#wire";
 
 export interface WatchedKeys {
-  /** Empty for a watch that was opened while authentication was off. */
+  /** The user who opened the watch; empty if authentication was off then. */
   readonly username: string;
   readonly key: Key;
   readonly rangeEnd: Key;

@@ -87,7 +87,7 @@ class WatchCall implements WatchSink {
     this.#stream.create(request);
   }
 
-  /** Runs inside the apply of the change, so no later event reaches these watches. */
+  /** Cancels watches while the loss of their permission is applied, so they get no later event. */
   #cancelDenied(): void {
     this.#cancelReason = statusText(errors.PermissionDenied);
     for (const id of this.#permissions.denied(this.#context.member.auth.store)) {

@@ -40,7 +40,7 @@ export function openV2Api(options: V2Options, isServed: boolean): V2Api {
   return {
     handle: (request) => {
       const { path } = request;
-      // A response that is never opened would keep its watcher.
+      // Do not serve WebSocket requests: the response would never open, and its watcher would leak.
       if (request.isWebSocket) return undefined;
       if (isAtOrBelow(path, KEYS_PATH)) return keys.handle(request);
       if (isAtOrBelow(path, MEMBERS_PATH)) return members(member, access, request);

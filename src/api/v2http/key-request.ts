@@ -4,7 +4,7 @@ import type { HttpRequest } from "#io";
 import { V2Code, V2Failure } from "#v2store";
 
 export const KEYS_PATH = "/v2/keys";
-/** Limits a key's depth, since each level stores its whole path. Deeper: "Invalid field". */
+/** Limits key depth, since each level stores its whole path. If exceeded: "Invalid field". */
 const KEY_DEPTH_MAX = 128;
 /** The limit for the query and the body separately. More parameters: "Invalid POST form". */
 const PARAMETERS_MAX = 1_000;
@@ -47,7 +47,7 @@ class Form {
     this.failure ??= new V2Failure(code, cause);
   }
 
-  /** The first value of a name counts. */
+  /** Parses URL-encoded parameters. If a name repeats, its first value is kept. */
   add(text: Key): void {
     const pairs = text.split("&", PARAMETERS_MAX + 1);
     if (pairs.length > PARAMETERS_MAX) {

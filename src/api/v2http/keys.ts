@@ -81,7 +81,7 @@ export class KeysApi {
         method === "PUT" || method === "POST" || method === "DELETE"
           ? await this.#write({ ...request, method, timeMs: 0 }, caller)
           : await this.#read(request, caller, method === "HEAD");
-      // Users or roles changed in between. The request had no effect.
+      // On AuthOldRevision, users or roles changed meanwhile and nothing was applied, so retry.
       if (result !== errors.AuthOldRevision || attempt === ATTEMPTS_MAX) return result;
     }
   }
@@ -145,7 +145,7 @@ export class KeysApi {
     const permissions = this.#permissions();
     const denial = permissions.check(caller, "read", key, recursive ? "directory" : "file");
     if (denial !== undefined) return denial;
-    // Permission for a directory does not cover a file that takes its place.
+    // A watcher that may read only a directory must not see a file that replaces it.
     const hidesFile = permissions.check(caller, "read", key, "file") !== undefined;
     const isHidden = ({ key: changed, node, prevNode }: V2Event): boolean =>
       hidesFile && changed === key && (node?.value ?? prevNode?.value) !== undefined;
@@ -205,7 +205,7 @@ export class KeysApi {
   }
 }
 
-/** One slice in each event-loop iteration. */
+/** Runs `task` to its end, one step per event-loop iteration. */
 async function finish<T extends object>(task: SlicedTask<T>, timers: Timers): Promise<T> {
   for (;;) {
     await new Promise<void>((resolve) => timers.soon(resolve));
@@ -214,7 +214,7 @@ async function finish<T extends object>(task: SlicedTask<T>, timers: Timers): Pr
   }
 }
 
-/** One chunk in each event-loop iteration, and only as fast as the client reads. */
+/** Sends one chunk per event-loop iteration, and only as fast as the client reads. */
 function sendChunks(
   channel: HttpChannel,
   first: string,

@@ -17,7 +17,7 @@ const COUNTERS = {
 type Counted = keyof typeof COUNTERS;
 
 export interface V2Counts {
-  /** By action. */
+  /** Counts of successful requests, by v2 action. */
   readonly succeeded: ReadonlyMap<string, number>;
   readonly expired: number;
   readonly watchRequests: number;

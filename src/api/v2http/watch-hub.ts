@@ -7,12 +7,12 @@ import { V2Code, type V2Event, V2Failure, type V2Node } from "#v2store";
 
 /** The same history size as etcd. A watch from an older index fails with code 401. */
 const HISTORY_EVENTS = 1_000;
-/** Large values shorten the history. */
+/** Limit on the history's size. If exceeded, the oldest events are dropped. */
 const HISTORY_BYTES = 64 * 1024 * 1024;
 
 export interface TimedEvent {
   readonly event: V2Event;
-  /** Wall time when it was applied; the TTLs in it count from then. */
+  /** Wall time when the event was applied. Its TTLs count from then. */
   readonly atMs: number;
 }
 
@@ -21,7 +21,7 @@ export interface Watcher {
   readonly recursive: boolean;
   /** The index of the first event that the watcher wants. */
   readonly nextIndex: number;
-  /** False: it wants no more events. */
+  /** Returns false if the watcher wants no more events. */
   deliver(event: TimedEvent): boolean;
   /** No more events will come. */
   end(): void;
@@ -40,7 +40,7 @@ export class V2WatchHub {
     this.#index = index;
   }
 
-  /** Delivers what the history has for the watcher, then keeps it if it wants more. */
+  /** Delivers matching past events to the watcher, then registers it if it wants more. */
   add(watcher: Watcher): V2Failure | undefined {
     const first = this.#index + 1 - this.#history.length;
     if (watcher.nextIndex < first) {
@@ -63,7 +63,7 @@ export class V2WatchHub {
     if (watchers.size === 0) this.#byKey.delete(watcher.key);
   }
 
-  /** `descendants` are the keys that went with a removed directory. */
+  /** `descendants` are the keys that were deleted along with a directory. */
   notify(timed: TimedEvent, descendants: ReadonlySet<Key>): void {
     this.#remember(timed);
     const { key, isRefresh } = timed.event;
