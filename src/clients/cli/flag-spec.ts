@@ -17,7 +17,7 @@ export interface FlagSpec {
   readonly valueName?: string;
   /** The value is a path: help says so, and shells complete file names. */
   readonly isPath?: boolean;
-  /** The command does not run without it. */
+  /** The command fails if this flag is missing. */
   readonly isRequired?: boolean;
 }
 
@@ -50,5 +50,5 @@ export function durationFlag(name: string, initial: string, help: string): FlagS
   return { name, kind: "duration", initial, help };
 }
 
-/** Every command takes it; the parsers handle it themselves. */
+/** Every command accepts --help, and the flag parsers handle it themselves. */
 export const HELP_FLAG: FlagSpec = switchFlag("help", "show this help", "h");

@@ -18,7 +18,7 @@ export interface CliIo extends CliOutput {
   readonly rows: number;
   /** All of stdin, unchanged; `userText` decodes it. Rejects when it cannot be read. */
   readStdin(): Promise<Buffer>;
-  /** Lines of stdin as `userLines` reads them. */
+  /** The lines of stdin, decoded by `userLines`. */
   stdinLines(): AsyncIterable<string>;
   /** Asks at the terminal without showing what is typed. */
   readPassword(prompt: string): Promise<string>;
@@ -33,7 +33,7 @@ export interface CliIo extends CliOutput {
   start(words: readonly string[], env: Readonly<Record<string, string>>): Child;
 }
 
-/** A program that was started. */
+/** A child process. */
 export interface Child {
   /** Resolves with the exit status. Never rejects. */
   readonly ended: Promise<ChildEnd>;

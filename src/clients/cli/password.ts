@@ -1,7 +1,7 @@
 /** Checks a password that was given in a flag, an argument or an environment variable. */
 import type { CliOutput } from "./io.ts";
 
-/** The password is used unchanged, as in etcdctl, because a stored one may end that way too. */
+/** Only warns: as in etcdctl, a final carriage return is kept, since a password may end in one. */
 export function warnOfCarriageReturn(password: string, io: Pick<CliOutput, "stderr">): void {
   if (!password.endsWith("\r")) return;
   io.stderr(

@@ -50,7 +50,7 @@ function write(descriptor: number, data: string | Uint8Array): void {
 }
 
 const NEVER = new Int32Array(new SharedArrayBuffer(4));
-/** 128 and the signal's number, as a shell shows a program that SIGPIPE ended. */
+/** The exit code that a shell reports for a program killed by SIGPIPE: 128 + 13. */
 const SIGPIPE_EXIT = 141;
 /** The exit code when output cannot be written. */
 const WRITE_EXIT = 6;

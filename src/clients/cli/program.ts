@@ -25,7 +25,7 @@ export interface Command<Context = Invocation> {
   readonly description?: string;
   readonly examples: readonly Example[];
   readonly flags: readonly FlagSpec[];
-  /** The fewest and the most arguments. Without it the command checks them itself. */
+  /** The minimum and maximum number of arguments. If unset, the command checks the count itself. */
   readonly arity?: readonly [min: number, max: number];
   /** Fails by throwing: a CliError sets the exit code, any other error exits with 1. */
   readonly run: (context: Context, args: readonly string[], flags: Flags) => Promise<void>;

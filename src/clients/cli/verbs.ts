@@ -10,6 +10,6 @@ const NAMES = [
   "utl",
 ] as const;
 
-/** Subcommands of `holdfast`. One is only recognized as the first argument. */
+/** A subcommand of `holdfast`. It is recognized only as the first argument. */
 export type Verb = (typeof NAMES)[number];
 export const VERBS: ReadonlySet<string> = new Set(NAMES);

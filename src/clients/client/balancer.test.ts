@@ -190,7 +190,7 @@ test("Balancer: a pinned call goes only to its endpoint, even an unconfigured on
 });
 
 test("setEndpoints: calls pinned to a removed endpoint keep waiting for it", async () => {
-  // Regression: they waited for a link that was closed, so a watch hung forever.
+  // Regression: pinned calls waited for a closed connection, so a watch hung forever.
   const world = new World(2);
   world.server(0).isDown = true;
   const watch = world.client.watch("k", { endpoint: "s0:1" });

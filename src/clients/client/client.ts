@@ -226,7 +226,7 @@ export class Client {
   /** Ends all calls and closes all connections. */
   close(): void {
     this.#core.close();
-    // The guards' work may still be stopping, so their registrations are left to expire.
+    // Guarded work may still be running, so let the guards' leases expire instead of revoking them.
     for (const guard of this.#guards) void guard.close();
   }
 

@@ -39,10 +39,10 @@ export function lockedByAnother(): ClientError {
 interface Claim {
   waiters: number;
   isGranted: boolean;
-  /** Revision of their last write. 0 = none; undefined = a write has an unknown outcome. */
+  /** Revision of the calls' last write to the key. 0 = none; undefined = outcome unknown. */
   modRevision: number | undefined;
   createRevision: number;
-  /** They created the key, or may have. If not, another user of the lease may hold the lock. */
+  /** These calls may have created the key. If not, another user of the lease may hold the lock. */
   isCreator: boolean;
 }
 
@@ -123,7 +123,7 @@ export class Contender {
     }
   }
 
-  /** Drops a claim that no call uses any more; false if one does. */
+  /** Drops the shared state of a key, unless a call still waits or holds. Returns false then. */
   #forget(claim: Claim): boolean {
     if (claim.waiters > 0 || claim.isGranted) return false;
     if (this.#claims.get(this.#id) === claim) this.#claims.delete(this.#id);
@@ -131,8 +131,8 @@ export class Contender {
   }
 
   /**
-   * Creates or adopts the key; true if it is first. A write is not aborted in flight, since its
-   * outcome would be unknown.
+   * Creates or adopts the key, and returns whether it heads the queue. A write is not aborted in
+   * flight, since its outcome would be unknown.
    */
   async #join(claim: Claim, value: Bytes | undefined, signal: AbortSignal): Promise<boolean> {
     let found: KeyValue | undefined;
@@ -155,7 +155,7 @@ export class Contender {
     }
   }
 
-  /** Writes the key if it is still as `found`. Notes in `claim` when the outcome is uncertain. */
+  /** Writes the key unless it changed since `found` was read. `claim` notes an unknown outcome. */
   async #write(
     claim: Claim,
     found: KeyValue | undefined,
@@ -184,8 +184,8 @@ export class Contender {
   }
 
   /**
-   * True when no older key is left. False when the key was deleted while another call shared it,
-   * which may have been that call leaving. Rejects when it was deleted otherwise.
+   * Resolves to true once no older key is left, and to false if this key was deleted while shared
+   * with another call, which may have withdrawn it. Rejects if the key was deleted otherwise.
    */
   async #waitForTurn(signal: AbortSignal): Promise<boolean> {
     const older = {
@@ -223,15 +223,15 @@ export class Contender {
   }
 
   /**
-   * Leaves the queue, and resolves after the first attempt. While the cluster is unavailable more
-   * follow in the background. After any other failure the key stays until the lease ends; the
-   * caller is told why the wait failed, not this.
+   * Deletes the key to leave the queue, and resolves after the first attempt. Retries in the
+   * background while the cluster is unavailable. Any other error is ignored, so that the caller
+   * learns why its wait failed; the key then stays until the lease ends.
    */
   async #withdraw(claim: Claim, options: WaitOptions = {}): Promise<void> {
     try {
       if (claim.modRevision === undefined) {
         const { kvs } = await this.#client.kv.get(this.key, options);
-        // A later call has begun, and the key that was read may be its own.
+        // A later call on this session may have written the key that was read, so do not delete it.
         if (this.#claims.has(this.#id)) return;
         claim.modRevision = kvs[0]?.modRevision ?? 0;
         claim.createRevision = kvs[0]?.createRevision ?? 0;

@@ -113,8 +113,8 @@ export class Core implements CallContext {
   }
 
   /**
-   * Fetches a token. Concurrent callers share one request, so it goes to any connected endpoint of
-   * the client, and to `connected` only if there is none.
+   * Fetches a token. Concurrent callers share one request, so it goes to any configured endpoint
+   * that is connected, and to the caller's endpoint `connected` only if there is none.
    */
   login(connected?: string): Promise<void> {
     this.#login ??= this.#authenticate(connected).finally(() => {

@@ -144,7 +144,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     this.cancel();
   }
 
-  /** Known after the first message. Empty if the cluster has none yet; undefined for etcd. */
+  /** The cluster history's ID, known after the first message. "" if unset; undefined for etcd. */
   get incarnation(): string | undefined {
     return this.#call.headers?.get(INCARNATION_FIELD);
   }

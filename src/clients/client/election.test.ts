@@ -40,7 +40,7 @@ function store(now: () => number): RecipeClient {
 }
 
 test("Election.observe: reports every leader, even to a slow reader", async () => {
-  // Regression: after a leader left it read the current leader, skipping those in between.
+  // Regression: when a leader left, `observe` jumped to the current one and skipped any between.
   let revision = 7;
   const seen: string[] = [];
   const client = store(() => revision);

@@ -100,7 +100,7 @@ export class Election {
    * leaves the loop. Changes lost to a compaction are skipped; the current value may then repeat.
    */
   async *observe({ signal }: WaitOptions = {}): AsyncGenerator<KeyValue, void, void> {
-    /** Where the last change of leader happened, to read the next one there. 0 = latest. */
+    /** The revision of the last leader change, at which the next leader is read. 0 = latest. */
     let revision = 0;
     for (;;) {
       const first = await this.#first({ signal, revision }).catch(unlessCompacted);

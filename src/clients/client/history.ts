@@ -6,7 +6,7 @@ import { Code } from "#errors";
 import { ClientError } from "./error.ts";
 import type { ResponseHeader } from "./types.ts";
 
-/** How the reset was detected. etcd has no incarnations, so only the last two apply to it. */
+/** What revealed the wipe or restore. etcd reports no incarnation, only cluster ID and revision. */
 export type ClusterResetReason = "incarnation" | "cluster-id" | "revision";
 
 /**
@@ -52,7 +52,7 @@ export class SeenHistory {
     return new ClusterResetError("cluster-id", `its ID changed ${ids}`);
   }
 
-  /** Only for a linearizable read: any other response may come from a member that lags. */
+  /** Detects a reset by a lower revision. Only for linearizable reads, since others may lag. */
   checkRevision(
     { revision }: ResponseHeader,
     seenBefore = this.revision,

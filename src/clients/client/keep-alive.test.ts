@@ -171,7 +171,7 @@ test("keepAliveOnce: retries on another member if the first has no leader", asyn
 });
 
 test("keepAlive: an exception in onRenewed is uncaught and does not stop renewals", async () => {
-  // Regression: it was swallowed and ended the stream, which was reopened 40 times a second.
+  // Regression: the exception was swallowed and ended the stream, which reopened 40 times a second.
   const world = new World(1);
   const server = world.server(0);
   const thrown: string[] = [];

@@ -185,7 +185,7 @@ export class KeepAliveHub {
     for (const [id, keepers] of this.#keepers) {
       let isDue = false;
       for (const keeper of keepers) {
-        // The next tick would be too late.
+        // Report the loss now if the lease would expire before the next periodic check.
         if (nowMs + LEASE_TICK_MS >= keeper.deadlineMs) {
           keeper.lose(new ClientError(errors.LeaseNotFound.code, NOT_RENEWED));
         } else if (nowMs >= keeper.askMs) {

@@ -39,7 +39,7 @@ test("Lock: two tasks that share a session hold the lock one at a time", async (
 });
 
 test("Lock: a wait ends at once when its session is closed", async () => {
-  // Regression: it ended only when the holder released the lock.
+  // Regression: the wait ended only when the holder released the lock.
   const { world, session } = await open(5);
   const waiting = world.client.lock("lock", session);
   waiting.catch(() => undefined);

@@ -6,7 +6,7 @@ export type Repeat = "read" | "write";
 
 /** A call of one request and one response. */
 export interface UnaryMethod<Q, R> {
-  /** "/etcdserverpb.KV/Put". */
+  /** The gRPC path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
   readonly repeat: Repeat;
   encode(request: Q): Buffer;

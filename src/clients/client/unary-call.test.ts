@@ -129,7 +129,7 @@ test("UnaryCall: a repeatable write is retried after a server-side timeout", asy
 });
 
 test("UnaryCall: a read is retried on other members if one returns DATA_LOSS", async () => {
-  // Regression: older Holdfast members return this during repair, so one read in three failed.
+  // Regression: older Holdfast members return DATA_LOSS during repair, so one read in three failed.
   const world = new World(3);
   await world.connectAll();
   world.server(0).behavior = () => errors.Corrupt;
@@ -230,7 +230,7 @@ test("UnaryCall: can be aborted before it starts, while it waits and in flight",
 });
 
 test("UnaryCall: a write without a timeout is never sent if aborted while it waits", async () => {
-  // Regression: it stayed queued, and was sent when a server came back.
+  // Regression: the aborted write stayed queued, and was sent when a server came back.
   const world = new World(1);
   world.server(0).isDown = true;
   const control = new AbortController();

@@ -246,7 +246,7 @@ export class UnaryCall<Q, R> implements Waiter {
     );
   }
 
-  /** The shared login may have started long before this call, so its timeout is not final. */
+  /** Retries after a login timeout, since the shared login may have begun long before this call. */
   #loginFailed(error: unknown): void {
     const isLate = error instanceof ClientError && error.code === Code.DEADLINE_EXCEEDED;
     if (!isLate || this.#isDone) return this.#fail(error);
@@ -269,7 +269,7 @@ export class UnaryCall<Q, R> implements Waiter {
     this.#isDone = true;
     this.#options.signal?.removeEventListener("abort", this);
     this.#timer?.cancel();
-    // Needed even without a timer: a call that has no timeout is also a waiter.
+    // A call with no timeout has no timer, but may still be waiting for a connection.
     this.#core.balancer.stopWaiting(this);
   }
 }

@@ -102,7 +102,7 @@ export class ClientWatchHub implements WatchHost {
   }
 
   #send(request: WatchRequest): void {
-    // A failure means that the stream has ended. The remaining watches are recreated on the next.
+    // Sending fails only if the stream has ended. Its watches are then recreated on a new stream.
     this.#stream?.send(request).catch(() => undefined);
   }
 
@@ -237,7 +237,7 @@ export class ClientWatchHub implements WatchHost {
     if (creation === undefined) return;
     const { subscription, watchId } = creation;
     if (subscription.watchId !== watchId) {
-      // It was ended or parked meanwhile.
+      // The watch was ended or paused while its create request was pending.
       if (!response.canceled) this.#send({ kind: "cancel", watchId: response.watchId });
       return;
     }

@@ -125,7 +125,7 @@ export class Subscription implements Watch {
     this.history = new SeenHistory(options.incarnation);
     this.#create = {
       ...spanOf(key, options, namespace),
-      // Always on, so that the resume revision advances while the keys are idle.
+      // Always request progress, so that the resume revision advances while the keys are idle.
       progressNotify: true,
       filters: (options.filters ?? []).map((filter) => (filter === "noPut" ? 0 : 1)),
       prevKv: options.prevKv ?? false,

@@ -35,7 +35,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
   const led = count("leader", "follower", "learner");
   const unknownVoters = count("unknown");
   const needed = quorumSize(voting.length);
-  // A leaderless voter counts only if no quorum follows a leader. Otherwise it is partitioned.
+  // If a quorum follows a leader, a voter without one is partitioned and counts as unavailable.
   const counting = led + unknownVoters + (led + unknownVoters < needed ? count("no leader") : 0);
   const failureTolerance = counting - needed;
   const answeringVoters = led + count("no leader", "recovering");
@@ -71,7 +71,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
 function verdictOf(poll: ClusterPoll, minor: number): Pick<Assessment, "verdict" | "isHealthy"> {
   const verdicts = poll.members.map(({ health }) => health.verdict);
   const { line, isHealthy } = clusterVerdict(verdicts, minor);
-  // Each side of a conflict passes /health as long as it has a leader.
+  // If the members have split into several clusters, each passes /health while it has a leader.
   const isSplit = poll.members.some(hasConflict) || (poll.differentClusters?.length ?? 0) > 0;
   if (isHealthy && isSplit) return { verdict: "degraded", isHealthy: false };
   return { verdict: line.trimEnd().replace("cluster is ", ""), isHealthy };

@@ -8,7 +8,7 @@ import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
 const FSYNC_SECONDS_MAX = 0.1;
 const CLOCK_SECONDS_MAX = 1;
 const SHARE_MAX = 0.8;
-/** Exceeds what is normally committed between the Status requests to two members. */
+/** A member is lagging beyond this many entries, more than commit between two Status requests. */
 const LAG_ENTRIES_MAX = 1_000;
 
 const ACTIVE_PEERS = "etcd_network_active_peers";
@@ -29,7 +29,7 @@ export interface Voting {
 
 export function clusterFindings(poll: ClusterPoll, voting: Voting): Finding[] {
   const reported = poll.members.flatMap(({ report }) => report?.findings ?? []);
-  // Every member reports a conflict, each with its own latest figures.
+  // All members report the same cluster split, with differing figures, so keep one report of each.
   const conflicts = Map.groupBy(
     reported.filter(({ member }) => member === undefined),
     ({ problem }) => problem.match(/\b[0-9a-f]{16}\b/g)?.join(),
@@ -37,7 +37,7 @@ export function clusterFindings(poll: ClusterPoll, voting: Voting): Finding[] {
   const longest = [...conflicts.values()].flatMap((same) =>
     same.toSorted((a, b) => b.action.length - a.action.length).slice(0, 1),
   );
-  // The members' own advice is more exact than "start them, or recover from a disaster".
+  // If members report why there is no quorum, their advice replaces the generic advice.
   const isExplained =
     longest.length > 0 || reported.some(({ state }) => state.endsWith("-no-quorum"));
   const { differentClusters: clusters = [] } = poll;
@@ -57,7 +57,7 @@ function quorumFindings({ failureTolerance, voters, hasMissing, hasLeader }: Vot
     return [diagnose("no-quorum", { name, missing: -failureTolerance, voters })];
   return [
     ...(hasLeader ? [] : [diagnose("no-leader", { name })]),
-    // Two healthy voters tolerate no failure either, but that is not a problem to report.
+    // Warn only if a voter is missing: a healthy cluster of two tolerates no failure by design.
     ...(failureTolerance === 0 && hasMissing ? [diagnose("no-fault-tolerance", { name })] : []),
   ];
 }
@@ -78,7 +78,7 @@ function ownerlessAlarms({ members, alarms }: ClusterPoll): Finding[] {
 export interface ClusterContext {
   /** The names of all members, by id. */
   readonly names: ReadonlyMap<string, string>;
-  /** The ids of those that responded. */
+  /** The IDs of the members that responded. */
   readonly present: ReadonlySet<string>;
   /** This member's metrics from the previous poll. */
   readonly before: MetricsPage | undefined;

@@ -33,7 +33,7 @@ export interface MemberRow {
   readonly alarms: readonly string[];
 }
 
-/** With fewer fsyncs between two polls, the percentile covers all since the member's start. */
+/** With fewer fsyncs than this between two polls, the p99 covers all since the member started. */
 const FSYNCS_MIN = 100;
 const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 export const CLOCK_METRIC = "holdfast_peer_clock_difference_seconds";

@@ -39,7 +39,7 @@ export interface ClusterPoll {
   readonly members: readonly MemberPoll[];
   /** The alarms of all members, from the first member that responded. */
   readonly alarms: readonly MemberAlarm[];
-  /** If the endpoints belong to several clusters, a description of each. `members` are of one. */
+  /** If the endpoints belong to several clusters, describes each. `members` lists only one's. */
   readonly differentClusters?: readonly string[];
 }
 
@@ -77,7 +77,7 @@ export async function pollCluster(
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
   const alarms = Promise.any(urls.map((url) => reader.alarms(url))).catch(() => []);
   const first = await Promise.all(members.map((member) => pollMember(reader, member, clusterId)));
-  // A member that is listed as unstarted may be running, with another incarnation.
+  // A member listed as unstarted may be running as part of a separately bootstrapped cluster.
   const foreign = first.flatMap(({ report }) => report?.foreign ?? []);
   const polls = first.map(async (poll) => {
     const { member } = poll;
@@ -104,7 +104,7 @@ async function listMembers(
   } catch (error) {
     const failures: unknown[] = error instanceof AggregateError ? error.errors : [error];
     if (failures.some((failure) => isRefusal(failure, "UserEmpty"))) throw new CredentialsNeeded();
-    // Every other call would be refused too, and the members would appear as if they had no leader.
+    // Fail on wrong credentials: all calls would be refused, and members would seem leaderless.
     if (failures.some(isOfWrongCredentials)) throw error;
     const pages = endpoints.map((url) =>
       fetchDetails(reader.get, url).then(parseSelfReport, () => undefined),
@@ -152,7 +152,7 @@ async function pollMember(
     repairEvents: parseRepairEvents(details, member.name),
   };
   if (status === undefined) {
-    // A member that has never had a leader serves no gRPC. Its own findings, if any, say more.
+    // A member that never had a leader serves no gRPC, so take its cluster ID from its status page.
     if (report !== undefined && report.clusterId !== clusterId && report.findings.length === 0) {
       return foreignMemberPoll(member, `a member of cluster ${report.clusterId.toString(16)}`);
     }
@@ -166,7 +166,7 @@ async function pollMember(
   const poll = { member, status, tlsProblem: undefined, ...pages };
   if (checked.verdict !== "unreachable") return { ...poll, health: checked };
   if (metrics === undefined) return { ...poll, health: healthByStatus(member, status) };
-  // It serves HTTP, so its /health must be blocked on a read, which Status does not reveal.
+  // /metrics responded, so /health must be blocked on a read, which Status does not reveal.
   const why = "no response from /health";
   const line = `member ${member.id.toString(16)} is unhealthy: ${why}\n`;
   return {
@@ -242,7 +242,7 @@ export async function waitingMembers(
     const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
     const findings = report?.findings.map(findingText) ?? [];
     if (findings.length > 0) return findings;
-    // The others may all be running, with too many of them rolled back.
+    // After a disk rollback, starting other members may not help: they may all be running already.
     const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";
     return [`${url} is running and waiting for a quorum: ${reason}; ${next}`];
   });

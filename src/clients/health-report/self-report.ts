@@ -27,7 +27,7 @@ type Fields = Readonly<Record<string, unknown>>;
  * whereas older members return 404 for this one at once.
  */
 const DETAILS_PATH = "/health/details";
-/** The only path of members up to 0.2.0. */
+/** Where Holdfast 0.2.0 and earlier serve the details page. */
 const OLD_DETAILS_PATH = "/care";
 
 /** Whether the request should carry the user's credentials. */

@@ -101,7 +101,7 @@ export class Level {
     return this.#isOver;
   }
 
-  /** The next few entries, in order; none when the level is over. */
+  /** The next few entries, in order; empty at the end of the directory. */
   async more(): Promise<readonly LevelEntry[]> {
     if (this.#isOver) return [];
     const { keys, hasMore } = await this.#reader.page(this.#cursor, this.#end, PAGE_KEYS);

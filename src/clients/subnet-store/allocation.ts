@@ -19,7 +19,7 @@ function subnetAt(pool: Pool, index: bigint): Cidr {
   return cidrOf(family, pool.min + index * blockSize(family, pool.subnetLength), pool.subnetLength);
 }
 
-/** Uniform over the free subnets, so that hosts that start together seldom collide. */
+/** Picks a free subnet uniformly at random, so that hosts that start together seldom collide. */
 function pickFree(pool: Pool, taken: readonly Cidr[], random: bigint): Cidr | undefined {
   const size = blockSize(pool.network.family, pool.subnetLength);
   const total = poolSize(pool);
@@ -59,7 +59,7 @@ export function allocate(
   const v4 = choose(config.v4, usedV4, [preferred?.v4]);
   if (v4 === undefined) return undefined;
   if (config.v6 === undefined) return { v4, v6: undefined };
-  // The same position in both pools: two hosts that race for an IPv6 subnet then race for one key.
+  // Prefer the IPv6 subnet at the IPv4 subnet's index, so that racing hosts conflict on one key.
   const index = (v4.first - config.v4.min) / blockSize(4, v4.prefixLength);
   const twin = index < poolSize(config.v6) ? subnetAt(config.v6, index) : undefined;
   const usedV6 = [...taken.flatMap((subnets) => subnets.v6 ?? []), ...avoidedIn(6)];

@@ -13,7 +13,7 @@ import {
 
 export const DEFAULT_PREFIX = "/coreos.com/network";
 
-/** "/coreos.com/network/", however the prefix was typed. */
+/** The prefix with single slashes and a trailing one, such as "/coreos.com/network/". */
 export function namespaceOf(prefix: string): string {
   return `${prefix}/`.replace(/\/+/g, "/");
 }
@@ -28,8 +28,8 @@ export class EtcdStore implements Store {
   #isClosed = false;
 
   /**
-   * With a function, the store makes its own clients: a new one after each failure to connect,
-   * because a client's reconnect backoff would delay the recovery from a data loss by seconds.
+   * If `client` is a factory, a new client is made after each failure to connect, because the old
+   * client's reconnect backoff would delay the recovery from a data loss by seconds.
    */
   constructor(client: Client | (() => Client), prefix: string) {
     this.#open = typeof client === "function" ? client : () => client;
@@ -157,7 +157,7 @@ export class EtcdStore implements Store {
       return await run(client);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      // A connection from an address that the host has lost fails in no other way than by timeout.
+      // Reconnect after a timeout too: it is the only sign that this host's address has changed.
       const isUnreachable =
         error.code === Code.DEADLINE_EXCEEDED ||
         (error.code === Code.UNAVAILABLE && error.detail !== undefined);

@@ -17,7 +17,7 @@ export interface LeaseReport {
   readonly backend: string | null;
   readonly vtepMAC: string | null;
   readonly reserved: boolean;
-  /** Null for a reservation. */
+  /** The time until the lease expires; null for a reservation, which never expires. */
   readonly ttlSeconds: number | null;
   /** Put back from another host's cache, and not yet confirmed by its owner. */
   readonly restored: boolean;

@@ -41,7 +41,7 @@ export class StoreError extends Error {}
 
 /** Reads are linearizable. Calls reject with StoreError. */
 export interface Store {
-  /** All keys, or just one. */
+  /** Reads all keys of the network, or only `key`. */
   list(key?: string): Promise<Listing>;
   /** A key as it was at an earlier revision. */
   readAt(key: string, revision: number): Promise<Entry | undefined | "compacted">;

@@ -8,10 +8,10 @@ export const EPOCH_KEY = "_meta/epoch";
 /** While this key exists, no new subnet is handed out. An etcd lease removes it. */
 export const GRACE_KEY = "_meta/grace";
 
-/** Names one unbroken history of the store. Whoever notices a data loss starts a new epoch. */
+/** A period in which etcd lost no data. A host that notices a data loss starts a new epoch. */
 export interface Epoch {
   readonly id: string;
-  /** Higher than the generation of every epoch that its writer knew; 0 if it knew none. */
+  /** Higher than that of every earlier epoch known to the host that began this one; 0 if none. */
   readonly generation: number;
   /** The server's incarnation when the epoch began, if it reports one. */
   readonly incarnation?: string | undefined;
@@ -73,8 +73,8 @@ export class Table {
   }
 
   /**
-   * Whether a remembered claim from `sinceMs` may replace `stored`. That needs proof that `stored`
-   * is an outdated copy: no owner has written it in this epoch, and it is older than the claim.
+   * Whether a host's cached lease, last changed at `sinceMs`, may replace `stored`. It may only if
+   * `stored` is older, and its owner has not written it since the last data loss.
    */
   isSuperseded(stored: Lease, sinceMs: number | undefined): boolean {
     const isCopy = stored.isRestored || stored.modRevision < this.revisionOf(EPOCH_KEY);

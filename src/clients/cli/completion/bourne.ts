@@ -1,8 +1,8 @@
 /**
  * Completion scripts for bash and zsh: shared lookup functions, plus a wrapper for each shell.
  *
- * A shell keeps one completion per command, so a verb's script replaces whatever completed
- * `holdfast` before. Each therefore completes all of it, and loads other verbs on demand.
+ * A shell keeps one completion per command, so the scripts for `holdfast ctl` and `holdfast utl`
+ * replace each other. Each therefore completes all of `holdfast`, and loads the other on demand.
  */
 import { VERBS } from "../verbs.ts";
 import {

@@ -1,4 +1,4 @@
-/** The command table as shells need it. */
+/** A program's commands and flags, in the form that the completion script generators use. */
 import { type FlagSpec, HELP_FLAG } from "../flag-spec.ts";
 import type { Entry, Program } from "../program.ts";
 
@@ -60,7 +60,7 @@ export function pathFlags({ commands, globals }: CompletionTable): string[] {
   return [...new Set(spellings(all.filter(({ isPath }) => isPath === true)))];
 }
 
-/** `[command's name, flag as typed, values]` for the flags that have known values; "" = any. */
+/** `[command, flag as typed, values]` for flags with known values; command "" = a global flag. */
 export function knownValues({ commands, globals }: CompletionTable): [string, string, string[]][] {
   const of = (name: string, flags: readonly FlagSpec[]): [string, string, string[]][] =>
     flags.flatMap((flag) =>

@@ -7,7 +7,7 @@ const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface HttpGetOptions {
   readonly tls: TlsOptions | undefined;
-  /** From the call to the last byte; may be Infinity. */
+  /** The time limit for the whole request, up to the response's last byte; may be Infinity. */
   readonly timeoutMs: number;
   readonly method?: string;
   /** Path and query, instead of the URL's. */
@@ -51,7 +51,7 @@ export function httpGet(url: string, given: HttpGetOptions): Promise<HttpPage> {
   const isTls = page.protocol === "https:";
   return new Promise((resolve, reject) => {
     const options = { ...http, agent: false, socketPath, ...(isTls && tlsOptions(tls)) };
-    // An import would also load all of fetch (docs/design/runtime.md).
+    // Importing node:http would also load Node's fetch implementation (docs/design/runtime.md).
     const { request } = process.getBuiltinModule(isTls ? "node:https" : "node:http");
     const call = request(page, options);
     const fail = (error: Error & { code?: string }): void => {
@@ -76,7 +76,7 @@ export function httpGet(url: string, given: HttpGetOptions): Promise<HttpPage> {
 
 interface Target {
   readonly page: URL;
-  /** Undefined for a TCP connection. */
+  /** The path of a Unix socket; undefined for a TCP connection. */
   readonly socketPath: string | undefined;
 }
 

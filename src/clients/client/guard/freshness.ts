@@ -1,11 +1,11 @@
-/** How old a guard's configuration is, and why. A function of the reads and their times alone. */
+/** Computes from a guard's reads how old its configuration may be, and why it is stale. */
 import { type ClusterResetError, SeenHistory } from "../history.ts";
 import { sameValues } from "./conditions.ts";
 import { HeartbeatTracker } from "./heartbeat.ts";
 import type { Reading } from "./session.ts";
 import { type Denial, deny, type GuardMethod } from "./types.ts";
 
-/** The cause of staleness is inferred from the responses in this last fraction of the bound. */
+/** Staleness is diagnosed from the responses received within this fraction of `maxStaleMs`. */
 const RECENT_SHARE = 0.3;
 
 export interface ReadAttempt {
@@ -18,7 +18,7 @@ export interface ReadAttempt {
 export class Freshness {
   /** The newest reading. Its `values` keep their identity until their content changes. */
   latest: Reading | undefined = undefined;
-  /** `latest` is at least as new as the store was at this time. */
+  /** The most recent time at which `latest` is known to have been up to date. */
   confirmedAtMs = Number.NEGATIVE_INFINITY;
   readonly #method: GuardMethod;
   readonly #maxStaleMs: number;
@@ -33,12 +33,12 @@ export class Freshness {
     this.#maxStaleMs = maxStaleMs;
   }
 
-  /** Readings from before one of the guard's own writes are ignored. */
+  /** Records a write by the guard, so that reads of earlier revisions are ignored from now on. */
   noteWrite(revision: number): void {
     this.#history.advance(revision);
   }
 
-  /** With heartbeats, a linearizable read is needed only when local reads let the age grow. */
+  /** With heartbeats, a linearizable read is needed only once the data is half `maxStaleMs` old. */
   needsQuorumRead(nowMs: number): boolean {
     return this.#method === "quorum" || nowMs - this.confirmedAtMs > this.#maxStaleMs / 2;
   }

@@ -34,7 +34,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
       await server?.dispose();
     });
 
-    test("a change aborts it, and it stays registered until it is closed", async () => {
+    test("Guard: a changed value aborts the guard, which stays registered until closed", async () => {
       await client.kv.put("a", "dc1");
       const guard = await client.guard({ key: "a", equals: "dc1", name: "a", graceMs: 600_000 });
       guard.assertFresh();
@@ -48,7 +48,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
       assert.equal(await registered("a"), undefined);
     });
 
-    test("with onChange update, assertFresh adopts new values", async () => {
+    test("Guard: with onChange update, assertFresh adopts new values", async () => {
       await client.kv.put("b/one", "1");
       const guard = await client.guard({ key: "b/", prefix: true, onChange: "update" });
       await client.kv.put("b/two", "2");
@@ -57,7 +57,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
       await guard.close();
     });
 
-    test("a guard of all keys ignores the guards' own", async () => {
+    test("Guard: guarding all keys ignores the guard's own registration and lock keys", async () => {
       await client.kv.put("any", "1");
       await using all = await client.guard({ key: "", prefix: true, lock: "mutex" });
       assert.ok([...all.values.keys()].every((key) => !/^(\/holdfast|mutex)\//.test(key)));
@@ -67,7 +67,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
       all.assertFresh();
     });
 
-    test("conditions on JSON fields decide whether it opens", async () => {
+    test("Guard: opens only if its conditions on JSON fields hold", async () => {
       await client.kv.put("c", '{"dc":{"name":"one","up":true},"hosts":["x"]}');
       const open = (field: string, test: { equals?: string; notEquals?: string }) => {
         return client
@@ -84,7 +84,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
       await assert.rejects(client.guard({ key: "c", maxStaleMs: Number.NaN }), RangeError);
     });
 
-    test("it aborts when the server hangs, and assertFresh sees a blocked event loop", async () => {
+    test("Guard: aborts if the server hangs; assertFresh throws after a blocked event loop", async () => {
       await client.kv.put("d", "1");
       const blocked = await client.guard({ key: "d", maxStaleMs: 1_500 });
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_520);
@@ -95,7 +95,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
       server.signal("SIGCONT");
     });
 
-    test("a wipe aborts it", async () => {
+    test("Guard: aborts when the cluster's data is wiped", async () => {
       await client.kv.put("e", "1");
       const guard = await client.guard({ key: "e", maxStaleMs: 120_000 });
       await server.dispose();

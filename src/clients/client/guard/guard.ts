@@ -26,13 +26,13 @@ export interface GuardOptions {
   /** Short for `conditions: [{ equals }]`. */
   readonly equals?: string | undefined;
   readonly conditions?: readonly GuardCondition[] | undefined;
-  /** Default 10 000. */
+  /** Work must stop once the values may be older than this. Default 10 000. */
   readonly maxStaleMs?: number | undefined;
   /** Default "quorum". With "heartbeat", the client's first endpoint is the local member. */
   readonly method?: GuardMethod | undefined;
   /**
-   * The longest step between two checks, which switchovers and the next lock holder allow for.
-   * Default 15 000.
+   * The longest that work may run between two checks of the guard. Switchovers and the next lock
+   * holder allow this long for the work to stop. Default 15 000.
    */
   readonly graceMs?: number | undefined;
   /** "abort" (default): a change ends the guard. "update": `assertFresh` adopts the new values. */
@@ -46,7 +46,7 @@ export interface GuardOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Work must stop, or cannot begin. */
+/** Tells the program that its guarded work must stop, or cannot begin. */
 export class GuardError extends Error {
   override readonly name = "GuardError";
   readonly reason: GuardReason | "closed";
@@ -57,7 +57,7 @@ export class GuardError extends Error {
   }
 }
 
-/** Stop reasons that waiting will not remove, or that the caller should hear about at once. */
+/** Whether opening a guard fails at once for this reason, instead of waiting for it to pass. */
 export function isDefinite({ reason }: Denial): boolean {
   return reason === "condition-false" || reason === "key-missing" || reason === "rejected";
 }
@@ -108,7 +108,7 @@ export class Guard {
     return this.#abort.signal;
   }
 
-  /** By full key. With `onChange: "update"`, replaced by each `assertFresh`. */
+  /** The guarded values, by full key. With `onChange: "update"`, `assertFresh` replaces them. */
   get values(): GuardValues {
     return (this.#permit as Permit).snapshot.values;
   }
@@ -128,7 +128,7 @@ export class Guard {
     return this.#permit?.token;
   }
 
-  /** An upper bound on how long ago the newest read was current. */
+  /** An upper bound on the time since the newest values read were known to be up to date. */
   get ageMs(): number {
     return this.#runtime.clock.monotonicMs() - this.#monitor.confirmedAtMs;
   }

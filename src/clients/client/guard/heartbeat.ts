@@ -1,10 +1,10 @@
 /**
- * Dates a local read by the heartbeat in it, without trusting another host's time of day.
+ * Bounds the age of a local read by the heartbeat key in it, without comparing wall clocks.
  *
  * A writer sends each beat no sooner than `periodMs` after it saw the previous one committed, and
  * adds that period to `elapsedMs`. So if a linearizable read sent at time t saw one beat, the next
  * was committed after t, and each later one at least the difference of their `elapsedMs` after
- * that. A member that lags steadily shows beats that keep changing, but dates them correctly.
+ * that. So a member with a constant lag is found stale, although its beats keep changing.
  */
 import type { KeyValue } from "../types.ts";
 import { CLOCK_RATE_ERROR, parseRecord } from "./registry.ts";
@@ -31,13 +31,13 @@ export function parseBeat(kv: KeyValue | undefined): Beat | undefined {
 /** The heartbeat counts as stalled when it has not advanced for this many periods. */
 const STALLED_PERIODS = 2;
 
-/** Must be given reads in the order of their revisions. */
+/** Bounds the age of local reads by their heartbeats. Reads must be given in revision order. */
 export class HeartbeatTracker {
   /** The newest beat seen. */
   beat: Beat | undefined = undefined;
   #hasRead = false;
   #advancedAtMs = Number.NEGATIVE_INFINITY;
-  /** A lower bound on local time minus the heartbeat chain's elapsed time. */
+  /** A lower bound on the local time at which the heartbeat's `elapsedMs` was zero. */
   #offsetMs = Number.NEGATIVE_INFINITY;
 
   /**

@@ -1,5 +1,5 @@
 /**
- * Decides at any moment whether guarded work may run, and keeps the guard's registration true.
+ * Decides at any moment whether guarded work may run, and keeps the guard's registration current.
  * Clock, timers and client are injected, so the simulator runs this code.
  *
  * Two rules make a switchover safe. Every read that permits work also finds the registration, so a
@@ -33,7 +33,7 @@ import {
 } from "./types.ts";
 
 const RETRY_MS_MAX = 250;
-/** With RETRY_MS_MAX, this limits the attempts in flight to 40 for each kind of request. */
+/** Request timeout. With RETRY_MS_MAX, it allows 40 attempts in flight per kind of request. */
 const REQUEST_MS_MAX = 10_000;
 const REVOKE_MS = 2_000;
 /** Timers stand still during suspend, so the clock is checked at least this often. */
@@ -63,7 +63,7 @@ export class GuardMonitor {
   #stopWatching: (() => void) | undefined = undefined;
   #timer: Timer | undefined = undefined;
   #checked: { values: GuardValues; denial: Denial | undefined } | undefined = undefined;
-  /** What ended the last session, until the next request of a new one has an outcome. */
+  /** Why the last lease was lost. Kept until a request on a new lease succeeds or fails. */
   #loss: Denial | undefined = undefined;
   #failure: unknown = undefined;
   #state: GuardState = "waiting";
@@ -79,7 +79,7 @@ export class GuardMonitor {
     this.#onUpdate = onUpdate;
     this.#pollMs = Math.min(maxStaleMs / (method === "quorum" ? 4 : 10), pollMsMax);
     this.#retryMs = Math.min(maxStaleMs / 10, RETRY_MS_MAX);
-    // Renewals go to the leader, and the heartbeat method is there to save such round trips.
+    // Renewals go to the leader, which the heartbeat method should spare, so its lease is longer.
     this.#leaseMs = method === "quorum" ? maxStaleMs : 3 * maxStaleMs;
     this.#freshness = new Freshness(method, maxStaleMs);
     this.#timer = runtime.timers.after(0, () => this.#update());
@@ -214,7 +214,7 @@ export class GuardMonitor {
     const verdict = this.verdict();
     const wantsLock = verdict.isPermitted || LOCK_REASONS.has(verdict.reason);
     if (this.#session?.hasAskedForLock === true && !wantsLock && this.#state === "waiting") {
-      // Giving up the whole lease leaves no delayed request that could take the lock again.
+      // Drop the whole lease, not just the lock key, so no delayed request can take the lock again.
       this.#loseSession(verdict);
     }
     const session = this.#session;
@@ -238,7 +238,7 @@ export class GuardMonitor {
     if (lockKey !== undefined && wantsLock && latest?.isQueuedForLock === false) {
       wanted.push(["lock", (call) => this.#queueForLock(session, lockKey, call)]);
     }
-    // While this registration existed, no other can have been erased by a wipe or restore.
+    // This guard's registration has survived `ageMs`, which proves no wipe or restore in that time.
     const ageMs = Math.max(FORGOTTEN_BOUND_MS_DEFAULT, boundMsOf(this.#options));
     const isOldEnough = this.confirmedAtMs - session.registeredAtMs >= ageMs;
     if (isOldEnough && latest?.incarnation !== undefined && latest.settledMs < ageMs) {
@@ -248,7 +248,7 @@ export class GuardMonitor {
     return wanted;
   }
 
-  /** The revision is reported again only when the state changes or a switchover asks for it. */
+  /** The registration's value. Its revision advances only on a state change or for a switchover. */
   #registration(): string {
     const { latest } = this.#freshness;
     const state = this.#state;
@@ -272,7 +272,7 @@ export class GuardMonitor {
     const { client } = this.#runtime;
     const ttlSeconds = Math.ceil(withMargin(this.#leaseMs + this.#options.stopMs) / 1000);
     const { id } = await client.lease.grant(ttlSeconds, call);
-    // The lease of a slower duplicate has no keys, and expires unused.
+    // If an earlier attempt was granted first, this lease has no keys and expires unused.
     if (this.#session === undefined && !this.#isClosed) {
       this.#session = new GuardSession(client, this.#options, id, sentAtMs);
       this.#scheduleOf("renew").dueMs = sentAtMs + this.#leaseMs / 4;

@@ -32,9 +32,9 @@ export interface Registry {
   readonly header: ResponseHeader;
   readonly incarnation: string | undefined;
   readonly guards: readonly RegisteredGuard[];
-  /** The last one that was begun, finished or not. */
+  /** The most recently started switchover, finished or not. */
   readonly switchover: Switchover | undefined;
-  /** Revisions of the key that announced it; 0 without one. */
+  /** Revisions of the key that announced the switchover; 0 if the key does not exist. */
   readonly barrier: { readonly createRevision: number; readonly modRevision: number };
   /** For at least this long, no wipe or restore of the cluster has erased a registration. */
   readonly settledMs: number;

@@ -31,7 +31,7 @@ export interface RegistryKeys {
   /** Written by each switchover; guards respond by reporting their revision. */
   readonly barrier: string;
   readonly heartbeat: string;
-  /** Records for how long the store has kept all registrations. */
+  /** The key that records how long the store has gone without a wipe or restore. */
   readonly settled: string;
 }
 
@@ -78,13 +78,13 @@ export function parseRegistration(value: Buffer): Registration | undefined {
   });
 }
 
-/** No registration was erased during at least `ageMs`, if the incarnation is still this one. */
+/** Proof that the cluster, in this incarnation, had no wipe or restore for at least `ageMs`. */
 export interface Settled {
   readonly incarnation: string;
   readonly ageMs: number;
 }
 
-/** The `ageMs` that the settled key proves for this incarnation, or 0. */
+/** The `ageMs` stored in `kv`; 0 if the key is missing or from another cluster incarnation. */
 export function settledMsOf(kv: KeyValue | undefined, incarnation: string | undefined): number {
   const settled = kv && parseRecord<Settled>(kv.value, { incarnation: "string", ageMs: "number" });
   return settled !== undefined && settled.incarnation === incarnation ? settled.ageMs : 0;

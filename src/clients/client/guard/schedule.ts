@@ -15,7 +15,7 @@ export class Schedule {
     this.#retryMs = retryMs;
   }
 
-  /** Notes an attempt. If it succeeds, call the result with the time until the next one. */
+  /** Records an attempt. On success, call the returned function with the delay until the next. */
   begin(nowMs: number): (intervalMs: number) => void {
     const triggers = this.#triggers;
     this.#sentMs = nowMs;

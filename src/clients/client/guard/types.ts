@@ -14,12 +14,12 @@ export interface GuardClient {
 
 export interface GuardRuntime {
   readonly client: GuardClient;
-  /** Its monotonic time must include time spent in suspend. */
+  /** This clock's monotonic time must include time that the machine spent suspended. */
   readonly clock: Clock;
   readonly timers: Pick<Timers, "after">;
 }
 
-/** "quorum": linearizable reads. "heartbeat": local reads, dated by `holdfast guard beat`. */
+/** "quorum": linearizable reads. "heartbeat": local reads whose age a heartbeat key bounds. */
 export type GuardMethod = "quorum" | "heartbeat";
 
 /** Exactly one of `equals` and `notEquals`. A missing key or field makes either false. */
@@ -40,7 +40,7 @@ export interface MonitorOptions {
   readonly maxStaleMs: number;
   /** The longest time from the decision to stop until the work has stopped. */
   readonly stopMs: number;
-  /** The work may go on using old values after a change, so a switchover cannot wait it out. */
+  /** The work may keep using old values after a change, so no wait makes a switchover safe. */
   readonly ignoresChanges: boolean;
   readonly name: string;
   readonly registryPrefix: string;

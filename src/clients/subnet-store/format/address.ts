@@ -11,7 +11,7 @@ export interface Cidr {
   readonly prefixLength: number;
   /** The first address, in canonical form. */
   readonly address: string;
-  /** "10.1.2.0/24". */
+  /** CIDR notation, such as "10.1.2.0/24". */
   readonly text: string;
 }
 

@@ -87,7 +87,7 @@ test("lease: values as flanneld writes them → read, and written again byte for
   }
 });
 
-test("lease: restored → marked, with its age and with fields that we do not know", () => {
+test("formatRestored: marks a lease as restored, and keeps its timestamp and unknown fields", () => {
   const value = '{"PublicIP":"10.0.0.1","BackendData":{"Key":"k"},"Holdfast":{"Since":5}}';
   const restored = lease("10.1.2.0-24", formatRestored(lease("10.1.2.0-24", value)));
   assert.deepEqual([restored.isRestored, restored.sinceMs], [true, 5]);

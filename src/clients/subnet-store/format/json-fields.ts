@@ -66,7 +66,7 @@ export class JsonFields {
     return value === undefined ? undefined : new JsonFields(value, name);
   }
 
-  /** The names that were never asked for. */
+  /** The object's field names that the parser never read. */
   get unknownNames(): string[] {
     return [...this.#fields].filter(([key]) => !this.#asked.has(key)).map(([, { name }]) => name);
   }

@@ -30,9 +30,7 @@ export interface Owner {
   readonly vni?: number | undefined;
   readonly mac?: string | undefined;
   readonly macV6?: string | undefined;
-  /**
-   * Tells apart machines with one address or one state directory. Not in leases of flanneld or 0.2.
-   */
+  /** Distinguishes hosts that share an address or state directory. flanneld and 0.2 omit it. */
   readonly hostId?: string | undefined;
   /** The UDP port on which the host answers overlay probes, if it does. */
   readonly probePort?: number | undefined;
@@ -53,7 +51,7 @@ export interface Lease extends LeaseRecord, Subnets, Owner {
   /** When the owner last changed the value, by its clock. Undefined if flanneld wrote it. */
   readonly sinceMs: number | undefined;
   /**
-   * Written by another host: from its cache after a data loss, or to see whether the owner runs.
+   * Another host wrote this lease, to restore it after a data loss or to test if its owner runs.
    */
   readonly isRestored: boolean;
 }
@@ -145,7 +143,7 @@ export function formatRestored(lease: Lease): string {
   });
 }
 
-/** Whether both are reached in the same way. Compares flannel's fields only. */
+/** Whether two hosts have the same addresses and backend data. Compares only flannel's fields. */
 export function isSameOwner(a: Owner, b: Owner): boolean {
   return formatLease(a) === formatLease(b);
 }

@@ -14,7 +14,7 @@ export interface Pool {
 export interface VxlanBackend {
   readonly type: "vxlan";
   readonly vni: number;
-  /** 0: the kernel's default, 8472. */
+  /** The VXLAN UDP port; 0 = the kernel's default, 8472. */
   readonly port: number;
   /** The underlay's MTU. If undefined, the interface's MTU is used. */
   readonly mtu: number | undefined;
@@ -26,7 +26,7 @@ export interface VxlanBackend {
 export type Backend = VxlanBackend | { readonly type: "host-gw" | "alloc" };
 
 export interface NetworkConfig {
-  /** As stored. */
+  /** The configuration's JSON, as stored in etcd. */
   readonly text: string;
   readonly v4: Pool;
   readonly v6: Pool | undefined;
