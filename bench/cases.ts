@@ -114,7 +114,7 @@ export const PAGE_KEYS = 500;
 const OBJECT_BYTES = 1_536;
 /** The backend quota of both servers, which no case reaches. */
 export const QUOTA_BYTES = 8 * 1024 * 1024 * 1024;
-/** The generator alone must reach this many times the rate of the faster server. */
+/** On the null server, the load generator must reach this multiple of the faster server's rate. */
 export const HEADROOM_WANTED = 3;
 
 /**

@@ -28,7 +28,7 @@ import {
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const MEMBER_ADD = "/etcdserverpb.Cluster/MemberAdd";
 const READY_SECONDS = 120;
-/** Rare enough that the attempts add little to the CPU time of a start. */
+/** The interval of readiness polls: long enough that they add little to a start's CPU time. */
 const READY_RETRY_MS = 50;
 const STATUS_MS = 500;
 const LEADER_MS_MAX = 30_000;

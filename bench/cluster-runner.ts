@@ -23,11 +23,11 @@ const SETTLE_MS = 2_000;
 const WARMUP_FACTOR = 5;
 /** Puts per second during a failover. This measures an outage to the millisecond. */
 const FAILOVER_RATE = 1_000;
-/** Between two faults, so that etcd considers a restarted member healthy again. */
+/** The pause between two faults, so that etcd considers a restarted member healthy again. */
 const BETWEEN_MS = 1_500;
 const ACKNOWLEDGED_AFTER = 200;
 const CATCH_UP_RATE = 500;
-/** Small, so that the log outgrows the entries kept for slow followers and a snapshot is sent. */
+/** Small transactions make many entries, so the log is compacted and a snapshot must be sent. */
 const CATCH_UP_PUTS_PER_TXN = 10;
 /** etcd 3.4's default of 100 000 would send the whole log instead of a snapshot. */
 const CATCH_UP_FLAGS = ["--snapshot-count=1000"];

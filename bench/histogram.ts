@@ -11,7 +11,7 @@ const UNITS_PER_MS = 10_000;
 const STEP_BITS = 7;
 const STEPS = 1 << STEP_BITS;
 const UNITS_MAX = 0x7fff_ffff;
-/** Values below 2 * STEPS have a bucket each; each power of two from there up to 2^31 has STEPS. */
+/** One bucket for each value below 2 * STEPS, then STEPS buckets per power of two up to 2^31. */
 const BUCKETS = (31 - STEP_BITS + 1) * STEPS;
 
 export class LatencyHistogram {

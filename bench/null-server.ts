@@ -87,7 +87,7 @@ const event = watchResponse({
   events: [{ type: "put", kv: pair(WATCH_VALUE_BYTES), prevKv: undefined }],
 });
 
-/** One entry for each watcher: its stream. */
+/** The stream of each watcher. A stream with several watchers appears several times. */
 const watchers: ServerStream[] = [];
 
 const methods = new Map<string, Method>([

@@ -157,7 +157,7 @@ function headroomTable(samples: readonly Sample[]): string {
   return table(["generator", "null server /s", "faster server /s", "headroom", wanted], rows);
 }
 
-/** Three digits, or an empty string for NaN. */
+/** Formats a ratio to three significant digits (four from 100 up); "" for NaN. */
 export function showRatio(ratio: number): string {
   return Number.isNaN(ratio) ? "" : `${ratio.toPrecision(ratio >= 100 ? 4 : 3)} x`;
 }

@@ -18,7 +18,7 @@ const LOG_LINES_SHOWN = 15;
 export interface ServerProgram {
   readonly title: string;
   readonly command: string;
-  /** Without the flags that name addresses and directories. */
+  /** The server's arguments, except the flags for addresses and directories. */
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
   /** The scheme of its client and peer URLs. Default: "http". */
@@ -63,7 +63,7 @@ export function nullProgram(): ServerProgram {
   };
 }
 
-/** Both take the same flags: Holdfast's are etcd's. fsync is on, as it is by default in both. */
+/** etcd and Holdfast get the same storage flags. fsync stays on, which is the default in both. */
 function storeFlags(): string[] {
   return [`--quota-backend-bytes=${QUOTA_BYTES}`];
 }

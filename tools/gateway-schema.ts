@@ -36,7 +36,7 @@ export function schemaTable(): SchemaTable {
   const add = (message: DescMessage): string => {
     if (message.oneofs.length > 1) throw new Error(`${message.name}: only one oneof is supported`);
     if (messages[message.typeName] === undefined) {
-      // Registered first: transactions contain themselves.
+      // Register the message before visiting its fields, since TxnRequest is recursive.
       messages[message.typeName] = [];
       messages[message.typeName] = message.fields.map(rowOf);
     }

@@ -12,7 +12,7 @@ export const GROUPS: readonly string[] = [
   "programs",
 ];
 
-/** What a module's place in the tree does not say. Lists name modules or whole groups. */
+/** A module's exceptions to the default import rules. Lists name modules or whole groups. */
 export interface Module {
   /** Modules of its own group that it may import. */
   readonly uses?: readonly string[];
@@ -43,7 +43,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   grpc: { uses: ["http2"] },
 
   wal: { never: ["protocol"] },
-  // It writes snapshots as bbolt files, on a thread of its own.
+  // The backend writes snapshots as bbolt files, on a thread of its own.
   backend: { uses: ["snapshot"], never: ["protocol"], usesNode: true },
   snapshot: { never: ["protocol"] },
 
@@ -62,7 +62,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   integrity: { never: ["http2", "grpc"] },
   member: { uses: ["integrity"], never: ["http2", "grpc"] },
   peer: { never: ["backend"] },
-  // It verifies a finished backup on a thread of its own.
+  // The backup module verifies a finished backup on a thread of its own.
   backup: { uses: ["integrity"], never: ["protocol"], usesNode: true },
   fleet: { uses: ["member", "peer"], never: ["storage"] },
 
@@ -82,7 +82,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   utl: { never: ["member", "peer", "api"], ...PROCESS },
   disaster: { never: ["member", "peer", "api"], ...PROCESS },
   dev: { uses: ["console"], only: ["base", "wire", "fleet", "clients"], ...PROCESS },
-  // Its browser/ folder has a tsconfig.json of its own, and imports only api.ts and humanBytes.
+  // The console's browser/ has its own tsconfig.json, and imports only api.ts and humanBytes.
   console: { only: ["base", "schema", "clients"], ...PROCESS },
   guard: { only: ["base", "errors", "io", "host", "prometheus", "clients"], ...PROCESS },
   subnet: { only: ["base", "errors", "io", "host", "prometheus", "clients"], usesNode: true },
@@ -96,7 +96,7 @@ export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   yaml: ["console", "server"],
 };
 
-/** Files of `src/` that nobody needs to import, since something outside starts there. */
+/** Entry points in `src/`, which do not count as dead code although no file imports them. */
 export const ENTRY_POINTS: readonly string[] = [
   "src/index.ts",
   "src/clients/client/index.ts",
@@ -114,7 +114,7 @@ export const FILE_LINES_MAX = 800;
 export const LARGE_FILE_LINES_MAX = 1500;
 export const LINE_COLUMNS_MAX = 100;
 
-/** Source files that have no test of their own, each with what proves them instead. */
+/** Source files that have no test of their own, each with the tests that cover it instead. */
 export const UNTESTED: Readonly<Record<string, string>> = {
   "src/main.ts": "the process tests under test/ start it",
   "src/programs/server/agent/start-agent.ts": "the suites under test/fleet/ start it",
@@ -143,12 +143,9 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/index.ts": "test/package.test.ts imports it from the installed package",
 };
 
-/**
- * Modules that are proven from outside their folder, each with the suite that goes through its
- * entry point.
- */
+/** Modules that are tested through their entry point, each with the folder of those tests. */
 export const SUITES: Readonly<Record<string, string>> = {
-  // Its tests stand beside the code, and use it as others do.
+  // The host module's tests are in its own folder, but import it through its entry point.
   host: "src/foundation/host/",
   "health-report": "src/programs/ctl/health/",
   "key-view": "src/programs/ctl/keys/",

@@ -1,6 +1,6 @@
 /** Summarizes skipped tests, and decides which of them a fully equipped machine may skip. */
 
-/** These need the Git history, which a source archive lacks, or a program that must be supplied. */
+/** Skips allowed anywhere: they need the Git history or a flanneld binary, which may be absent. */
 const OPTIONAL = /^commit \w+ is not in this checkout$|^set FLANNELD_BINARY /;
 const LONG_ONLY = /long suite/;
 const FILES_SHOWN = 3;

@@ -59,7 +59,7 @@ test("surface: reports tested rows without a test, open rows with one, and unkno
   ]);
 });
 
-test("surface: rewriting moves rows between open and tested and leaves the rest", () => {
+test("surface: --rewrite marks checklist rows open or tested, and changes no other row", () => {
   const named = namedIds(tests("KV-02"));
   assert.equal(
     rewrite(TABLE, named),

@@ -39,9 +39,9 @@ const LONG_RUNS = {
 };
 const LONG_SETTINGS = { SIM_MS: "60000", HEAL_MB: "100", LONG_SUITE: "1" };
 const COMPARED_WITH_34 = /^test\/compat\/(ctl|etcdctl|differential|hashkv|membership|restore)/;
-/** One more than CI has cores, since tests with real processes wait much of the time. */
+/** Test files run at once: one more than CI has cores, since many tests mostly wait. */
 const CONCURRENCY = "3";
-/** A file that takes longer hangs. */
+/** A test file that runs longer than this is considered hung. */
 const FILE_MINUTES_MAX = { short: 10, long: 90 };
 
 function parse() {
@@ -64,7 +64,7 @@ function parse() {
   }
 }
 
-/** The checks, each by its own program; all run, so that one run shows everything. */
+/** Runs every static check, even after one fails, so that one run shows all problems. */
 function check() {
   const checks = [
     ["types", bin("tsc"), ["-p", "tsconfig.check.json"]],
@@ -122,7 +122,7 @@ const narrowed = values.unit || positionals.length > 0;
 const passed = narrowed || (check() && built);
 if (values["check-only"]) process.exit(passed ? 0 : 1);
 
-// A narrowed run uses the etcd releases that are in the cache; a full one builds those it needs.
+// A partial run uses only cached etcd binaries; a full run builds the missing releases.
 if (!narrowed) {
   const series = values.long ? ["3.5", "3.6", "3.7"] : ["3.7"];
   spawnSync(nodePath(), ["test/etcd/build.ts", "--if-possible", ...series], { stdio: "inherit" });

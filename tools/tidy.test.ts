@@ -170,7 +170,7 @@ test("tidy: banned words are found in code, and to-do markers in comments too", 
   );
 });
 
-test("tidy: a retired word → refused in names, comments and messages, but not in an old name", () => {
+test("tidy: a retired word → refused in names, comments and messages, except in public or stored names", () => {
   const code = [
     "const hasRoom = PIECE_BYTES > 0;",
     "// Try anew.",

@@ -243,7 +243,7 @@ const BANNED_CODE = [
   /\.only\s*\(/g,
   /\bdebugger\b/g,
 ];
-/** Spelled in two halves, so that this file does not break its own rule. */
+/** To-do markers, each split in two so that this file does not match its own rule. */
 const BANNED_TEXT = [new RegExp(`\\b(?:FIX${"ME"}|TO${"DO"}|XX${"X"})\\b`, "g")];
 
 /** Words that do not belong in a finished tree. */
@@ -253,11 +253,11 @@ export const bans: Rule = (tree) =>
     ...matches(file, "ban", BANNED_TEXT, (text) => `"${text}": do it or say why not`, file.text),
   ]);
 
-/** Old public and stored names keep a retired word: they start a literal, or are part of a path. */
+/** Exempts a retired word after a quote or slash, where it is an old public or stored name. */
 const NOT_AN_OLD_NAME = '(?<!["`/])';
 const LISTS_RETIRED_WORDS = /^tools\/(retired-words|tidy\.test)\.ts$/;
 
-/** Each thing has one name, the standard one. */
+/** Refuses the words in retired-words.ts, so that each concept has one standard name. */
 export const words: Rule = (tree) =>
   [...tree.files.values()]
     .filter(({ path }) => !LISTS_RETIRED_WORDS.test(path))
@@ -278,13 +278,13 @@ export const words: Rule = (tree) =>
       ];
     });
 
-/** A line of `code` without what its blanked literals took; `line` is the same line of the text. */
+/** Removes the blanks that replaced literals in a line of `code`. `line` is the original line. */
 function withoutGaps(code: string, line: string): string {
   const indent = /^ */.exec(line)?.[0] ?? "";
   return indent + code.trim().replace(/(?<=\S) +(?=\S)/g, " ");
 }
 
-/** Lines fit 100 columns but for their literals, which are easier found whole; files 800 lines. */
+/** Limits lines to 100 columns (not counting literals, to keep them searchable), files to 800. */
 export const size: Rule = (tree) => {
   const findings: Finding[] = [];
   for (const file of tree.files.values()) {
@@ -338,7 +338,7 @@ export const dead: Rule = (tree) => {
 const HAS_CODE =
   /^\s*(?:export\s+)?(?:(?:async\s+)?function|(?:abstract\s+)?class|const\s+\w+[^=\n]*=\s*(?:async\s*)?\([^)]*\)[^=;]*=>)/m;
 
-/** Files of a module that its own tests reach past the entry point, or its suite through it. */
+/** The files that tests in their own folder import, directly or not, or that their suite does. */
 function reachedByTests(tree: Tree): Set<string> {
   const reached = new Set<string>();
   const helpersSeen = new Set<string>();

@@ -119,7 +119,7 @@ export class KubeResource implements WatchedRange {
     return decodeRangeResponse(await this.call(KV_RANGE, request));
   }
 
-  /** Returns the pair's key. */
+  /** Throws unless the encoded key-value pair matches what was written. Returns its key. */
   #check(kv: Buffer): string {
     const { key, modRevision, value } = decodeKeyValue(kv);
     const object = this.#objects.get(key);

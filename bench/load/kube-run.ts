@@ -27,7 +27,7 @@ const PROGRESS_ROUNDS = 20;
 const LEASES = 3;
 const EVENTS_PER_LEASE = 50;
 const EVENT_TTL_SECONDS = 5;
-/** Counted in writes, so that a slower server does the same work. */
+/** The compaction interval, in writes rather than time, so a slower server does the same work. */
 const COMPACT_EVERY_WRITES = 1_500;
 const POLL_MS = 10;
 const WAIT_MS_MAX = 60_000;
@@ -109,7 +109,7 @@ class KubeRun {
     await this.#paced(events, ({ key }) => resource.put(key, id));
   }
 
-  /** A consistent list from the watch cache: a watch has to catch up with a write elsewhere. */
+  /** Mimics a consistent list: waits for an idle watch to reach another resource's last write. */
   async #awaitProgress({ resource, key }: StoredObject): Promise<void> {
     await resource.put(key);
     const watch = this.#watches[resource === this.#resources[0] ? 1 : 0] as KubeWatch;

@@ -28,7 +28,7 @@ async function attempt(port: number, request: Buffer): Promise<boolean> {
   const channel = await Http2Channel.connect(port).catch(() => undefined);
   if (channel === undefined) return false;
   try {
-    // The first answer may take as long as it takes to replay a log; the next ones show the rest.
+    // A server that is replaying its log may block the read, so time out and let the caller retry.
     return await Promise.race([
       callOnce(channel, KV_RANGE, request).then(
         () => true,

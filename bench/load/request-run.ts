@@ -1,5 +1,5 @@
 /**
- * One measured run of requests: a closed loop of callers, or fixed times.
+ * One measured run of requests: in a closed loop or at a fixed rate.
  *
  * Closed loop: each client sends its next request when the last was answered, as etcd's benchmark
  * does. A server that stalls is then asked less, so its stall shows in few latencies only.

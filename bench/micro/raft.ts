@@ -11,7 +11,7 @@ import type { Message } from "#wire";
 
 const IDS = [1n, 2n, 3n];
 const DATA = Buffer.alloc(256, 120);
-/** The log is cut to this length, as a member does. */
+/** The Raft log is compacted to this many entries, as in a real member. */
 const LOG_KEPT = 5000;
 
 interface Member {

@@ -23,7 +23,7 @@ export function bashCompletion(): string {
   return functionsOf("bash");
 }
 
-/** The body of the autoloaded function, which redefines itself. */
+/** The file that zsh autoloads as `_holdfast`. It redefines that function, then calls it. */
 export function zshCompletion(): string {
   return `#compdef holdfast\n${functionsOf("zsh")}_holdfast\n`;
 }

@@ -43,7 +43,7 @@ export function sbomOf(tree: string): string {
   const text = output("npm", ["sbom", "--package-lock-only", "--include=dev", ...flags]);
   const locked = JSON.parse(text) as Sbom;
   const installed = installedIn(tree);
-  // The workspace only pulls in Node.js.
+  // The runtime workspace has no code: it exists only to install Node.js.
   installed.delete(RUNTIME_WORKSPACE);
   // The build copies the license of each library that it bundles.
   const assets = readdirSync(join(tree, "dist", "console-assets"));
