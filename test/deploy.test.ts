@@ -1,6 +1,6 @@
 /**
- * The files under deploy/: what they name exists, and what can be checked without the systems that
- * run them is checked.
+ * Static checks of the files under deploy/: the flags and paths that they name exist, and their
+ * configurations are valid.
  */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";

@@ -113,7 +113,7 @@ test("package: installed from git under an old Node.js → command and library w
 
 describe("package", () => {
   let folder: string;
-  // The Node that runs this test comes first, for npm, npx and what they start.
+  // Put this test's Node.js first on PATH, for npm, npx and the programs that they start.
   const env = { PATH: `${dirname(process.execPath)}:${process.env.PATH ?? ""}` };
 
   before(async () => {
@@ -191,7 +191,7 @@ describe("package", () => {
     assert.match(ran.stdout, /^200 \{"health":"true"/m);
   });
 
-  test("package: a program uses the client library by its own name", async () => {
+  test("package: a program imports the client library as holdfast/client", async () => {
     const app = join(folder, "app");
     const ran = await run(process.execPath, ["client.ts", join(folder, "data2")], {
       cwd: app,

@@ -35,7 +35,7 @@ async function open(t: TestContext) {
     end,
     settle: () => service.pass(500),
     queued: async () => (await end(client.kv.get("n/", { prefix: true }))).count,
-    /** Times out the next txn (after its commit if `isApplied`). The result delivers it late. */
+    /** Times out the next txn, after its commit if `isApplied`. Returns a function to resend it. */
     delayNext: (isApplied = false): (() => Promise<unknown>) => {
       let late: TxnParts | undefined;
       const timeOut = async (txn: TxnParts, options: UnaryOptions = {}) => {
@@ -86,7 +86,7 @@ for (const [kind, acquire] of Object.entries(KINDS)) {
     assert.equal(await queued(), 1);
   });
 
-  test(`${kind}: a release arrives after the lease took the key again → the key stays`, async (t) => {
+  test(`${kind}: a timed-out release arrives after the same lease has acquired again → the lock key stays`, async (t) => {
     const { client, end, queued, delayNext } = await open(t);
     const session = await end(client.session());
     const release = await end(acquire(client, session));
@@ -118,7 +118,7 @@ for (const [kind, acquire] of Object.entries(KINDS)) {
     }
   });
 
-  test(`${kind}: a waiter's lease is revoked → it is told before its next renewal`, async (t) => {
+  test(`${kind}: a waiter's lease is revoked → its call fails with SessionExpired before the next renewal`, async (t) => {
     const { client, end, settle } = await open(t);
     const [one, two] = await end(Promise.all([client.session(), client.session()]));
     await end(acquire(client, one));

@@ -18,9 +18,9 @@ const KEYS = ["a", "b", "c"];
 
 class Run {
   readonly #cluster: Cluster;
-  /** The keys that ann may use now, or may have been granted by a change that is under way. */
+  /** The keys that the test user may use now, or that a pending change may have granted. */
   readonly #possible = new Set<string>();
-  /** Open requests, and whether each has met a moment at which it was permitted. */
+  /** Pending requests, and whether each was permitted at any time since it was sent. */
   readonly #open = new Set<{ key: string; wasPermitted: boolean }>();
   readonly violations: string[] = [];
   readonly counts = { permitted: 0, denied: 0 };
@@ -57,7 +57,7 @@ class Run {
     });
   }
 
-  /** As rpc/ does it: a write carries the caller, and a read is checked after its ReadIndex. */
+  /** Like the gRPC services: a write carries its caller, and a read is checked after ReadIndex. */
   send(node: ClusterNode, key: string, isWrite: boolean): void {
     const member = node.running;
     const ann = (): Caller => ({ username: "ann", authRevision: member.auth.store.revision });
@@ -115,7 +115,7 @@ async function simulate(seed: number): Promise<{ run: Run; snapshots: number }> 
   return { run, snapshots };
 }
 
-test(`auth: ${SEEDS} seeds of permission changes and faults → no request succeeds without one`, async () => {
+test(`auth: ${SEEDS} seeds of permission changes and faults → no request succeeds without permission`, async () => {
   let snapshots = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const outcome = await simulate(seed);

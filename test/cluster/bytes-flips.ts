@@ -104,7 +104,7 @@ async function atRest(): Promise<Place> {
   victim.kill();
   const durable = victim.image().storages.at(-1)?.applied.index ?? 0;
   assert.ok(durable > 0 && durable < raftAppliedIndex - 5, `${durable} of ${raftAppliedIndex}`);
-  // The kernel would eventually sync the directory.
+  // Sync the killed member's WAL directory, as the kernel eventually would.
   await whileDown(victim, ({ disk }) => disk.syncDirectory(`${ROOT}/member/wal`));
   await cluster.close();
   return { images: cluster.nodes.map((node) => node.image()), victim: victim.host, written };
@@ -166,7 +166,7 @@ function restored({ images, victim }: Place, when: When): { cluster: Cluster; no
   const cluster = new Cluster({ seed: 77, size: 3, settings });
   for (const [at, node] of cluster.nodes.entries()) {
     node.putBack(images[at] as NodeImage);
-    // All three images are from the same moment, so this is no rollback.
+    // All three disk images are from the same moment, so restoring them is not a disk rollback.
     node.wasRolledBack = false;
   }
   const node = cluster.node(victim);

@@ -133,7 +133,7 @@ function checkAcknowledged(node: ClusterNode, { key, value, revision }: Acknowle
 /** Watches a range from revision 1, resuming on other members, and records violations. */
 export class Follower {
   readonly events: RecordedEvent[] = [];
-  /** By revision: when the event came, in simulated ms. */
+  /** Revision -> the simulated time at which its event arrived. */
   readonly seenAtMs = new Map<number, number>();
   readonly faults: string[] = [];
   /** How many times the watch was opened. */

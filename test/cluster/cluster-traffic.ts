@@ -20,9 +20,9 @@ import type { ClusterMember } from "./node.ts";
 export interface ClusterTrafficOptions {
   readonly profile: Profile;
   readonly prng: Prng;
-  /** Share of watch responses after which the client's connection is full for a while. */
+  /** Fraction of watch responses after which the client applies backpressure for a while. */
   readonly slowness?: number;
-  /** How much faster than the observer's a member's clock may run, as a share: 0.05. */
+  /** The fraction by which a member's clock may run faster than the checker's, such as 0.05. */
   readonly drift?: number;
 }
 
@@ -30,7 +30,7 @@ export interface ClusterTrafficOptions {
 const OWN_KEY = "even";
 /** Roughly how many old revisions are checked in each member's store. */
 const OLD_REVISIONS_MAX = 20;
-/** Longest time between the end of a lease and its revocation, apart from an election's. */
+/** Longest delay between a lease's expiry and its revocation, not counting elections. */
 const REVOKE_SLACK_MS = 4_000;
 
 export class ClusterTraffic {
@@ -70,7 +70,7 @@ export class ClusterTraffic {
     this.traffic.start();
   }
 
-  /** No new calls; waits for those under way. Advances simulated time. */
+  /** Stops new calls and waits for those in flight. Advances simulated time. */
   stop(): Promise<void> {
     return this.#cluster.settled(this.traffic.stop());
   }
@@ -103,7 +103,7 @@ export class ClusterTraffic {
     return checkRun({ ...record, calls }, ending);
   }
 
-  /** The puts of `untilApplied`, as calls with an unknown outcome. */
+  /** The harness's own puts (from `untilApplied`), as client calls with an unknown outcome. */
   #ownCalls(firstId: number): Call[] {
     const events = [...this.#cluster.invariants.chronicle.values()].flat();
     const own = events.filter(({ pair }) => pair.key === OWN_KEY);

@@ -223,7 +223,7 @@ test("disk rollback: a voter's disk predates its promotion, and the leader dies 
   old.putBack(image);
   await cluster.settled(old.start());
   const leader = cluster.leader() as ClusterNode;
-  // The successor is never proposed, and the member restarts before it asks the next leader.
+  // This leader never proposes the member's new ID, so it must ask again after its restart.
   leader.running.parts.cluster.changes.add = () => undefined;
   await cluster.until(() => leader.running.members().length === 3, "its removal");
   for (const node of [leader, old]) node.crash();
@@ -264,7 +264,7 @@ async function forgetful(
   return { cluster, workload, leader, old, third };
 }
 
-test("disk rollback: only the dead leader knows, but there is a witness file → detected, no leader until the old one returns, nothing lost", async () => {
+test("disk rollback: only the dead leader could detect it, but there is a witness file → detected, no leader until the old one returns, nothing lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(300, { witness: true });
   await cluster.run(5_000);
   assert.match(old.running.rollbackEvidence ?? "", /its/);
@@ -278,7 +278,7 @@ test("disk rollback: only the dead leader knows, but there is a witness file →
   await cluster.close();
 });
 
-test("disk rollback: strict mode, only the dead leader knows → no leader until it returns, the log says why, nothing lost", async () => {
+test("disk rollback: strict mode, only the dead leader could detect it → no leader until it returns, the log says why, nothing lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(301, { strict: true });
   await cluster.run(15_000);
   assert.equal(cluster.leader(), undefined);
@@ -403,7 +403,7 @@ test("disk rollback: strict mode, one of five is down, the leader crashes, and o
   await cluster.close();
 });
 
-/** Regression: nobody accepted leadership, as each waited to check with the one that was down. */
+/** Regression: no member took over, as each waited for the down member to rule out a rollback. */
 test("disk rollback: strict mode, one of five is down, and the rest restart in turn, the leader last → it transfers leadership (FR-13)", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 307, size: 5, settings });

@@ -67,7 +67,7 @@ async function outgrown(seed: number, hasWatermarks = true) {
   for (let count = 0; count < 5; count += 1) await cluster.put("old", String(count));
   await cluster.run(1_500);
   await cluster.settled(intact.stop());
-  // Without its watermarks, only Raft can notice the conflict.
+  // Without the intact member's record of its peers' progress, only Raft can notice the conflict.
   if (!hasWatermarks) await cluster.settled(intact.disk.remove(WATERMARKS));
   for (const { node, image } of images) node.putBack(image);
   for (let round = 0; round < 2; round += 1) {
@@ -106,7 +106,7 @@ test("rollback of a majority: the operator accepts it → its writes are kept on
   await cluster.close();
 });
 
-test("rollback of a majority: only the logs show it → the intact member waits, also after a restart, until the operator decides", async () => {
+test("rollback of a majority: detectable only from conflicting Raft logs → the intact member waits, also after a restart, until the operator decides", async () => {
   const { cluster, intact, restart, rejoined } = await outgrown(5, false);
   assert.equal(stateOf(intact), "diverged");
   await restart(intact);

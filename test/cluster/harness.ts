@@ -62,15 +62,15 @@ export class Cluster {
   readonly forgotten: ClusterNode[] = [];
   /** Called when a member has sent its vote to a candidate. */
   onVote: ((host: string) => void) | undefined;
-  /** Calls of clients so far, to number them. */
+  /** The number of client calls so far, used to number the next call. */
   calls = 0;
   /** Snapshots that arrived whole. */
   snapshotsDelivered = 0;
-  /** Who asked for votes, and in which terms. */
+  /** The host, message type and term of each vote request. */
   readonly campaigns = new Set<string>();
   /** Appends that a follower rejected because its log did not match the leader's. */
   appendsRefused = 0;
-  /** By how much the clock of a member may run fast, as a share: 0.05. */
+  /** The fraction by which a member's clock may run fast, such as 0.05. */
   driftMax = 0;
   readonly settings: MemberSettings;
   readonly #options: ClusterOptions;
@@ -323,7 +323,7 @@ export class Cluster {
     return response.kind === "put" ? response.put.revision : 0;
   }
 
-  /** Linearizable; undefined = the key is not there. */
+  /** A linearizable read. Resolves to undefined if the key does not exist. */
   async getOn(node: ClusterNode, key: string): Promise<string | undefined> {
     await this.ask<void>(node, (member, waiter) => member.readIndex(waiter));
     return this.read(node, key);

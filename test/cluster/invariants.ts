@@ -8,7 +8,7 @@ import type { HistoryEvent } from "../model/history.ts";
 import { deletedPair } from "../model/replay.ts";
 import { pairOf } from "./member-endpoint.ts";
 
-/** A row of table `key`. */
+/** A row of the store's `key` table, which holds the MVCC revisions. */
 interface Row {
   readonly key: Buffer;
   readonly value: Buffer;
@@ -37,7 +37,7 @@ export class Invariants {
   /** Revision -> what the first member to apply it changed, as clients see it. */
   readonly chronicle = new Map<number, readonly HistoryEvent[]>();
   readonly breaches: string[] = [];
-  /** "member/term" -> for whom it voted. */
+  /** "member/term" -> the candidate that the member voted for in that term. */
   readonly #votes = new Map<string, bigint>();
   /** Members that misapply entries on purpose, whose effects are not checked. */
   readonly excused = new Set<string>();

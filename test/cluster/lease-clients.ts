@@ -102,7 +102,7 @@ export class LeaseClients {
     return new Promise((resolve) => void this.#cluster.time.after(ms, resolve));
   }
 
-  /** `follower` has watched the keys all the time. */
+  /** Checks when each lease expired, using a watcher that saw all events of the leased keys. */
   check(follower: Follower): void {
     const goneAtMs = new Map<string, number>();
     for (const { type, key, modRevision } of follower.events) {

@@ -9,7 +9,7 @@ export interface Operation {
   readonly key: string;
   /** The value written or read; undefined if the key did not exist. */
   value: string | undefined;
-  /** Position of the call and of the answer among all calls and answers. */
+  /** The call's sequence number in the order of all calls and responses. */
   readonly calledAt: number;
   /** Infinity if the outcome is unknown. */
   answeredAt: number;

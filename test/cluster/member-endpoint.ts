@@ -48,14 +48,14 @@ const NEVER_DONE = new Set<unknown>([
   errors.LeaseNotFound,
   errors.LeaseExist,
 ]);
-/** Longest time until a full connection drains. */
+/** Longest time for which a watch client applies backpressure. */
 const DRAIN_MAX_MS = 400;
 
 export class MemberEndpoint implements Endpoint {
   readonly name: string;
   readonly #cluster: Cluster;
   readonly #node: ClusterNode;
-  /** Share of watch responses after which the connection is full for a while. */
+  /** Fraction of watch responses after which the client applies backpressure for a while. */
   readonly #slowness: number;
 
   constructor(cluster: Cluster, node: ClusterNode, slowness: number) {
@@ -145,7 +145,7 @@ export class MemberEndpoint implements Endpoint {
     return responseOf(await this.#cluster.propose(this.#node, operation));
   }
 
-  /** As src/api/rpc/kv.ts does it. */
+  /** Serves a KV request in the same way as src/api/rpc/kv.ts. */
   #kv(member: ClusterMember, request: KvRequest): Promise<Response | EtcdError> {
     const [first] = request.success;
     const isPlain = request.compares.length === 0 && request.success.length === 1;

@@ -180,7 +180,7 @@ test("member: all three replaced, one by one, under load → nothing lost", asyn
   await allWell(cluster, workload, rest);
 });
 
-/** Regression: the old leader returned it to its sender, which took it for a local message. */
+/** Regression: the old leader forwarded the request to its sender, which mistook it for local. */
 test("member add: queued at a leader that transfers leadership to the requester → completes promptly (CL-01)", async () => {
   const settings = { strictReconfig: false, learnersMax: 2 };
   const cluster = await Cluster.start({ seed: 2, size: 3, settings });

@@ -91,20 +91,20 @@ export class ClusterNode {
   isRunning = false;
   /** The member learned that it was removed from the cluster. */
   wasRemoved = false;
-  /** Its disk has injected faults, so a fatal error is not an invariant violation. */
+  /** The disk has injected faults, so a fatal error is not an invariant violation. */
   mayFail = false;
   startMode: (() => Promise<StartMode>) | undefined;
-  /** The other members' peer URLs in its --initial-cluster. */
+  /** The other members' peer URLs in this host's --initial-cluster. */
   listedUrls: readonly string[] = [];
-  /** It has lost its whole disk at least once. */
+  /** This host has lost its whole disk at least once. */
   wasWiped = false;
-  /** Its disk was rolled back. */
+  /** This host's disk was rolled back to an older image. */
   wasRolledBack = false;
   /** An entry was misapplied on purpose; stays set until the member is repaired. */
   wasMisled = false;
-  /** It has ever misapplied an entry: as leader it may have logged its wrong digest. */
+  /** The member once misapplied an entry, so as leader it may have logged a wrong digest. */
   hasMisled = false;
-  /** It will misapply the next entry that changes keys. */
+  /** The member will misapply the next entry that changes keys. */
   isArmed = false;
   /** A directory on a separate volume, which is not rolled back with the rest. */
   witnessDirectory: string | undefined;
@@ -112,7 +112,7 @@ export class ClusterNode {
   wallOffsetMs = 0;
   /** Maximum latency of a disk operation; may be changed at any time. */
   diskDelayMaxMs: number;
-  /** How much faster than true time its clock runs. */
+  /** The speed of this host's clock relative to true time; 1 is exact. */
   clockRate = 1;
   /** Totals over all processes that have run on this host. */
   readonly counts = {
@@ -276,7 +276,7 @@ export class ClusterNode {
     );
   }
 
-  /** Whether it has an injected fault that may be detected and is not yet repaired. */
+  /** Whether this host has an injected fault that may be detected and is not yet repaired. */
   get mayBeDamaged(): boolean {
     return this.mayFail || this.wasRolledBack || this.wasMisled;
   }
@@ -319,12 +319,12 @@ export class ClusterNode {
     return this.#serving !== undefined && this.#strikeOn(this.#serving) !== undefined;
   }
 
-  /** Whether it has diverged without being quarantined yet, so that its responses may be wrong. */
+  /** Whether the member has diverged but is not quarantined yet, so its responses may be wrong. */
   get mayLie(): boolean {
     return this.isAstray && !this.#isKnownWrong;
   }
 
-  /** Ends a simulation step. Responses from the step of the quarantine may precede it. */
+  /** Notes a quarantine only at the end of a step, since that step's responses may predate it. */
   momentOver(): void {
     this.#isKnownWrong = this.member?.isQuarantined === true;
   }
@@ -335,7 +335,7 @@ export class ClusterNode {
     return () => this.#strikeRuns.delete(run);
   }
 
-  /** Ignores a fault that happened to have the right effects, such as a skipped no-op txn. */
+  /** The misapplied entry in this store, unless its effects happened to be right (a no-op txn). */
   #strikeOn(storage: StableStorage): Strike | undefined {
     const strike = this.#strikes.get(storage);
     if (strike === undefined) return undefined;

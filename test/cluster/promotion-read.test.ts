@@ -33,7 +33,7 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   assert.equal(learner.running.isLearner, false, "by its own log it votes, and serves clients");
   const written = cluster.putOn(learner, "x", "new");
   await cluster.run(20);
-  // The store has caught up, and is behind again two slices later.
+  // Let the leader apply up to entry `base + 512`, where its store falls behind again.
   heldFrom = base + 512;
   driver.storeCaughtUp();
   await cluster.settled(written, 5_000);

@@ -121,6 +121,6 @@ async function removalFromFour(informed: "the removed member" | "a member with a
 }
 
 for (const informed of ["the removed member", "a member with a shorter log"] as const) {
-  test(`member remove: the leader of four is lost when only ${informed} knows of the commit → the other two go on`, () =>
+  test(`member remove: the leader of four crashes when only ${informed} knows that the removal is committed → the other two accept writes`, () =>
     removalFromFour(informed));
 }

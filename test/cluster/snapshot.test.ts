@@ -67,7 +67,7 @@ test("snapshot: the follower crashes at any point of the transfer → it reaches
   }
 });
 
-test("snapshot: the leader crashes while it sends one → the next one sends its own", async () => {
+test("snapshot: the leader crashes during the transfer → the next leader sends its own snapshot", async () => {
   for (let delayMs = 2; delayMs < 40; delayMs += 3 * STEP) {
     const { cluster, late, workload } = await lagging({ seed: 74, diskDelayMaxMs: 1 });
     const leader = await cluster.untilLeader();
@@ -80,7 +80,7 @@ test("snapshot: the leader crashes while it sends one → the next one sends its
   }
 });
 
-test("snapshot: two successive leaders each send one → the follower installs a complete one", async () => {
+test("snapshot: leadership moves during the transfer → the follower installs one complete snapshot", async () => {
   for (let delayMs = 5; delayMs < 300; delayMs += 20 * STEP) {
     const { cluster, late, workload } = await lagging({ seed: 77, diskDelayMaxMs: 3 });
     const leader = await cluster.untilLeader();

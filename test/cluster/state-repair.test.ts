@@ -125,7 +125,7 @@ test("state repair: a member diverges repeatedly → it stays quarantined and re
   await cluster.close();
 });
 
-// Regression: it mistook its earlier catch-up snapshot for the repair, and kept clearing its alarm.
+// Regression: the member mistook an earlier snapshot for its repair, and kept clearing its alarm.
 test("state repair: a member that caught up from a snapshot diverges later → it is repaired", async () => {
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
   const cluster = await Cluster.start({ seed: 903, size: 3, settings });

@@ -1,4 +1,4 @@
-/** What happened in a simulated run, in order: a digest of it all, and the last lines to read. */
+/** The event trace of a simulated run: keeps a digest of all lines, and the most recent lines. */
 import { closeSync, openSync, writeSync } from "node:fs";
 import type { NetworkEvent } from "#fakes";
 import { MessageType } from "#wire";

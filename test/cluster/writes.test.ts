@@ -201,7 +201,7 @@ test("writes: a range is deleted → all members apply it at the same time", asy
     () => leader.running.parts.driver.applied > applied,
     "the leader to apply it",
   );
-  // One network delay. The commit index of a put would be sent 2 ms later.
+  // Wait one network delay: a delete's commit index is sent at once, a put's only 2 ms later.
   await cluster.run(1);
   for (const { running } of cluster.followers()) assert.ok(running.parts.driver.applied > applied);
   await cluster.settled(deleted);

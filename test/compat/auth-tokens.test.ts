@@ -11,7 +11,7 @@ import { poll, start, temporaryDirectory } from "../harness/process.ts";
 
 const { skip } = etcdBinaries("3.7");
 const SECRET = "a secret that both servers share";
-/** After two users, two roles, their two grants and one permission. */
+/** The auth revision after adding two users, two roles, two role grants and one permission. */
 const REVISION = 8;
 const key = Buffer.from("k");
 

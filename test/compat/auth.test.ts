@@ -113,7 +113,7 @@ test(`auth: ${STEPS} random requests by random users → etcd's results (AU-01, 
   for (const status of ["OK", DENIED, NO_USER]) assert.ok(seen.has(status), status);
 });
 
-test("auth: every range, inverted ones too, under many permissions → etcd's verdict (AR-05)", {
+test("auth: every key range, inverted ones too, under many permissions → allowed or denied as in etcd (AR-05)", {
   skip,
 }, async (t) => {
   const servers = await Promise.all([start("etcd", { flags }), start("holdfast", { flags })]);
@@ -151,7 +151,7 @@ test("auth: every range, inverted ones too, under many permissions → etcd's ve
   assert.deepEqual([...verdicts].sort(), [DENIED, "OK"]);
 });
 
-test("auth: Holdfast joins an etcd cluster that has it on → enforces it, and stays equal (AP-04)", {
+test("auth: Holdfast joins an etcd cluster with auth enabled → enforces it, and keeps the same state as etcd (AP-04)", {
   skip,
 }, async (t) => {
   const cluster = await Cluster.start("etcd", { members: 2, flags: MIXED });
@@ -172,7 +172,7 @@ test("auth: Holdfast joins an etcd cluster that has it on → enforces it, and s
   assert.equal(await ours.status(put("b"), again), DENIED);
   await ours.must(put("a"), again);
   const issuedHere = await ours.login("ann");
-  // etcd does not wait for the entry that issued a token; a write through it makes it catch up.
+  // etcd rejects a token whose entry it has not applied yet, so make it catch up with a write.
   await etcd.must(put("a"), again);
   await etcd.must(put("a"), issuedHere);
 

@@ -21,7 +21,7 @@ export interface Outcome {
   readonly differences: readonly Difference[];
   /** How often each known difference was met. */
   readonly explained: ReadonlyMap<string, number>;
-  /** How often each kind of operation was asked, and how often it was refused. */
+  /** How often each kind of operation was sent, and how often it returned an error. */
   readonly asked: ReadonlyMap<string, { count: number; refused: number }>;
 }
 

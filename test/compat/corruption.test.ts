@@ -38,7 +38,7 @@ async function readAfterCorruption(
     const [victim] = await cluster.followers();
     assert.ok(victim !== undefined);
     await victim.client.must(METHODS.range, { key: KEY });
-    // After this, everything is in the store file, and only once.
+    // Defragment, so that the value is in the store file, and occurs there only once.
     await victim.client.must(METHODS.defragment, {});
     await victim.stop();
     let flipped = 0;

@@ -107,7 +107,7 @@ async function withFreshUrl(args: readonly string[]): Promise<{ words: string[];
   return { words: args.map((arg) => arg.replace(FRESH, url)), url };
 }
 
-/** The same change by one program and then by the other, undone in between. */
+/** Makes a change with etcdctl, undoes it, repeats it with our ctl, and compares the output. */
 async function sameChange(
   endpoints: string,
   args: readonly string[],

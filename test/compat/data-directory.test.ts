@@ -54,7 +54,7 @@ async function assertEnforced(auth: AuthClient): Promise<void> {
 for (const series of ["3.4", ...SWAPPED_SERIES] as const) {
   const { skip, etcdutl, etcdctl: ctl } = etcdBinaries(series);
 
-  test(`import: etcd ${series} killed, with writes only in its --wal-dir → all there, and users enforced, both ways`, {
+  test(`import: etcd ${series} is killed with writes only in its --wal-dir → keys and auth survive the import, and the export back`, {
     skip,
   }, async (t) => {
     const { parent, dataDirectory, auth, launch, refusal } = await hostOf(t, series);
@@ -95,7 +95,7 @@ for (const series of ["3.4", ...SWAPPED_SERIES] as const) {
     await assertEnforced(auth);
   });
 
-  test(`import: a directory restored by etcd ${series}'s tool → its keys, and HashKV as etcd's at a compaction`, {
+  test(`import: a directory restored by etcd ${series}'s tool → the same keys, and the same HashKV after a compaction`, {
     skip,
   }, async (t) => {
     const source = await hostOf(t, series);
@@ -131,7 +131,7 @@ for (const series of ["3.4", ...SWAPPED_SERIES] as const) {
   });
 }
 
-test("v2 keys: etcd's → refused with --enable-v2, else a warning; Holdfast's → exported", {
+test("v2 keys: importing etcd's fails with --enable-v2 and warns without it; Holdfast's are exported to etcd", {
   skip: etcdBinaries("3.4").skip,
 }, async (t) => {
   const { dataDirectory, launch, refusal } = await hostOf(t, "3.4");

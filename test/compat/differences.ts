@@ -5,7 +5,7 @@
 import type { Difference } from "./compare.ts";
 
 export interface KnownDifference {
-  /** Surface id. */
+  /** The ID of the item in the API checklist, tools/surface-table.txt. */
   readonly id: string;
   readonly what: string;
   /** Whether an observed difference is this one. Absent if the generator avoids the case. */
@@ -88,7 +88,7 @@ export function explainForNewest(difference: Difference): string | undefined {
   if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) < 0n) {
     return isCurrentHash(right) && left.includes('"hashRevision":"-') ? "MA-06" : undefined;
   }
-  // After a compaction at 0, etcd answers for "current" with the hash that it cached for that one.
+  // After a compaction at revision 0, etcd returns that compaction's cached hash as the current.
   if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) === 0n) {
     if (compacted >= 0n && left.includes('"hashRevision":"0"') && isCurrentHash(right))
       return "MA-06";

@@ -65,7 +65,7 @@ class Teller {
     }
     return out
       .replace(/(ETCD_INITIAL_CLUSTER=")([^"]*)/, (_, name: string, list: string) => {
-        // The list is in ID order, and one ID is new each time.
+        // Sort the list: it is printed in ID order, and the added member's ID varies by run.
         return name + list.split(",").sort().join(",");
       })
       .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b/g, "TIME")

@@ -81,14 +81,14 @@ for (const series of SWAPPED_SERIES) {
   });
 }
 
-test("alarm of one member: 0.2.0 left it in the log, and etcd joins after the upgrade → it keeps every write", {
+test("member-scoped alarm: 0.2.0 left it in the log, and etcd joins after the upgrade → it keeps every write", {
   skip: skipUnlessLong || skipWithoutRelease("0.2.0"),
 }, async (t) => {
   const root = checkOutRelease("0.2.0");
   const cluster = await Cluster.start("holdfast", { members: 1, series: "3.7", flags, root });
   t.after(() => cluster.dispose());
   const ours = cluster.member(0);
-  // 0.2.0 narrows a cluster-wide NOSPACE without clearing it first.
+  // 0.2.0 turns a cluster-wide NOSPACE into a member-scoped one without clearing it first.
   await ours.client.must(METHODS.alarm, { action, memberId, alarm: AlarmType.NOSPACE });
   for (const alarm of [AlarmType.NOSPACE, AlarmType.CORRUPT]) {
     await ours.client.must(SCOPED_ALARM, { action, memberId, alarm, isScoped: true });
@@ -104,7 +104,7 @@ test("alarm of one member: 0.2.0 left it in the log, and etcd joins after the up
   assert.doesNotMatch(theirs.server.log, /database snapshot/);
 });
 
-test("alarm of one member: a member gets etcd's snapshot meanwhile → its digest matches once it is cleared", {
+test("member-scoped alarm: a member joins from etcd's snapshot while it is active → no digest mismatch after it is cleared", {
   skip: skipUnlessLong,
 }, async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 2, series: "3.7", flags });
@@ -127,7 +127,7 @@ test("alarm of one member: a member gets etcd's snapshot meanwhile → its diges
   assert.doesNotMatch(joined.server.log, /digest mismatch/);
 });
 
-test("alarm of one member: 0.2.0 and etcd are members → 0.2.0 sees it, and the mix is reported", {
+test("member-scoped alarm: 0.2.0 and etcd are both members → 0.2.0 sees the alarm, and a warning names the old release", {
   skip: skipUnlessLong || skipWithoutRelease("0.2.0"),
 }, async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 1, series: "3.7", flags });

@@ -164,7 +164,7 @@ async function transfers(side: Side, asked: ClusterMember[]): Promise<void> {
   await move("move to itself", leader, await leader.id());
 }
 
-/** A voter that never starts, then one that went down. */
+/** Tries membership changes with a voter that never starts, then with a voter that is down. */
 async function strictChecks(side: Side, asked: ClusterMember[]): Promise<void> {
   const [leader, follower, down] = asked as [ClusterMember, ClusterMember, ClusterMember];
   const { client } = leader;
@@ -281,7 +281,7 @@ test(
       `add second voter: ok ${three} unstarted=new-url unstarted=new-url`,
     ]);
     if (COMPARED_SERIES !== "3.4") return assert.deepEqual(etcd, holdfast);
-    // In 3.4, Raft still treats it as a learner, but the member list does not.
+    // After the update, 3.4 lists the learner as a voter, though Raft still treats it as a learner.
     const shownAsVoter = `update learner: ok ${three} unstarted=new-url`;
     assert.deepEqual(etcd, [added, shownAsVoter, voter, `add second voter: ${UNHEALTHY}`]);
   },

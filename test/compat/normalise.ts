@@ -22,7 +22,7 @@ export function plain(value: unknown): unknown {
   return out;
 }
 
-/** One line for an answer or a refusal. */
+/** Formats a response or an error as one line. */
 export function lineOf<T>(
   answer: Answer<T>,
   view: (value: T) => unknown = (value) => value,

@@ -11,7 +11,7 @@ export type Operation =
   | { readonly kind: "compact"; readonly request: Part<m.CompactionRequest> }
   | { readonly kind: "hashKv"; readonly request: Part<m.HashKvRequest> }
   | { readonly kind: "leaseGrant"; readonly request: Part<m.LeaseGrantRequest> }
-  /** Grants and revokes at once, for a server-chosen ID or a TTL too short to compare. */
+  /** Grants a lease and revokes it at once, if its ID is server-chosen or its TTL is very short. */
   | { readonly kind: "leaseBrief"; readonly request: Part<m.LeaseGrantRequest> }
   | { readonly kind: "leaseRevoke"; readonly request: Part<m.LeaseIdRequest> }
   | { readonly kind: "leaseTimeToLive"; readonly request: Part<m.LeaseTimeToLiveRequest> }
@@ -29,7 +29,7 @@ export interface Known {
   readonly revision: bigint;
   /** -1 when nothing was compacted. */
   readonly compacted: bigint;
-  /** Whether a key was deleted at exactly that revision (CP-03 differs between versions there). */
+  /** Whether a key was deleted at `revision`. etcd versions differ in compacting there (CP-03). */
   isTombstone(revision: bigint): boolean;
 }
 
@@ -252,7 +252,7 @@ export class Generator {
     const random = this.#random;
     const physical = random.chance(0.5);
     if (random.chance(0.3)) {
-      // Usually rejected. If it is accepted, it must not be a tombstone's revision either.
+      // A boundary revision, usually rejected. Avoid deletions, where etcd versions differ.
       const revision = this.#revision(known);
       const isPlain = !known.isTombstone(revision);
       return { kind: "compact", request: { revision: isPlain ? revision : -1n, physical } };

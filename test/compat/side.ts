@@ -73,7 +73,7 @@ export class Side {
     this.client.close();
   }
 
-  /** Performs one operation; the answer as a line to compare. */
+  /** Performs one operation, and returns the response as a line of text to compare. */
   async perform(operation: Operation): Promise<string> {
     switch (operation.kind) {
       case "range":
@@ -197,7 +197,7 @@ export class Side {
     const log = this.#logs.get(watchId) ?? [];
     this.#logs.set(watchId, log);
     if (response.created || response.canceled) {
-      // The revision of a created response is exact; of a cancelled one it is a matter of timing.
+      // Compare the header only for created responses: a cancel's revision depends on timing.
       const header = response.created && !response.canceled ? response.header : undefined;
       log.push(JSON.stringify(plain({ ...response, header, events: [] })));
       const watch = this.#watches.get(watchId);
@@ -288,7 +288,7 @@ export class Side {
     this.#watches.set(created.watchId, watch);
     if (from > 0n && from <= now) this.#quietUntilMs = performance.now() + QUIET_MS;
     this.#eventCounts.set(created.watchId, 0);
-    // Starting below what is compacted ends the watch at once (WA-06).
+    // A watch that starts below the compaction revision is canceled at once (WA-06).
     if (isDoomed) {
       const { watchId } = created;
       const isOver = (received: readonly m.WatchResponse[]): boolean =>

@@ -71,7 +71,7 @@ for (const series of SWAPPED_SERIES) {
     await traffic.verify();
   });
 
-  test(`mixed: etcd ${series} gets a snapshot and forwards 400 renewals → it restarts, all are renewed`, {
+  test(`mixed cluster: an etcd ${series} follower restarts from a Holdfast snapshot, and all 400 lease renewals that it forwards succeed`, {
     skip,
   }, async (t) => {
     const cluster = await Cluster.start("etcd", { members: 1, series });

@@ -16,7 +16,7 @@ before(async () => {
   const flags = ["--enable-v2", "--unsafe-no-fsync"];
   servers.push(await start("etcd", { series: "3.4", flags }));
   servers.push(await start("holdfast", { flags }));
-  // etcd also counts its membership changes in the index. From here on the two are equal.
+  // etcd's v2 index also counts membership changes, so write until Holdfast's has caught up.
   const [theirs = "", ours = ""] = servers.map(({ url }) => url);
   const index = (await v2(theirs, "PUT", "/_start")).body.node.modifiedIndex;
   while ((await v2(ours, "PUT", "/_start")).body.node.modifiedIndex < index);
@@ -88,7 +88,7 @@ test("v2: random requests get etcd's status, headers and JSON (V2-01 to V2-17)",
   let written: Json;
   for (let count = 0; count < REQUESTS; count += 1) {
     const request = randomRequest(prng, index);
-    // Conditions on random keys hardly ever hold.
+    // Conditions on random keys hardly ever hold, so sometimes use a key that was just written.
     if (written !== undefined && prng.chance(0.3)) {
       request[1] = encodeURI(written.key);
       request[2][prng.pick(["prevIndex", "prevValue"])] ??= String(written.modifiedIndex);
@@ -117,7 +117,7 @@ test("v2: random requests get etcd's status, headers and JSON (V2-01 to V2-17)",
   ]) {
     assert.ok(outcomes.has(outcome), `${outcome} never occurred`);
   }
-  // Every wait ends: at the latest with one of these writes.
+  // These writes guarantee that every waiting request gets an event.
   for (const key of ["/a", "/b"]) {
     await same("delete", async (url) =>
       summary(await v2(url, "DELETE", key, { recursive: "true" })),

@@ -181,7 +181,7 @@ const txnResponseFrom = (m: kvpb.TxnResponse): object => ({
   responses: m.responses.map(responseOpFrom),
 });
 
-/** A response with its whole header, as rpc/ sends it. */
+/** A response with its whole header, as the gRPC services send it. */
 interface Headed<T> {
   header: wire.ResponseHeader;
   body: T;

@@ -128,7 +128,7 @@ test("compaction: every second record is removed → the file grows by less than
   const even = { key: Buffer.from("0/"), rangeEnd: Buffer.from("00") };
   assert.ok((await client.call(METHODS.deleteRange, even, SLOW)).ok);
   const { header } = await client.must(METHODS.put, { key: Buffer.from("last") });
-  // A hash commits the store first.
+  // HashKV forces a backend commit, so that the file's size is up to date.
   assert.ok((await client.call(METHODS.hashKv, { revision: 1n }, SLOW)).ok);
   const file = join(server.dataDirectory, "member", "store", "data-000001.mdb");
   const before = statSync(file).size;

@@ -118,7 +118,7 @@ test("diagnosis: a replaced member that cannot be promoted yet → rejoining, an
   assert.deepEqual(await keysOf(m3), ["old"]);
 });
 
-test("diagnosis: a member with writes but no incarnation meets the old cluster → stranded, and the suggested command works", {
+test("diagnosis: a wiped member that took writes without an incarnation ID finds its old cluster → reported as stranded, and the suggested command works", {
   skip,
 }, async (t) => {
   const three = await cluster(t);

@@ -165,7 +165,7 @@ test(
       await failWith(name, (path) => chmodSync(path, 0o400), "chmod u\\+rwX");
     }
     const skip = process.getuid?.() !== 0 && "only root can give files away";
-    await t.test("a file of another owner", { skip }, () =>
+    await t.test("start: a file that another user owns → the error suggests chown", { skip }, () =>
       failWith("member/format", (path) => chownSync(path, 12_345, 12_345), "chown -R 1000"),
     );
   },

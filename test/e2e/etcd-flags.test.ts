@@ -49,7 +49,7 @@ async function compressedPut(payload: Buffer, encoding = "gzip"): Promise<string
   return `${status} ${decodeURIComponent(message)}`;
 }
 
-test("gzip: a request → served; too large when inflated, damaged or not gzip → refused", async () => {
+test("gzip: a compressed request is served, unless it inflates past the limit, is damaged, or uses another encoding", async () => {
   const put = gzipSync(Buffer.from("\x0a\x04gzip\x12\x01v", "latin1"));
   assert.equal(await compressedPut(put), "0 ");
   assert.equal(await must("get", "gzip"), "gzip\nv\n");

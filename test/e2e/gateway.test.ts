@@ -98,7 +98,7 @@ test("gateway: large ranges, transactions and snapshots arrive whole (GW-05)", a
   assert.ok(sizes.reduce((sum, size) => sum + size) > 3_000_000);
 });
 
-test("gateway: a stopping member ends streams with Unavailable; flags turn it off (GW-18)", async () => {
+test("gateway: a stopping member ends streams with Unavailable; --enable-grpc-gateway=false disables the gateway (GW-18)", async () => {
   const watch = await openLines(`${server.url}/v3/watch`, watchOf("k"));
   await watch.next();
   await server.stop();

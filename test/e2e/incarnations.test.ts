@@ -75,7 +75,7 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
 });
 
-test("a wiped majority: --accept-rollback does not cross incarnations, and the new data can be kept", {
+test("a wiped majority: --accept-rollback does not make the survivor join the new cluster, but the operator can keep the new data", {
   skip,
 }, async (t) => {
   const three = await split(t, ["--accept-rollback"]);

@@ -43,7 +43,7 @@ test("cluster: a copy of a running member is started elsewhere → it exits, and
   }
 });
 
-test("cluster: a copy that cannot ask the original is started → its peers refuse it, and the original stays", {
+test("cluster: a copy of a running member starts without the original's URL → the peers refuse the copy, and keep the original", {
   skip: process.env["LONG_SUITE"] !== "1" && "in the long suite",
 }, async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 3 });

@@ -149,7 +149,7 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
   });
 
   test("store: truncated, overwritten or deleted while the member is down → the member starts and gets a peer's store", async () => {
-    // After more rounds, three further stores could exceed a follower's daily limit.
+    // Use a new cluster: three more store replacements could exceed a follower's daily limit.
     if (ROUNDS > 3) {
       await cluster.dispose();
       await begin();

@@ -97,7 +97,7 @@ test("v2: keys come back from scheduled backups, out of the snapshot and the arc
   assert.deepEqual(await treeOf(restored.url), tree);
 });
 
-test("auth: tokens on the gateway, locks as the caller, and basic auth on v2", async (t) => {
+test("auth: the JSON gateway takes tokens, locks use the caller's permissions, and the v2 API takes basic auth", async (t) => {
   const server = await start("holdfast", { flags: ["--enable-v2", "--bcrypt-cost=4"] });
   t.after(() => server.dispose());
   const { url } = server;

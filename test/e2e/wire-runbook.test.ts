@@ -198,7 +198,7 @@ cluster is healthy
     const text = await book.print(0, "etcdctl3.sh health");
     assert.ok(text.includes("\ncluster is healthy\n\nMEMBER "), text);
     for (const name of ["etcd_0", "etcd_1", "etcd_2"]) {
-      // A figure in each column: Status, /health and /metrics answered.
+      // Each column has a value only if Status, /health and /metrics all responded.
       assert.match(
         text,
         new RegExp(`^${name} +<${name}> +(leader|follower) +3\\.7\\.1 .* m?s  `, "m"),

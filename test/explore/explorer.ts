@@ -33,7 +33,7 @@ export interface ExploreOptions extends LocalOptions {
 
 export interface Exploration {
   readonly states: number;
-  /** Steps that led to known states are counted too. */
+  /** The number of transitions taken, including those that led to known states. */
   readonly steps: number;
   /** All states up to this depth were seen. */
   readonly depth: number;
@@ -45,7 +45,7 @@ export interface Exploration {
 
 interface State {
   readonly locals: readonly LocalState[];
-  /** Ids of messages, ascending. */
+  /** The IDs of the messages in flight, in ascending order. */
   readonly wire: readonly number[];
   readonly left: Budget;
   /** By term: the leader's index in `locals`. */

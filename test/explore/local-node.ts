@@ -56,7 +56,7 @@ export interface LocalOptions {
   /** Writes reach the disk in steps of their own, so that a crash may lose them. */
   readonly separateWrites: boolean;
   readonly preVote: boolean;
-  /** Entry bytes in one append; at least one entry always goes. */
+  /** Limit on the entry bytes in one MsgApp, which always carries at least one entry. */
   readonly appendBytesMax: number;
   /** The initial disk contents, by member index. A missing one is empty. */
   readonly disks: readonly StartDisk[];
@@ -64,9 +64,9 @@ export interface LocalOptions {
 
 export interface StartDisk {
   readonly term: number;
-  /** The entries after the first: their terms, or a change of the configuration. */
+  /** The log after FIRST_INDEX: each entry's term, with its configuration change if it has one. */
   readonly log: readonly (number | { readonly term: number; readonly change: ConfChangeV2 })[];
-  /** How many of them are known to be committed, and are applied. */
+  /** How many entries of `log` are committed and applied. */
   readonly applied?: number;
   /** The configuration after those entries. By default all three are voters. */
   readonly config?: {
@@ -75,7 +75,7 @@ export interface StartDisk {
   };
 }
 
-/** Where every log begins: one entry that all have. */
+/** The index of the initial entry, which all logs share. */
 const FIRST_INDEX = 1;
 
 export class LocalNode {

@@ -174,7 +174,7 @@ export class SimulatedDisk implements Disk {
     this.#interruption = undefined;
   }
 
-  /** Called by files. */
+  /** Called during each modifying call. Runs the `interruptNext` callback when it is due. */
   interrupt(): void {
     const planned = this.#interruption;
     if (planned === undefined) return;
@@ -385,7 +385,7 @@ export class SimulatedDisk implements Disk {
     }
   }
 
-  /** Within one directory only. */
+  /** Supports renames within one directory only. */
   async rename(source: string, target: string): Promise<void> {
     this.enter("rename", source);
     await this.#delayed(() => this.#renameNow(source, target));

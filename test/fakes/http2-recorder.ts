@@ -10,13 +10,13 @@ interface AnyBlock {
   readonly fields: readonly { readonly name: string; readonly value: string }[];
 }
 
-/** Has the shape of http2/'s Http2Events for a connection of any context. */
+/** Matches the `Http2Events` interface without importing it. */
 export class Http2Recorder<S extends AnyStream> {
   lines: string[] = [];
   readonly streams = new Map<number, S>();
   outputCount = 0;
   closed: { code: number; reason: string } | undefined = undefined;
-  /** Called after the line was noted. */
+  /** Called after a request's headers were recorded. */
   onRequest: ((stream: S, endStream: boolean) => void) | undefined = undefined;
   onDrained: ((stream: S) => void) | undefined = undefined;
   #data = new Map<number, string>();
@@ -74,7 +74,7 @@ export class Http2Recorder<S extends AnyStream> {
     return this.#data.get(streamId) ?? "";
   }
 
-  /** The lines since the last call. */
+  /** Returns the lines recorded since the last call. */
   take(): string[] {
     for (const id of this.#data.keys()) this.#flush(id, "");
     const taken = this.lines;

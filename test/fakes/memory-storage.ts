@@ -20,7 +20,7 @@ export function emptySnapshot(): Snapshot {
 export class MemoryStorage implements Storage {
   #hardState: HardState = { term: 0, vote: 0n, commit: 0 };
   #snapshot: Snapshot = emptySnapshot();
-  /** Index and term of the entry before the first kept. */
+  /** Index and term of the last compacted entry. */
   #offset = 0;
   #offsetTerm = 0;
   /** Invariant: `#entries[i].index === #offset + 1 + i`. */

@@ -22,7 +22,7 @@ export type NetworkFate = "sent" | "delivered" | "lost" | "refused";
 export interface OpenEndpointOptions {
   /** The host name, which identifies its links. */
   readonly host: string;
-  /** Where it listens for peers. */
+  /** The URLs on which the member listens for peers. */
   readonly urls: readonly string[];
   readonly process: SimulatedProcess;
   readonly handler: PeerHandler;

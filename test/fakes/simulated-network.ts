@@ -96,7 +96,7 @@ export class SimulatedNetwork implements NetworkFabric {
     this.#observe = options.observe;
   }
 
-  /** A member begins to listen. Ends with its process, or with `close`. */
+  /** Opens a member's endpoint, which listens until its process ends or `close` is called. */
   open(options: OpenEndpointOptions): PeerNetwork {
     const endpoint: Endpoint = {
       ...options,
@@ -112,7 +112,7 @@ export class SimulatedNetwork implements NetworkFabric {
 
   /* Links */
 
-  /** The direction from a host to another. */
+  /** The one-way link between two hosts, created on first use. */
   link(from: string, to: string): SimulatedLink {
     const name = `${from}>${to}`;
     let link = this.#links.get(name);
@@ -179,7 +179,7 @@ export class SimulatedNetwork implements NetworkFabric {
     this.#snapshotBreakAtByte = atByte;
   }
 
-  /** Asked by a transfer before each chunk. */
+  /** Whether a snapshot transfer breaks at this offset. Called before each chunk. */
   breaksSnapshot(link: SimulatedLink, atByte: number): boolean {
     if (this.#snapshotBreakAtByte !== undefined && atByte >= this.#snapshotBreakAtByte) {
       this.#snapshotBreakAtByte = undefined;
@@ -226,7 +226,7 @@ export class SimulatedNetwork implements NetworkFabric {
     }
   }
 
-  /** The endpoint of a host at present. */
+  /** The host's currently open endpoint, if any. */
   endpointOf(host: string): Endpoint | undefined {
     for (const endpoint of this.#endpoints) if (endpoint.host === host) return endpoint;
     return undefined;

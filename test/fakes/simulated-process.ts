@@ -19,7 +19,7 @@ export class SimulatedProcess implements Clock, Timers {
   /** The number of wall clock reads while it was skewed. */
   wrongWallReads = 0;
   #rate = 1;
-  /** Its own monotonic time and the true time when the rate was last set. */
+  /** The process's monotonic time and the true time when its clock rate was last set. */
   #rateSet = { ownMs: 0, trueMs: 0 };
 
   constructor(time: ManualTime) {
@@ -100,7 +100,7 @@ export class SimulatedProcess implements Clock, Timers {
     this.#held.push(run);
   }
 
-  /** Settles after a time; never when the process ends before. */
+  /** Resolves after `ms`, or never if the process ends first. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => void this.after(ms, resolve));
   }

@@ -45,7 +45,7 @@ async function roundTrip<T>(
   });
 }
 
-/** What the headers of a request from this endpoint say. */
+/** The sender's identity, as a real peer request carries it in its headers. */
 export function callerOf({ handler, urls }: Endpoint): PeerCaller {
   return {
     id: handler.id,

@@ -1,4 +1,4 @@
-/** Real `holdfast agent` processes on loopback, and a client that keeps writing to it. */
+/** A fleet of real `holdfast agent` processes on loopback, and a client that keeps writing. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
@@ -89,7 +89,7 @@ export class Host {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /** Status 0 if it does not respond. */
+  /** Fetches a page from the metrics port. The HTTP status is 0 if the host does not respond. */
   page(path: string): Promise<{ status: number; body: string }> {
     const url = `http://127.0.0.1:${this.ports.metrics}${path}`;
     return http(url).catch((error: unknown) => ({ status: 0, body: String(error) }));

@@ -29,7 +29,7 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
 
   for (const number of [2, 3]) fleet.host(number).start();
   assert.equal((await fleet.settled(3)).failureTolerance, 1);
-  // These two are removed first and join again later, beside the WAL that they moved aside.
+  // Hosts 4 and 5 are removed first and rejoin later, with their old WAL still in --wal-dir.
   const late = [fleet.host(4), fleet.host(5)];
   const startLate = () =>
     late.map((host) => host.start({ flags: [`--wal-dir=${host.directory}-wal`] }));

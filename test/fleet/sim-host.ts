@@ -32,7 +32,7 @@ const DISK_MS_MAX = 30;
 const DNS_PERIOD_MS = 5_000;
 const DNS_LATE_MS_MAX = 8_000;
 
-/** Each call waits first, so that a crash can come between any two of them. */
+/** Delays each disk call, so that a crash can come between any two calls. */
 function delayed(disk: Disk, wait: () => Promise<void>): Disk {
   return new Proxy(disk, {
     get:
@@ -47,7 +47,7 @@ function delayed(disk: Disk, wait: () => Promise<void>): Disk {
 export class SimulatedHost {
   readonly name: string;
   readonly zone: string;
-  /** From the next start on. */
+  /** A change of the host ID takes effect at the next start. */
   hostId: string;
   node: ClusterNode;
   agent: Agent | undefined;

@@ -15,7 +15,7 @@ const FAULTS_MS = 40_000;
 const SETTLE_MS_MAX = 120_000;
 /** A leader takes a member for healthy for up to an election timeout after it died. */
 const NOTICE_MS = 1_500;
-/** Clones are added up to the first number of hosts, and groups of new hosts up to the second. */
+/** Limits on the number of hosts: after adding a single host, and after adding a group. */
 const HOSTS_MAX = 7;
 const SCALED_HOSTS_MAX = 9;
 
@@ -31,21 +31,21 @@ export class SimulatedFleet implements World {
   /** How often each fault was injected. */
   readonly faults = new Map<string, number>();
   readonly #gone = new Set<SimulatedHost>();
-  /** Hosts that do not know their cluster yet, or no longer. */
+  /** Hosts that do not know their cluster's ID, because they are new or lost their disk. */
   readonly #unaware = new Set<SimulatedHost>();
   /** The id of the member whose data each host holds. */
   readonly #data = new Map<SimulatedHost, string>();
   readonly #clusters = new Set<string>();
   readonly #acknowledged: string[] = [];
-  /** Names of hosts that were drained, or had such a host's id unknown to the leader. */
+  /** Hosts that the leader may remove as drained: drained hosts and clones with their host ID. */
   readonly #drainable = new Set<string>();
   readonly #drainedIds = new Set<string>();
-  /** Until then DNS gives these outdated records, or no answer. */
+  /** A DNS fault: until `untilMs`, lookups return these outdated records, or fail. */
   #dns: { untilMs: number; records?: readonly string[] | undefined } = { untilMs: 0 };
   #cut = new Set<string>();
   #config: { applied: number; rows: readonly Row[] } = { applied: 0, rows: [] };
   #size: number;
-  /** The smallest size that was ever asked for, or 0 once a host was drained. */
+  /** The smallest cluster size that was ever requested, or 0 once a host was drained. */
   #sizeMin: number;
   #writes = 0;
 
@@ -190,8 +190,8 @@ export class SimulatedFleet implements World {
   }
 
   /**
-   * The present voters keep a quorum after this fault, and so do those of any change that may be
-   * under way.
+   * Whether a quorum survives the loss of this host, both among the current voters and after any
+   * membership change that may be under way.
    */
   #mayLose(host: SimulatedHost): boolean {
     if (this.#unaware.size + 1 >= this.settings.bootstrapExpect) return false;
@@ -289,7 +289,7 @@ export class SimulatedFleet implements World {
       case "clone":
         return freeSlots > 0 && (isEstablished || this.#clusters.size === 0);
       case "clone-disk":
-        // A copy that starts out of the original's sight is a disk rollback, as in test/sim.
+        // No clones during a partition: that would be a disk rollback, which test/sim covers.
         return freeSlots > 0 && isEstablished && this.#cut.size === 0 && this.#isListedVoter(host);
       case "same-id":
         return isEstablished;

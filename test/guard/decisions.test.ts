@@ -7,7 +7,7 @@ import { Switcher, type SwitchOptions } from "../../src/programs/guard/switchove
 import { KEY, REGISTRY, SimulatedGuard, startBeater } from "./simulated-guard.ts";
 import { SimulatedHost, SimulatedStore, SimulatedTime } from "./simulated-store.ts";
 
-/** max-stale and the ladder of a SimulatedGuard, and the drift of its clock. */
+/** Time limit for stopping a command: max-stale, the delay until SIGKILL, and clock drift. */
 const BOUND_MS = 2_000 + 1_000 + 5;
 
 function world(hasIncarnation = true) {
@@ -159,7 +159,7 @@ test("lock: a guard whose condition is false does not keep the lock from the oth
   assert.ok((two?.token as number) > token);
 });
 
-test("guard switch: on a new store, waits once for erased guards, unless guards have run for 30 s", async () => {
+test("guard switch: the first switch on a new store waits for guards that a wipe may have erased, unless guards have run for 30 s", async () => {
   const fresh = world();
   assert.ok((await fresh.switchTo("dc2")) >= 30_000);
   assert.ok((await fresh.switchTo("dc1")) < 500);

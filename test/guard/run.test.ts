@@ -226,7 +226,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
 
   test("stop: if guard and watchdog are killed as the command starts, the kernel ends the group", async (t) => {
     await client.kv.put("/both", "x");
-    // The command freezes both at once, so the watchdog has no time to set anything up afterwards.
+    // The command freezes the guard and its watchdog, so that neither can set anything up later.
     const script = `trap '' INT TERM HUP; read -r _ _ _ guard _ </proc/$PPID/stat
       kill -STOP $PPID $guard; sleep 600 & echo "pids $PPID $guard $$ $!"; wait`;
     const flags = ["--key", "/both", "--cgroup", "off"];
@@ -246,7 +246,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     assert.deepEqual([await running.exited, isAlive(Number(pid))], [5, false]);
   });
 
-  test("stop: a command that goes to the background → the guard says why it stops it", async (t) => {
+  test("guard stop: a command daemonizes → the guard stops the daemon, and advises running it in the foreground", async (t) => {
     await client.kv.put("/background", "x");
     const flags = ["--key", "/background", "--kill", "TERM:1s"];
     const running = startGuard(t, where, "run", ...flags, "--", "sh", "-c", "setsid sleep 600 &");

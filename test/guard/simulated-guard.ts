@@ -13,12 +13,12 @@ import type { SimulatedHost, SimulatedTime } from "./simulated-store.ts";
 export const KEY = "/primary";
 export const REGISTRY = "/guard/";
 
-/** Its command ignores every signal but SIGKILL, unless it is `isPolite`. */
+/** A guard whose simulated command ignores every signal but SIGKILL, unless `isPolite` is set. */
 export class SimulatedGuard implements Runner {
   readonly host: SimulatedHost;
   readonly supervisor: Supervisor;
   readonly log: string[] = [];
-  /** What the command acts on; undefined while there is none. */
+  /** The value of the guarded key that the command runs with; undefined while it is stopped. */
   value: string | undefined = undefined;
   token: number | undefined = undefined;
   isPolite = false;

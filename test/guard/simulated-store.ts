@@ -48,7 +48,7 @@ export class SimulatedStore {
   #leases = new Map<bigint, { ttlSeconds: number; timer: Timer }>();
   #lastLease = 0n;
 
-  /** Without an incarnation it behaves as etcd does. */
+  /** With `hasIncarnation`, responses reveal a wipe, as Holdfast's do. etcd's do not. */
   constructor(time: SimulatedTime, hasIncarnation: boolean) {
     this.time = time;
     this.#incarnation = hasIncarnation ? 1 : undefined;
@@ -67,7 +67,7 @@ export class SimulatedStore {
     this.commit({ compare: [], success, failure: [] }, 0);
   }
 
-  /** Goes back to how it was at `atMs`; 0 is a wipe. The cluster ID stays the same. */
+  /** Restores the store's state at `atMs`; 0 is a wipe. The cluster ID stays the same. */
   restore(atMs: number): void {
     const { revision, pairs } = this.#versionAt(atMs);
     this.#versions = [{ atMs: 0, revision, pairs }];

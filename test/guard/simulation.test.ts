@@ -23,7 +23,7 @@ class Scenario {
   readonly #store: SimulatedStore;
   readonly #hosts: SimulatedHost[] = [];
   readonly #guards: SimulatedGuard[] = [];
-  /** No command may run with a lower value than this. */
+  /** The value of the last completed switchover. No command may run with a lower value. */
   #floor = 0;
   #lastValue = 0;
   #hasBeenReset = false;
@@ -136,7 +136,7 @@ class Scenario {
     const switching = (async () => {
       const revision = await switcher.put(KEY, String(value));
       const { waitedOut } = await switcher.wait({ revision, key: KEY });
-      // A reset while the last response was on its way has undone the switchover.
+      // The store may have been wiped or restored meanwhile, which undoes the switchover.
       if (this.#storedValue() === value) this.#floor = value;
       this.counts.returned += 1;
       this.counts.waitedOut += waitedOut.length;

@@ -12,7 +12,7 @@ import {
 
 /** A busy machine may take this long to start a few processes. */
 export const PATIENCE_MS = 60_000;
-/** A single member then elects itself at once. */
+/** Flags with which a single member elects itself quickly. */
 export const QUICK_ELECTION = ["--heartbeat-interval", "20", "--election-timeout", "200"];
 
 /** A guard that is killed leaves its temporary file behind. */
@@ -20,7 +20,7 @@ const TMPDIR = temporaryDirectory("guard");
 
 export interface Where {
   readonly endpoints: string;
-  /** Words before the command, such as `ip netns exec NAME`. */
+  /** A command prefix, such as `ip netns exec NAME`. */
   readonly prefix?: readonly string[];
   readonly env?: Record<string, string>;
 }

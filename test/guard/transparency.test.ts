@@ -24,7 +24,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
   });
   after(() => server?.dispose());
 
-  /** The output of the probe in the role `caller`, which is the same with and without the guard. */
+  /** Runs `command` from probe.py with and without the guard, and asserts equal output. */
   async function sameOutput(caller: string, ...command: string[]): Promise<string> {
     const outputOf = async (...words: string[]): Promise<string> => {
       const result = await run(PROBE[0], [PROBE[1], caller, ...words], { deadlineMs: PATIENCE_MS });
@@ -120,7 +120,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
       await type("echo status $?\n", /status 130/);
     });
 
-    test(`terminal (${how}): a script can read from it during and after the command`, async (t) => {
+    test(`terminal (${how}): a script can read terminal input during and after the guarded command`, async (t) => {
       const type = openShell(t);
       await type(
         `sh -c '${ask()} | cat; echo back $?; read line; echo "then <$line>"'\n`,

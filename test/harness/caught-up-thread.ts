@@ -20,7 +20,7 @@ interface Voter extends WatchedVoter {
   /** When the pending request was sent. */
   askedMs: number | undefined;
   applied: bigint;
-  /** At the last poll: how long the oldest entry that it had not applied had been committed. */
+  /** The voter's lag at the last poll: the time since its oldest unapplied entry was committed. */
   behindMs: number;
   /** When the last answered request was sent. */
   answeredAskedMs: number;

@@ -119,7 +119,7 @@ export class Duplex<Q extends object, R extends object> {
     this.#stream.resume();
   }
 
-  /** Resolves when `isDone` holds, which is asked after each message and at the end. */
+  /** Resolves when `isDone` holds. It is checked after each message and when the stream ends. */
   async until(isDone: (received: readonly R[]) => boolean, deadlineMs = 10_000): Promise<void> {
     const giveUpAt = performance.now() + deadlineMs;
     while (!isDone(this.received)) {

@@ -44,9 +44,9 @@ export interface ClusterOptions {
 
 /** One member: an address, a data directory, and at most one process. */
 export class ClusterMember {
-  /** The program of the next start. */
+  /** Whether the next start runs etcd or Holdfast. */
   kind: Kind;
-  /** The release of the next start (`checkOutRelease`); undefined for this one. */
+  /** The sources that the next start runs (`checkOutRelease`); undefined for this checkout. */
   root: string | undefined;
   readonly name: string;
   readonly place: Place;
@@ -180,7 +180,7 @@ export class ClusterMember {
     rmSync(this.dataDirectory, { recursive: true, force: true });
   }
 
-  /** undefined when it does not answer. */
+  /** Resolves to undefined if the member does not respond. */
   async status(): Promise<m.StatusResponse | undefined> {
     const answer = await this.client.call(METHODS.status, {}, { deadlineMs: PROBE_MS });
     return answer.ok ? answer.value : undefined;

@@ -62,7 +62,7 @@ export class HealthWatch {
     t.after(() => this.#process.end());
   }
 
-  /** Waits for the next check that `isWanted`, and repeats `provoke` until then. */
+  /** Waits for a health check that satisfies `isWanted`, calling `provoke` repeatedly meanwhile. */
   async until(
     what: string,
     isWanted: (check: HealthCheck) => boolean,
@@ -127,7 +127,7 @@ export async function keysOf({ client }: ClusterMember): Promise<string[]> {
   return answer.ok ? answer.value.kvs.map(({ key }) => Buffer.from(key).toString()) : [];
 }
 
-/** Until every member is ready, and lists `count` started voters and no alarm. */
+/** Waits until every member is ready, and lists `count` started voters and no alarm. */
 export async function untilVoters(cluster: Cluster, count: number): Promise<void> {
   for (const member of cluster.members) {
     const isWhole = async (): Promise<boolean> => {

@@ -49,7 +49,7 @@ export function pinnedVersion(series: BuiltSeries): string {
   return version;
 }
 
-/** Where the programs of a series are, or will be after the build. */
+/** The cache directory for the binaries of an etcd release series. It may not exist yet. */
 export function binaryDirectory(series: BuiltSeries): string {
   const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
   return join(cache, "holdfast", "etcd", pinnedVersion(series));

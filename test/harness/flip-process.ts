@@ -53,7 +53,7 @@ async function contentOf(path: string): Promise<string> {
   }
 }
 
-/** Enough rows to need more than the free pages. */
+/** Enough rows to use up the store's free pages. */
 const ROWS = 8;
 
 /** Writes and deletes rows, so that pages are allocated and freed. */

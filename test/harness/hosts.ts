@@ -41,7 +41,7 @@ async function unshare(flags: string[], script: string, name: string, cwd: strin
 
 export class Host {
   readonly address: string;
-  /** The working and home directory of its commands. Its bin/ comes first on their PATH. */
+  /** The working and home directory of the host's commands. Its bin/ comes first on their PATH. */
   readonly directory: string;
   readonly #holder: ChildProcess;
 
@@ -88,12 +88,12 @@ export class Host {
     await this.sh(`(${script}) </dev/null >>${name}.log 2>&1 &`);
   }
 
-  /** Adds a shell script to its PATH. */
+  /** Adds a shell script to the host's PATH. */
   async install(name: string, script: string): Promise<void> {
     await this.sh(`mkdir -p bin; cat >bin/${name}; chmod +x bin/${name}`, `#!/bin/sh\n${script}\n`);
   }
 
-  /** Kills all its processes, as a power failure would. */
+  /** Kills all of the host's processes, as a power failure would. */
   async crash(): Promise<void> {
     const holder = this.#holder;
     if (holder.exitCode !== null || holder.signalCode !== null) return;

@@ -12,10 +12,10 @@ export interface Place {
   /** Where clients reach the member. */
   readonly clientHost: string;
   readonly clientPort: number;
-  /** Where peers reach it. */
+  /** The address at which peers reach the member. */
   readonly peerHost: string;
   readonly peerPort: number;
-  /** The command prefix that runs a program in this place. */
+  /** The command prefix that runs a program in the member's network namespace. */
   readonly prefix: readonly string[];
 }
 
@@ -36,7 +36,7 @@ export class LoopbackNetwork implements Network {
   dispose(): void {}
 }
 
-/** Reuses the places of a cluster that has stopped, in order, and then allocates new ones. */
+/** Reuses the addresses of a stopped cluster's members, in order, and then allocates new ones. */
 export class SamePlaces implements Network {
   readonly #places: Place[];
   readonly #rest = new LoopbackNetwork();
@@ -76,7 +76,7 @@ export function namespacesMissing(): string | false {
 /** The N of 10.N.0.0/16. */
 const NETS = { first: 64, count: 186 };
 
-/** Claims the first free net from `start` on, by creating its switch's uniquely named namespace. */
+/** Claims the first free 10.N.0.0/16 from `start` on, by creating a namespace named after N. */
 function claimNet(start: number): number {
   let refusal = "";
   for (let step = 0; step < NETS.count; step += 1) {

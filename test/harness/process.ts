@@ -33,7 +33,7 @@ export interface StartOptions {
   /** Extra flags, appended to the harness's own. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** Ports of an earlier start, so that clients find it again. */
+  /** The ports of an earlier start, so that clients can reconnect to the restarted server. */
   readonly ports?: Ports;
   /** If false, do not wait for /health: the caller expects a failure or waits by itself. */
   readonly isReadyAwaited?: boolean;
@@ -371,7 +371,7 @@ export function run(
       resolve({ code, stdout, stderr });
     });
     child.stdin.on("error", () => {
-      // It may end before it has read everything.
+      // The child may exit before it has read all of its input.
     });
     child.stdin.end(options.input ?? "");
   });

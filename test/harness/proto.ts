@@ -16,10 +16,10 @@ export interface Field {
   readonly schema?: () => Schema<object>;
 }
 
-/** `T` has every field as it is after decoding; encoding takes any part of it. */
+/** `T` is the decoded message, with every field set. Encoding accepts a subset of the fields. */
 export interface Schema<T extends object> {
   readonly fields: readonly Field[];
-  /** Exists only to carry the type. */
+  /** Never set: lets TypeScript infer `T` from a schema. */
   readonly type?: T;
 }
 

@@ -1,4 +1,4 @@
-/** Swaps the program under a member's data directory, and the traffic that must not notice. */
+/** Switches a member between etcd and Holdfast on the same data, and checks traffic meanwhile. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { METHODS } from "./client.ts";
@@ -9,7 +9,7 @@ import { type CommandResult, holdfastCommand, type Kind, poll, run } from "./pro
 const PATIENCE_MS = 120_000;
 const PREFIX = { key: Buffer.from("key-"), rangeEnd: Buffer.from("key.") };
 
-/** CI builds 3.7 alone. */
+/** The etcd versions to swap with. CI builds only 3.7. */
 export const SWAPPED_SERIES: readonly EtcdSeries[] =
   process.env.LONG_SUITE === "1" ? ["3.5", "3.6", "3.7"] : ["3.7"];
 
@@ -32,7 +32,7 @@ export async function swapTo(member: ClusterMember, kind: Kind): Promise<void> {
 export class Traffic {
   readonly #cluster: Cluster;
   readonly #lease: bigint;
-  /** Key by the revision at which its put was acknowledged. */
+  /** Revision -> the key whose put was acknowledged at that revision. */
   readonly #written = new Map<bigint, string>();
   readonly #seen: { revision: bigint; key: string }[] = [];
   readonly #loops: Promise<unknown>;

@@ -22,7 +22,7 @@ export const QUIET: Logger = {
   child: () => QUIET,
 };
 
-/** What the test server does, by path; used by clients of several kinds. */
+/** The test server's gRPC methods, by path. */
 export function testMethods(): Map<string, Method> {
   return new Map<string, Method>([
     ["/test.Echo/Unary", { kind: "unary", handle: (call, request) => call.respond(request) }],

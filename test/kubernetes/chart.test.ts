@@ -79,7 +79,7 @@ test("chart: the StatefulSet's immutable fields are those of 0.2.0", () => {
   assert.deepEqual(current, released);
 });
 
-test("chart: the partition is set, so a deleted pod comes back with the newest template", () => {
+test("chart: rollingUpdate.partition is 0, so a deleted pod comes back with the newest template", () => {
   const { updateStrategy } = specOf<StatefulSet>(read(MANIFEST), "StatefulSet");
   assert.equal(updateStrategy.rollingUpdate?.partition, 0);
 });
@@ -129,7 +129,7 @@ test("chart: no quota is given → 40 % of the volume, up to 8 GiB", { skip }, a
   }
 });
 
-test("chart: another user, or none, and a registry with a port → the pod has them", {
+test("chart: a custom or unset user, and an image registry with a port → applied to the pod spec", {
   skip,
 }, async () => {
   const podOf = async (values: object) =>

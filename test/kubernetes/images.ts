@@ -17,7 +17,7 @@ export function programs(...names: string[]): Files {
 }
 
 function librariesOf(files: Files): Files {
-  // For some Go programs ldd lists nothing, though they need the loader. The shell brings it in.
+  // Some Go programs need the dynamic loader although ldd lists nothing. Adding sh includes it.
   const { stdout } = spawnSync("ldd", ["/bin/sh", ...Object.values(files)], { encoding: "utf8" });
   return Object.fromEntries((stdout.match(/\/\S+(?= \(0x)/g) ?? []).map((path) => [path, path]));
 }
@@ -58,7 +58,7 @@ function runtime(): Files {
   };
 }
 
-/** What `npm run build` has built. */
+/** An image of the output of `npm run build`. */
 export function builtImage(tag: string): string {
   const files = ["bin", "dist", "package.json"].map((name) => [`/app/${name}`, join(ROOT, name)]);
   return buildImage(tag, ["holdfast"], { ...runtime(), ...Object.fromEntries(files) });

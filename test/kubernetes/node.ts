@@ -55,7 +55,7 @@ const POD_NETWORK = {
   ],
 };
 
-/** What kubeadm's unit passes, and what a node without cgroups of its own needs. */
+/** The kubelet flags of kubeadm's systemd unit, plus those for a node without its own cgroups. */
 function kubeletFlags({ address }: Host): string[] {
   return [
     "--config=/var/lib/kubelet/config.yaml",
@@ -85,7 +85,7 @@ export async function prepareNode(node: Host): Promise<void> {
     mount --bind kubelet /var/lib/kubelet
     echo 1 >/proc/sys/net/ipv4/ip_forward
     ip route add default dev eth0`);
-  // The kubelet sets these for the whole machine, so it gets ordinary files in their place.
+  // The kubelet would change these sysctls machine-wide, so mount ordinary files over them.
   await node.sh(`for name in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops \
     kernel/keys/root_maxkeys kernel/keys/root_maxbytes; do
     copy=$(mktemp -p .); cat /proc/sys/$name >$copy; mount --bind $copy /proc/sys/$name
@@ -104,7 +104,7 @@ export async function prepareNode(node: Host): Promise<void> {
   }
   const kubelet = `[ -f /var/lib/kubelet/config.yaml ] && kubelet ${kubeletFlags(node).join(" ")}`;
   await node.start("kubelet", `until ${kubelet}; do sleep 1; done`);
-  // The checks of Holdfast's version and certificates are not among the ignored ones.
+  // Ignore only this preflight check, so that kubeadm checks Holdfast's version and certificates.
   const ignored = "SystemVerification";
   const kubeadm = await node.sh("which kubeadm");
   await node.install(

@@ -12,7 +12,7 @@ export interface Ending {
   readonly leaseToleranceMs: number;
   /** The highest revision that unrecorded callers may have compacted. */
   readonly compactedRevision: number;
-  /** What each member holds. */
+  /** The contents of each member's store. */
   readonly stores: readonly StoreContent[];
 }
 

@@ -13,7 +13,7 @@ export interface Pair {
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
-  /** "0" = none. */
+  /** The lease ID; "0" if the key has no lease. */
   readonly lease: string;
 }
 
@@ -30,7 +30,7 @@ export type Operation =
       readonly kind: "range";
       readonly key: string;
       readonly rangeEnd: string;
-      /** 0 = the newest. */
+      /** The revision to read; 0 for the newest. */
       readonly revision: number;
       readonly limit: number;
     };
@@ -43,7 +43,7 @@ export type Compare =
 
 export type Request =
   | {
-      /** Without compares and with one operation: a Put, DeleteRange or Range; else a Txn. */
+      /** Sent as a plain Put, DeleteRange or Range if it is one operation, else as a Txn. */
       readonly kind: "kv";
       readonly compares: readonly Compare[];
       readonly success: readonly Operation[];
@@ -106,7 +106,7 @@ export interface Call {
 export interface HistoryEvent {
   readonly type: "put" | "delete";
   readonly pair: Pair;
-  /** With prev_kv; undefined = none was sent. */
+  /** The event's prev_kv; undefined if none was sent. */
   readonly previous?: Pair | undefined;
 }
 
@@ -115,7 +115,7 @@ export interface WatchResponse {
   readonly revision: number;
   readonly events: readonly HistoryEvent[];
   readonly isProgress: boolean;
-  /** More of the same revision follows. */
+  /** The response is a fragment: more events of the same revision follow. */
   readonly isFragment: boolean;
   /** The watch is over. */
   readonly isCanceled: boolean;
@@ -128,7 +128,7 @@ export interface WatchResponse {
 export interface WatchRequest {
   readonly key: string;
   readonly rangeEnd: string;
-  /** 0 = from now on. */
+  /** 0 starts the watch after the current revision. */
   readonly startRevision: number;
   readonly wantsPrevious: boolean;
   readonly wantsProgress: boolean;

@@ -66,7 +66,7 @@ class Explainer {
   readonly #problems: Problem[] = [];
   readonly #replay = new Replay();
   readonly #claims = new Map<number, Call>();
-  /** By revision: the calls that were answered at it and changed nothing. */
+  /** Revision -> the calls that changed nothing and whose response has that revision. */
   readonly #answers = new Map<number, Call[]>();
   readonly #causes = new Map<number, Cause>();
   readonly #events = new Map<number, readonly HistoryEvent[]>();
@@ -74,7 +74,7 @@ class Explainer {
   readonly #open = new Map<string, Call[]>();
   readonly #openRevokes: Call[] = [];
   readonly #used = new Set<Call>();
-  /** By revision: the position at which a response first showed it or a later revision. */
+  /** Revision -> the history position of the first response with that or a later revision. */
   readonly #shownAt: number[] = [];
   #tries = 0;
 

@@ -5,7 +5,7 @@ export interface Weights {
   readonly put: number;
   readonly deleteKey: number;
   readonly deleteRange: number;
-  /** Several puts and deletes at once, or one under a condition. */
+  /** A transaction with several puts and deletes, or with a compare and a single write. */
   readonly txn: number;
   readonly get: number;
   readonly list: number;

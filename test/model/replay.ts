@@ -12,7 +12,7 @@ import type {
   Result,
 } from "./history.ts";
 
-/** A key at one revision; `pair` undefined = deleted then. */
+/** A key's state at one revision. `pair` is undefined if that revision deleted the key. */
 interface Version {
   readonly revision: number;
   readonly pair: Pair | undefined;
@@ -31,7 +31,7 @@ export function isInRange(key: string, lo: string, rangeEnd: string): boolean {
 }
 
 export class Replay {
-  /** Sorted. */
+  /** All keys that have versions, in sorted order. */
   readonly #keys: string[] = [];
   readonly #versions = new Map<string, Version[]>();
   #revision = 1;

@@ -151,7 +151,7 @@ class WatchCheck {
 
   #checkEnd(compactRevision: number): void {
     if (compactRevision === 0) return;
-    // The server may have read events and not yet sent them, so only these two checks are possible.
+    // Unsent events may be lost to compaction, so check only that the revision is plausible.
     if (compactRevision > this.#truth.compactedRevision) {
       this.#complain("reliable", `canceled for a compaction at ${compactRevision} that never was`);
     } else if (compactRevision <= this.#bookmark) {

@@ -1,4 +1,4 @@
-/** Locks and elections: a delayed call deletes the key of a later one. */
+/** Mutants in locks and elections: a delayed call deletes the key of a later call. */
 import type { Mutant, Trial } from "./mutant.ts";
 
 const QUEUE = "src/api/rpc/wait-queue.ts";

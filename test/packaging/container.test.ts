@@ -167,7 +167,7 @@ describe("container image", { skip }, () => {
     const network = new IsolatedNetwork();
     for (const [at, name] of NAMES.entries()) {
       networks.set(name, network.addHost(at + 1));
-      // An engine gives a new volume the owner of the image's directory.
+      // Docker gives a new volume the same owner as its mount point in the image.
       mkdirSync(join(directory, name), 0o700);
       must("chown", config.User, join(directory, name));
     }

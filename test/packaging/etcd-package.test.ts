@@ -68,7 +68,7 @@ describe("beside Debian's etcd-server", { skip }, () => {
     await assertServedBy("holdfast");
   });
 
-  test("alias: etcd-server is installed, upgraded and removed, unmasked → Holdfast runs on", async () => {
+  test("etcd.service alias: etcd-server is installed, upgraded and removed with its unit unmasked → Holdfast keeps running", async () => {
     await assertUndisturbedBy(INSTALL_ETCD);
     assert.equal(await property("Id", "etcd"), "etcd.service");
     await assertUndisturbedBy(`systemctl disable --now etcd; systemctl reenable holdfast
@@ -79,7 +79,7 @@ describe("beside Debian's etcd-server", { skip }, () => {
     await assertUndisturbedBy("apt-get purge --yes etcd-server");
   });
 
-  test("alias: etcd's drop-ins are left, or the unit is disabled → there is none", async () => {
+  test("etcd.service alias: etcd's drop-ins remain, or holdfast.service is disabled → the alias is not created", async () => {
     const dropIns = "/etc/systemd/system/etcd.service.d";
     await host.sh(`mkdir ${dropIns}; systemctl daemon-reload`);
     assert.equal(await property("Names", "holdfast"), "holdfast.service");

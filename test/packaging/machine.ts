@@ -71,7 +71,7 @@ export class Machine {
     sandbox.dispose();
   }
 
-  /** Pulls the plug. */
+  /** Kills the host's processes, as a power failure would. */
   dispose(): void {
     this.#running?.sandbox.dispose();
     this.#running = undefined;

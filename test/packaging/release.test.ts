@@ -41,7 +41,7 @@ kill $!; wait $!
 etcdutl snapshot status snapshot.db >/dev/null
 holdfast --version`;
 
-/** Runs SERVE in network and PID namespaces of its own, after `prepare`, with `enter` before it. */
+/** Runs `prepare`, then the SERVE script prefixed by `enter`, in new network and PID namespaces. */
 async function assertServes(tree: string, arch: string, prepare = "", enter = ""): Promise<void> {
   const script = `ip link set lo up\n${prepare}\n${enter} env -i PATH=/usr/bin:/bin tree=${tree} sh -ec "$0"`;
   const flags = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];

@@ -8,9 +8,9 @@ const SUITE = "bookworm";
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "holdfast");
 
 const PACKAGES = {
-  /** Only what Debian marks as required. */
+  /** Only the packages that Debian marks as required. */
   minimal: [],
-  /** Boots, and has the programs that the manual asks for. */
+  /** A bootable system with the programs that the installation guide needs. */
   server: ["systemd", "dbus", "openssl", "iproute2", "nftables"],
 } as const;
 
@@ -33,7 +33,7 @@ export function skipWithout(programs: Readonly<Record<string, string>>): string 
   return missing.length > 0 && `needs Debian's ${missing.map(([, name]) => name).join(", ")}`;
 }
 
-/** Do not write to it. The first call downloads it from DEBIAN_MIRROR, or from Debian. */
+/** Returns the path of a cached root file system, built on first use. Do not write to it. */
 export function rootFileSystem(kind: keyof typeof PACKAGES): string {
   const path = join(CACHE, `debian-${SUITE}-${kind}`);
   if (existsSync(path)) return path;

@@ -50,7 +50,7 @@ test("install.md: this test covers every shipped systemd unit", () => {
   ]);
 });
 
-test("install.md: its commands name this version's files, so older ones may lie beside them", () => {
+test("install.md: its commands name this version's files exactly, with no wildcard that could match older ones", () => {
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
   for (const section of ["Debian package", "Archive", "npm package"]) {
     const [commands = ""] = commandsOf(section);

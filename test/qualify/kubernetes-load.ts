@@ -121,7 +121,7 @@ export class KubernetesLoad {
     this.counts.writes += 1;
   }
 
-  /** At `revision`, or at the current one if that is 0. */
+  /** Lists all objects at `revision`, or at the current revision if that is 0. */
   async #list(revision: number): Promise<{ revisions: Map<string, number>; revision: number }> {
     const revisions = new Map<string, number>();
     for (let from = PREFIX, at = revision; ; ) {

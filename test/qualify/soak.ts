@@ -20,7 +20,7 @@ import { KubernetesLoad } from "./kubernetes-load.ts";
 const USAGE = "node test/qualify/soak.ts --hours H [--seed N]";
 const SAMPLE_PERIOD_MS = 5_000;
 const FAULT_PAUSE_MAX_MS = 40_000;
-/** Before that, the heap and the WAL have not reached their steady size. */
+/** In a shorter run, the heap and the WAL do not reach their steady size. */
 const HOURS_MIN = 0.5;
 const WRITES_PER_SECOND_MIN = 10;
 const MIB = 2 ** 20;

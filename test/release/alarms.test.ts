@@ -24,7 +24,7 @@ const CHANGES = [
 ];
 const SEQUENCES = CHANGES.flatMap((a) => CHANGES.flatMap((b) => CHANGES.map((c) => [a, b, c])));
 
-/** Entry `i` is applied by `releases[i]`, to one store. Returns what must not depend on them. */
+/** Applies request `i` with `releases[i]`, all to one store. Returns the state after each. */
 function applyAll(requests: readonly AlarmRequest[], releases: readonly (typeof CURRENT)[]) {
   const backend = new DigestingBackend(new MemoryBackend());
   return requests.map((alarm, at) => {

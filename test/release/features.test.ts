@@ -66,7 +66,7 @@ test("feature gating: v2 writes and auth changes depend on the third member's re
   await poll("the new record", async () => {
     if ([a, b].some(({ server }) => /recorded the members' releases.*=0\.1\.0/.test(server.log)))
       return true;
-    // Only a leader of this release writes it.
+    // Only a leader of the current release writes the feature record, so move leadership.
     const status = await old.status();
     if (status?.leader === status?.header?.memberId)
       await old.client.call(METHODS.moveLeader, { targetId: await a.id() });

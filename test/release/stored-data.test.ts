@@ -1,4 +1,4 @@
-/** What a release stored opens with this code, whole. generate.ts makes the fixtures. */
+/** The current code opens all data that earlier releases stored. generate.ts makes the fixtures. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -20,7 +20,7 @@ function unpack(release: string): string {
 }
 
 async function start(t: TestContext, directory: string, names: readonly string[]) {
-  // A member that starts with space in its quota clears its NOSPACE alarm, which is to be compared.
+  // Use a tiny quota, or the member would clear the stored NOSPACE alarm before it is compared.
   const servers = await startMembers({ directory, names, flags: ["--quota-backend-bytes=1"] });
   t.after(() => Promise.all(servers.map((server) => server.dispose())));
   return servers;

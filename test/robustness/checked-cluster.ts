@@ -1,5 +1,5 @@
 /**
- * A cluster of real processes with traffic, a historyWatcher on each member, and checks on the
+ * A cluster of real processes with traffic, a HistoryWatcher on each member, and checks on the
  * recorded history.
  */
 import type { Prng } from "#base";

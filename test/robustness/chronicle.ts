@@ -1,4 +1,4 @@
-/** Merges the historyWatchers' watches into one history, and diagnoses members that differ. */
+/** Merges the watch events of all members into one history, and diagnoses members that differ. */
 import type { Call, HistoryEvent, Problem, Recorder, WatchRecord } from "../model/history.ts";
 import { sameEvents } from "../model/replay.ts";
 
@@ -60,7 +60,7 @@ function readsOldAndWrites({ request }: Call, events: readonly HistoryEvent[]): 
   if (request.kind !== "kv") return false;
   const all = [...request.success, ...request.failure];
   if (!all.some((each) => each.kind === "range" && each.revision > 0)) return false;
-  // Each value is written once.
+  // Values are unique, so a matching value identifies the call that wrote it.
   return all.some((each) => {
     return each.kind === "put" && events.some(({ pair }) => pair.value === each.value);
   });

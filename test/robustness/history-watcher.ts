@@ -48,7 +48,7 @@ export class HistoryWatcher {
         const last = response.events.at(-1);
         if (last !== undefined) this.#next = last.pair.modRevision + 1;
         if (!response.isCanceled) return;
-        // The other members' historyWatchers cover the revisions that were compacted meanwhile.
+        // The watches on other members cover the revisions that were compacted meanwhile.
         this.#next = Math.max(this.#next, response.compactRevision);
         again();
       },

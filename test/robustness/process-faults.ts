@@ -18,7 +18,7 @@ export interface ProcessFault {
 
 export interface FaultSite {
   readonly cluster: Cluster;
-  /** Undefined on loopback. */
+  /** Undefined if the cluster runs on loopback, where network faults cannot be injected. */
   readonly network: NamespaceNetwork | undefined;
   /** The disk of m1; undefined when none can be made. */
   readonly smallDisk: SmallDisk | undefined;

@@ -29,8 +29,8 @@ test("Scenario: unrecorded writes, impossible responses and unexpected errors â†
     await client.must(METHODS.put, { key: first.key, value: Buffer.from("another") });
     assert.deepEqual(await scenario.verdict({ haveLeasesEnded: false }), []);
 
-    // Leases that end during the verdict. Runs used to fail wrongly when a key was deleted between
-    // reading the chronicle and reading the watches.
+    // Regression: the checks failed wrongly when a lease ended, and its key was deleted, between
+    // reading the merged history and reading the watches.
     for (let round = 0; round < 10; round += 1) {
       const { id } = await client.must(METHODS.leaseGrant, { ttl: 60n });
       const put = { kind: "put", key: `leased/${round}`, value: "x", lease: String(id) } as const;

@@ -27,7 +27,7 @@ export interface LogEntry {
   index: bigint;
   data: Buffer;
 }
-/** raftpb.Entry. */
+/** The protobuf schema of raftpb.Entry. */
 export const LogEntry = schema<LogEntry>([
   field("type", 1, "int32"),
   field("term", 2, "uint64"),

@@ -72,7 +72,7 @@ export class GuardedStore {
     return { status: open.status ?? "", bytes: open.messages[0] ?? Buffer.alloc(0) };
   }
 
-  /** As root, once it has logged in. */
+  /** Sends a request that must succeed, with root's token once root has logged in. */
   async must(request: Request): Promise<Reply> {
     const reply = await this.send(request, this.root || undefined);
     assert.equal(reply.status, "OK", request.path);

@@ -232,7 +232,7 @@ export class Service {
     return this.until(answer);
   }
 
-  /** The bytes of an answer that must be OK. */
+  /** Makes a call that must succeed, and returns the encoded response. */
   async ok(path: string, request: Buffer): Promise<Buffer> {
     const answer = await this.call(path, request);
     if ("bytes" in answer) return answer.bytes;

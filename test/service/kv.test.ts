@@ -212,7 +212,7 @@ const reads = (key: string): RequestOp => ({
 const txn = (request: Partial<TxnRequest>) =>
   marshal(encodeTxnRequest, { compare: [], success: [], failure: [], ...request });
 
-test("service: a transaction is one revision, inner headers hold only it (TX-10, FR-30)", async () => {
+test("service: a transaction makes one revision, and has one response per operation (TX-10, FR-30)", async () => {
   const service = await Service.open();
   const bytes = await service.ok(
     "/etcdserverpb.KV/Txn",

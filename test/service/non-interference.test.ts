@@ -33,7 +33,7 @@ function put(key: string, value: string, lease = 0n): Request {
   return request(METHODS.put, { key: Buffer.from(key), value: Buffer.from(value), lease });
 }
 
-/** The sides differ in the values, versions, number, leases and readers of ann's hidden keys. */
+/** Opens one of two stores that differ only in keys, users and roles that the caller cannot see. */
 async function openStore(side: Side, quotaBytes: number): Promise<GuardedStore> {
   const settings = { requestBytesMax: REQUEST_BYTES_MAX, quotaBytes };
   const store = await GuardedStore.open({ settings });
@@ -82,7 +82,7 @@ async function observe(
   return { status, messages: open.messages.map((bytes) => comparable(sent.path, bytes)) };
 }
 
-/** Without the header's revision, and without the size of the store, which Status gives a user. */
+/** A response as hex, without what any user may learn: the revision and the store's size. */
 function comparable(path: string, bytes: Buffer): string {
   if (path === METHODS.status.path) {
     const status = decodeMessage(StatusResponseSchema, bytes);
@@ -107,7 +107,7 @@ async function compare(
   const withKeys = all.filter((path) => WITH_KEYS.test(path));
   const statuses = new Set<string | undefined>();
   for (let step = 0; step < steps; step += 1) {
-    // Every method in turn, and between them those that touch keys.
+    // Call every method in turn, interleaved with random methods that access keys.
     const inTurn = all[Math.floor(step / 4) % all.length] ?? "";
     const path = [inTurn, prng.pick(withKeys), prng.pick(BASIC), TXN][step % 4] ?? "";
     const sent = { path, bytes: randomRequest(prng, path) };

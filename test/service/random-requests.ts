@@ -13,9 +13,9 @@ const LOCKS = ["own/lock", "pub", "secret", "drop"];
 const NAMES = ["ann", "root", "left", "right", "n".repeat(1_025)];
 /** Leases, revisions, versions and limits that exist, and those that do not. */
 const NUMBERS = [-1n, 1n, 2n, 3n, 5n, 7n, 8n, 9n, 12n, 1_000_000n, 9_000_000_001n, 2n ** 63n - 1n];
-/** Compacted, kept and future. */
+/** Revisions that are compacted, retained or in the future. */
 const REVISIONS = [1n, 2n, 3n, 6n, 1_000_000n];
-/** Around the default --max-txn-ops, and around what the decoder takes. */
+/** Txn nesting depths around the default --max-txn-ops, and around the decoder's limit. */
 const DEPTHS = [127, 128, 128, 129, 255, 256];
 const WIDTHS = [127, 128, 129];
 const MESSAGE_DEPTH_MAX = 6;
@@ -41,7 +41,7 @@ export function nestedTxn(levels: number, inner: Buffer = Buffer.alloc(0)): Buff
   return txn;
 }
 
-/** A compare decides whether a branch that is as deep or as wide as a limit runs. */
+/** A txn with one compare, and a branch whose nesting depth or operation count is near a limit. */
 function txnAtLimit(prng: Prng): Buffer {
   const compare = Buffer.concat([
     Buffer.of(0x10, 3),

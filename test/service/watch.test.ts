@@ -39,7 +39,7 @@ const eventsOf = (response: WatchResponse) =>
     return `${type === "put" ? "+" : "-"}${key}@${modRevision}`;
   });
 
-test("watch service: created first, then each change as it happens (WA-01, WA-05, WA-10)", async () => {
+test("watch service: the created response comes first, then each change as it happens (WA-01, WA-05, WA-10)", async () => {
   const service = await Service.open();
   const stream = service.stream(PATH);
   create(stream, { key: "k", rangeEnd: "l" });
@@ -110,7 +110,7 @@ test("watch service: ids beyond 2^53 → each comes back as it was chosen, and i
   assert.deepEqual([canceled, watchId], [true, 2n ** 62n + 2n]);
 });
 
-test("watch service: a compacted start is created, then canceled with the revision (WA-06)", async () => {
+test("watch service: a watch from a compacted revision is created, then canceled with the compact revision (WA-06)", async () => {
   const service = await Service.open();
   for (let at = 0; at < 5; at += 1) await service.put({ key: `k${at}` });
   const compaction = marshal(encodeCompactionRequest, { revision: 4, physical: false });

@@ -7,9 +7,9 @@ const SEEDS = Number(process.env["SIM_SEEDS"] ?? 6);
 const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 
 /**
- * 105: a new cluster's leader was told of its id's removal from the old one, and exited.
- * 236: a survivor's forwarded write was applied in the new cluster.
- * 247, 482, 952: the same, when that write was the survivor's first message.
+ * Seed 105: a new cluster's leader exited when told that the old cluster had removed its ID.
+ * Seed 236: a survivor's forwarded write was applied in the new cluster.
+ * Seeds 247, 482, 952: the same, when that write was the survivor's first message.
  */
 const REGRESSIONS = [105, 236, 247, 482, 952];
 

@@ -4,8 +4,8 @@
  * the members' own advice.
  *
  * Several histories may arise, so the checks of simulate.ts, which assume one, do not apply. Here
- * no member leaves an incarnation that it holds data of, or takes in keys of another, until an
- * operator says so; and the advice leads to one whole cluster with the data that was chosen.
+ * no member may discard its data, or accept keys from another incarnation of the cluster, without
+ * an operator's command, and the advice must lead to one healthy cluster with the chosen data.
  */
 import { Prng, quorumSize } from "#base";
 import { EtcdError } from "#errors";
@@ -78,7 +78,7 @@ class DiskLossRun {
     await cluster.startAll();
     await cluster.until(() => cluster.live.every(hasIncarnation), "an incarnation");
     await this.#pass(200 + prng.below(2_000), true);
-    // A member that was replaced before no longer has the id that its flags derive.
+    // Sometimes replace a member first, so that its ID differs from the one its flags imply.
     if (prng.chance(0.4)) await this.#lose(1, false);
     const { length } = cluster.nodes;
     const count = prng.pick([1, quorumSize(length), quorumSize(length), length]);

@@ -1,6 +1,6 @@
 /**
  * Clients of the Lock and Election services. They time out, retry on other members with the same
- * lease, and sometimes give up, so calls from the past keep arriving at paused members.
+ * lease, and sometimes give up, so a paused member executes outdated calls when it resumes.
  */
 import type { Prng } from "#base";
 import { errors } from "#errors";
@@ -105,7 +105,7 @@ export class LockTraffic {
     await this.#cluster.settled(Promise.all(this.#running));
   }
 
-  /** On the healed cluster: once all leases are revoked, a newcomer is granted each name. */
+  /** On the healed cluster, revokes all leases and checks that a new client can lock and lead. */
   async settle(): Promise<void> {
     const lease = this.#lastLease + 1n;
     await this.#insist(grant(lease), errors.LeaseExist.message);
@@ -138,7 +138,7 @@ export class LockTraffic {
     const outcome = await this.#ask(client, recipe.acquire(lease));
     if ("error" in outcome) return;
     const fromMs = this.#cluster.nowMs;
-    // A holder may ask again, and may give up on that call.
+    // Sometimes the holder requests the lock again, and may cancel that call.
     if (this.#prng.chance(0.2)) await this.#ask(client, recipe.acquire(lease));
     await this.#sleep(this.#holdMaxMs);
     this.#holds.push({ name: recipe.name, client, fromMs, untilMs: this.#cluster.nowMs });

@@ -54,7 +54,7 @@ test("agent: one change among 1 000 leases → one route is updated, with no res
   assert.deepEqual([kinds, a.kernel.reads], [["fdb", "neighbor", "route"], reads + 1]);
 });
 
-test("agent: a host is released → its entries go, but not while the store is down", async () => {
+test("agent: another host's lease is deleted → its routes are removed, but not while the store is down", async () => {
   const [world, a, b] = await network();
   const key = keyOf(b);
   const route = b.subnet?.text ?? "";
@@ -162,7 +162,7 @@ test("agent: two hosts race for the last subnet → one gets it, one is out of s
   assert.deepEqual(outcomes.sort(), ["leased", "out-of-subnets"]);
 });
 
-test("agent: the configuration excludes its subnet → it moves only without containers", async () => {
+test("agent: the configuration excludes a host's subnet → the host changes subnet only if it has no containers", async () => {
   const [world, a, b] = await network();
   const { subnet } = a;
   world.store.put(
@@ -177,7 +177,7 @@ test("agent: the configuration excludes its subnet → it moves only without con
   assert.deepEqual([a.subnet, b.subnet?.text, world.leases.length], [subnet, "10.1.50.0/24", 2]);
 });
 
-test("agent: IPv6 is enabled later → refused by name on a host without an IPv6 address", async () => {
+test("agent: IPv6 is enabled on a host without an IPv6 address → an error that names the interface", async () => {
   const [world, a] = await network();
   world.store.put(
     "config",
@@ -211,7 +211,7 @@ test("agent: malformed and foreign leases → skipped and reported; the host sta
   );
 });
 
-test("watchdog: another host has the subnet → never overwritten; the host moves once drained", async () => {
+test("watchdog: another host has leased this host's subnet → that lease is kept, and this host changes subnet once it has no containers", async () => {
   const [world, a] = await network();
   const key = keyOf(a);
   world.store.put(key, foreign("192.168.9.9"));

@@ -135,7 +135,7 @@ describe("subnet data path", { skip, concurrency: 2 }, () => {
     );
   });
 
-  test("alloc: a subnet and no routes; the watchdog alone exits with 1 on a mismatch", async (t) => {
+  test("alloc backend: a subnet but no routes; the standalone watchdog exits with 1 if subnet.env and the bridge disagree", async (t) => {
     const [lab, a] = await twoHosts(t, { Network, Backend: { Type: "alloc" } });
     assert.doesNotMatch(a.space.sh("ip route; ip link"), /10\.255|flannel/);
     const second = await a.space.run(
@@ -195,7 +195,7 @@ test("subnet: with flanneld on other hosts → they share one network, survive a
   await lab.startStore();
   const newcomer = lab.addHost().start();
   await newcomer.ready();
-  // flanneld's watch is deaf now; the watchdog adds the newcomer's route in its place.
+  // flanneld's watch gets no events after the wipe, so the watchdog adds the new host's route.
   await lab.connect(theirs, newcomer);
   assert.equal(await watchdog.end("SIGINT"), 0, watchdog.stderr);
 

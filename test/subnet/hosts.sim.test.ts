@@ -39,7 +39,7 @@ function downgradeRecords(world: World, host: SimulatedHost): void {
   assert.equal(host.lease?.hostId, undefined);
 }
 
-test("interface: a smaller MTU → device and subnet.env follow, and old containers are named", async () => {
+test("interface: a smaller MTU → the VXLAN device and subnet.env are updated, and containers with the old MTU are reported", async () => {
   const [world, a] = await network(2);
   a.kernel.change("eth0", { mtu: 1400 });
   await world.run(7_000);
@@ -126,7 +126,7 @@ test("host networks: the operator's route to the store looks like a stale one �
   assert.ok(a.kernel.entries.has(destination.text));
 });
 
-test("host networks: a LAN appears in the host's subnet → it moves, but only without containers", async () => {
+test("host networks: a LAN appears in the host's subnet → the host changes subnet once it has no containers", async () => {
   const [world, a] = await network(1);
   const { subnet } = a;
   addLan(a, subnet?.address.replace(/0$/, "77") ?? "");
@@ -163,7 +163,7 @@ test("host networks: a LAN contains the whole network → no new lease, but a re
   await world.join([fresh], 2_000);
 });
 
-test("twins: one public address → the first host is undisturbed, and the second names the flags", async () => {
+test("duplicate address: a new host has another's public IP → the first is undisturbed, and the new one reports which flags to set", async () => {
   for (const config of [CONFIG, HOST_GW, { ...CONFIG, Backend: { Type: "alloc" } }]) {
     const world = new World(1, config);
     world.graceSeconds = 0;
@@ -183,7 +183,7 @@ test("twins: one public address → the first host is undisturbed, and the secon
   }
 });
 
-test("twins: two leases come to have one public address → the later one reports it", async () => {
+test("duplicate address: a host takes another's public IP → the host that changed reports it", async () => {
   const [world, a] = await network(1);
   const twin = world.addHost().start();
   await world.join([twin]);
@@ -192,14 +192,14 @@ test("twins: two leases come to have one public address → the later one report
   await world.run(15_000);
   assert.deepEqual([failing(a), world.leases.length], ["", 2]);
   assert.match(failing(twin), /^duplicate-address/);
-  // A lease that a dead host left behind is no twin.
+  // A lease that a dead host left behind does not count as a duplicate.
   a.powerOff();
   twin.start();
   await world.run(15_000);
   assert.equal(failing(twin), "");
 });
 
-test("twins: the disk moves to other hardware, and the old machine is off → the same subnet", async () => {
+test("cloned disk: it starts on other hardware while the old machine is off → the same subnet", async () => {
   for (const keepsAddress of [true, false]) {
     const [world, a, b] = await network(2);
     const { subnet } = a;
@@ -211,7 +211,7 @@ test("twins: the disk moves to other hardware, and the old machine is off → th
   }
 });
 
-test("twins: two leases with one MAC address → the newer one takes another", async () => {
+test("duplicate address: two leases have one MAC address → the newer host takes another MAC address", async () => {
   const [world, a] = await network(1);
   const b = world.addHost().start();
   await world.join([b]);
@@ -296,7 +296,7 @@ test("probe: the other hosts are off, stopped or cut off → this host stays hea
 });
 
 for (const drops of ["in", "out"] as const) {
-  test(`probe: every other host drops what goes ${drops} → they are unhealthy, and this one is not`, async () => {
+  test(`probe: all other hosts drop ${drops}bound overlay packets → they are unhealthy, and this host is not`, async () => {
     const [world, a, b, c] = await network(3);
     for (const host of [b, c]) host.drops = drops;
     await world.until("both are unhealthy", 40_000, () => failing(b) && failing(c));

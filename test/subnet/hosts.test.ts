@@ -85,7 +85,7 @@ describe("subnet hosts", { skip }, () => {
     });
   }
 
-  test("a MAC address is changed by another program → the lease follows", async (t) => {
+  test("interface: another program changes the VXLAN device's MAC address → the lease is updated", async (t) => {
     const [lab, a, b] = await network(t, VXLAN, 2);
     const [from, to] = [await b.addContainer(), await a.addContainer()];
     a.space.sh("ip link set flannel.1 address 02:11:22:33:44:55");

@@ -94,7 +94,7 @@ export function holdfast(...words: string[]): string[] {
 
 export interface Container {
   readonly space: Namespace;
-  /** IPv4 first. */
+  /** The container's IP addresses, IPv4 first. */
   readonly addresses: readonly string[];
   readonly address: string;
 }
@@ -133,7 +133,7 @@ export class LabHost {
     );
   }
 
-  /** "10.255.1.0/24". */
+  /** The host's subnet, such as "10.255.1.0/24". */
   get subnet(): string | undefined {
     return this.env.SUBNET?.replace(".1/", ".0/");
   }

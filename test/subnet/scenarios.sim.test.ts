@@ -16,7 +16,7 @@ const FIRST_SEED = numberFromEnv("SEED", 1);
 class Run {
   readonly world: World;
   readonly #config: object;
-  /** These are cut off until their lease follows, and may rightly report that. */
+  /** Hosts whose address changed. They may report an outage until their lease is updated. */
   readonly #renumbered: SimulatedHost[] = [];
   /** The subnet that each host got first. */
   readonly #subnets = new Map<SimulatedHost, string | undefined>();
@@ -81,7 +81,7 @@ class Run {
     this.#subnets.set(host, host.subnet?.text);
   }
 
-  /** kill -9, sometimes with the agent's files lost as well. */
+  /** Kills the host's agent, sometimes deletes its files, and starts it again. */
   async restart(host: SimulatedHost): Promise<void> {
     host.kill();
     if (this.world.random.chance(0.25))
@@ -90,7 +90,7 @@ class Run {
     host.start();
   }
 
-  /** Half of the time the store loses its data as well. It is down until `startStore`. */
+  /** Half of the time, stops the store and makes it lose data. It is down until `startStore`. */
   async maybeLoseData(): Promise<boolean> {
     const isLost = this.world.random.chance(0.5);
     if (isLost) await this.loseData();

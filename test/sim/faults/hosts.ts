@@ -23,9 +23,9 @@ const REMOVAL_MS = 10_000;
 /** The conditions that a damaged member must meet to count as recovered. */
 interface Damage {
   readonly startsMin: number;
-  /** It was a learner, so it may come back as one. */
+  /** The member was a learner, so it may come back as a learner. */
   readonly isLearner: boolean;
-  /** Since when it has been healthy; undefined while it is not. */
+  /** Since when the member has been healthy; undefined while it is not. */
   rightSinceMs: number | undefined;
 }
 
@@ -140,7 +140,7 @@ export class Hosts {
     return this.#cluster.nodes.every(isUp);
   }
 
-  /** Its oldest sample is past `index`, and either it has a witness or no host restarted since. */
+  /** Whether the node passed `index` long enough ago for a rollback to it to be detectable. */
   isAheadForLong(node: ClusterNode, index: number): boolean {
     const [oldest] = this.#looks.get(node) ?? [];
     if (oldest === undefined || oldest.applied <= index) return false;

@@ -44,7 +44,7 @@ export class SimulatedKernel {
   reads = 0;
   /** The destination of a route that cannot be set. */
   refused: string | undefined;
-  /** Of the network card. */
+  /** The IP address of the host's network interface. */
   address: string;
   readonly #mac: string;
 
@@ -61,7 +61,7 @@ export class SimulatedKernel {
     this.renumber(this.address);
   }
 
-  /** As a DHCP client does it: the routes through the interface go with the old address. */
+  /** Changes the address as a DHCP client does, which drops the routes through the interface. */
   renumber(address: string): void {
     this.address = address;
     const network = cidr(`${address}/16`);

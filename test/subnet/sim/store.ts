@@ -33,7 +33,7 @@ export interface Link {
   isCut: boolean;
   isDeaf: boolean;
   isOpen?: boolean;
-  /** It was opened from an address that the host no longer has. */
+  /** The connection is dead: it was opened from an address that the host no longer has. */
   isStale?: boolean;
 }
 
@@ -44,7 +44,7 @@ function empty(): Data {
 export class SimulatedStore {
   data = empty();
   isUp = true;
-  /** Like Holdfast. Without it the store is like etcd, whose watches go silent after a loss. */
+  /** True as in Holdfast; false as in etcd, whose watches go silent after a data loss. */
   readonly #reportsIncarnation: boolean;
   readonly #time: ManualTime;
   readonly #watchers = new Set<Watcher>();

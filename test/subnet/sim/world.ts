@@ -18,7 +18,7 @@ export const HOUR_MS = 3_600_000;
 /** One run of an agent. */
 interface Process extends Link {
   isAlive: boolean;
-  /** By address and port. */
+  /** The agent's UDP sockets, by address and port. */
   readonly sockets: Map<string, Parameters<Datagrams["bind"]>[2]>;
 }
 
@@ -32,7 +32,7 @@ export class SimulatedHost {
   isMasquerading = false;
   /** Larger datagrams to or from this host vanish. */
   datagramBytesMax = Infinity;
-  /** Until then the store's name does not resolve, so the store cannot be reached either. */
+  /** Until this time the store's DNS name does not resolve, so the store cannot be reached. */
   dnsReadyMs = 0;
   problems!: Problems;
   process: Process | undefined;
@@ -271,7 +271,7 @@ export class World {
     return host;
   }
 
-  /** Starts hosts on a network without a grace period, and leaves their containers talking. */
+  /** Starts `count` hosts with no startup grace period, and waits until packets flow. */
   async found(count: number): Promise<SimulatedHost[]> {
     if (this.table.epoch === undefined) {
       const { incarnation } = this.store;
@@ -324,7 +324,7 @@ export class World {
     }
   }
 
-  /** Lets time pass for the hosts and the store, without the ticks in between. */
+  /** Jumps ahead in time for the hosts and the store, without running the timers in between. */
   skip(ms: number): void {
     this.#skippedMs += ms;
     this.store.expire(ms);
