@@ -81,7 +81,7 @@ test("BackupService: after a corrupt newest snapshot is removed, the previous on
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("BackupService: a restore to a time gives the state of the last file up to that time", async () => {
+test("BackupService: a restore to a given time yields the state of the last backup file up to that time", async () => {
   const fixture = await Fixture.open();
   await fixture.pass(1_000);
   const revisions: [number, number][] = [];
@@ -95,7 +95,7 @@ test("BackupService: a restore to a time gives the state of the last file up to 
   }
 });
 
-/** Regression: a snapshot was named by its request time, but held writes up to its opening. */
+/** Regression: a snapshot was dated when it was requested, but also held later writes. */
 test("BackupService: writes made while a snapshot opens are not in a restore to an earlier time", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000 });
   await fixture.member.write(20);
@@ -394,9 +394,7 @@ test("BackupService: an expired file that cannot be removed is logged and does n
   assert.equal((await fixture.chain()).snapshots.length, 4);
 });
 
-/**
- * Regression: the gap stayed open for a whole period, as the next snapshot was already scheduled.
- */
+/** Regression: a gap in the WAL archive stayed open until the next regularly scheduled snapshot. */
 test("BackupService: a gap found during pruning triggers a snapshot within a minute", async () => {
   const fixture = await Fixture.open();
   const { member, disk } = fixture;

@@ -157,7 +157,7 @@ export class BackupService {
   /** Starts archiving and schedules the first snapshot. Returns undefined if it is too early. */
   async #begin(): Promise<LogArchiver | undefined> {
     const published = this.#published;
-    // Until the member has published, it may not have replayed its log or know its incarnation.
+    // Before its attributes are published, the member may be replaying or lack its incarnation.
     if (this.#snapshotting !== undefined || published === undefined) return undefined;
     const { source, clock, disk, settings, logger } = this.#parts;
     const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
@@ -189,7 +189,7 @@ export class BackupService {
     return archiver;
   }
 
-  /** Decided once per process: all that is archived afterwards belongs to the same history. */
+  /** Chooses the backup directory once per process, since one run archives only one history. */
   async #chooseDirectory(knownIndex: number, revision: number): Promise<string> {
     if (this.#directory !== undefined) return this.#directory;
     const { source, disk, settings } = this.#parts;
@@ -201,7 +201,7 @@ export class BackupService {
 
   async #makeDirectory(directory: string): Promise<void> {
     const { disk, settings } = this.#parts;
-    // A lock in a directory that is gone protects nothing.
+    // Drop the lock if its directory is gone, so that the recreated directory is locked too.
     if (!(await disk.exists(directory))) await this.#unlock();
     await disk.makeDirectory(directory, 0o700);
     for (const made of [settings.location, directory]) await disk.syncDirectory(parentOf(made));
@@ -299,7 +299,7 @@ export class BackupService {
       if (source.isQuarantined) throw new MemberQuarantined();
       const { revision: revisionBefore } = source.position;
       const { snapshot, applied } = await source.maintenance.openBboltSnapshot();
-      // Read the clock after the content is fixed, so no write is later than the name's time.
+      // Date the file after opening the snapshot, so that it holds no write later than its date.
       const timeMs = clock.wallMs();
       // Start hashing now: by the time the file is verified, the revision may be compacted.
       const hashing = source.maintenance

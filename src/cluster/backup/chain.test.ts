@@ -50,7 +50,7 @@ test("reachOf and planRestore: follow a chain of the maximum length quickly", ()
   const before = process.cpuUsage();
   assert.equal(reachOf(chain), segments.at(-1));
   assert.equal(planRestore(chain, {}).segments.length, SEGMENTS_KEPT_MAX);
-  // CPU time, so load does not matter: about 10 ms, against 10 s with a search for each file.
+  // Measures CPU time, which ignores load: about 10 ms, or 10 s with a quadratic search.
   assert.ok(process.cpuUsage(before).user < 1_000_000);
 });
 
@@ -87,7 +87,7 @@ test("expiredFiles: keeps the newest snapshot as old as the retention, and expir
 
 const DAY_MS = 86_400_000;
 
-/** The snapshot indices that one day of retention keeps, of ten days of 15-minute backups. */
+/** Of ten days of snapshots taken every 15 minutes, the indices that one day of retention keeps. */
 function keptOf(timeMsOf: (at: number) => number): number[] {
   const snapshots = Array.from({ length: 960 }, (_, at) =>
     nameSnapshotFile({ timeMs: timeMsOf(at), revision: at, index: at + 1 }),

@@ -25,7 +25,7 @@ export interface Chain {
 
 /** The state to restore. Without a revision or a time, the latest one available. */
 export interface RestoreTarget {
-  /** Needed where a location holds unrelated incarnations. */
+  /** The cluster incarnation to restore; required if the location holds unrelated ones. */
   readonly incarnation?: string;
   readonly revision?: number;
   readonly timeMs?: number;
@@ -52,7 +52,7 @@ export async function readChain(disk: Disk, directory: string): Promise<Chain> {
   return { directory, snapshots, segments, ...(compressed.length > 0 && { compressed }) };
 }
 
-/** Throws BackupRefused if the target is unreachable, saying what is missing and what is not. */
+/** Throws BackupRefused if the backups cannot reach the target, saying what they do cover. */
 export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
   const snapshot = chooseSnapshot(chain, target);
   const isEnough = (revision: number): boolean =>
@@ -114,7 +114,7 @@ export function endOf(file: SnapshotFileName | SegmentFileName): number {
   return file.kind === "snapshot" ? file.index : file.last;
 }
 
-/** Yields the WAL files that follow `index` without a gap; of overlapping ones, the furthest. */
+/** Yields the WAL files that follow `index` without a gap. On overlap, picks the last to end. */
 function* segmentsAfter({ segments }: Chain, index: number): Generator<SegmentFileName, undefined> {
   let end = index;
   let best: SegmentFileName | undefined;

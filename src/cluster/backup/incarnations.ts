@@ -12,7 +12,7 @@ import { SAFE_BUMP } from "./limits.ts";
 
 export interface Incarnation {
   readonly id: string;
-  /** One for each member, the highest revision first. */
+  /** One backup chain per member, sorted by highest revision first. */
   readonly chains: readonly Chain[];
   readonly firstMs: number;
   readonly lastMs: number;
@@ -74,7 +74,7 @@ export async function describeIncarnations(
   return lines.join("\n");
 }
 
-/** Counted in the newest snapshot: replaying the archived WAL would cost as much as a restore. */
+/** Describes the newest snapshot's key count. Replaying the WAL too would cost a full restore. */
 async function describeKeys(disk: Disk, chain: Chain): Promise<string> {
   const snapshot = chain.snapshots.at(-1);
   if (snapshot === undefined) return "no snapshot";

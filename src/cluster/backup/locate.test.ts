@@ -89,10 +89,10 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
     "/b/new-1": [nameSnapshotFile({ timeMs: 600_000, revision: raised, index: 1 }).name],
   };
   assert.equal((await locatePlan(await locationWith(files), "/b", {})).directory, "/b/new-1");
-  // Without the old incarnation's early files, it looks like a cluster that started empty later.
+  // Without the old incarnation's early files, the two incarnations look unrelated.
   const pruned = { ...files, "/b/old-1": idle };
   await assert.rejects(locatePlan(await locationWith(pruned), "/b", {}), /unrelated/);
-  // So does a new incarnation that was restored without a revision bump.
+  // They also look unrelated if the new incarnation was restored without a revision bump.
   const same = { ...files, "/b/new-1": [snapshot(10, 600_000), segment(11, 40, 610_000)] };
   await assert.rejects(locatePlan(await locationWith(same), "/b", {}), /unrelated/);
 });

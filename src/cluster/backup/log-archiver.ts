@@ -82,7 +82,7 @@ export class LogArchiver {
     if (reach !== undefined && endOf(reach) < source.position.applied.index) await this.#gap();
   }
 
-  /** Updates the count after expired files were removed. */
+  /** Updates the count of archived WAL files after expired ones were removed. */
   set segmentCount(count: number) {
     this.#count = count;
   }

@@ -90,7 +90,7 @@ class Rebuild {
   readonly #backend: DigestingBackend;
   #entries = 0;
   #digestsCompared = 0;
-  /** Replay does not reproduce membership changes exactly, so digests differ from this index. */
+  /** Digests from this index on are not checked, since replay of membership changes is inexact. */
   #uncheckedFrom = Number.POSITIVE_INFINITY;
   #hasMemberChange = false;
 
@@ -178,7 +178,7 @@ class Rebuild {
       );
     }
     const known = this.#backend.get("cluster", CLUSTER_INCARNATION)?.toString() ?? "";
-    // A cluster that had no incarnation may have been given one in between.
+    // An empty incarnation matches any other: the cluster may have been assigned one later.
     if (note.incarnation !== known && note.incarnation !== "" && known !== "") {
       throw new BackupRefused(
         `backup ${file.path} belongs to incarnation "${note.incarnation}" of a cluster, ` +

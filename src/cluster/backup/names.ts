@@ -20,7 +20,7 @@ export interface SegmentFileName {
   readonly kind: "segment";
   readonly name: string;
   readonly timeMs: number;
-  /** The revision after its last entry. */
+  /** The store's revision after the file's last entry. */
   readonly revision: number;
   readonly first: number;
   readonly last: number;
@@ -69,7 +69,7 @@ function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 
-/** For a backup's name with the suffix of a compression program; `name` keeps the suffix. */
+/** Parses a backup file name with a suffix such as `.gz`. The result's `name` keeps the suffix. */
 export function readCompressedName(name: string): SnapshotFileName | SegmentFileName | undefined {
   const plain = /^(.+)\.(?:gz|zst|xz|bz2|lz4|zip)$/.exec(name)?.[1];
   const found = plain === undefined ? undefined : readName(plain);

@@ -8,7 +8,7 @@ import { ownDirectory } from "./own-directory.ts";
 
 const SECOND = "/backups/00112233445566aa.2-8e9e";
 
-/** A member started from a common copy, plus `count` entries that depend on `seed`. */
+/** A member with 20 writes that all such members share, then `count` that depend on `seed`. */
 async function grown(seed: number, count: number): Promise<FakeMember> {
   const member = await FakeMember.open(1);
   await member.write(20);
@@ -75,7 +75,7 @@ test("ownDirectory: a restored member gets a new directory even if quorum return
   assert.equal(plan.segments.at(-1)?.last ?? plan.snapshot.index, member.position.applied.index);
 });
 
-/** Regression: the same happened when one copy was bad and a new host replaced that member. */
+/** Regression: a new member that joined restored ones archived into the old history's directory. */
 test("ownDirectory: a member that joins restored members uses their new history", async () => {
   const disk = new SimulatedDisk();
   const put = async (directory: string, names: readonly { readonly name: string }[]) => {

@@ -16,7 +16,7 @@ export interface OwnDirectoryOptions {
   readonly disk: Disk;
   readonly source: Pick<BackupSource, "id" | "clusterId" | "incarnation" | "appliedLog">;
   readonly location: string;
-  /** The applied index after startup, which covers all that the member's data ever applied. */
+  /** The applied index after startup replay, at or above any that this data had applied before. */
   readonly knownIndex: number;
 }
 
@@ -62,7 +62,7 @@ async function isOwnHistory(
   return archived.term === entry.term && archived.data.equals(entry.data);
 }
 
-/** Undefined if the file is corrupt; a restore will report that. */
+/** The last entry of an archived WAL file; undefined if it is corrupt, which a restore reports. */
 async function lastEntry(disk: Disk, path: string): Promise<Entry | undefined> {
   const file = await disk.open(path, "read");
   try {

@@ -7,7 +7,7 @@ export class Pace {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #bytesPerSecond: number;
-  /** When the bytes spent so far are paid for at the configured rate. */
+  /** The earliest time at which the bytes processed so far are within the rate limit. */
   #busyUntilMs = 0;
   #isStopped = false;
 

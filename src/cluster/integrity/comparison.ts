@@ -12,7 +12,7 @@ const REPORTS_MAX = 32;
 
 interface Compared {
   agrees: boolean | undefined;
-  /** Newest index at which its digest matched, and the first later one at which it differed. */
+  /** Newest index at which the member's digest matched ours, and the first later mismatch. */
   agreedAt: number;
   differedAt: number | undefined;
   /** Oldest first. Indexes can go back: append responses report older ones than heartbeats. */
@@ -44,7 +44,7 @@ export class Comparison {
     this.#compare(compared, digest);
   }
 
-  /** Records a response without a digest. Earlier reports described another store: drop them. */
+  /** Records a response without a digest, and drops the member's reports: its store has changed. */
   answered(id: bigint): void {
     this.#members.set(id, { ...UNKNOWN, reports: [] });
   }
@@ -63,7 +63,7 @@ export class Comparison {
       compared.differedAt ??= index;
       return;
     }
-    // Append responses report a rounded-down index, which may precede the mismatch.
+    // Ignore a match from before the known mismatch: append responses round their index down.
     if (compared.differedAt !== undefined && index < compared.differedAt) return;
     compared.agrees = true;
     compared.agreedAt = Math.max(compared.agreedAt, index);

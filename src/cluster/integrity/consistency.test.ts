@@ -79,7 +79,7 @@ test("Consistency: a match from before the mismatch does not count toward a majo
   assert.deepEqual(actions(state.done), ["raise 1", "hand over 2,3"]);
 });
 
-test("Consistency: isAttested needs a quorum, not counting the recipient, to have confirmed that index", () => {
+test("Consistency: isAttested holds once a quorum, excluding the snapshot's recipient, has confirmed the digest at the index", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   assert.equal(consistency.isAttested(10, 3n), false);
@@ -324,7 +324,7 @@ test("Consistency: a member with an unknown digest adopts the first one carried 
   assert.equal(state.chain.agrees(leader.current), true);
 });
 
-/** A leader whose store came from etcd. `right` is the chain that it should have. */
+/** A leader with an unknown digest, as its store came from etcd. `right` is the correct chain. */
 function setUpUnknowing(voters?: readonly bigint[]) {
   const set = setUp(voters);
   set.state.chain = apply(new StateChain(20, undefined), 30);

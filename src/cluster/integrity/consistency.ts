@@ -17,7 +17,7 @@ import type { RepairEvent } from "./event-log.ts";
 import { formatDigest, type StateChain } from "./state-chain.ts";
 import { areKnownToDiffer, type PeerAgreement, type Verdict, verdictOf } from "./verdict.ts";
 
-/** Append responses report digests at multiples of this index, so that they are comparable. */
+/** Append responses report digests only at multiples of this, so that members' indexes match. */
 export const REPORT_ENTRIES = 64;
 /** How long a mismatch may stay undecided, for lack of responses, before writes are stopped. */
 export const UNDECIDED_MS_MAX = 2_000;
@@ -142,7 +142,7 @@ export class Consistency {
 
   /* Other members' digests */
 
-  /** Handles a follower's response. No `digest`: it is unknown there, or the follower is etcd. */
+  /** Handles a follower's response. `digest` is undefined if it has none, or runs etcd. */
   reported(from: bigint, digest: StateDigest | undefined): void {
     if (!this.#options.isLeader()) return;
     if (digest !== undefined) this.#comparison.reported(from, digest);
@@ -264,7 +264,7 @@ export class Consistency {
     if (!others.every(({ id, isVoter }) => !isVoter || this.#comparison.hasAnswered(id))) return;
     const knowing = others.filter(({ reports }) => reports.length > 0);
     const witnesses = knowing.filter(({ id }) => !this.#quarantined.includes(id));
-    // Compare them only with each other, since this member has no digest.
+    // Compare the peers' digests only with each other, since this member has no digest.
     const verdict = verdictOf(
       witnesses.map((witness) => ({ ...witness, isVoter: true, agrees: false })),
       false,

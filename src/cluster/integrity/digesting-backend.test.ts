@@ -46,7 +46,7 @@ test("DigestingBackend: the digest is committed with the writes, and continues a
   before.put("key", Buffer.alloc(17, 1), bytes("v"));
   before.setApplied({ index: 7, term: 2 });
   await before.commit();
-  // Applied after the commit, and lost with the process.
+  // This write is never committed, so the simulated restart loses it.
   before.put("key", Buffer.alloc(17, 2), bytes("w"));
   before.setApplied({ index: 8, term: 2 });
   const after = new DigestingBackend(new MemoryBackend({ storage }));

@@ -9,7 +9,7 @@ export interface Effect {
   readonly index: number;
   readonly table: Table;
   readonly key: Buffer;
-  /** Covers table, key and value. This is the input to the state digest. */
+  /** Checksum of the row's table, key and value, which is the input to the state digest. */
   readonly checksum: number;
 }
 

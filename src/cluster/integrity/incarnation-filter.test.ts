@@ -26,7 +26,7 @@ function proposal(incarnation: string): Entry {
   return { type: EntryType.NORMAL, term: 2, index: 5, data };
 }
 
-/** Without `sender`, the message has no claim, as from etcd or the first release. */
+/** Without `sender`, the message names no incarnation, as from etcd or the first release. */
 function message(type: number, sender?: { filter: IncarnationFilter }, entries: Entry[] = []) {
   const sent: Message = { ...emptyRaftMessage(), type, from: 2n, entries };
   sender?.filter.sends(sent);
@@ -44,13 +44,13 @@ test("IncarnationFilter: a peer of another incarnation is rejected until it stop
   assert.deepEqual(filter.others, []);
 });
 
-test("IncarnationFilter: a peer that makes no claim is admitted, also after a downgrade", () => {
+test("IncarnationFilter: a peer whose messages name no incarnation is admitted, also after a downgrade", () => {
   const { filter } = member(OLD);
   filter.takes(message(HELLO, member()));
   for (const type of [HEARTBEAT, VOTE, APP]) assert.equal(filter.takes(message(type)), true);
 });
 
-test("IncarnationFilter: a peer that has applied no incarnation may lead only with ours in its log", () => {
+test("IncarnationFilter: a peer that has applied no incarnation may lead only if its log proposes this member's incarnation", () => {
   const { filter } = member(OLD);
   assert.equal(filter.takes(message(VOTE, member(undefined, [proposal(NEW)]))), false);
   assert.equal(filter.takes(message(APP, member())), false);
@@ -68,7 +68,7 @@ test("IncarnationFilter: appends are still accepted if the incarnation is applie
 
 // Regression: a survivor took a wiped member for its leader, and forwarded a write to the new
 // cluster.
-test("IncarnationFilter: a member without an incarnation accepts forwarded writes only from one proposed in its log", () => {
+test("IncarnationFilter: a member without an incarnation accepts a forwarded write only if its log proposes the sender's incarnation", () => {
   const survivor = member(OLD);
   for (const [log, isTaken] of [
     [[], false],
@@ -80,7 +80,7 @@ test("IncarnationFilter: a member without an incarnation accepts forwarded write
   }
 });
 
-test("IncarnationFilter: a forwarded request that is a peer's first message is checked by its own claim", () => {
+test("IncarnationFilter: a forwarded request that is a peer's first message is checked by the incarnation that it carries", () => {
   for (const type of [PROP, READ_INDEX]) {
     assert.equal(member().filter.takes(message(type, member(OLD))), false);
     assert.equal(member(NEW).filter.takes(message(type, member(OLD))), false);

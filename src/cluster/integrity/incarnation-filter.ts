@@ -42,9 +42,9 @@ const LEADING: ReadonlySet<number> = new Set([
 const FORWARDED: ReadonlySet<number> = new Set([PROP, READ_INDEX]);
 const APPLIED = "=";
 const UNDECIDED = "?";
-/** Each leader proposes one until one is committed. Above this limit the oldest is dropped. */
+/** Limit on remembered incarnation proposals: each leader makes one until one is committed. */
 const PROPOSED_MAX = 16;
-/** Larger entries propose no incarnation, and are not decoded. */
+/** An entry larger than this cannot be an incarnation proposal, and is not decoded. */
 const PROPOSAL_BYTES_MAX = 128;
 
 export interface IncarnationFilterOptions {
@@ -104,7 +104,7 @@ export class IncarnationFilter {
     return !LEADING.has(type) || claim.includes(own.slice(1));
   }
 
-  /** Like `takes`, for an HTTP request, whose headers name an applied incarnation or none. */
+  /** Whether a peer's HTTP request may be served, given the incarnation in its headers, if any. */
   admits(id: bigint, incarnation: string | undefined): boolean {
     const own = this.#own();
     if (incarnation !== undefined) this.#record(id, APPLIED + incarnation);
@@ -126,7 +126,7 @@ export class IncarnationFilter {
     else if (this.#claims.has(id) || this.#claims.size < MEMBERS_MAX) this.#claims.set(id, claim);
   }
 
-  /** A proposal may be applied here before its leader's next heartbeat claims it. */
+  /** Credits the sender with the incarnations it proposes, which may apply before its heartbeat. */
   #learnProposals({ from, entries }: Message, claim: string | undefined): void {
     if (!this.#scan(entries) || claim === undefined || claim.startsWith(APPLIED)) return;
     this.#record(from, UNDECIDED + this.#proposed.join(","));

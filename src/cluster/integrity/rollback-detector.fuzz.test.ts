@@ -103,7 +103,7 @@ class Host {
       },
     });
     if (!isMutant) return;
-    // The mutant accepts messages from stale boot epochs.
+    // Deliberate bug for the fuzzer to find: accept messages from stale boot epochs.
     const { watermarks } = this.detector;
     const observeEpoch = watermarks.observeEpoch.bind(watermarks);
     watermarks.observeEpoch = (from, bootEpoch) => {
@@ -146,7 +146,7 @@ class World {
   /** The nodes that campaign, and those that are unreachable. */
   candidates = [1n, 2n];
   gone: readonly bigint[] = [];
-  /** Campaigns started before the node was allowed to vote for any candidate. */
+  /** The number of campaigns that a node started before all its handshakes were done. */
   campaignedEarly = 0;
   readonly breaches: string[] = [];
   found = 0;

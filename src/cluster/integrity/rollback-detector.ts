@@ -33,7 +33,7 @@ import {
   type EpochComparison,
 } from "./watermarks.ts";
 
-/** `detect` waits for unreachable peers only for `waitMs`. `strict` has no timeout. */
+/** Before voting, `detect` waits up to `waitMs` for unreachable peers; `strict` has no timeout. */
 export type RollbackProtection = "detect" | "strict";
 
 /** This member's current Raft state. */
@@ -46,8 +46,8 @@ export interface RollbackDetectorView {
   readonly applied: number;
   readonly isLeader: boolean;
   /**
-   * It is leader, and its vote for itself is durable. It can win the election on the others' votes
-   * before that write completes (Raft thesis, 10.2.1).
+   * This member is leader, and its vote for itself is durable. It can win the election on the
+   * others' votes before that write completes (Raft thesis, 10.2.1).
    */
   readonly isLeaderOnDisk: boolean;
 }
@@ -107,7 +107,7 @@ const HANDSHAKES_EAGER = 20;
 
 interface Heard {
   readonly note: Buffer;
-  /** `Watermarks.epochsVersion` after the note was processed. */
+  /** `Watermarks.epochsVersion` after the peer's note (boot epoch and watermarks) was processed. */
   readonly epochsVersion: number;
   /** When the note was last received. */
   atMs: number;
@@ -162,7 +162,7 @@ export class RollbackDetector {
     return this.#acceptedAtCommit === this.#options.view().committed;
   }
 
-  /** It may not campaign yet: too few handshakes are done, or its log is behind those peers'. */
+  /** This member may not campaign yet: it lacks handshakes, or its log is behind its peers'. */
   get isSuspect(): boolean {
     return !this.#isQuarantined && !this.mayCampaign;
   }
@@ -215,7 +215,7 @@ export class RollbackDetector {
     return this.#isVotingAllowed;
   }
 
-  /** Whether it may campaign. With `strict`, the rule for voting for any candidate applies. */
+  /** Whether this member may campaign, which is whenever it could vote for itself in a new term. */
   get mayCampaign(): boolean {
     if (this.mayVote) return true;
     const view = this.#options.view();
@@ -299,7 +299,7 @@ export class RollbackDetector {
       .filter((watermark) => watermark.id !== to && watermark.id !== id);
     const { isLeaderOnDisk, term, applied } = view();
     const own = { ...this.watermarks.of(id), ...bootEpoch };
-    // A leader vouches for itself: its vote and its applied entries are on its disk.
+    // A leader reports its own watermark: its vote and its applied entries are on its disk.
     watermarks.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);
     const superseded =
       type === HELLO || type === HELLO_RESP ? this.watermarks.superseded(to) : undefined;
@@ -310,7 +310,7 @@ export class RollbackDetector {
 
   /* Messages in */
 
-  /** Processes an incoming message's note, and returns whether Raft may see the message. */
+  /** Processes a message's boot epoch and watermarks. Returns whether Raft may see the message. */
   takes(message: Message): boolean {
     const { type, from } = message;
     const isRepeated =
@@ -332,7 +332,7 @@ export class RollbackDetector {
     return true;
   }
 
-  /** Fast path: appends and their responses repeat the same note thousands of times a second. */
+  /** Whether `note` repeats the peer's last one, as appends do thousands of times a second. */
   #hasHeard(from: bigint, note: Buffer): boolean {
     const heard = this.#heard.get(from);
     if (heard?.epochsVersion !== this.watermarks.epochsVersion) return false;
@@ -377,7 +377,7 @@ export class RollbackDetector {
     this.#options.onNewBootEpoch(id);
   }
 
-  /** Any watermark can prove a loss, but only one of this boot epoch completes the handshake. */
+  /** Any watermark can prove a rollback, but only one with our current epoch ends the handshake. */
   #checkOwnWatermark(message: Message, watermark: Watermark): void {
     const { bootEpoch } = this.#options;
     this.#check(watermark);
@@ -389,7 +389,7 @@ export class RollbackDetector {
     this.#compared.set(message.from, { term: rejectHint, lastTerm: logTerm, lastIndex: index });
   }
 
-  /** Raises the sender's watermark by its vote or acknowledgement. Leaders report their own. */
+  /** Raises the sender's watermark by its vote or acknowledgement. Leaders send their watermark. */
   #recordPromise({ type, from, term, reject, index }: Message): void {
     if (!this.#holdfastPeers.has(from)) return;
     if (type === VOTE_RESP) {

@@ -83,7 +83,7 @@ export class StateChain {
     return { index, a: this.#ringA[slot] as number, b: this.#ringB[slot] as number };
   }
 
-  /** Whether `other` matches the local digest at its index; undefined if there is none. */
+  /** Whether `other` matches the local digest at `other.index`; undefined if that is unknown. */
   agrees(other: StateDigest): boolean | undefined {
     if (!this.isKnown) return undefined;
     const slot = other.index & SLOT_MASK;

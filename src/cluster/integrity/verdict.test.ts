@@ -16,7 +16,7 @@ function member(
   return { id: BigInt(id), isVoter, agrees, reports };
 }
 
-test("verdictOf: alike if no member differs, even if some have not responded", () => {
+test("verdictOf: returns 'alike' if no member's digest differs, even if some members have not responded", () => {
   assert.deepEqual(verdictOf([], true), { kind: "alike" });
   assert.deepEqual(verdictOf([member(2, true), member(3, undefined)], true), { kind: "alike" });
 });

@@ -37,7 +37,7 @@ test("lossOf: describes each kind of lost epoch, index, term or vote", () => {
   assert.match(loss({ votedTerm: 5 }) ?? "", /voted in term 5/);
 });
 
-test("Watermarks: promises from before an accepted loss do not count", () => {
+test("Watermarks: votes and acknowledgements from before an operator accepted a data loss do not count", () => {
   const bootEpoch = { epoch: 9, nonce: 90, base: 9 };
   assert.equal(loss({ stable: 500, term: 50 }, { bootEpoch }), undefined);
   assert.match(

@@ -38,13 +38,13 @@ const NO_PROMISE = { term: 0, votedTerm: 0, ackTerm: 0, match: 0, stable: 0 };
 
 export class Watermarks {
   readonly #rows = new Map<bigint, Watermark>();
-  /** Set on every change, and reset by the owner. */
+  /** Set whenever a watermark changes, and reset by the code that persists them. */
   isDirty = false;
   /** Incremented whenever a member is seen to have started with its data loss accepted. */
   acceptedLosses = 0;
-  /** For each member, its row as it was before its epoch rose; see `superseded`. */
+  /** Each member's watermark as it was before its boot epoch rose; see `superseded`. */
   readonly #superseded = new Map<bigint, Watermark>();
-  /** Members that have been shown their superseded row. */
+  /** Members that have been sent their watermark from `#superseded`. */
   readonly #shown = new Set<bigint>();
   /** Incremented whenever a member is added or dropped, or its boot epoch changes. */
   epochsVersion = 0;
@@ -80,14 +80,14 @@ export class Watermarks {
   }
 
   /**
-   * A member's watermark from before its boot epoch rose. Only this row still says in which epoch
-   * the promises were made, which `earlierLossOf` needs.
+   * A member's watermark from before its boot epoch rose. Only this one still says in which epoch
+   * the member voted and acknowledged entries, which `earlierLossOf` needs.
    */
   superseded(id: bigint): Watermark | undefined {
     return this.#superseded.get(id);
   }
 
-  /** The member has checked itself against `superseded(id)`, so a newer row may take its place. */
+  /** The member has checked its disk against `superseded(id)`, which may now be overwritten. */
   shown(id: bigint): void {
     if (this.#rows.has(id)) this.#shown.add(id);
   }
@@ -190,7 +190,7 @@ function sameWatermark(one: Watermark, other: Watermark): boolean {
 /** Describes, for operators, what `durable` lacks of the watermark; undefined if nothing. */
 export function lossOf(durable: DurableState, watermark: Watermark): string | undefined {
   const { bootEpoch, term, votedTerm, lastIndex } = durable;
-  // A watermark with an older base predates a loss that an operator accepted.
+  // A watermark with an older base epoch predates a data loss that an operator accepted.
   const isCurrent = watermark.base >= bootEpoch.base;
   if (watermark.epoch > bootEpoch.epoch) {
     return `peers saw boot epoch ${watermark.epoch}, its local epoch is ${bootEpoch.epoch}`;
@@ -218,7 +218,7 @@ export function lossOf(durable: DurableState, watermark: Watermark): string | un
 
 /**
  * Like `lossOf`, for a rollback that later restarts and writes have hidden: checks the watermark
- * against the member's boot history. All its promises were made in its epoch or earlier.
+ * against the member's boot history. All that the watermark records dates from its epoch or before.
  */
 export function earlierLossOf(
   bootEpoch: BootEpoch & { readonly boots?: readonly BootRecord[] },

@@ -41,13 +41,13 @@ export interface EntryApplierOptions {
 /** Observes how long applies take. Times are monotonic milliseconds. */
 export interface ApplyTimer {
   applied(kind: string, isSuccess: boolean, startMs: number): void;
-  /** The revisions that a compaction applied at `startMs` made obsolete are deleted. */
+  /** A compaction that was applied at `startMs` has finished deleting obsolete revisions. */
   compacted(startMs: number): void;
 }
 
 export class EntryApplier implements Applier {
   timer: ApplyTimer | undefined;
-  /** Applied since the start; operations that arrived inside a snapshot are not counted. */
+  /** Counts of operations applied since startup, excluding those that arrived in a snapshot. */
   readonly operations = {
     puts: 0,
     deletes: 0,

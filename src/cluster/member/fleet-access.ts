@@ -25,7 +25,7 @@ export interface FleetAccess {
   silentMs(id: bigint): number;
   /** The last index that the peer has stored. */
   matchIndex(id: bigint): number;
-  /** The record travels in an entry that sets this member's attributes, which etcd can apply. */
+  /** Commits the fleet record inside a member attributes entry, which etcd members can apply. */
   commitRecord(record: string, attributes: MemberAttributes, waiter: Waiter<ApplyResponse>): void;
   clearRollbackAlarm(id: bigint, waiter: Waiter<ApplyResponse>): void;
   /** Membership changes skip the delay of --strict-reconfig-check: the caller checks the quorum. */

@@ -9,13 +9,13 @@ export const BATCH_BYTES_MAX = 8 * 1024 * 1024;
 export const APPLY_SLICE_ENTRIES = 256;
 /** Expired leases are looked for this often (LE-08: etcd 500 ms). */
 export const LEASE_SCAN_INTERVAL_MS = 200;
-/** Revokes proposed by one scan; they share a batch. The rest waits for the next scan. */
+/** Most lease revocations that one expiry scan proposes. The rest wait for the next scan. */
 export const LEASES_EXPIRED_MAX = 1_000;
 /** The most remaining TTLs in one LeaseCheckpoint entry. */
 export const LEASE_CHECKPOINTS_MAX = 1_000;
 /** Work units of one step of the watch hub before the event loop runs again. */
 export const WATCH_STEP_WORK = 2_000;
-/** Coarse time for timeouts and progress notifications. */
+/** Interval of the coarse timer that drives timeouts and progress notifications. */
 export const TICK_INTERVAL_MS = 50;
 /** How often to check whether a key index checkpoint is due. */
 export const CHECKPOINT_CHECK_MS = 5_000;
@@ -30,7 +30,7 @@ export const READ_RETRY_MS = 500;
 /** Reads waiting for a round. If exceeded: `too many requests`. */
 export const READS_WAITING_MAX = 50_000;
 /**
- * Unapplied entries with which a member that is working through a large entry still passes its
+ * Most unapplied entries with which a member that is applying a large entry still passes health
  * probes. If exceeded: it is catching up, and probes wait like other reads.
  */
 export const PROBE_LAG_ENTRIES_MAX = 5_000;
@@ -53,9 +53,9 @@ export const FORWARD_RETRY_MS = 50;
 export const CLOSE_WAIT_MS = 2_000;
 /** A store that a snapshot has replaced is kept open this long for the reads under way. */
 export const OLD_STORE_KEPT_MS = 10_000;
-/** A new commit index waits this long for an append to carry it. */
+/** A new commit index is announced separately if no append has carried it within this time. */
 export const COMMIT_NOTIFY_DELAY_MS = 2;
-/** Most consecutive such delays for a lazy follower that no client reads from. */
+/** Appends to a follower without readers are deferred by up to this many COMMIT_NOTIFY_DELAY_MS. */
 export const UNREAD_WAITS_MAX = 5;
 /** A member counts as having readers for this long after a client's last read. */
 export const RECENT_READ_MS = 1_000;

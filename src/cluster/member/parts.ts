@@ -172,7 +172,7 @@ export class MemberParts {
     });
   }
 
-  /** The oldest state that a snapshot sent now could hold; its data may turn out newer. */
+  /** Snapshot metadata at the applied index. The data that is sent later may be newer. */
   #snapshotMetadata(): Snapshot | undefined {
     const { index, term } = this.state.current.backend.applied;
     if (index === 0) return undefined;
@@ -446,7 +446,7 @@ export class MemberParts {
     });
   }
 
-  /** The order matters: the membership first, watchers before applying resumes. */
+  /** After a store replacement, updates the membership first, and watches before applies resume. */
   #followStateReplacements(): void {
     const { timers, settings } = this.environment;
     const { driver } = this;

@@ -102,14 +102,14 @@ export class PeerSide implements PeerHandler {
       replacing: replacing.map(({ memberId }) => memberId),
       origin,
       holdsData: machine.holdsData,
-      // Include its own token, which it cannot publish while there is no leader.
+      // Add this member's cluster token hash, which it cannot publish while there is no leader.
       tokenIds: [...new Set([...machine.bootstrap.tokenIds, ...(tokenId ? [tokenId] : [])])],
       keptMinorVersion,
     };
   }
 
   receive(message: Message): Receipt {
-    // Filter first: a removal in this incarnation says nothing about a member of another.
+    // Check the incarnation before removal: the same ID in another incarnation is another member.
     if (!this.#options.filter.takes(message)) return "taken";
     if (this.isRemoved(message.from)) return "senderRemoved";
     // A snapshot message without its data would make Raft restore a state that never arrived.
@@ -172,7 +172,7 @@ export class PeerSide implements PeerHandler {
 
   async hashKvForPeer(revision: number): Promise<PeerHash> {
     const { state } = this.#options;
-    // Otherwise etcd's corruption check stops the whole cluster for a member that is quarantined.
+    // Give no hash while quarantined, or etcd's corruption check would stop the whole cluster.
     if (state.current.alarmSet.scoped.includes(this.id)) throw errors.MemberQuarantined;
     const outcome = await state.current.hashKv(revision);
     if (outcome instanceof EtcdError) throw outcome;
@@ -180,7 +180,7 @@ export class PeerSide implements PeerHandler {
   }
 
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
-    // Being replaced costs a member its data, so a cluster without an incarnation may not offer it.
+    // Replacement discards the requester's data, so refuse if it has an incarnation that we lack.
     const theirs = this.#options.filter.of(from);
     if (theirs !== undefined && theirs !== this.incarnation)
       return Promise.reject(errors.NotLeader);

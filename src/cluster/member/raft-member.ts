@@ -194,8 +194,8 @@ export class RaftMember implements Member {
   }
 
   probe(waiter: Waiter<void>): void {
-    // Until it has published, the member is replaying its log or catching up, and serves no
-    // clients.
+    // Until its attributes are published, the member is replaying its log or catching up, so a
+    // probe waits like a normal read.
     this.parts.barrier.readIndex(waiter, this.#isPublished);
   }
 
@@ -247,7 +247,7 @@ export class RaftMember implements Member {
     this.parts.proposer.failed += 1;
     // Lease bookkeeping needs to know that the proposal never reached the log.
     if (isLeaders && term === 0) return errors.TooManyRequests;
-    // No leader received it. etcd's clients take this code to mean that a retry is safe.
+    // No leader received the proposal. etcd's clients take this code to mean that a retry is safe.
     if (term === 0) return errors.DeadlineExceeded;
     return this.parts.cluster.leadership.timeoutError(atMs);
   }

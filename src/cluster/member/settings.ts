@@ -42,7 +42,7 @@ export interface MemberSettings {
   readonly retention: Retention;
   /** keys_only responses include the lease, as before etcd 3.7 (KV-06). */
   readonly keysOnlyWithLease: boolean;
-  /** Whether a start waits for peers that do not answer before it votes. */
+  /** Whether a starting member waits indefinitely for unreachable peers before it votes. */
   readonly rollbackProtection: RollbackProtection;
 }
 

@@ -151,7 +151,7 @@ export interface MemberInfo {
   onLeaderChange(run: (leader: bigint) => void): () => void;
 }
 
-/** A finding, and whether clients should be sent elsewhere because of it. */
+/** A diagnosed problem, and whether clients should be sent to another member because of it. */
 export interface MemberFinding extends Finding {
   readonly isBlocking: boolean;
   /** Members of the other incarnation, whose names and client URLs this cluster may not know. */
@@ -209,7 +209,7 @@ export interface MemberCluster {
 export interface MemberMaintenance {
   hash(): Promise<number>;
   hashKv(revision: number): Promise<HashOutcome | EtcdError>;
-  /** The hash that a recent compaction at `revision` took. Clients get it, as in etcd. */
+  /** The HashKV computed during a recent compaction at `revision`, served to clients as in etcd. */
   compactionHash(revision: number): HashOutcome | undefined;
   defragment(): Promise<void>;
   snapshot(): Promise<SnapshotStream>;
@@ -242,16 +242,16 @@ export interface MemberAuth {
 /** A member that keeps the cluster from using a feature. */
 export interface FeatureObstacle {
   readonly id: bigint;
-  /** Empty if it has never started. */
+  /** The member's name; empty if it has never started. */
   readonly name: string;
-  /** Undefined if no member has been connected to it. */
+  /** The release that the member runs; undefined if no peer has ever been connected to it. */
   readonly release: PeerRelease | undefined;
 }
 
 export interface MemberFeatures {
   /** What a member runs, also while it is down; undefined if that is not known. */
   releaseOf(id: bigint): PeerRelease | undefined;
-  /** Propose an entry of `feature` only if this is empty. */
+  /** The members that may not support `feature`. Propose its entries only if there are none. */
   obstacles(feature: PeerFeature): FeatureObstacle[];
 }
 

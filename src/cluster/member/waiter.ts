@@ -6,7 +6,7 @@ export function promised<T>(call: (waiter: Waiter<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => call({ done: resolve, refused: reject }));
 }
 
-/** For a proposal whose sender checks the state later and proposes again if it must. */
+/** Discards a proposal's result, for callers that check the state later and retry if needed. */
 export const IGNORE_RESULT: Waiter<unknown> = {
   done: () => undefined,
   refused: () => undefined,

@@ -104,7 +104,7 @@ test("AlarmRaiser: free disk space does not clear a NOSPACE raised by the quota 
   assert.equal(raiser.diskRecovered(), false, "the disk's own");
 });
 
-test("AlarmRaiser: a full disk's alarm can change its scope, but the quota's cannot", () => {
+test("AlarmRaiser: NOSPACE for a full disk can switch between member-scoped and cluster-wide, but NOSPACE for the quota cannot", () => {
   const { proposed, alarms, raiser } = setUp();
   const raised = (): unknown => {
     const last = proposed.pop();

@@ -17,7 +17,7 @@ export class AlarmRaiser {
   readonly #raising = new Set<string>();
   /** NOSPACE was last raised for the quota or by hand: an operator disarms it, as in etcd. */
   #needsOperator = false;
-  /** A proposal of the disk's NOSPACE failed, and may still be committed. */
+  /** A proposal to raise NOSPACE for a full disk failed, but may still be committed. */
   #mayRaiseLate = false;
 
   constructor(options: AlarmRaiserOptions) {
@@ -48,8 +48,8 @@ export class AlarmRaiser {
     this.#needsOperator = false;
     const alarm = { memberId: id, alarm: AlarmType.NOSPACE };
     const raise = (): void => this.#raise({ ...alarm, isScoped });
-    // etcd members do not see a scoped alarm, so it would not end a cluster-wide one for them.
-    // One may be in the log even if it is not applied here yet.
+    // Clear any cluster-wide NOSPACE first, even one that is not applied here yet: etcd members do
+    // not see the member-scoped alarm that replaces it.
     if (isScoped) this.#propose(AlarmAction.DEACTIVATE, alarm, raise);
     else raise();
   }
@@ -93,10 +93,10 @@ export class AlarmRaiser {
     this.#propose(AlarmAction.DEACTIVATE, { memberId: id, alarm: AlarmType.NOSPACE });
   }
 
-  /** Clears the alarms of removed members, which cannot do so. The leader calls it regularly. */
+  /** Clears the alarms that removed members left behind. The leader calls it regularly. */
   clearRemoved(isRemoved: (id: bigint) => boolean): void {
     for (const { memberId, alarm } of this.#options.state.current.alarmSet.list()) {
-      // TIME_TRAVEL always names a removed member, and its replacement clears it.
+      // Skip TIME_TRAVEL: the member that replaces the removed one clears that alarm.
       const isOfDisk = alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT;
       if (!isOfDisk || !isRemoved(memberId) || this.#isRaising(alarm, memberId)) continue;
       this.#propose(AlarmAction.DEACTIVATE, { memberId, alarm });
@@ -117,7 +117,7 @@ export class AlarmRaiser {
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: memberId !== 0n });
   }
 
-  /** Raises CORRUPT again: the alarm in this member's table may be cleared on the others. */
+  /** Raises CORRUPT again: this member's table may be stale, and the alarm already disarmed. */
   repeat(memberId: bigint): void {
     if (this.#isRaising(AlarmType.CORRUPT, memberId)) return;
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: true });

@@ -6,7 +6,7 @@
 import type { Backend } from "#backend";
 import { QUOTA_BYTES_DEFAULT } from "#base";
 
-/** While requests fit, the size is read this often at most. */
+/** While requests fit within the quota, the store's size is read at most this often. */
 const REFRESH_MS = 100;
 
 export class Quota {
@@ -26,7 +26,7 @@ export class Quota {
   admits(costBytes: number, nowMs: number): boolean {
     if (this.limitBytes === 0 || costBytes === 0) return true;
     if (nowMs - this.#readAtMs < REFRESH_MS && this.#fits(costBytes)) return true;
-    // A refusal raises the alarm, so it never rests on an old size.
+    // Read the current size before refusing a request, because a refusal raises NOSPACE.
     const { inUse, fixed = 0 } = this.#backend.sizeBytes();
     this.#usedBytes = inUse - fixed;
     this.#readAtMs = nowMs;

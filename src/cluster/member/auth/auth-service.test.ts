@@ -68,7 +68,7 @@ function setUp() {
   return { world, service, apply, password, enable, replace };
 }
 
-test("auth service: a member lacks authentication, or was never reached → no change is proposed", async () => {
+test("AuthService: proposes no change while a member lacks support for authentication, or was never reached", async () => {
   const { world, service } = setUp();
   const addRole = (name: string) => service.change({ type: "roleAdd", name }, ANONYMOUS);
   const obstacle = { id: 2n, name: "m2" };
@@ -87,7 +87,7 @@ test("auth service: a member lacks authentication, or was never reached → no c
   assert.deepEqual(service.store.roleNames(), ["a", "b"]);
 });
 
-test("auth service: a simple token → lasts while it is used, and expires when it is not (AR-01)", async () => {
+test("AuthService: a simple token stays valid while it is used, and expires when unused (AR-01)", async () => {
   const { world, service, enable } = setUp();
   await enable();
   const token = await service.login("root", "pw", never);
@@ -98,7 +98,7 @@ test("auth service: a simple token → lasts while it is used, and expires when 
   assert.deepEqual(users, ["root", "root", undefined]);
 });
 
-test("auth service: the password changes during a login → the old one gets no token", async () => {
+test("AuthService: a login gets no token if the password changes while it is in progress", async () => {
   const { world, service, apply, password, enable } = setUp();
   await enable();
   const changed = await password("new");
@@ -106,7 +106,7 @@ test("auth service: the password changes during a login → the old one gets no 
   await assert.rejects(service.login("root", "pw", never), errors.AuthFailed);
 });
 
-test("auth service: a snapshot brings a new password → old tokens end, and watches are checked", async () => {
+test("AuthService: a snapshot with a new password invalidates old tokens, and notifies onChange listeners", async () => {
   const { service, enable, replace } = setUp();
   await enable();
   const token = await service.login("root", "pw", never);
@@ -119,7 +119,7 @@ test("auth service: a snapshot brings a new password → old tokens end, and wat
   assert.deepEqual([service.callerOf(token, "client"), changes], [undefined, 1]);
 });
 
-test("passwords: a flood of guesses → checked one at a time from a bounded queue, skipping canceled calls", async () => {
+test("Passwords: a flood of guesses is checked one at a time from a bounded queue, skipping canceled calls", async () => {
   const gate = Promise.withResolvers<boolean>();
   let checks = 0;
   const hasher = {

@@ -30,7 +30,7 @@ const SWEEP_INTERVAL_MS = 30_000;
 
 export interface AuthSettings {
   readonly hasher: PasswordHasher;
-  /** Undefined for simple tokens. */
+  /** Signs JWTs; undefined if simple tokens are used. */
   readonly signer: TokenSigner | undefined;
   readonly simpleTokenTtlMs: number;
 }
@@ -59,7 +59,7 @@ export class AuthService implements MemberAuth {
   readonly #passwords: Passwords;
   readonly #simple: SimpleTokens;
   readonly #signed: SignedTokens | undefined;
-  /** Separate, so that a flood of bad tokens does not hide password guesses. */
+  /** Tokens and passwords are logged separately, so a flood of bad tokens hides no guesses. */
   readonly #tokenLog: RejectionLog;
   readonly #passwordLog: RejectionLog;
   readonly #listeners = new Set<() => void>();
@@ -122,14 +122,14 @@ export class AuthService implements MemberAuth {
   prepare(token: string): Promise<void> | undefined {
     const signed = this.#signed;
     if (signed !== undefined) {
-      // Also while authentication is off: it may be on by the time the call is authorized.
+      // Verify even while authentication is off: it may be on when the call is authorized.
       return signed.needsVerification(token) ? signed.verify(token) : undefined;
     }
     const { state, driver } = this.#options;
     if (!this.store.isEnabled || this.#simple.use(token, driver.nowMs) !== undefined) {
       return undefined;
     }
-    // Another member may have issued it in an entry that this one has not applied yet.
+    // Another member may have issued the token in an entry that is not applied here yet.
     const isAhead = (tokenIndexOf(token) ?? 0) > state.current.machine.appliedIndex;
     return isAhead ? this.#catchUp() : undefined;
   }
@@ -146,7 +146,7 @@ export class AuthService implements MemberAuth {
       const checked = this.store.user(name)?.passwordHash;
       const simpleToken = newTokenPrefix(this.#options.entropy);
       const index = await this.#propose({ type: "authenticate", name, simpleToken }, ANONYMOUS);
-      // A password change that was applied just before the entry would not revoke this token.
+      // Check again: a password change applied just before the login would not revoke its token.
       if (this.#hasPassword(name, checked)) return simpleTokenOf(simpleToken, index);
     }
   }
@@ -190,7 +190,7 @@ export class AuthService implements MemberAuth {
   /** Holdfast 0.1.0 would skip the entry, and enforce nothing. */
   #requireSupport(): void {
     for (const { id, name, release } of this.#options.features.obstacles("auth")) {
-      // etcd announces no features, but has this one.
+      // etcd members announce no features, but do support authentication.
       if (name === "" || release?.version === "") continue;
       const problem =
         release === undefined
@@ -232,7 +232,7 @@ export class AuthService implements MemberAuth {
       case "userDelete":
         this.#simple.revoke((username) => username === request.name);
         return this.#notify();
-      // A grant can replace READWRITE with WRITE.
+      // A grant can also take a permission away, by replacing READWRITE with WRITE.
       case "roleGrantPermission":
       case "roleRevokePermission":
       case "roleDelete":

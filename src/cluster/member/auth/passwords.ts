@@ -4,7 +4,7 @@ import { errors } from "#errors";
 import type { Digests, Entropy, PasswordHasher } from "#io";
 import { BoundedQueue } from "./bounded-queue.ts";
 
-/** Further checks get `too many requests`. At the default cost the last waits about 30 s. */
+/** Limit on queued password checks. At the default bcrypt cost the last one waits about 30 s. */
 export const PASSWORD_CHECKS_WAITING_MAX = 512;
 /** The cache of successful checks is cleared when it grows beyond this size. */
 const REMEMBERED_MAX = 10_000;

@@ -6,7 +6,7 @@ import { BoundedQueue } from "./bounded-queue.ts";
 
 /** When the cache is full, the oldest token is evicted, and verified again at its next use. */
 const VERIFIED_MAX = 20_000;
-/** A rejection is kept only until the call that brought the token has asked for its cause. */
+/** Limit on remembered rejections, each needed only until its request has looked up the cause. */
 const REJECTED_MAX = 64;
 const TOKEN_CHARACTERS_MAX = 8_192;
 const VERIFICATIONS_WAITING_MAX = 4_096;

@@ -58,7 +58,7 @@ export class SimpleTokens {
     return session.username;
   }
 
-  /** Why `use` does not take the token. */
+  /** The reason why `use` rejects the token. */
   rejectionOf(token: string): TokenRejection {
     if (this.#sessions.has(token)) return { cause: "it went unused for --auth-token-ttl" };
     if (tokenIndexOf(token) === undefined) {

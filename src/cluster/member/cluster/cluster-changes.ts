@@ -69,7 +69,7 @@ interface Pending {
 
 export class ClusterChanges {
   readonly #options: ClusterChangesOptions;
-  /** By request ID, oldest first. */
+  /** Pending membership changes by request ID, oldest first. */
   readonly #pending = new Map<bigint, Pending>();
   /** The error for all requests after `stop`. */
   #stopError: EtcdError | undefined;
@@ -112,7 +112,7 @@ export class ClusterChanges {
       peerUrls,
       isLearner,
       unixSeconds: clock.wallMs() / 1000,
-      // A replacement fills a place that the cluster already had, so it may exceed the limit.
+      // A learner that replaces a lost member may exceed the limit on learners.
       learnersMax: isReplacement ? Math.max(learnersMax, learners + 1) : learnersMax,
     };
     const check = (view: ReconfigView) => (isReplacement ? undefined : checkAdd(view, isLearner));
@@ -134,7 +134,7 @@ export class ClusterChanges {
     this.#propose(change, () => undefined, waiter);
   }
 
-  /** Only on the leader, which alone knows the learner's progress. */
+  /** Promotes a learner. Call it only on the leader, which alone knows the learner's progress. */
   promote(id: bigint, waiter: Waiter<MembershipChange>): void {
     this.#promote(id, {
       done: (change) => {

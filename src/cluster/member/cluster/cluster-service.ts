@@ -34,7 +34,7 @@ import type { MemberCluster, MembershipChange, Waiter } from "../types.ts";
 export interface ClusterServiceOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
-  /** "3.7.1" */
+  /** This member's version, such as "3.7.1". */
   readonly serverVersion: string;
   readonly state: CurrentState<"alarmSet" | "checkpointer" | "machine">;
   readonly driver: Driver;
@@ -184,11 +184,11 @@ export class ClusterService implements MemberCluster {
       refused: (error) => waiter.refused(error),
     };
     if (id !== self || !driver.isLeader) return this.changes.remove(id, confirming);
-    // A leader that removes itself leaves the others without one for an election timeout.
+    // Transfer leadership first, or the others would have no leader for an election timeout.
     void this.tryTransferLeadership().then(() => this.changes.remove(id, confirming));
   }
 
-  /** Undefined if there is nothing to wait for. */
+  /** Waits until a quorum has applied the removal; undefined if no confirmation is needed. */
   #confirmRemoval(removed: bigint): Promise<boolean> | undefined {
     const { id, state, survey, settings, clock, timers } = this.#options;
     const members = state.current.machine.members();
@@ -307,8 +307,8 @@ export class ClusterService implements MemberCluster {
   }
 
   /**
-   * This member has applied its own removal. If another member leads, that one knows of the commit.
-   * Otherwise no one else may know yet, and the others need this member's vote until one does.
+   * This member has applied its own removal. If another member leads, that leader knows that the
+   * removal is committed. Otherwise the others may not know yet, and still need this member's vote.
    */
   #leave(): void {
     const { id, driver, logger } = this.#options;
@@ -332,7 +332,7 @@ export class ClusterService implements MemberCluster {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
     const { id, onRemoved } = this.#options;
-    // It keeps voting meanwhile. On a timeout it exits anyway, since its vote has not helped.
+    // This member keeps voting until its removal is confirmed, or the wait times out.
     const confirmation = this.#confirmRemoval(id);
     if (confirmation === undefined) return onRemoved();
     void confirmation.then(() => this.#isStopped || onRemoved());

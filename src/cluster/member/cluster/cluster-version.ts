@@ -16,7 +16,7 @@ const VERSION_MIN = "3.0.0";
 /** Interval between polls of the members' versions. */
 const MONITOR_PERIOD_MS = 4_000;
 const ANSWER_TIMEOUT_MS = 3_000;
-/** Shorter, because writes are held until the first decision. */
+/** A shorter poll timeout until the first cluster version is decided, as writes wait for it. */
 const FIRST_ANSWER_TIMEOUT_MS = 1_000;
 /** The first decision is delayed once by this long if a member has not responded. */
 const FIRST_DECISION_DELAY_MS = 1_000;
@@ -116,7 +116,7 @@ export function checkDowngrade(
 
 export interface ClusterVersionMonitorOptions {
   readonly selfId: bigint;
-  /** "3.7.1" */
+  /** This member's version, such as "3.7.1". */
   readonly serverVersion: string;
   readonly members: () => readonly ClusterMember[];
   readonly clusterVersion: () => string | undefined;

@@ -94,7 +94,7 @@ test("Elections: when the leader's process is gone, a follower forgets it and ca
   assert.deepEqual(steps, ["forget", "campaign"], "somebody leads");
 });
 
-test("Elections: without a winner it campaigns four times, then leaves it to the election timeout", () => {
+test("Elections: if no leader emerges, a follower campaigns four times, then falls back to the election timeout", () => {
   const { time, steps, driver, elections } = setUp();
   driver.leader = 2n;
   elections.processGone(2n);

@@ -17,7 +17,7 @@ type Releases = readonly (readonly [id: bigint, release: PeerRelease | undefined
 
 /** What one member knows about another's release. */
 export interface ReleaseFacts {
-  /** From the last Raft stream that was established since this process started. */
+  /** The release that the member announced on its latest Raft stream to this process. */
   readonly announced: PeerRelease | undefined;
   /** The member is connected, or its row in the record has not changed since the announcement. */
   readonly isCurrent: boolean;

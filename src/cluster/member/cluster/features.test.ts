@@ -9,7 +9,7 @@ import { Features, type FeaturesOptions } from "./features.ts";
 const OLD: PeerRelease = { version: "0.1.0", features: [] };
 const NEW: PeerRelease = { version: "0.3.0", features: ["v2"] };
 
-/** Member 1 is the leader. Member 2 has announced NEW, and is disconnected. */
+/** Member 1 is the leader. Member 2 has announced the release `NEW`, and is disconnected. */
 function setUp() {
   const machine = {
     featureRecord: undefined as string | undefined,
@@ -54,7 +54,7 @@ function recordOf(releases: readonly PeerRelease[], inUse: readonly string[] = [
   );
 }
 
-test("Features.reloadRecord: a member's row changes → it supersedes that member's announcement, until the next one", () => {
+test("Features.reloadRecord: a change to a member's recorded release overrides its announcement, until it announces again", () => {
   const { features, announced, store } = setUp();
   store(recordOf([NEW, OLD]));
   assert.deepEqual(features.releaseOf(2n), OLD);
@@ -65,7 +65,7 @@ test("Features.reloadRecord: a member's row changes → it supersedes that membe
   assert.deepEqual(features.obstacles("v2"), [], "only other parts of the record have changed");
 });
 
-test("Features.reloadRecord: an unknown feature is in use → the member is stopped", () => {
+test("Features.reloadRecord: stops the member if the cluster uses a feature that it does not know", () => {
   const { failures, store } = setUp();
   store(recordOf([NEW, NEW], ["v2"]));
   assert.equal(failures.length, 0);

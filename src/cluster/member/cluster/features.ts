@@ -57,7 +57,7 @@ export class Features implements MemberFeatures {
   /** The stored text that `#record` was decoded from. */
   #text: string | undefined;
   #record = EMPTY;
-  /** `#text` holds nothing that decoding dropped. */
+  /** Whether `#text` decoded without dropping any unknown fields. */
   #isExact = false;
   /** Announcements that were made before the member's row in the record last changed. */
   readonly #superseded = new WeakSet<PeerRelease>();
@@ -152,7 +152,7 @@ export class Features implements MemberFeatures {
     this.#options.onUnsupported(new Error(message));
   }
 
-  /** On the leader, updates the record. It travels with this member's own `attributes`. */
+  /** On the leader, proposes the feature record, in an entry that sets its own `attributes`. */
   tick(nowMs: number, attributes: MemberAttributes): void {
     const { id, state, driver, proposer } = this.#options;
     if (this.#isProposing || nowMs < this.#updateAtMs) return;
@@ -168,7 +168,7 @@ export class Features implements MemberFeatures {
     if (this.#isExact && isRecorded(this.#record, releases, inUse)) return;
     const features = encodeFeatureRecord(releases, inUse);
     this.#isProposing = true;
-    // After a refusal the record still differs, so a later tick proposes it again.
+    // If the proposal fails, the stored record is still outdated, so a later tick retries.
     const settled = (): void => void (this.#isProposing = false);
     const recorded = (): void => {
       settled();

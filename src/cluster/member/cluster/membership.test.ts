@@ -71,7 +71,7 @@ test("planAdd: the member ID derives from the sorted URLs and the time, without 
   assert.equal(change.type, ConfChangeType.ADD_NODE);
 });
 
-test("planAdd, planPromote, planRemove, planUpdate: each writes its own context, with unquoted IDs (DV-10)", () => {
+test("planAdd, planPromote, planRemove, planUpdate: each writes its ConfChange context as JSON, with unquoted IDs (DV-10)", () => {
   const voter = add(["http://b:1", "http://a:1"]);
   const id = voter.nodeId;
   const urls = '"peerURLs":["http://a:1","http://b:1"]';

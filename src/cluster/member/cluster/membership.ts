@@ -126,7 +126,7 @@ export function validateConfChange(
       return validateAdd(change, members, target);
     case ConfChangeType.REMOVE_NODE:
       if (target === undefined) return errors.MemberNotFound;
-      // Without strict checks this can be proposed, but it would leave no voter.
+      // Without --strict-reconfig-check, removing the last voter can be proposed: reject it here.
       return isOnlyVoter(target, members) ? errors.MemberNotEnoughStarted : undefined;
     case ConfChangeType.UPDATE_NODE: {
       if (target === undefined) return errors.MemberNotFound;

@@ -15,9 +15,9 @@ const READY_SHARE = 0.9;
 export interface ReconfigView {
   readonly members: readonly ClusterMember[];
   readonly selfId: bigint;
-  /** Monotonic. */
+  /** The current time on the monotonic clock. */
   readonly nowMs: number;
-  /** As `PeerNetwork.connectedSinceMs`. */
+  /** Since when the member has been connected; undefined if it is not. */
   connectedSinceMs(id: bigint): number | undefined;
 }
 
@@ -63,7 +63,7 @@ export function checkRemove(view: ReconfigView, id: bigint): EtcdError | undefin
   return left < quorumSize(voters.length - 1) ? errors.Unhealthy : undefined;
 }
 
-/** What the leader knows while no majority agrees on the data. */
+/** What the leader knows of the members while no state digest has a majority. */
 export interface DisagreementView {
   readonly members: readonly ClusterMember[];
   /** Whether the member receives new entries, and so needs no snapshot. */

@@ -8,7 +8,7 @@
 import { quorumSize } from "#base";
 import type { Clock, PeerMember, PeerSurvey, Timers } from "#io";
 
-/** Enough for the others to elect a leader. */
+/** How long to wait, in election timeouts: enough for the remaining voters to elect a leader. */
 const WAIT_ELECTION_TIMEOUTS = 5;
 const POLL_MS = 20;
 

@@ -31,7 +31,7 @@ export interface CompactionWorkerOptions {
 }
 
 export class CompactionWorker {
-  /** How long the steps held up the event loop, with etcd's buckets. */
+  /** How long compaction steps blocked the event loop, with etcd's histogram buckets. */
   readonly indexPauseMs = new Histogram(exponentialBounds(0.5, 2, 14));
   readonly deletePauseMs = new Histogram(exponentialBounds(1, 2, 13));
   readonly #options: CompactionWorkerOptions;

@@ -179,7 +179,7 @@ test("LeaseService: a new leader extends every lease beyond its full TTL (LE-09)
   service.close();
 });
 
-test("LeaseService: times waits for a read round, lists keys on request, and is -1 if unknown (LE-05)", () => {
+test("LeaseService.times: a time-to-live request waits for ReadIndex, lists keys if asked, and yields -1 for an unknown lease (LE-05)", () => {
   const { service, answers, rounds, time, waiter } = setUp();
   time.advance(10_000);
   service.times(LEASE, true, waiter);
@@ -194,7 +194,7 @@ test("LeaseService: times waits for a read round, lists keys on request, and is 
   ]);
 });
 
-test("LeaseService: times is forwarded if the leader is deposed meanwhile (LE-05)", async () => {
+test("LeaseService.times: a time-to-live request is forwarded if the leader is deposed meanwhile (LE-05)", async () => {
   const { service, answers, asked, rounds, time, waiter, heard, depose, times } = setUp();
   service.times(LEASE, true, waiter);
   depose(2n);

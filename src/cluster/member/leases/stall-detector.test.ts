@@ -58,7 +58,7 @@ test("StallDetector: after a stall, leadership is unconfirmed until a read round
   assert.equal(rounds.length, 1);
 });
 
-test("StallDetector: a round does not cover a stall that came after it started (LE-04)", () => {
+test("StallDetector: a ReadIndex round does not confirm leadership after a stall that began later than the round (LE-04)", () => {
   const { rounds, stalls, tickAfter } = setUp();
   tickAfter(5_000);
   tickAfter(5_000);

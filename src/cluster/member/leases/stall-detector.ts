@@ -19,7 +19,7 @@ const STALL_HEARTBEATS = 3;
 export class StallDetector {
   readonly #options: StallDetectorOptions;
   #tickedAtMs: number;
-  /** The number of stalls, and how many of them a later round has confirmed leadership for. */
+  /** The number of stalls, and how many of them were followed by a successful ReadIndex round. */
   #stalls = 0;
   #confirmedStalls = 0;
   #isConfirming = false;
@@ -53,7 +53,7 @@ export class StallDetector {
     return isStalled || this.#confirmedStalls < this.#stalls;
   }
 
-  /** A round covers only the stalls that came before it started. */
+  /** Confirms leadership by ReadIndex, which settles only the stalls from before the request. */
   #confirm(): void {
     const stalls = this.#stalls;
     this.#isConfirming = true;

@@ -65,7 +65,7 @@ test("LogReleaser: writes a snapshot record, compacts the Raft log, then purges 
   assert.equal(calls.length, 4, "the next record comes snapshot-count entries later");
 });
 
-test("LogReleaser: an unreadable log is cut, and old segments go once the store covers them", async () => {
+test("LogReleaser: an unreadable WAL gets a new segment, and the old ones are removed once the store covers them", async () => {
   const { releaser, calls } = newWorld();
   await releaser.discardUnreadable();
   await releaser.discardUnreadable();

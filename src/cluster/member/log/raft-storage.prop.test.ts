@@ -46,7 +46,7 @@ class History {
 
   #open(log: StoredLog): void {
     const ranges = new RangeReader(this.disk, this.wal);
-    // One list per start, so that read-ahead failures caused by a crash stay with the old one.
+    // Each RaftStorage gets its own error list, so reads that a crash fails do not affect the next.
     const failures: Error[] = [];
     this.#failures = failures;
     this.storage = new RaftStorage({
@@ -100,7 +100,7 @@ class History {
 
   async install(): Promise<void> {
     const { prng, model } = this;
-    // Beyond the log, or within a tail that conflicts with the leader's.
+    // The snapshot's index is beyond the log, or within a tail that conflicts with the leader's.
     const reach = prng.chance(0.5) ? 30 : Math.max(1, model.lastIndex() - this.applied);
     const index = this.applied + 1 + prng.below(reach);
     this.term += 1;
@@ -166,7 +166,7 @@ class History {
     this.wal = await resumeWal(reader, walOptions);
     const { model } = this;
     assert.deepEqual(entries, model.entries(applied + 1, model.lastIndex() + 1, 1e9));
-    // Released entries may be readable again, and old ones may be unknown: both are allowed.
+    // After a restart the log may begin earlier or later than the model's, so align the two.
     if (terms.baseIndex < model.firstIndex() - 1) terms.forget(model.firstIndex() - 1);
     else model.compact(terms.baseIndex);
     this.#open({ hardState, confState: emptyConfState(), applied, terms, entries });

@@ -202,7 +202,7 @@ export class RaftStorage implements Storage {
     return found;
   }
 
-  /** Appends or overwrites entries; see the file header for when. Keeps them, unmodified. */
+  /** Appends or overwrites entries, and retains them. The file header says when to call it. */
   append(entries: readonly Entry[]): void {
     const base = this.#terms.baseIndex;
     let at = 0;

@@ -12,7 +12,7 @@ import type { Driver } from "../replication/driver.ts";
 const SLOW_ELECTION_TIMEOUTS = 2;
 /** Minimum time between transfers, since the members may share one slow disk. */
 const TRANSFER_INTERVAL_MS = 60_000;
-/** A timed-out alarm proposal may still commit. Keep clearing for this long under a leader. */
+/** How long, with a leader, to keep clearing NOSPACE: a timed-out proposal of it may yet commit. */
 const LATE_ALARM_MS = 10_000;
 
 export interface DiskMonitorOptions {
@@ -56,7 +56,7 @@ export class DiskMonitor {
       disk,
       paths,
       timers,
-      // Assume so, because a full disk may have kept the event out of the event log.
+      // Assume that space was low before the restart: a full disk may have left no record of it.
       wasLow: true,
       onLow: (path, freeBytes, reserveBytes) => this.#onLowSpace(path, freeBytes, reserveBytes),
       onRecovered: () => this.#onSpaceRecovered(),

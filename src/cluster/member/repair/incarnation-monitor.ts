@@ -61,9 +61,9 @@ export interface IncarnationMonitorOptions {
 export interface IncarnationConflict {
   readonly ours: IncarnationSide;
   readonly theirs: IncarnationSide;
-  /** This side has no leader, or was bootstrapped while a member on the other side was away. */
+  /** Our incarnation has no leader, or was bootstrapped while a member of the other was away. */
   readonly isBlocking: boolean;
-  /** The other side, as it lists itself. */
+  /** The members of the other incarnation, according to its own member list. */
   readonly peers: readonly PeerMember[];
 }
 
@@ -77,7 +77,7 @@ export class IncarnationMonitor {
   #afterSurvey: (() => void) | undefined;
   /** Another incarnation that lists this member's URLs under another id, or is about to. */
   #relistedBy: string | undefined;
-  /** A caller of another origin was refused since the last survey began. */
+  /** Since the last survey began, a peer was refused as one cluster is restored and one empty. */
   #hasRefusedOrigin = false;
   #isDone = false;
 
@@ -99,7 +99,7 @@ export class IncarnationMonitor {
     return filter.admits(id, incarnation) && !isOtherOrigin;
   }
 
-  /** Origins matter only until both sides have an incarnation. */
+  /** Whether one cluster began empty and the other restored. Ignored if both have incarnations. */
   #isOtherOrigin({ incarnation, origin }: Pick<PeerCaller, "incarnation" | "origin">): boolean {
     const { own, origin: ownOrigin } = this.#options;
     if (origin === undefined || (incarnation !== undefined && own() !== undefined)) return false;
@@ -109,7 +109,7 @@ export class IncarnationMonitor {
   tick(nowMs: number): void {
     if (nowMs < this.#surveyAtMs || this.#isSurveying || this.#isDone) return;
     const { filter, own, driver } = this.#options;
-    // A joining member meets the incarnation of its leader before it has applied it.
+    // A joining member sees its leader's incarnation before applying it, which is no conflict.
     const isJoining = own() === undefined && driver.leader !== NONE;
     const meetsOrigin =
       this.#hasRefusedOrigin || this.#foreign.some((one) => this.#isOtherOrigin(one));
@@ -189,7 +189,7 @@ export class IncarnationMonitor {
     return tokenId !== undefined && tokenIds.includes(tokenId);
   }
 
-  /** The cluster that this member should be in, if it has no data. */
+  /** The report of the cluster that this member should join if it has no data. */
   #clusterToJoin(reports: readonly PeerReport[], urls: readonly string[]): PeerReport | undefined {
     const { id, clusterId, own, origin, state } = this.#options;
     const awaits = (one: PeerReport): boolean =>
@@ -198,12 +198,12 @@ export class IncarnationMonitor {
     if (restored !== undefined) return restored;
     const report = bestReport(reports.filter((one) => one.clusterId === clusterId));
     if (report?.isLeader !== true) return undefined;
-    // It has joined a restored member, and only waits for that one's data.
+    // This member has already joined a restored member, and is only waiting for its data.
     if (origin() === "restored" && report.origin === "empty") return undefined;
     // A member with the right id and no history of its own only has to catch up.
     const canCatchUp = own() === undefined && !this.#isOtherOrigin(report);
     if (canCatchUp && rowAt(report, urls)?.id === id) return undefined;
-    // Of two empty clusters that list each other, only the smaller joins the other.
+    // If two empty clusters list each other's members, the one with fewer members joins the other.
     const isLarger = report.members.length > state.current.machine.members().length;
     return holdsData(report) || own() === undefined || isLarger ? report : undefined;
   }
@@ -214,7 +214,7 @@ export class IncarnationMonitor {
     const report = this.#clusterToJoin(reports, urls);
     const row = report && rowAt(report, urls);
     if (report === undefined || row === undefined) return;
-    // A write that arrives before the member has closed is moved aside, and never removed.
+    // A write that arrives before the member closes is not lost: the data is only moved aside.
     const reason = own() === undefined ? "empty" : (`incarnation-${own()}` as const);
     const note = rejoinNote(joinAs(report, row), asideLabel(clock.wallMs(), reason));
     await writeRejoin(disk, dataDirectory, note);
@@ -228,8 +228,8 @@ export class IncarnationMonitor {
   }
 
   /**
-   * The incarnation that expects this member, if this member holds a new cluster's first writes but
-   * no incarnation. Any other data, or an empty other side, makes it a conflict instead.
+   * The incarnation that lists this member, if this member holds only a new cluster's first writes
+   * and no incarnation. With other data here, or none there, it is reported as a conflict instead.
    */
   get strandedFrom(): string | undefined {
     const { own, origin, driver, state, isBeingReplaced } = this.#options;
@@ -254,7 +254,7 @@ export class IncarnationMonitor {
     }
     if (!state.current.machine.holdsData || driver.leader !== NONE) return [];
     if (this.strandedFrom !== undefined) return [];
-    // Any other incarnation is the one that this member is about to apply.
+    // While this member has no incarnation, a peer's may be the one that it is about to apply.
     return this.#foreign.filter(
       (one) =>
         one.incarnation !== undefined &&
@@ -262,7 +262,7 @@ export class IncarnationMonitor {
     );
   }
 
-  /** One for each other incarnation that responded to the last survey. */
+  /** One conflict for each other incarnation that responded to the last survey. */
   conflicts(): IncarnationConflict[] {
     if (this.#foreign.length === 0) return [];
     const foreign = this.#conflictingPeers();
@@ -283,7 +283,7 @@ export class IncarnationMonitor {
       revision: store.currentRevision,
       isEmpty: !machine.holdsData,
     };
-    // A cluster with another token is meant to be another one, unless it is a restore of this one.
+    // A different cluster token marks an unrelated cluster, unless that is a restore of this one.
     const isRival = (one: PeerReport): boolean =>
       this.#isRelated(one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
     const groups = Map.groupBy(foreign, (report) => report.incarnation);

@@ -114,7 +114,7 @@ export class MemberRepair {
     return voters.length === 0 || (voters.length === 1 && voters[0] === this.#options.id);
   }
 
-  /** Without this member, a quorum is connected and known to have disk space. */
+  /** Whether the other voters form a quorum that is connected and known to have disk space. */
   #isDispensable(): boolean {
     const { id: self, cluster, state, network } = this.#options;
     const alarms = state.current.alarmSet.list().filter(({ alarm }) => alarm === AlarmType.NOSPACE);
@@ -129,7 +129,7 @@ export class MemberRepair {
     return others.length >= quorumSize(cluster.voters.length);
   }
 
-  /** Old segments are removed once an entry of the new one is applied, so this proposes a no-op. */
+  /** Starts a new WAL segment, and proposes a no-op: applying it lets the old ones be removed. */
   async #rotateCorruptWal(error: Error): Promise<void> {
     const { eventLog, releaser, proposer, onFatal } = this.#options;
     eventLog.note({

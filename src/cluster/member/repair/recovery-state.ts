@@ -26,14 +26,14 @@ export type RecoveryState =
   | { readonly name: "healthy" }
   /** The loss is being written to disk. Until it is there, a restart would forget it. */
   | { readonly name: "recording"; readonly loss: Loss }
-  /** It may hold the only copy of acknowledged writes, so it does not ask to be replaced. */
+  /** The member may hold the only copy of acknowledged writes, so it requests no replacement. */
   | { readonly name: "awaiting-operator"; readonly loss: Loss }
   | { readonly name: "requesting"; readonly loss: Loss; readonly refused?: Refused }
-  /** The leader has no such member. It keeps asking until its owner confirms the removal. */
+  /** The leader does not know this member, which keeps asking until its removal is confirmed. */
   | { readonly name: "unknown-to-leader"; readonly loss: Loss }
   /** Final: the owner reopens the member under its new id. */
   | { readonly name: "replaced"; readonly loss: Loss }
-  /** Final: another process is this member. Nothing is recorded, because nothing was lost. */
+  /** Final: another process runs under this member's ID. No loss is recorded, as there is none. */
   | { readonly name: "duplicate" };
 
 type Name = RecoveryState["name"];

@@ -73,7 +73,7 @@ export class RejoinCompletion {
     try {
       await promised<MembershipChange>((waiter) => cluster.promote(id, waiter));
     } catch (error) {
-      // The leader refuses until this member has caught up.
+      // The leader refuses the promotion until this member has caught up.
       if (!(error instanceof EtcdError)) throw error;
     }
   }

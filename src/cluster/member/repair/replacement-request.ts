@@ -1,11 +1,11 @@
-/** A quarantined member's side of a replacement. replacements.ts is the leader's. */
+/** Sends a quarantined member's request to be replaced. replacements.ts handles it. */
 import { errorText } from "#base";
 import { errors } from "#errors";
 import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#io";
 import type { Blockage } from "./recovery-state.ts";
 
 export type ReplacementOutcome =
-  /** `members` lists the successor first. */
+  /** `members` lists first the new learner that replaces the requester. */
   | { readonly kind: "granted"; readonly members: readonly PeerMember[] }
   | { readonly kind: "unknown-member" }
   /** The member asked as a learner, but had been promoted after the state on its disk. */

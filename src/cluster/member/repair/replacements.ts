@@ -80,12 +80,12 @@ export class Replacements {
     const isMarked = state.current.alarmSet
       .list()
       .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === lost.id);
-    // An operator removed it, so it must not be added back.
+    // An operator removed the requester, so it must not be added back.
     if (row === undefined && !isMarked) throw errors.MemberNotFound;
     if (row !== undefined) {
       this.#check(row);
-      // The removal erases the role, so the requester must record it first: the next leader may
-      // have no other source for it.
+      // The requester must first record that it is a voter: after its removal, the next leader may
+      // have no other way to learn that.
       if (lost.staysLearner === true && !row.isLearner) throw errors.MemberNotLearner;
       logger.warn("replacing a member that lost acknowledged state with a learner", {
         "member-id": formatId(lost.id),

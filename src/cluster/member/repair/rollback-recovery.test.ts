@@ -109,9 +109,9 @@ test("RollbackRecovery: a repeated handshake is not answered before the peer's n
 });
 
 /**
- * Regression: with all members restored from copies of different ages, the log said to wait, and
- * later to start the newest member with the flag. No peer may be able to detect that one's
- * rollback.
+ * Regression: with all members restored from copies of different ages, the log advised waiting, and
+ * later starting the newest member with --accept-rollback, although possibly no peer can detect
+ * that member's rollback.
  */
 test("RollbackRecovery: the replacement is reported as blocked if peers respond but stay without a leader", async () => {
   const { recovery, tick } = await setUp({ voters: [2n, 3n] });

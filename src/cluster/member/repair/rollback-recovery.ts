@@ -77,7 +77,7 @@ export interface RollbackRecoveryOptions {
 export class RollbackRecovery {
   readonly detector: RollbackDetector;
   readonly #options: RollbackRecoveryOptions;
-  /** The epoch file's content with this start added, and without a loss found since. */
+  /** The boot epoch file's content as written at this startup, without any loss found later. */
   readonly #bootEpoch: StoredBootEpoch;
   readonly #watermarks: PeerWatermarkFile;
   readonly #witness: WitnessFile | undefined;

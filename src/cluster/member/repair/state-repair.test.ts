@@ -84,7 +84,7 @@ test("StateRepair: an earlier catch-up snapshot does not count as the repair of 
   assert.deepEqual(state.done, ["note quarantined", "note replaced", "healed"]);
 });
 
-test("StateRepair: an alarm that is applied just after its replacement store arrived is cleared without another store", () => {
+test("StateRepair: a CORRUPT alarm applied just after the replacement store arrived is cleared without a second replacement", () => {
   const { repair, state } = setUp();
   repair.tick(0);
   repair.storeReplaced();
@@ -94,7 +94,7 @@ test("StateRepair: an alarm that is applied just after its replacement store arr
   assert.deepEqual(state.done, ["note quarantined", "healed"]);
 });
 
-test("StateRepair: a member that starts with a replacement store clears its alarm, then unmarks the store", () => {
+test("StateRepair: a member that starts with a replacement store clears its alarm, then resets isReplacementStore", () => {
   const { repair, state, local } = setUp();
   local.isReplacementStore = true;
   state.scoped.push(ID);
@@ -106,7 +106,7 @@ test("StateRepair: a member that starts with a replacement store clears its alar
   assert.equal(local.isReplacementStore, false);
 });
 
-test("StateRepair: a corrupt replacement store is unmarked, and another is requested", () => {
+test("StateRepair: if a replacement store is corrupt too, isReplacementStore is reset and another store is requested", () => {
   const { repair, local } = setUp();
   local.isReplacementStore = true;
   repair.damaged(new Error("a record is gone"));

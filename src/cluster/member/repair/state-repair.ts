@@ -148,7 +148,7 @@ export class StateRepair {
     const { driver, alarms, id, cluster } = this.#options;
     if (this.#isRepaired) return alarms.healed();
     if (driver.isLeader) this.#transferLeadership(cluster.voters.filter((other) => other !== id));
-    // Raise the alarm again: this member applies nothing, so it would not see it being disarmed.
+    // Repeat the CORRUPT alarm: this member applies nothing, so it would not notice a disarm.
     if (this.#repeatAtMs === undefined || nowMs < this.#repeatAtMs) return;
     this.#repeatAtMs = nowMs + QUARANTINE_REPEAT_MS;
     alarms.repeat(id);

@@ -1,4 +1,4 @@
-/** Writes what the rollback detector needs after a restart: peers' watermarks, and the witness. */
+/** Persists the rollback detector's watermarks: the peers', and this member's on another volume. */
 import { errorText } from "#base";
 import { writeWatermarks } from "#datadir";
 import type { RollbackDetector, RollbackDetectorView } from "#integrity";
@@ -17,7 +17,7 @@ export interface PeerWatermarkFileOptions extends FileOptions {
   readonly nowMs: number;
 }
 
-/** What this member knows of its peers' promises. */
+/** Persists the highest terms, votes and log indexes that this member has seen from its peers. */
 export class PeerWatermarkFile {
   readonly #options: PeerWatermarkFileOptions;
   #saving: Promise<boolean> = Promise.resolve(true);
@@ -75,7 +75,7 @@ export interface WitnessFileOptions extends FileOptions {
   readonly isDurable: () => boolean;
 }
 
-/** This member's own promises, on another volume. It must never be ahead of the data directory. */
+/** This member's own watermark, on another volume. It must never be ahead of the data directory. */
 export class WitnessFile {
   readonly #options: WitnessFileOptions;
   #written: Watermark | undefined;

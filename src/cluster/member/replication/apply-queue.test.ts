@@ -32,7 +32,7 @@ function setUp(
 ) {
   const time = new ManualTime();
   const proposals = new Proposals(1);
-  /** Calls to the applier: "3", "3 waited", "conf 3", "pass 3", "to 3". */
+  /** The calls to the applier, as text: "3 waited" means entry 3 was applied for a local client. */
   const steps: string[] = [];
   const answers: string[] = [];
   const broken: unknown[] = [];
@@ -112,7 +112,7 @@ test("ApplyQueue: queued batches share the slice limit and complete in order", (
   const half = APPLY_SLICE_ENTRIES / 2;
   for (const at of [0, 1, 2]) queue.push(entriesOf(half, 1 + at * half), () => done.push(at));
   store.isBehind = false;
-  // The next push starts one slice.
+  // Even an empty push makes the queue apply one slice.
   queue.push([], () => done.push(3));
   assert.equal(steps.at(-1), `to ${APPLY_SLICE_ENTRIES}`);
   assert.deepEqual(done, [0, 1]);
@@ -120,7 +120,7 @@ test("ApplyQueue: queued batches share the slice limit and complete in order", (
   assert.deepEqual(done, [0, 1, 2, 3]);
 });
 
-test("ApplyQueue: entries pushed by `done` are applied in a later iteration", () => {
+test("ApplyQueue: entries pushed from a batch's completion callback are applied in a later event-loop iteration", () => {
   const { queue, steps, time } = setUp();
   queue.push(entriesOf(1), () => queue.push(entriesOf(1, 2), () => undefined));
   assert.deepEqual(steps, ["1", "to 1"]);
@@ -164,7 +164,7 @@ test("ApplyQueue: applies nothing while the store is behind", () => {
   assert.deepEqual(steps, ["1", "to 1"]);
 });
 
-// Regression: the proposal was already claimed when the apply failed, so its client never got an
+// Regression: the proposal was no longer tracked when its apply failed, so its client never got an
 // answer.
 test("ApplyQueue: if the applier throws, the queue stops and the entry's waiter is refused", () => {
   const { queue, answers, broken, steps, propose, time } = setUp(() => {

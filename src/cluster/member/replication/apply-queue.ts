@@ -24,7 +24,7 @@ export interface Applier {
   appliedTo(index: number): void;
 }
 
-/** Keys that cost as much to delete or read as one entry costs to apply. */
+/** Deleting or reading this many keys costs as much as applying one entry. */
 const KEYS_PER_ENTRY = 4;
 
 /** An entry that takes more than one slice. */
@@ -43,7 +43,7 @@ export interface ApplyQueueOptions {
   readonly timers: Timers;
   readonly proposals: Proposals;
   readonly applier: Applier;
-  /** The store is behind: nothing is applied until `wake`. */
+  /** Whether applying is paused until `wake`, for example because store commits lag behind. */
   readonly isHeldBack: () => boolean;
   /** Whether the commit of `index` is durable. If not, starts that write; `wake` follows it. */
   readonly ensureCommit: (index: number) => boolean;
@@ -61,7 +61,7 @@ export class ApplyQueue {
   #isStopped = false;
   /** The current slice's remaining budget, in entries and transaction operations. */
   #left = 0;
-  /** The first batch's next entry, if it is half applied. It continues despite `isHeldBack`. */
+  /** The entry that is half applied, if any. It is finished even while `isHeldBack` is true. */
   #large: LargeEntry | undefined;
   #lastQueuedIndex = 0;
 
@@ -89,7 +89,7 @@ export class ApplyQueue {
     if (!this.#isScheduled) this.#step();
   }
 
-  /** The store has caught up. */
+  /** Resumes applying after a pause. */
   wake(): void {
     if (!this.#isScheduled && this.#batches.length > 0) this.#schedule();
   }
@@ -121,7 +121,7 @@ export class ApplyQueue {
 
   #step(): void {
     if (this.#isStopped) return;
-    // The store cannot catch up before a half-applied entry has ended.
+    // Never pause within an entry: the store cannot commit until that entry is fully applied.
     if (!this.isWithinEntry && (this.#options.isHeldBack() || this.#isAwaitingCommit())) return;
     // Entries that `done` pushes are applied in a later event-loop iteration.
     this.#isScheduled = true;
@@ -196,7 +196,7 @@ export class ApplyQueue {
     try {
       outcome = applier.applyRequest(entry, request, waiter !== undefined);
     } catch (error) {
-      // The proposal was claimed, so nothing else would answer its waiter.
+      // `Proposals` no longer tracks this proposal, so its waiter must be answered here.
       waiter?.refused(errors.Stopped);
       throw error;
     }

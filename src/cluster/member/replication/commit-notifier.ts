@@ -28,8 +28,8 @@ export class CommitNotifier {
   }
 
   /**
-   * Has the commit of the newest entries announced at once, because followers' clients wait for
-   * them or they change the membership (a removed member gets no later append).
+   * Marks the newest entries so that their commit is announced at once: followers' clients wait for
+   * them, or they change the membership (a removed member gets no later append).
    */
   awaitNewest(): void {
     const { raft } = this.#options.node;
@@ -59,7 +59,7 @@ export class CommitNotifier {
       timers.after(COMMIT_NOTIFY_DELAY_MS, () => {
         this.#isSharePlanned = false;
         node.shareCommit(committed);
-        // Under steady writes the appends already carried it, so there is no Ready to process.
+        // Under steady writes, appends have already carried the commit index, so there is no Ready.
         this.share();
         if (node.hasReady()) wake();
       });
@@ -68,7 +68,7 @@ export class CommitNotifier {
 
   /* Configuration changes (docs/design/replication.md) */
 
-  /** An announcement is held: the caller must sync the commit index and then call `durable`. */
+  /** A commit is not announced until it is durable: the caller must sync it and call `durable`. */
   get isHeld(): boolean {
     return this.#heldFrom !== Number.POSITIVE_INFINITY;
   }

@@ -16,7 +16,7 @@ import { Driver, type DriverHost, type DriverOptions } from "./driver.ts";
 import { LOG_WAITING_BYTES_MAX } from "../limits.ts";
 import { RaftStorage } from "../log/raft-storage.ts";
 
-/** Applied in three slices. */
+/** The number of log entries, enough for three apply slices. */
 const COUNT = 600;
 const TURN_MS = 0.01;
 const MEMORY_BYTES = 1_000_000;
@@ -105,7 +105,7 @@ function setUp(isStateVoid = false) {
  * Regression: a deadlock. The change waited for a durable commit index, the snapshot install
  * blocked that write, and the install waited for the change.
  */
-test("Driver: a snapshot and a committed change that waits to be applied both complete", async () => {
+test("Driver: a snapshot install and a committed configuration change that is still queued do not deadlock", async () => {
   const { time, driver, receive, run, changed, installed } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   // The first entries are applied; the change is still queued.
@@ -122,10 +122,10 @@ test("Driver: a snapshot and a committed change that waits to be applied both co
  * Regression: a change that was skipped along with a corrupt state stayed marked as waiting, so the
  * member never exited when it was removed.
  */
-test("Driver: a snapshot that replaces a corrupt state clears the waiting change", async () => {
+test("Driver: a snapshot that replaces a corrupt state resets isChangeWaiting for the configuration change that it skips", async () => {
   const { time, driver, receive, run, changed, installed } = setUp(true);
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
-  // No write ends before the event loop runs.
+  // Advance time synchronously, so that no WAL write can complete.
   time.advance(10 * TURN_MS);
   assert.equal(driver.isChangeWaiting, true);
   const metadata = { index: 5_000, term: 1, confState: CONF_STATE };
@@ -209,7 +209,7 @@ test("Driver: a follower that cannot apply accepts entries only up to its memory
   driver.stop();
 });
 
-test("Driver: one append is written at once, and several are batched to the iteration's end", async () => {
+test("Driver: a single append is written at once, and several are batched until the end of the event-loop iteration", async () => {
   const { time, driver, log, receive, run } = setUp();
   let writes = 0;
   log.append = () => {

@@ -86,7 +86,7 @@ export interface DriverOptions {
 /** What the driver calls; built after it, and connected with `attach`. */
 export interface DriverHost {
   readonly applier: Applier;
-  /** The store lags: nothing is proposed or applied until `storeCaughtUp`. */
+  /** Too many applied bytes are uncommitted: proposing and applying pause until `storeCaughtUp`. */
   readonly isHeldBack: () => boolean;
   /** Nothing is applied until `storeCaughtUp`: the state is about to be replaced. */
   readonly isApplyHeld: () => boolean;
@@ -403,8 +403,8 @@ export class Driver {
 
   /**
    * Resolves when the entries queued before a snapshot are applied; call it after the snapshot's
-   * WAL record is written. Once `isVoid` is true the rest is skipped, because a corrupt state is
-   * about to be replaced anyway.
+   * WAL record is written. Once `isVoid` returns true, the remaining entries are skipped, because a
+   * corrupt state is about to be replaced anyway.
    */
   async allApplied(isVoid: () => boolean): Promise<void> {
     this.#isSnapshotRecorded = true;
@@ -606,7 +606,7 @@ function isAnswerToLeader(type: number): boolean {
   return type === MessageType.APP_RESP || type === MessageType.HEARTBEAT_RESP;
 }
 
-/** A guess from the message alone: an acknowledgement may cover many writes. */
+/** Guesses whether a message concerns only one write. An acknowledgement may in fact cover many. */
 function isOfSingleWrite({ type, entries }: Message): boolean {
   return type === MessageType.APP_RESP || (type === MessageType.APP && entries.length <= 1);
 }

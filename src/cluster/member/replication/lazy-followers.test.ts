@@ -41,7 +41,7 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
   };
   const answer = (from: bigint, isUnread: boolean): void =>
     lazy.answered({ ...emptyRaftMessage(), from, isUnread });
-  /** For each letter: writes it, and returns what was sent in the following 2 ms. */
+  /** Proposes one entry per letter, and returns the appends sent in the 2 ms after each. */
   const stream = (letters: string): string[] =>
     letters.split("").map((data) => {
       write(data);
@@ -61,7 +61,7 @@ test("LazyFollowers: one of two followers gets its entries batched after a delay
   assert.equal(cluster.node(3n).raft.log.committed, lastIndex, "it hears of the commit as well");
 });
 
-test("LazyFollowers: a follower with waiting clients is served at once, in place of the other", () => {
+test("LazyFollowers: a follower with waiting clients gets appends at once, and the other follower's are delayed instead", () => {
   const { lazy, write, pass } = setUp([1n, 2n, 3n]);
   assert.deepEqual(write("a"), ["2:a"]);
   lazy.asks(3n);
@@ -72,7 +72,7 @@ test("LazyFollowers: a follower with waiting clients is served at once, in place
   assert.deepEqual(write("d"), ["2:d", "3:d"]);
 });
 
-test("LazyFollowers: if the chosen follower does not respond, the other takes its place", () => {
+test("LazyFollowers: if the follower that gets appends at once does not respond, the other takes its place", () => {
   const { cluster, node, write, pass } = setUp([1n, 2n, 3n]);
   cluster.holds = ({ from }) => from === 2n;
   assert.deepEqual(write("a"), ["2:a"]);
@@ -82,27 +82,27 @@ test("LazyFollowers: if the chosen follower does not respond, the other takes it
   assert.deepEqual(write("b"), ["3:b"]);
 });
 
-test("LazyFollowers: with five voters and a learner, only two followers are served at once", () => {
+test("LazyFollowers: with five voters and a learner, only two followers get appends without delay", () => {
   const { write, pass } = setUp([1n, 2n, 3n, 4n, 5n, 6n], [6n]);
   assert.deepEqual(write("a"), ["2:a", "3:a"]);
   assert.deepEqual(pass(2), ["4:a", "5:a", "6:a"]);
 });
 
-test("LazyFollowers: defers nobody while a commit is awaited, or in a two-member cluster", () => {
+test("LazyFollowers: no appends are delayed while a commit must be announced at once, or in a two-member cluster", () => {
   const { state, write } = setUp([1n, 2n, 3n]);
   state.isCommitAwaited = true;
   assert.deepEqual(write("a"), ["2:a", "3:a"]);
   assert.deepEqual(setUp([1n, 2n]).write("a"), ["2:a"]);
 });
 
-test("LazyFollowers: a follower without readers waits 10 ms under steady writes", () => {
+test("LazyFollowers: under steady writes, appends to a follower that no client reads from are delayed by 10 ms", () => {
   const { write, answer, stream } = setUp([1n, 2n, 3n]);
   answer(3n, true);
   write("a");
   assert.deepEqual(stream("bcdef"), ["", "", "", "", "3:abcdef"]);
 });
 
-test("LazyFollowers: a follower without readers is served soon after writes stop", () => {
+test("LazyFollowers: a follower that no client reads from gets its appends soon after writes stop", () => {
   const { write, pass, answer, stream } = setUp([1n, 2n, 3n]);
   answer(3n, true);
   assert.deepEqual(stream("a"), ["3:a"], "a write alone");
@@ -111,7 +111,7 @@ test("LazyFollowers: a follower without readers is served soon after writes stop
   assert.deepEqual(pass(2), ["3:bc"]);
 });
 
-test("LazyFollowers: a follower without readers gets no extra delay if commits stall", () => {
+test("LazyFollowers: appends to a follower that no client reads from get no extra delay if commits stall", () => {
   const { cluster, write, answer, stream } = setUp([1n, 2n, 3n]);
   answer(3n, true);
   cluster.holds = ({ from }) => from === 2n;
@@ -119,7 +119,7 @@ test("LazyFollowers: a follower without readers gets no extra delay if commits s
   assert.deepEqual(stream("b"), ["3:ab"]);
 });
 
-test("LazyFollowers: the extra delay ends for a follower that has readers again", () => {
+test("LazyFollowers: the extra delay of appends ends once clients read from the follower again", () => {
   const { write, answer, stream } = setUp([1n, 2n, 3n, 4n, 5n]);
   for (const id of [4n, 5n]) answer(id, true);
   answer(4n, false);

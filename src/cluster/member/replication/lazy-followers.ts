@@ -10,7 +10,7 @@ import type { CommitNotifierOptions } from "./commit-notifier.ts";
 import { COMMIT_NOTIFY_DELAY_MS, UNREAD_WAITS_MAX } from "../limits.ts";
 
 export interface LazyFollowersOptions extends CommitNotifierOptions {
-  /** A commit must be announced at once, so no follower may be deferred. */
+  /** A commit must be announced at once, so appends may not be delayed for any follower. */
   readonly isCommitAwaited: () => boolean;
 }
 
@@ -24,7 +24,7 @@ export class LazyFollowers {
   readonly #asking = new Set<bigint>();
   readonly #unread = new WeakSet<Progress>();
   #isWaiting = false;
-  /** Entries were proposed since the present wait began. */
+  /** Whether entries were proposed since the current delay of appends began. */
   #hasProposed = false;
 
   constructor(options: LazyFollowersOptions) {
@@ -37,7 +37,7 @@ export class LazyFollowers {
     this.#resume(id);
   }
 
-  /** Takes a response to an append or heartbeat of this term. etcd never sets `isUnread`. */
+  /** Notes from a response of this term whether clients read there. etcd never sets `isUnread`. */
   answered({ from, isUnread }: Message): void {
     const progress = this.#options.node.raft.tracker.progress(from);
     if (progress === undefined) return;
@@ -45,7 +45,7 @@ export class LazyFollowers {
     else this.#unread.delete(progress);
   }
 
-  /** Chooses the followers to defer. Call it before proposing entries. */
+  /** Chooses the followers whose appends are delayed. Call it before proposing entries. */
   choose(): void {
     const { node, isCommitAwaited } = this.#options;
     const { id: self, log, tracker } = node.raft;
@@ -75,7 +75,7 @@ export class LazyFollowers {
     this.#wait(1);
   }
 
-  /** Starts the `count`th consecutive delay. Followers that stay deferred start another. */
+  /** Starts the `count`th consecutive delay of appends. It repeats while any are held back. */
   #wait(count: number): void {
     if (this.#isWaiting) return;
     const { node, timers, wake } = this.#options;

@@ -54,7 +54,7 @@ test("Proposals: a batch keeps arrival order, with local proposals before forwar
   assert.equal(proposals.size, 2, "open until they are applied");
 });
 
-test("Proposals: a batch that is given back goes before later proposals", () => {
+test("Proposals: a requeued batch is proposed before later proposals", () => {
   const { proposals, add, take } = setUp();
   add(1);
   proposals.addForwarded(Buffer.from("f"), 0);
@@ -104,7 +104,7 @@ test("Proposals: claim matches an entry to its own proposal only, and only once"
   assert.equal(proposals.size, 1);
 });
 
-test("Proposals: expire times out the oldest first, and their entries are no longer claimed (FR-08)", () => {
+test("Proposals: expire times out the oldest proposals first, and their entries no longer match a waiter (FR-08)", () => {
   const { proposals, answers, add, take } = setUp();
   const data = add(1, 100);
   add(2, 200);
@@ -140,7 +140,7 @@ test("Proposals: expire drops old forwarded proposals and keeps newer ones", () 
   assert.deepEqual(take()?.data.map(String), ["new"]);
 });
 
-test("Proposals: abandonBefore fails those submitted in earlier terms and keeps queued ones", () => {
+test("Proposals: abandonBefore fails proposals submitted in earlier terms, and keeps queued ones", () => {
   const { proposals, answers, add, take } = setUp();
   add(1);
   proposals.submitted(take() as ProposalBatch, 4);

@@ -46,7 +46,7 @@ export interface ProposalBatch {
 export class Proposals {
   readonly #memberPrefix: number;
   #waiting: Proposal[] = [];
-  /** Not to be proposed before `release`. They time out like the others. */
+  /** Proposals that are held back until `release` is called. They can still time out. */
   #held: Proposal[] = [];
   #forwarded: Forwarded[] = [];
   #forwardedBytes = 0;
@@ -175,7 +175,7 @@ export class Proposals {
     for (const proposal of this.#open.select(isAbandoned)) this.refuse(proposal, error);
   }
 
-  /** Submitted and not yet answered, oldest first. */
+  /** The proposals that were submitted to Raft and are not answered yet, oldest first. */
   get underWay(): Proposal[] {
     return this.#open.select(({ term }) => term !== 0);
   }

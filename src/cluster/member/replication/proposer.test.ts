@@ -157,7 +157,7 @@ test("Proposer: at the lease limit, refuses grants but not revocations", () => {
   assert.deepEqual([answers, proposals.size], [["TooManyLeases"], 1]);
 });
 
-test("Proposer: a scoped alarm is optional unless a member runs an earlier release", () => {
+test("Proposer: a member-scoped alarm entry is marked isOptional unless a member runs an earlier release", () => {
   const { proposals, world, propose } = setUp();
   const isOptional = (change: object): boolean => {
     const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.CORRUPT };

@@ -50,7 +50,7 @@ export class Proposer {
   readonly #options: ProposerOptions;
   readonly #memberPrefix: number;
   readonly #firstSequence: number;
-  /** Below 2^48: milliseconds since the epoch (40 bits) and a counter, as etcd's request ids. */
+  /** Request sequence number, below 2^48: Unix milliseconds (40 bits) and a counter, as in etcd. */
   #sequence: number;
   /** Proposals that were rejected before Raft saw them, or timed out. */
   failed = 0;
@@ -62,7 +62,7 @@ export class Proposer {
     this.#firstSequence = this.#sequence;
   }
 
-  /** Forwarded to the leader if need be. Never calls the waiter before it returns. */
+  /** Proposes `operation`, through the leader if need be. Never calls the waiter synchronously. */
   propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>, caller = ANONYMOUS): void {
     this.#propose(operation, waiter, caller, false);
   }
@@ -117,7 +117,7 @@ export class Proposer {
     driver.wake();
   }
 
-  /** A scoped alarm is optional, unless an earlier release must see it to take part in a repair. */
+  /** Marks a member-scoped alarm as skippable, unless an old release needs it for a repair. */
   #alarmOperation(alarm: AlarmRequest): RaftOperation {
     const isScoped = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
     const isOptional = isScoped && !this.#options.hasOldRelease();
@@ -137,7 +137,7 @@ export class Proposer {
     return (BigInt(this.#memberPrefix) << 48n) | BigInt(this.#nextSequence());
   }
 
-  /** Whether this member proposed it before a restart. The clock may have been ahead then. */
+  /** Whether this member proposed the request before a restart, even with its clock ahead then. */
   isOfEarlierRun({ memberPrefix, sequence }: RaftRequestHeader): boolean {
     const isOfNow = sequence > this.#firstSequence && sequence <= this.#sequence;
     return memberPrefix === this.#memberPrefix && !isOfNow;

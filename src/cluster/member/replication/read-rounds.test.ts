@@ -218,7 +218,7 @@ test("ReadRounds: refuseAll fails each read once, and nothing answers it later",
   assert.equal(rounds.size, 0);
 });
 
-test("ReadRounds: an applied slice answers confirmed probes, but not reads", () => {
+test("ReadRounds: progress within a large entry answers health probes whose round is confirmed, but not reads", () => {
   const { rounds, answers, world, read, confirm } = setUp();
   for (const [round, index] of [11, 12].entries()) {
     read("read");
@@ -237,7 +237,7 @@ test("ReadRounds: an applied slice answers confirmed probes, but not reads", () 
   }
 });
 
-test("ReadRounds: an applied slice answers no probe while the member is far behind", () => {
+test("ReadRounds: progress within a large entry answers no health probe while the member is far behind", () => {
   const { rounds, answers, world, read, confirm } = setUp();
   read("probe", 0, true);
   rounds.start(0);

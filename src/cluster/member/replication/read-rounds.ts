@@ -14,7 +14,7 @@ import type { Waiter } from "../types.ts";
 interface Read {
   readonly waiter: Waiter<void>;
   readonly atMs: number;
-  /** A probe returns no data, so progress towards its index is enough; see `sliceApplied`. */
+  /** A health probe returns no data, so it need not wait for its read index; see `sliceApplied`. */
   readonly isProbe: boolean;
 }
 
@@ -48,7 +48,7 @@ export class ReadRounds {
   #round: Round | undefined;
   /** Rounds that were confirmed at an index that is not applied yet, in order of the index. */
   #confirmed: Confirmed[] = [];
-  /** How many leading rounds of `#confirmed` have no probes left. */
+  /** How many rounds at the front of `#confirmed` have had all their health probes answered. */
   #probedRounds = 0;
   #sequence = 0;
   #size = 0;

@@ -22,14 +22,14 @@ function setUp(during: (scheduler: ReadyScheduler) => void = () => undefined) {
 
 const callbackEnd = () => new Promise((resolve) => void setImmediate(resolve));
 
-test("ReadyScheduler: a single hurry runs the work right after the current callback", async () => {
+test("ReadyScheduler: a single wakeNow runs the Ready loop right after the current callback", async () => {
   const { scheduler, seen, planned } = setUp();
   scheduler.wakeNow();
   await callbackEnd();
   assert.deepEqual([seen, planned.length], [{ works: 1, ends: 1 }, 0]);
 });
 
-test("ReadyScheduler: further wake-ups defer the work to the end of the iteration", async () => {
+test("ReadyScheduler: further wake-ups after wakeNow defer the Ready loop to the end of the event-loop iteration", async () => {
   const { scheduler, seen, planned } = setUp();
   scheduler.wakeNow();
   scheduler.wakeNow();

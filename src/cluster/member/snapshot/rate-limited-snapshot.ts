@@ -4,7 +4,7 @@
  */
 import type { Clock, SnapshotSource, Timers } from "#io";
 
-/** After a delay of up to this long, the transfer may speed up to catch up. */
+/** The most lost time that a transfer may make up by briefly exceeding its rate limit. */
 const LATE_MS_MAX = 20;
 
 export interface RateLimitOptions {

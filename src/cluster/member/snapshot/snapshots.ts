@@ -97,7 +97,7 @@ export interface SnapshotsOptions {
 }
 
 export class Snapshots {
-  /** From the first byte of a snapshot until its file is complete. */
+  /** Time from receiving the first byte of a snapshot until its file is complete. */
   readonly saveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
   readonly #options: SnapshotsOptions;
   /** Members with a snapshot in flight. */
@@ -136,7 +136,7 @@ export class Snapshots {
 
   /* Sending */
 
-  /** One at a time per member: the network would refuse a second, and opening one is costly. */
+  /** Sends at most one snapshot per member at a time: the network would refuse a second. */
   send(message: Message): void {
     const { to } = message;
     if (this.#sending.has(to)) {
@@ -239,8 +239,8 @@ export class Snapshots {
   async #receive(arrival: SnapshotArrival): Promise<void> {
     const isResync = arrival.message.context.equals(RESYNC);
     const { wantsStore } = this.#options.integrity;
-    // A member that declines repairs still needs one once its log is full, or it stops
-    // acknowledging entries.
+    // Accept even an unwanted repair snapshot once the in-memory log is full, or this member would
+    // stop acknowledging entries.
     if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
     const { inbox } = this.#options;
     const { message, format = "bbolt" } = arrival;
@@ -279,12 +279,12 @@ export class Snapshots {
     try {
       await this.#import(file, message, metadata);
       const isResync = message.context.equals(RESYNC);
-      // A full log cannot grow up to the snapshot's index, so Raft restarts the log from it.
+      // A full in-memory log cannot reach the snapshot's index, so let Raft install the snapshot.
       const isBeyondLog = this.#options.storage.isFull && metadata.index > driver.committed;
       if (!isResync || isBeyondLog) driver.receive(message);
       if (isResync && !driver.isInstalling(metadata.index)) await this.#replace(message, metadata);
     } finally {
-      // Raft is not installing it: it was a repair, was out of date, or failed.
+      // Unless Raft is installing this snapshot, the next one may now be received.
       if (!driver.isInstalling(metadata.index)) this.#isTaken = false;
     }
   }

@@ -37,7 +37,7 @@ export interface AbandonLogOptions {
   readonly eventLog: EventLog;
 }
 
-/** Rejects with `cause`, changing nothing, if the other voters are too few to replace it. */
+/** Rejects with `cause`, changing nothing, if too few other voters exist to replace this member. */
 export async function abandonLog(options: AbandonLogOptions, cause: Error): Promise<void> {
   const { disk, clock, paths, walOptions, eventLog } = options;
   const known = await readPeers(disk, paths);
@@ -60,7 +60,7 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
   await (await createWal(disk, paths.wal, metadata, walOptions)).close();
 }
 
-/** If the file is unreadable too, uses the Unix time, which exceeds any epoch that peers know. */
+/** Reads the boot epoch, or else uses the Unix time, which exceeds any epoch that peers know. */
 async function bootEpochOf(disk: Disk, path: string, clock: Clock): Promise<StoredBootEpoch> {
   const epoch = Math.floor(clock.wallMs() / 1_000);
   return (await readBootEpoch(disk, path)) ?? { epoch, nonce: 0, base: 0 };

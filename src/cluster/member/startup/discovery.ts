@@ -11,7 +11,7 @@ export interface Discovery {
   readonly survey: PeerSurvey;
 }
 
-/** Queries `urls` and the hints, then, unless a leader responded, the members that they list. */
+/** Queries `urls` and the configured peers, then, if no leader responded, the members they list. */
 export async function discover(
   { peerUrls, hints, survey }: Discovery,
   urls: readonly string[] = [],
@@ -59,7 +59,7 @@ export function holdsData({ holdsData, data }: PeerReport): boolean {
 export function isRestoredAndAwaits(report: PeerReport, urls: readonly string[]): boolean {
   const row = rowAt(report, urls);
   if (row === undefined || hasServed(row) || !holdsData(report)) return false;
-  // Earlier releases report no origin, but only a restore leaves data where nobody has served.
+  // Old releases report no origin. Data in a cluster where no member has served implies a restore.
   return report.origin === "restored" || !report.members.some(hasServed);
 }
 
@@ -77,7 +77,7 @@ export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
   return isSuccessor && replaces !== undefined ? { ...join, replaces } : join;
 }
 
-/** The note that makes the next start move the data aside, named by `label`, and join. */
+/** Builds the note that tells the next start to move the data aside (under `label`) and rejoin. */
 export function rejoinNote(mode: JoinMode, label: string): Rejoin {
   const { clusterId, id, recovery, replaces, origin } = mode;
   const members = mode.members.map((row) =>

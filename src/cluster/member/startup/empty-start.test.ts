@@ -56,7 +56,7 @@ function decide(reports: PeerReport[], isNew = true): string {
   return start.kind === "join" ? `${start.recovery ?? "join"} ${start.id}` : start.kind;
 }
 
-test("decideEmptyStart: a cluster with other IDs is rejoined only if it knows the token", () => {
+test("decideEmptyStart: a cluster with other IDs is rejoined only if it knows this member's --initial-cluster-token", () => {
   assert.equal(decide([SERVING]), "replace 13");
   assert.equal(decide([{ ...SERVING, leader: 0n, isLeader: false }]), "replace 13");
   assert.equal(decide([{ ...SERVING, tokenIds: ["bb"] }]), "configured");

@@ -16,21 +16,21 @@ import type { JoinMode } from "./start-mode.ts";
 
 export interface EmptyMember {
   readonly peerUrls: readonly string[];
-  /** The ids that its flags would bootstrap; undefined with --initial-cluster-state=existing. */
+  /** The IDs derived from the member's flags; undefined with --initial-cluster-state=existing. */
   readonly bootstrap:
     | { readonly clusterId: bigint; readonly id: bigint; readonly tokenId: string }
     | undefined;
 }
 
 export type EmptyStart =
-  /** No running cluster overrides the flags: it bootstraps or joins as configured. */
+  /** No running cluster overrides the flags, so the member bootstraps or joins as configured. */
   | { readonly kind: "configured" }
   | JoinMode
-  /** Its cluster runs, and an operator has removed it. */
+  /** The member's cluster is running, and an operator has removed the member from it. */
   | { readonly kind: "removed"; readonly report: PeerReport }
-  /** A restored cluster with another token expects it. Bootstrapping would outvote that cluster. */
+  /** A restored cluster with another token awaits this member; a bootstrap would outvote it. */
   | { readonly kind: "awaited"; readonly report: PeerReport }
-  /** Its cluster consists of etcd members, which cannot replace a member by themselves. */
+  /** The member's peers run etcd, which cannot replace a member automatically. */
   | { readonly kind: "bootstrapped"; readonly row: PeerMember };
 
 const CONFIGURED = { kind: "configured" } as const;
@@ -42,7 +42,7 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
   const isRelevant = (report: PeerReport): boolean => {
     const row = rowAt(report, peerUrls);
     if (bootstrap === undefined || isOwnCluster(report) || row?.id === bootstrap.id) return true;
-    // Other ids: the cluster may have been restored since, with another token or member list.
+    // The IDs differ from the flags': the cluster may have been restored with other flags since.
     if (row === undefined || !report.isHoldfast) return false;
     // Releases before 0.3 remember no tokens.
     if (report.tokenIds === undefined) return report.leader !== 0n || awaits(report);

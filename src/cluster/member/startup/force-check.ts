@@ -12,7 +12,7 @@ const ELECTION_TIMEOUTS = 3;
 const POLL_MS = 200;
 
 export interface ForceCheckOptions {
-  /** Undefined when the data directory does not say. */
+  /** Undefined if the data directory does not record the cluster ID. */
   readonly clusterId: bigint | undefined;
   readonly incarnation: string | undefined;
   /** The highest revision that this member's store and WAL can reach together. */

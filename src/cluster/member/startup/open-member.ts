@@ -70,11 +70,11 @@ export interface OpenMemberOptions {
   readonly clusterToken: string;
   /** Identifies `clusterToken` to members without data. If missing, no token is published. */
   readonly tokenId?: string | undefined;
-  /** The etcd minor version that came with its converted data, and is kept when it rejoins. */
+  /** The minor version of the etcd whose data was converted. It is kept when the member rejoins. */
   readonly keptMinorVersion?: number | undefined;
-  /** Asks peers about their cluster before this member is part of it. Missing: none is asked. */
+  /** Asks peers about their cluster before this member is part of it. If unset, none is asked. */
   readonly discovery?: Discovery;
-  /** Unless the data is of this incarnation, it is moved aside, and the member joins that one. */
+  /** The cluster incarnation to join. Data of any other incarnation is moved aside. */
   readonly joinIncarnation?: string | undefined;
   /** Removes all other members from the cluster, keeping everything that was committed. */
   readonly forceNewCluster: boolean;
@@ -91,12 +91,12 @@ export interface OpenMemberOptions {
   readonly logger: Logger;
   /** Opens the store in a directory, with the storage engine that the caller chose. */
   readonly openBackend: SnapshotsOptions["openBackend"];
-  /** See `finishInstall`. */
+  /** Opens a store for inspection, even on a full disk. Defaults to `openBackend`. */
   readonly openReadOnly?: (directory: string) => Promise<Backend>;
   readonly openNetwork: (handler: PeerHandler) => PeerNetwork;
   /** A directory on another volume, where this member's boot epoch is also recorded. */
   readonly witnessDirectory: string | undefined;
-  /** Start after a disk rollback, and give up whatever it lost. */
+  /** Start even after a disk rollback, accepting the loss of the rolled-back writes. */
   readonly acceptsRollback: boolean;
   readonly onFatal: (error: Error) => void;
   readonly onReplaced: () => void;
@@ -166,7 +166,7 @@ async function open(
   await checkLost(disk, paths);
   await finishInstall({ ...options, disk, paths });
   const inbox = await SnapshotInbox.open(options, paths.snapshots);
-  // Open the store before the WAL, so that a disk too small for both causes an error, not a signal.
+  // Open the store before the WAL, so that a disk too small for both gives an error, not a crash.
   const opened = await openStore({
     ...options,
     paths,
@@ -237,7 +237,7 @@ async function reachableRevision(
   return store.currentRevision + log.entries.length;
 }
 
-/** Undefined for a member that has a WAL. */
+/** Decides whether to bootstrap or join; undefined for a member that already has a WAL. */
 async function chooseStartMode(
   options: OpenMemberOptions,
   { local: { backend } }: OpenedStore,
@@ -259,7 +259,7 @@ async function chooseStartMode(
       `--force-new-cluster needs data, and ${paths.root} is empty; use it on a member that has data`,
     );
   }
-  // Before the WAL, so that a member with a WAL always knows where its peers are.
+  // Write peers.json before the WAL, so that a member with a WAL can always find its peers.
   const { clusterId, id, members, origin } = mode;
   await writePeers(disk, paths, { clusterId, id, members, origin });
   return mode;
@@ -332,7 +332,7 @@ async function beginBootEpoch(
   return { paths, stored, watermarks: watermarks ?? [], rejoin, witness };
 }
 
-/** Members on one host may share the directory. */
+/** Opens this member's file in the witness directory, which members on one host may share. */
 async function openWitness({
   disk,
   name,
@@ -415,13 +415,13 @@ async function openLocalStore(
 }
 
 /**
- * Empty if the WAL will replay the membership from the start. `others` are the peers that a member
- * without store and WAL asks to replace it; it takes no part in Raft meanwhile.
+ * The initial Raft configuration; empty if the WAL will replay the membership from the start. A
+ * member that lost its store and WAL uses `others`, the peers that it asks to replace it.
  */
 function confStateOf({ machine, backend }: LocalStore, others: readonly PeerMember[]): ConfState {
   const stored = machine.confState();
   if (stored !== undefined) return stored;
-  // Stores of single members from before there were clusters lack the row.
+  // Stores from before clustering was supported have no ConfState: derive it from the members.
   const members = backend.applied.index === 0 ? others : machine.members();
   const ids = (isLearner: boolean) =>
     members.filter((member) => member.isLearner === isLearner).map(({ id }) => id);

@@ -67,7 +67,7 @@ test("openStore: a corrupt store is rebuilt from a peer if the WAL ends with an 
 
 // Regression: after a restart, the empty store that awaited a peer's was taken to continue from the
 // start of the WAL, and the WAL was reported as corrupt.
-test("openStore: after a restart, the empty replacement store still awaits a peer's, and nothing more is moved", async () => {
+test("openStore: after a restart, an empty replacement store still waits for a peer's store, and is not moved aside", async () => {
   const { open, disk } = await setUp(async (wal) => {
     await wal.installSnapshot({ index: 9, term: 1, confState: VOTERS });
   });

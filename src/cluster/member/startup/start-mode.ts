@@ -21,8 +21,8 @@ export interface JoinMode {
   readonly recovery?: "replace" | "accept-loss";
   /** The member is the learner that the cluster added to replace this id. */
   readonly replaces?: bigint;
-  /** The member accepts no entries from a cluster of another origin, even with the same IDs. */
+  /** Whether the cluster began empty or restored. Entries from the other kind are refused. */
   readonly origin?: ClusterOrigin | undefined;
-  /** The etcd minor version that came with the cluster's converted data. */
+  /** The minor version of the etcd from which the cluster's data was converted. */
   readonly keptMinorVersion?: number;
 }

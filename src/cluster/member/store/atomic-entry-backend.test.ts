@@ -14,7 +14,7 @@ function halfWritten() {
   return { memory, backend, put };
 }
 
-test("AtomicEntryBackend: a commit between slices waits, then stores the entry and its digest", async () => {
+test("AtomicEntryBackend: a commit during a half-applied entry waits, then stores the whole entry and its digest", async () => {
   const { memory, backend, put } = halfWritten();
   const committed = backend.commit();
   await setImmediate();
@@ -30,7 +30,7 @@ test("AtomicEntryBackend: a commit between slices waits, then stores the entry a
   assert.equal(chain.agrees(backend.chain.current), true);
 });
 
-test("AtomicEntryBackend: close between slices stores nothing and releases all waiters", async () => {
+test("AtomicEntryBackend: closing during a half-applied entry stores nothing and releases all waiters", async () => {
   const { memory, backend } = halfWritten();
   await Promise.all([backend.commit(), backend.entryEnd, backend.close()]);
   assert.equal(memory.storedRows("lease"), 0);

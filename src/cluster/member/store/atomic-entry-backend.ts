@@ -21,7 +21,7 @@ export class AtomicEntryBackend extends DigestingBackend {
     this.#entry ??= Promise.withResolvers<void>();
   }
 
-  /** Starts any deferred commit at once, before the next entry can hold it again. */
+  /** Starts any deferred commit at once, before the next entry can defer it again. */
   releaseCommits(): void {
     const commit = this.#commit;
     this.#entry?.resolve();

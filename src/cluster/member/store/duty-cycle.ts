@@ -1,7 +1,7 @@
 /** Limits sliced background work to half of the main thread's time. */
 import type { Clock, Timers } from "#io";
 
-/** Shorter work is not worth a timer, and accumulates until it is. */
+/** Work shorter than this causes no pause, and is added to the next slice's time. */
 const WORK_MS_MIN = 1;
 
 /** Returns a function to await after each slice. */

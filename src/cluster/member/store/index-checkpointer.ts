@@ -15,7 +15,7 @@ export interface IndexCheckpointerOptions {
   readonly logger: Logger;
 }
 
-/** Before a snapshot for a member, or a stop, a checkpoint is due sooner and is not throttled. */
+/** Why a checkpoint is written. Before a snapshot or a stop, it is due sooner and not throttled. */
 type Trigger = "routine" | "member" | "stop";
 
 export class IndexCheckpointer {

@@ -67,7 +67,7 @@ export interface StoreListener {
 export class LocalStore {
   /** The running digest of all applied entries' effects. */
   readonly chain: StateChain;
-  /** The newest of those effects. */
+  /** The rows that the most recent entries wrote or deleted, for divergence reports. */
   readonly effects: EffectLog;
   /** Members whose digests contradict this state. */
   readonly unresolvedMismatches: UnresolvedMismatches;
@@ -192,7 +192,7 @@ export class LocalStore {
     this.#isReplacementStore = isReplacementStore;
     if (isReplacementStore) {
       this.backend.put("local", REPLACEMENT_KEY, Buffer.from("1"));
-      // A restart may come before the next batch is due.
+      // Commit the marker now, since the member may restart before the next periodic commit.
       void this.pacer.flush();
     } else {
       this.backend.delete("local", REPLACEMENT_KEY);
@@ -250,10 +250,10 @@ export class LocalStore {
     return hashStore(this.backend, this.#options.timers);
   }
 
-  /** Calls without `rest` come from clients, and must not starve a compaction. */
+  /** Computes HashKV. Calls without `rest` (a throttle) are clients', and yield to compaction. */
   async hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
     if (rest === undefined && this.store.isCompacting) {
-      // A compaction waits for running hashes. Let one new hash go first; later ones wait for it.
+      // Compaction waits for running hashes, so admit only one new hash until it has finished.
       if (this.#hasLetHash) await this.compactionWorker.finished();
       else this.#hasLetHash = true;
     }
@@ -325,7 +325,7 @@ export class LocalStore {
     await this.pacer.stop();
   }
 
-  /** Closes a retired store. */
+  /** Closes a store that has been replaced. */
   drop(): Promise<void> {
     return this.backend.close();
   }
