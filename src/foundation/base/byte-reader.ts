@@ -23,7 +23,7 @@ export class ByteReader {
   readonly buffer: Buffer;
   pos: number;
   end: number;
-  /** Halves of the varint that `varint` read last, as int32. */
+  /** The low and high 32 bits of the value that `varint` read last, each as an int32. */
   lo = 0;
   hi = 0;
 

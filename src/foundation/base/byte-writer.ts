@@ -14,7 +14,7 @@ const TWO_63 = 2 ** 63;
 const TWO_64 = 2 ** 64;
 /** gRPC's own limit for one message (surface FR-02). */
 const WRITER_BYTES_MAX = 0x7fff_ffff;
-/** A writer larger than this goes back to its first size when it is reset. */
+/** A writer whose buffer has grown beyond this shrinks to its initial size on `reset`. */
 const RETAIN_BYTES_MAX = 1024 * 1024;
 
 const scratch64 = new BigUint64Array(1);
@@ -75,7 +75,7 @@ export class ByteWriter {
     }
   }
 
-  /** An int64 varint: negatives take ten bytes; what does not fit becomes the nearest that does. */
+  /** An int64 varint. Negative values take ten bytes; values outside int64 are clamped. */
   int(value: number): void {
     if (value >= 0) {
       if (value < TWO_63) this.uint(value);

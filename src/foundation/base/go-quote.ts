@@ -19,7 +19,7 @@ const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 /** `%q` of text or bytes. Invalid UTF-8 bytes are written as `\xNN`. */
 export function quote(value: string | Uint8Array): string {
   const bytes = typeof value === "string" ? Buffer.from(value, "utf8") : Buffer.from(value);
-  // Most keys and values are plain, and there may be many of them.
+  // Fast path: most keys and values need no escaping, and there may be many of them.
   const plain = bytes.toString("latin1");
   if (PLAIN.test(plain)) return `"${plain}"`;
   let out = '"';

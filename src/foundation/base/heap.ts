@@ -12,7 +12,7 @@ export interface HeapOrder<T> {
   before(a: T, b: T): boolean;
   /** Position of `item` in the heap; -1 when it is in none. */
   positionOf(item: T): number;
-  /** Stores a position, -1 when the item leaves. */
+  /** Stores the heap position in `item`; -1 when the item is removed. */
   place(item: T, position: number): void;
 }
 

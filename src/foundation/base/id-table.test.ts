@@ -7,7 +7,7 @@ test("IdTable: agrees with a Map on random operations, and lists values by ascen
     const prng = new Prng(seed);
     const table = new IdTable<string>();
     const model = new Map<number, string>();
-    // Ids as streams and requests have them: odd, close to each other, some far beyond 2^32.
+    // IDs like those of streams and requests: odd, close together, some far beyond 2^32.
     const base = seed % 2 === 0 ? 1 : 2 ** 47 + 1;
     for (let step = 0; step < 3_000; step += 1) {
       const id = base + 2 * prng.below(seed * 20);

@@ -15,7 +15,7 @@ const CAPACITY_MIN = 16;
 const SPREAD = 0x9e3779b1;
 
 export class IdTable<V> {
-  /** 0 = free. */
+  /** The ID in each slot; 0 marks a free slot. */
   #ids = new Float64Array(CAPACITY_MIN);
   #values: (V | undefined)[] = emptySlots<V>(CAPACITY_MIN);
   #shift = Math.clz32(CAPACITY_MIN) + 1;

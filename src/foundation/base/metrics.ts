@@ -15,7 +15,7 @@ export class Counter {
  */
 export class Histogram {
   readonly bounds: readonly number[];
-  /** Observations per bucket, not cumulative; one more than `bounds`. */
+  /** Observations per bucket, not cumulative: one count for each bound, and one for +Inf. */
   readonly counts: Float64Array;
   sum = 0;
   count = 0;

@@ -43,7 +43,7 @@ export class WorkBudget {
 export class SlicedTask<T extends object> {
   readonly #work: Generator<void, T | undefined, void>;
 
-  /** Runs the first slice, and returns the result if that was all. */
+  /** Runs the first slice. Returns the result if the work finished, or else a task to continue. */
   static start<T extends object>(work: Sliced<T>): T | SlicedTask<T> {
     const first = work.next();
     return first.done === true ? first.value : new SlicedTask(work);

@@ -53,7 +53,7 @@ test("TransferChecksum: after repeated rewinds it equals the checksum of the byt
   }
 });
 
-test("TransferChecksum: rewinding past the oldest kept link restarts at offset 0", () => {
+test("TransferChecksum: rewinding further than the retained hash chain restarts at offset 0", () => {
   const checksum = new TransferChecksum(systemDigests);
   const chunk = Buffer.alloc(MiB);
   for (let count = 0; count < 257; count += 1) checksum.update(chunk);

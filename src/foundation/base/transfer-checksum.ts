@@ -8,7 +8,7 @@
  */
 
 const LINK_BYTES = 1024 * 1024;
-/** Links kept: more MiB than a connection has in flight. Rewinding further restarts at offset 0. */
+/** Chain links kept, one per MiB: more than can be in flight. Older offsets rewind to 0. */
 const LINKS_MAX = 256;
 
 /** The part of io/Digests that the checksum needs. */
@@ -26,7 +26,7 @@ export class TransferChecksum {
   /** Bytes hashed so far. */
   offset: number;
   readonly #digests: Digests;
-  /** Oldest first. */
+  /** The retained links of the hash chain, oldest first. */
   readonly #links: Link[];
   #next: ReturnType<Digests["gmac"]>;
 
@@ -51,7 +51,7 @@ export class TransferChecksum {
     return this;
   }
 
-  /** Returns a new checksum at the last kept link at or before `offsetMax`. */
+  /** Returns a new checksum, rewound to the last retained MiB boundary at or before `offsetMax`. */
   rewound(offsetMax: number): TransferChecksum {
     const links = this.#links.filter(({ offset }) => offset <= offsetMax);
     return new TransferChecksum(this.#digests, links);

@@ -63,7 +63,7 @@ export class UserTextDecoder {
     }
   }
 
-  /** By the byte order mark, or else by the zero bytes of a first character in ASCII. */
+  /** Detects the encoding by the byte order mark, or the zero bytes of a first ASCII character. */
   #encoding(): string {
     const head = this.#head.toString("hex", 0, HEAD_BYTES);
     if (/^(fffe0000|0000feff|000000..|..000000)/.test(head)) throw this.#error("is in UTF-32");

@@ -22,7 +22,7 @@ test("errors: docs/reference/errors.md has each row of the table, and no other",
 });
 
 test("errors: the page also names each error that is defined outside the table", () => {
-  // These reach no client.
+  // These errors are internal and never reach a client, so the page omits them.
   const internal = new Set(["AlreadyApplied", "MemberRunsElsewhere"]);
   const sources = globSync(`${import.meta.dirname}/../../**/*.ts`).filter(
     (path) => !/\.test\.ts$/.test(path),

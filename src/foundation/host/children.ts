@@ -12,7 +12,7 @@ const F_SETSIG = 10;
 const PR_SET_CHILD_SUBREAPER = 36;
 const RLIMIT_NOFILE = 7;
 const POSIX_SPAWN_SETPGROUP = 2;
-/** glibc and musl need 336. */
+/** Space for a posix_spawnattr_t, which takes 336 bytes in glibc and musl. */
 const SPAWN_ATTRIBUTES_BYTES = 512;
 const P_ALL = 0;
 const WNOHANG = 1;
@@ -59,7 +59,7 @@ export function reapChildren(report?: (event: ChildEvent) => void): boolean {
   }
 }
 
-/** Both ends are closed by an exec. */
+/** Opens a pipe whose two descriptors are close-on-exec. */
 export function openPipe(flags = 0): [read: number, write: number] {
   const ends = new Int32Array(2);
   call("pipe2", ends, O_CLOEXEC | flags);
@@ -90,16 +90,16 @@ export function setOpenFilesLimit(soft: number): void {
   call("setrlimit", RLIMIT_NOFILE, limits);
 }
 
-/** A NULL-terminated array of copies in C's heap. */
+/** Copies the strings to the C heap, and returns a NULL-terminated array of their addresses. */
 function cStrings(strings: readonly string[], encoding: BufferEncoding): BigUint64Array {
   const copies = strings.map((text) => call("strdup", Buffer.from(`${text}\0`, encoding)));
   return BigUint64Array.from([...copies, 0], BigInt);
 }
 
 /**
- * Starts a program as the leader of a new process group in this session, with an empty
- * environment. Returns its pid, which `reapChildren` reports on: Node takes a child that a
- * real-time signal killed for one that succeeded.
+ * Starts a program as the leader of a new process group in this session, with an empty environment.
+ * Returns its pid. Wait for it with `reapChildren`, because node:child_process would report a child
+ * killed by a real-time signal as successful.
  */
 export function spawnGroupLeader(words: readonly [string, ...string[]]): number {
   const attributes = Buffer.alloc(SPAWN_ATTRIBUTES_BYTES);
@@ -114,8 +114,8 @@ export function spawnGroupLeader(words: readonly [string, ...string[]]): number 
 }
 
 /**
- * Prepares to replace this process, searching the PATH of `env` as a shell does. All strings have
- * one byte per character. The returned function does it, or throws.
+ * Returns a function that execs `words` in place of this process, or throws. It searches the PATH
+ * of `env` as a shell does. All strings have one byte per character.
  */
 export function prepareExec(words: readonly string[], env: readonly string[]): () => void {
   const path = env.find((entry) => entry.startsWith("PATH="));

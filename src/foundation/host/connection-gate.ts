@@ -22,7 +22,7 @@ export function descriptorLimit(): number {
   }
 }
 
-/** What one kind of listener may hold; each connection takes a descriptor. */
+/** Connection limits for one kind of listener. Open and waiting ones each take a descriptor. */
 export interface ConnectionShare {
   readonly open: number;
   readonly waiting: number;

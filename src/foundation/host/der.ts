@@ -45,7 +45,7 @@ export function derPositive(bytes: Uint8Array): Buffer {
   return der(DerTag.INTEGER, needsSign ? Buffer.of(0) : Buffer.alloc(0), digits);
 }
 
-/** "1.2.840.10045.4.3.2" */
+/** Encodes an OBJECT IDENTIFIER given in dotted form, such as "1.2.840.10045.4.3.2". */
 export function derOid(dotted: string): Buffer {
   const [first = 0, second = 0, ...rest] = dotted.split(".").map(Number);
   const bytes = [first * 40 + second];

@@ -9,7 +9,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { DirectWriter, readDirectly } from "./direct-socket.ts";
 
-/** `near` is the accepted end, and does not read until it is resumed. */
+/** Two connected sockets. `near` is the accepted end, and does not read until it is resumed. */
 async function pair(t: TestContext): Promise<{ near: Socket; far: Socket }> {
   const server = createServer({ pauseOnConnect: true }).listen(0, "127.0.0.1");
   await once(server, "listening");

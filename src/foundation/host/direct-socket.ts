@@ -22,7 +22,7 @@ export function isTlsSocket(socket: Socket): socket is TLSSocket {
   return (socket as TLSSocket).encrypted === true;
 }
 
-/** Undefined once it is closed. */
+/** The socket's internal handle; undefined once it is closed, or on an unknown Node version. */
 function handleOf(socket: Socket): Handle | undefined {
   if (!IS_KNOWN_RUNTIME) return undefined;
   return (socket as { readonly _handle?: Handle | null })._handle ?? undefined;

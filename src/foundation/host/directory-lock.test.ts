@@ -129,7 +129,7 @@ test("lockDirectory: Holdfast 0.1's socket blocks the lock while it listens, and
   mkdirSync(place);
   const released = createServer((socket) => socket.end("holding 4242\n")).unref();
   await once(released.listen(join(place, "a.sock.tmp")), "listening");
-  // Renamed as that version does, so closing the server leaves the file, like a crash.
+  // Rename the socket as 0.1 does, so closing the server leaves its file behind, like a crash.
   renameSync(join(place, "a.sock.tmp"), join(place, "a.sock"));
   await assert.rejects(lockDirectory(directory), /in use by process 4242: stop it first/);
   await once(released.close(), "close");

@@ -38,7 +38,7 @@ const FLAGS = { data: "--data-dir", WAL: "--wal-dir", backup: "--backup-location
 
 export interface LockOptions {
   readonly kind?: keyof typeof FLAGS;
-  /** When root takes the lock, its files get this path's owner. Default: `<directory>/member`. */
+  /** A path whose owner is given the lock files when run as root. Default: `<directory>/member`. */
   readonly ownerModel?: string;
 }
 
@@ -92,7 +92,7 @@ async function acquire(
     if (pid === undefined) return "another process";
     return host === hostname() ? `process ${pid}` : `process ${pid} on host ${host}`;
   }
-  // Searching all processes is slow on a busy host, so it is done only before the first holder.
+  // Scanning all processes for a WAL writer is slow, so do it only if no holder was ever recorded.
   if (kind === "WAL" && pid === undefined) return findWalWriter(directory);
   return await findSocketHolder(join(directory, LOCK_DIRECTORY));
 }

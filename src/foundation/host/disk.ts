@@ -45,14 +45,14 @@ function writeAll(fd: number, bytes: Uint8Array, from: number, offset: number, d
 
 /** A second descriptor for the same file with other flags, opened on first use. */
 class Reopened {
-  /** -1 until `open` has settled. */
+  /** The second file descriptor; -1 until `open` has succeeded. */
   descriptor = -1;
   readonly #paths: readonly [string, string];
   readonly #flags: number;
   #opening: Promise<void> | undefined;
 
   constructor(path: string, descriptor: number, flags: number) {
-    // Through the descriptor first: the file may have been renamed since it was opened.
+    // Try /proc/self/fd before the path: the file may have been renamed since it was opened.
     this.#paths = [`/proc/self/fd/${descriptor}`, path];
     this.#flags = flags;
   }
@@ -61,7 +61,7 @@ class Reopened {
     const [first, second] = this.#paths;
     this.#opening ??= openDescriptor(first, this.#flags)
       .catch((error: NodeJS.ErrnoException) => {
-        // The flags are unsupported. Opening by path would not help, and the path may be stale.
+        // EINVAL means unsupported flags, so retrying by path (which may be stale) would not help.
         if (error.code === "EINVAL") throw error;
         return openDescriptor(second, this.#flags);
       })

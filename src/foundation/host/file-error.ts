@@ -89,7 +89,7 @@ function permissionAdvice(existing: string): string {
   const found = `${culprit} has owner ${stats.uid}:${stats.gid} and mode ${mode}, and this process runs as uid ${uid}`;
   if (isFullyAccessible(culprit)) return `${found}: check for security policies such as SELinux`;
   if (stats.uid === uid) return `${found}: run chmod u+rwX ${culprit}`;
-  // No chown command for the culprit itself: it may be a system directory such as /var/lib.
+  // Do not suggest chown on this very path: it may be a system directory such as /var/lib.
   return `${found}: run as its owner, or give this user the files that it needs (chown -R ${uid} <directory>), creating the directory first if it is missing`;
 }
 

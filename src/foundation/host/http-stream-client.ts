@@ -118,7 +118,7 @@ class PeerAgent extends Agent {
       ...where,
       ...serverNameOf(address),
       rejectUnauthorized: isUnverified !== true,
-      // Node's check accepts a common name and partial wildcards. Go's follows the handshake.
+      // Node's name check accepts a common name and partial wildcards. Go's is applied below.
       ...(address.kind === "tcp" && { checkServerIdentity: () => undefined }),
     });
     await connected(socket, "secureConnect", timeoutMs);

@@ -17,8 +17,8 @@ export interface HttpStreamServerOptions {
   readonly headersTimeoutMs: number;
   readonly logger: Logger;
   /**
-   * While true, a connection is closed after its response. etcd opens one for each concurrent
-   * request and keeps up to 1 024 of them idle, which would leave none for Raft.
+   * While true, connections are closed after each response. etcd opens one per concurrent request
+   * and keeps up to 1 024 idle, which would use up the connection limit and lock out Raft streams.
    */
   readonly isCrowded: () => boolean;
 }
@@ -74,7 +74,7 @@ function neutral(message: IncomingMessage, target: URL): HttpStreamRequest {
   };
 }
 
-/** Decided from the headers, because `complete` is not set yet even if there is no body. */
+/** Whether the request has a body, by its headers: `complete` is still false even without one. */
 function hasBody({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }

@@ -149,8 +149,8 @@ function readBody(
 const waiting = new WeakMap<Socket, Set<() => void>>();
 
 /**
- * A closed connection looks the same as a half-closed one until something is written to it, so the
- * end of the client's side counts as gone.
+ * Calls `run` when the client disconnects. A half-close counts too, because it cannot be told from
+ * a full close until something is written.
  */
 function whenGone(socket: Socket, response: ServerResponse, run: () => void): void {
   if (socket.destroyed || socket.readableEnded) {
@@ -190,7 +190,7 @@ class ChunkedChannel implements HttpChannel {
     return this.#response.writableEnded || this.#response.write(text);
   }
 
-  /** The request was read whole. */
+  /** Pausing does nothing, because the whole request has already been read. */
   pause(): void {}
 
   resume(): void {}

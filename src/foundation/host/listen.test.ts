@@ -136,7 +136,7 @@ test("listen: works with node:http2 and with curl (FR-11)", async (t) => {
   const { urls } = await running(t, {
     onConnection: (connection) => {
       connection.events = {
-        // SETTINGS, empty: enough for a client to count as connected.
+        // An empty SETTINGS frame is enough for an HTTP/2 client to consider itself connected.
         onData: () => connection.write(Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0])),
         onDrain() {},
         onClose() {},
@@ -283,7 +283,7 @@ test("listen: clients, peers and metrics together stay below the limit of open f
   assert.equal(connectionsMaxOf(Number.POSITIVE_INFINITY).peers.open, 1_024);
 });
 
-test("listen: unix sockets, also named as host:port, a stale file replaced, a live one refused", async (t) => {
+test("listen: binds unix sockets (also named host:port), replaces a stale socket file, refuses one in use", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-unix-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, "name:1");

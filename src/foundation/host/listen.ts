@@ -178,7 +178,7 @@ class Acceptor {
   }
 }
 
-/** One per URL; the socket closes with the last of them. */
+/** Returns one Listener per URL. Their shared socket closes when the last of them is closed. */
 function listenersOf(server: Server, binding: Binding, onClosed: () => void): Listener[] {
   let openCount = binding.urls.length;
   return binding.urls.map((given) => ({
@@ -209,7 +209,7 @@ async function bindServer(server: Server, binding: Binding, reusePort: boolean):
   const host = boundHost(address.host);
   if (host !== "::") return start(server, address.url, { host, port, reusePort });
   try {
-    // As Go does: every interface means both IPv4 and IPv6 where there is IPv6.
+    // As in Go, a wildcard address binds both IPv4 and IPv6 if the host has IPv6.
     await start(server, address.url, { host: "::", port, reusePort });
   } catch (error) {
     const code = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code;

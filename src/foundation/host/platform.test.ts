@@ -12,7 +12,7 @@ import { IS_LINUX } from "./platform.ts";
 import { openDescriptors, virtualMemoryBytes } from "./process-stats.ts";
 import { withSocketPath } from "./socket-path.ts";
 
-test("disk: a file is renamed and another takes its name → durable writes reach the first", async () => {
+test("disk: durable writes reach the opened file after it is renamed and another file takes its name", async () => {
   const directory = temporaryDirectory("platform");
   const [preallocated, segment] = [join(directory, "0.tmp"), join(directory, "1.wal")];
   const file = await hostDisk.open(preallocated, "create");

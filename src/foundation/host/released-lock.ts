@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { IS_LINUX } from "./platform.ts";
 import { withSocketPath } from "./socket-path.ts";
 
-/** A process that accepts the connection but stays silent this long is stopped, and still holds. */
+/** A lock holder that accepts but stays silent this long is taken to be suspended, not dead. */
 const RESPONSE_MS_MAX = 500;
 const NOT_LISTENING = new Set(["ECONNREFUSED", "ENOENT", "ECONNRESET", "EPIPE"]);
 

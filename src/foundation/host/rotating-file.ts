@@ -50,13 +50,13 @@ export class RotatingFile {
   /** The descriptor to append `bytes` to. The previous write must have finished. */
   descriptorFor(bytes: number): number {
     if (this.#bytes > 0 && this.#bytes + bytes > this.#rotation.sizeBytesMax) {
-      // After a failure too, so that the next attempt waits for another file's worth of lines.
+      // Reset the size even if rotation fails, so that it is retried only after another full file.
       this.#bytes = 0;
       try {
         this.#rotate();
         this.#isFailing = false;
       } catch (error) {
-        // Once only: the report is itself a log line, which may trigger the next attempt.
+        // Report only the first failure: the report is logged, which may trigger another rotation.
         if (!this.#isFailing) this.#onError(error as Error);
         this.#isFailing = true;
       }

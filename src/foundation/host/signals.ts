@@ -26,7 +26,7 @@ export function maskSignals(action: keyof typeof MASK_ACTIONS, set: bigint): big
   return previous[0] as bigint;
 }
 
-/** The system call, because libc refuses the signals that it reserves. Returns the old action. */
+/** Sets a signal's action and returns the old one. Bypasses libc, which reserves some signals. */
 function swapAction(signal: number, action: BigUint64Array): BigUint64Array {
   const previous = new BigUint64Array(action.length);
   if (signal === SIGKILL || signal === SIGSTOP) return previous;
@@ -48,7 +48,7 @@ export function resetSignalActions(ignored: bigint): void {
 
 /** Unblocks `signals`, and calls `handle` for them from the event loop until the process exits. */
 export function handleSignals(signals: readonly number[], handle: (signal: number) => void): void {
-  // An exception must not unwind through libuv.
+  // Defer the handler, so that an exception from it does not unwind through libuv.
   const callback = signalCallback((signal) => setImmediate(handle, signal));
   for (const signal of signals) {
     const watcher = call("calloc", 1, call("uv_handle_size", UV_SIGNAL));

@@ -5,7 +5,7 @@ const PREFACE_START = Buffer.from("PRI ");
 /** Content type of a TLS record that holds a ClientHello (RFC 8446 section 5.1). */
 const TLS_HANDSHAKE = 0x16;
 
-/** A whole first line with neither a path nor an HTTP version in it. */
+/** Matches a complete first line without a "/", which cannot be an HTTP request line. */
 const NO_REQUEST_LINE = /^[\r\n]*[^\r\n/]+\r?\n/;
 const FIRST_LINE_BYTES = 256;
 

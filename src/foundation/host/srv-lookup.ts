@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 
 export interface SrvTarget {
-  /** Without a trailing dot. */
+  /** The target's host name, without a trailing dot. */
   readonly name: string;
   readonly port: number;
 }
@@ -16,7 +16,7 @@ export interface ResolverConfig {
   readonly hostname: string;
 }
 
-/** Answers after which the next name is tried. After a timeout, it would only time out too. */
+/** DNS errors after which the next search name is tried. Not timeouts, which would only repeat. */
 const NEGATIVE = new Set<unknown>(["ENOTFOUND", "ENODATA", "ESERVFAIL", "EREFUSED", "EBADNAME"]);
 
 /** The names to ask for, in order, as resolv.conf(5) describes. */
@@ -48,17 +48,17 @@ function systemConfig(): ResolverConfig {
   try {
     return { file: readFileSync("/etc/resolv.conf", "latin1"), ...rest };
   } catch (error) {
-    // As the C library does, it takes the defaults then.
+    // If resolv.conf is missing or unreadable, use the defaults, as the C library does.
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOENT" || code === "EACCES") return { file: "", ...rest };
     throw error;
   }
 }
 
-/** The name servers of Node.js's default resolver, and the file, when that was first used. */
+/** The default resolver's name servers and the text of resolv.conf at the first lookup. */
 let initial: { readonly servers: string; readonly file: string } | undefined;
 
-/** The default resolver, which a program may have configured, never reads resolv.conf again. */
+/** Node never rereads resolv.conf, so use a new resolver if it changed, unless servers were set. */
 function resolverFor(file: string): { resolveSrv(name: string): Promise<SrvTarget[]> } {
   const dns = process.getBuiltinModule("node:dns/promises");
   const servers = dns.getServers().join();

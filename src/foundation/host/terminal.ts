@@ -23,7 +23,7 @@ export function foregroundGroup(): number | undefined {
 
 /** Does nothing without a controlling terminal, or if the group is gone. */
 export function setForegroundGroup(group: number): void {
-  // Otherwise the kernel would stop a caller that is in the background.
+  // Block SIGTTOU, with which the kernel would stop a background process that calls tcsetpgrp.
   const mask = maskSignals("block", signalSet(constants.signals.SIGTTOU));
   withTerminal((terminal) => call("tcsetpgrp", terminal, group));
   maskSignals("set", mask);

@@ -13,7 +13,7 @@ class TimeoutTimer implements Timer {
   }
 
   cancel(): void {
-    // One call ends timeouts and intervals alike (Node's documentation of clearTimeout).
+    // clearTimeout cancels intervals as well as timeouts, as Node documents.
     clearTimeout(this.#handle);
   }
 }

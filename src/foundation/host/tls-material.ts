@@ -50,7 +50,7 @@ interface Loaded {
   readonly chain: readonly X509Certificate[];
   readonly anchors: readonly X509Certificate[];
   readonly revokedSerials: ReadonlySet<string>;
-  /** Built at the first use, since loading the system's trust store takes a while. */
+  /** The TLS contexts are built on first use, since loading the system's trust store is slow. */
   serverContext?: SecureContext;
   clientContext?: SecureContext;
 }
@@ -93,7 +93,7 @@ export class TlsMaterial {
     return new TlsMaterial(options, logger, protocol, loaded);
   }
 
-  /** For accepted connections. */
+  /** The TLS context for accepted connections. */
   get serverContext(): SecureContext {
     const loaded = this.#loaded;
     // A resumed session has no certificate chain, so it would escape the revocation check.
@@ -108,7 +108,7 @@ export class TlsMaterial {
     return loaded.serverContext;
   }
 
-  /** For dialed connections. */
+  /** The TLS context for outgoing connections. */
   get clientContext(): SecureContext {
     const loaded = this.#loaded;
     loaded.clientContext ??= createSecureContext({ ...loaded.identity, ...trusting(loaded.ca) });

@@ -27,13 +27,13 @@ const OPENSSL_BY_GO_NAME: Readonly<Record<string, string>> = {
 
 /** Go accepts these names, but always enables all TLS 1.3 suites. */
 const TLS13_SUITE = /^TLS_(AES_128_GCM_SHA256|AES_256_GCM_SHA384|CHACHA20_POLY1305_SHA256)$/;
-/** Go still has these; OpenSSL has dropped them as insecure. */
+/** Cipher suites that Go still supports, but OpenSSL has dropped as insecure. */
 const DROPPED_SUITE = /^TLS_(RSA|ECDHE_RSA|ECDHE_ECDSA)_WITH_(RC4_128|3DES_EDE_CBC)_SHA$/;
 /** Go's minimum key sizes. OpenSSL's default level would also refuse RSA keys of 1024 bits. */
 const SECURITY_LEVEL = "@SECLEVEL=1";
 
 export interface TlsProtocol {
-  /** Go's names. */
+  /** Cipher suites by their names in Go. */
   readonly cipherSuites?: readonly string[];
   /** "TLS1.2", "TLS1.3" or "". */
   readonly minVersion?: string;
@@ -60,7 +60,7 @@ export function protocolOptions(protocol: TlsProtocol, logger: Logger): SecureCo
   return { minVersion, maxVersion, ciphers: `${list}:${SECURITY_LEVEL}` };
 }
 
-/** Undefined for a valid name that selects no TLS 1.2 suite here. */
+/** OpenSSL's name for a cipher suite; undefined if it is valid but selects no TLS 1.2 suite. */
 function opensslName(goName: string, logger: Logger): string | undefined {
   if (Object.hasOwn(OPENSSL_BY_GO_NAME, goName)) return OPENSSL_BY_GO_NAME[goName];
   if (DROPPED_SUITE.test(goName)) {
@@ -72,7 +72,7 @@ function opensslName(goName: string, logger: Logger): string | undefined {
   return undefined;
 }
 
-/** Undefined for "". Throws HostError. */
+/** Node's name for a TLS version flag; undefined for "". Throws HostError if it is invalid. */
 function tlsVersion(flag: string, name: string): SecureVersion | undefined {
   if (name === "") return undefined;
   if (name === "TLS1.2") return "TLSv1.2";

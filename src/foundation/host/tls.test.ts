@@ -42,7 +42,7 @@ const logger: Logger = {
   child: () => logger,
 };
 
-/** A certificate authority with two servers and two clients, by the openssl tool. */
+/** A certificate authority, two server and two client certificates, made with the openssl tool. */
 class Pki {
   readonly directory = mkdtempSync(join(tmpdir(), "holdfast-tls-"));
 
@@ -315,7 +315,7 @@ test("tls: allowed hostnames and common names are lists that exclude each other 
   );
 });
 
-test("tls: versions and cipher suites by Go's names; unknown ones refused by name", async (t) => {
+test("tls: versions and cipher suites take Go's names, and the error for an unknown one names it", async (t) => {
   const suite = "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384";
   const { port } = await secured(t, {
     ...serverFiles(),

@@ -53,8 +53,8 @@ function ifReadable<T>(read: () => T, otherwise: T): T {
 }
 
 /**
- * Options that trust every certificate in `ca` by itself, self-signed or not. Without `ca` they
- * trust the system's store, and `alsoTrusted`; or Node's built-in roots if that makes none.
+ * TLS options that make each certificate in `ca` a trust anchor, self-signed or not. Without `ca`,
+ * they trust the system's store plus `alsoTrusted`, or Node's built-in roots if both are empty.
  */
 export function trusting(
   ca: SecureContextOptions["ca"],

@@ -77,7 +77,7 @@ class SocketChannel implements HttpChannel {
   }
 
   end(): void {
-    // The client's close frame has to be read.
+    // Resume reading, because the closing handshake needs the client's close frame.
     this.#socket.resume();
     this.#socket.close(CLOSE_NORMAL);
   }

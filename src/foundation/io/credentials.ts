@@ -12,12 +12,12 @@ export interface PasswordHasher {
 export interface TokenClaims {
   readonly username: string;
   readonly revision: number;
-  /** Wall time; Infinity for a token without an expiry. */
+  /** The token's expiry in Unix milliseconds; Infinity if it has none. */
   readonly expiresAtMs: number;
 }
 
 export interface TokenRejection {
-  /** For the log. It quotes nothing from the token. */
+  /** Why the token was rejected, for the log. It quotes nothing from the token. */
   readonly cause: string;
 }
 
@@ -27,6 +27,6 @@ export interface TokenSigner {
   /** False when only a public key is configured. */
   readonly canSign: boolean;
   sign(claims: TokenClaims): Promise<string>;
-  /** A rejection for a token that is malformed, expired, or signed with another key or method. */
+  /** Resolves to a TokenRejection if the token is malformed, expired or wrongly signed. */
   verify(token: string): Promise<TokenClaims | TokenRejection>;
 }

@@ -46,7 +46,7 @@ export interface HttpStreamEvents {
 
 /** The answer to one request. */
 export interface HttpStreamResponse {
-  /** Set by the handler before it returns; may stay unset. */
+  /** Event callbacks. A handler that needs them sets them before it returns. */
   events: HttpStreamEvents | undefined;
   /** Sends a complete response. An unread request body closes the connection. */
   send(status: number, headers: HttpHeaders, body?: Buffer | string): void;
@@ -60,7 +60,7 @@ export interface HttpStreamResponse {
   destroy(): void;
 }
 
-/** Answers each request once; what it throws or rejects with is answered with 500. */
+/** Must respond once to each request. If it throws or rejects, the client gets status 500. */
 export type HttpStreamHandler = (
   request: HttpStreamRequest,
   response: HttpStreamResponse,
@@ -68,7 +68,7 @@ export type HttpStreamHandler = (
 
 export interface HttpClientRequest {
   readonly method: string;
-  /** http, https (host and port), unix or unixs: as members advertise it. */
+  /** The peer's advertised URL: http or https (host and port), unix or unixs. */
   readonly url: string;
   /** Path and query: "/raft/probing". */
   readonly target: string;
@@ -77,9 +77,9 @@ export interface HttpClientRequest {
   readonly body?: Buffer | AsyncIterable<Buffer>;
   /** Called after the last chunk of a streamed body. */
   readonly trailers?: () => HttpHeaders;
-  /** For connecting, TLS included. */
+  /** Timeout for connecting, including the TLS handshake. */
   readonly connectTimeoutMs: number;
-  /** From the last byte of the request to the head of the answer. */
+  /** Timeout from the last byte of the request until the response headers arrive. */
   readonly answerTimeoutMs: number;
   /** A streamed body that makes no progress for this long ends the request. */
   readonly writeTimeoutMs?: number;
@@ -94,7 +94,7 @@ export interface HttpClientRequest {
 export interface HttpClientResponse {
   readonly status: number;
   readonly headers: HttpHeaders;
-  /** To be read to its end or destroyed. */
+  /** The caller must read the body to its end or destroy it. */
   readonly body: HttpBody;
 }
 

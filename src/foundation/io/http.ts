@@ -16,8 +16,8 @@ export interface HttpRequest {
   /** The client asks for a WebSocket. Status 101 with a `stream` accepts it. */
   readonly isWebSocket: boolean;
   /**
-   * For requests that wait without a time limit: calls `run` if the client leaves before the
-   * response is complete, at once if it has. A client that half-closes then counts as gone.
+   * For requests that wait without a time limit: calls `run` if the client disconnects (or already
+   * has) before the response is complete. A half-close counts as a disconnect.
    */
   onGone(run: () => void): void;
 }

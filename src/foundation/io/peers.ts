@@ -14,9 +14,9 @@ export type SnapshotFormat = "bbolt" | "store";
 
 /** A consistent snapshot of the whole store, generated as it is read. */
 export interface SnapshotSource {
-  /** Most of it is not in the sender's page cache, so the receiver need not cache it either. */
+  /** Most of the snapshot is not in the sender's page cache, so the receiver need not cache it. */
   readonly isCold?: boolean;
-  /** Missing = "bbolt". */
+  /** Defaults to "bbolt". */
   readonly format?: SnapshotFormat;
   readonly sizeBytes: number;
   /**
@@ -30,10 +30,10 @@ export interface SnapshotSource {
 }
 
 export interface LeaseAnswer {
-  /** -1 = unknown lease. */
+  /** The lease's remaining TTL; -1 if the lease is unknown. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
-  /** One-byte strings, sorted. */
+  /** The keys attached to the lease, as sorted latin1 strings. */
   readonly keys: readonly string[];
 }
 
@@ -44,19 +44,19 @@ export interface PeerMember {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
-  /** It replaces a lost learner and must not be promoted. Defaults to false. */
+  /** The member replaces a lost learner, and so must not be promoted. Defaults to false. */
   readonly staysLearner?: boolean;
 }
 
-/** Kinds of cluster state that some releases lack, and that every member must support. */
+/** Features that older releases lack, and that may be used only if every member supports them. */
 export const PEER_FEATURES = ["auth", "v2"] as const;
 export type PeerFeature = (typeof PEER_FEATURES)[number];
 
-/** What a member runs. */
+/** The Holdfast version and features of a member. */
 export interface PeerRelease {
-  /** Of Holdfast, such as "0.3.0"; empty for etcd. */
+  /** The Holdfast version, such as "0.3.0"; empty for etcd. */
   readonly version: string;
-  /** A later release may name some that are not in `PEER_FEATURES`. etcd has none. */
+  /** The supported features; none for etcd. A later release may list some unknown here. */
   readonly features: readonly string[];
 }
 
@@ -66,8 +66,8 @@ export function isOldRelease({ version }: PeerRelease): boolean {
 }
 
 /**
- * What a cluster's log starts from: nothing, or a snapshot with data. With the same flags both have
- * the same IDs and log positions, so until they have incarnations only this tells them apart.
+ * Whether a cluster started empty or from a restored snapshot. With equal flags both get the same
+ * IDs and log positions, so only this tells them apart until each commits its random incarnation.
  */
 export type ClusterOrigin = "empty" | "restored";
 
@@ -78,26 +78,26 @@ export function parseOrigin(text: unknown): ClusterOrigin | undefined {
 /** What a member tells anyone who asks at its peer URL, whatever cluster they are in. */
 export interface PeerReport {
   readonly clusterId: bigint;
-  /** 0n from etcd, which does not say. */
+  /** The member's ID; 0n for etcd, which does not report it. */
   readonly id: bigint;
   readonly members: readonly PeerMember[];
   readonly isHoldfast: boolean;
-  /** 0n: it knows no leader. etcd and the first release only reveal if they lead themselves. */
+  /** The leader's ID; 0n if unknown. etcd and Holdfast 0.1 only reveal whether they are leader. */
   readonly leader: bigint;
   readonly isLeader: boolean;
-  /** Undefined from etcd, from the first release, and from a member that has no data yet. */
+  /** Random ID of this bootstrap of the cluster. Undefined for etcd, 0.1 and before any data. */
   readonly incarnation: string | undefined;
-  /** Undefined from etcd and from the first release. */
+  /** The store's key count and revision. Undefined for etcd and Holdfast 0.1. */
   readonly data: { readonly keys: number; readonly revision: number } | undefined;
   /** Former ids of members whose automatic replacement has not finished. */
   readonly replacing: readonly bigint[];
-  /** This and the following are missing from etcd and from releases before 0.3. */
+  /** etcd and releases before 0.3 report neither this field nor the ones below. */
   readonly origin?: ClusterOrigin | undefined;
-  /** It has stored a key, lease, user or role. */
+  /** Whether the member has ever stored a key, lease, user or role. */
   readonly holdsData?: boolean | undefined;
   /** Identify the --initial-cluster-token values that the cluster's members were started with. */
   readonly tokenIds?: readonly string[] | undefined;
-  /** The etcd minor version that it inherited with its imported data. */
+  /** The etcd minor version of the data that the member imported from etcd, if any. */
   readonly keptMinorVersion?: number | undefined;
 }
 
@@ -113,9 +113,9 @@ export interface PeerCaller {
 }
 
 export interface PeerVersions {
-  /** "3.7.1" */
+  /** The server version, such as "3.7.1". */
   readonly server: string;
-  /** "3.7.0", or "not_decided". */
+  /** The cluster version, such as "3.7.0", or "not_decided". */
   readonly cluster: string;
   /** Set if the member is etcd rather than Holdfast. */
   readonly isEtcd?: true;
@@ -132,9 +132,9 @@ export interface PeerHash {
 export interface LostMember {
   readonly id: bigint;
   readonly peerUrls: readonly string[];
-  /** According to the member's own data, which may be stale. */
+  /** Whether the member was a learner according to its own data, which may be stale. */
   readonly isLearner: boolean;
-  /** Asks for `MemberNotLearner` if it is a voter by now. Holdfast 0.2 and older never set it. */
+  /** Fail with `MemberNotLearner` if the member has since been promoted. Never set before 0.3. */
   readonly staysLearner?: boolean;
 }
 
@@ -170,8 +170,8 @@ export interface PeerNetwork {
   /** Whether the member is known to be Holdfast rather than etcd. */
   isHoldfast(id: bigint): boolean;
   /**
-   * As the member announced it on its last Raft stream; undefined until it has connected. Also
-   * works for this member. To decide whether a feature may be used, ask `Member.features`.
+   * The version and features that the member announced on its last Raft stream; undefined until it
+   * has connected. Accepts our own ID. To decide whether to use a feature, ask `Member.features`.
    */
   releaseOf(id: bigint): PeerRelease | undefined;
   /** Monotonic time since which the member has been connected; undefined if it is not. */
@@ -196,7 +196,7 @@ export interface SnapshotArrival {
   /** As SnapshotSource.isCold. */
   readonly isCold?: boolean;
   readonly message: Message;
-  /** Missing = "bbolt". */
+  /** Defaults to "bbolt". */
   readonly format?: SnapshotFormat;
   /** The file offset at which `chunks` starts: the result of `snapshotOffset`, or 0. */
   readonly offset: number;
@@ -212,7 +212,7 @@ export interface PeerHandler {
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
-  /** False: the caller is of another incarnation or origin, and its request is to be refused. */
+  /** False if the caller is from another bootstrap or origin of the cluster, and to be refused. */
   admits(caller: PeerCaller): boolean;
   report(): PeerReport;
   /** Takes over the message and its buffers. */
@@ -229,7 +229,7 @@ export interface PeerHandler {
   isRemoved(id: bigint): boolean;
   members(): readonly PeerMember[];
   versions(): PeerVersions;
-  /** As the leader (LE-04, PE-09). Rejects with an EtcdError, `NotPrimaryLessor` elsewhere. */
+  /** Renews a lease (LE-04, PE-09). Rejects with an EtcdError: `NotPrimaryLessor` on a follower. */
   renewForPeer(leaseId: bigint): Promise<number>;
   leaseTimesForPeer(leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer>;
   promoteForPeer(learnerId: bigint): Promise<readonly PeerMember[]>;
@@ -242,7 +242,7 @@ export interface PeerHandler {
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
   /** The members that must be removed before `id`. Rejects with `NotLeader` on a follower. */
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
-  /** A peer reaches another process at this member's URL. The network has closed itself. */
+  /** Another process answers at this member's peer URL. The peer network has already shut down. */
   duplicated(): void;
   /** The last message to the member could not be sent. */
   unreachable(id: bigint): void;
@@ -279,7 +279,7 @@ export interface PeerMetrics {
   readonly snapshotsBeingReceived: number;
 }
 
-/** Counts of one other member, for the v2 API's statistics. */
+/** Per-peer counters for the v2 API's statistics. */
 export interface PeerTraffic extends Pick<PeerMetrics, "id" | "sentFailures"> {
   readonly appendsSent: number;
   readonly appendsReceived: number;

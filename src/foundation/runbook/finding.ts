@@ -1,10 +1,10 @@
-/** A row of the table of states (states.ts), filled in for one member or for the cluster. */
+/** A diagnosed problem of one member or of the cluster: a filled-in template from states.ts. */
 
 /** `error`: an operator must act. `warning`: the cluster repairs it, or it can wait. */
 export type Severity = "error" | "warning";
 
 export interface Finding {
-  /** The name of its row. A string, because a newer member may report rows unknown here. */
+  /** The state's name in states.ts. Any string, since a newer member may report unknown states. */
   readonly state: string;
   readonly severity: Severity;
   /** The member's name; missing when the finding is about the cluster. */

@@ -4,19 +4,19 @@
  */
 import type { Finding } from "./finding.ts";
 
-/** The members of one incarnation, and the data that they hold. */
+/** One side of a conflict between two bootstraps (incarnations) of a cluster: members and data. */
 export interface IncarnationSide {
-  /** Undefined for data without one, as on a restored member that has not had a leader yet. */
+  /** Undefined if the data has no incarnation, as on a restored member before its first leader. */
   readonly incarnation: string | undefined;
   readonly members: readonly string[];
   readonly keys: number;
   readonly revision: number;
-  /** It has never stored a key, lease, user or role. */
+  /** This side has never stored a key, lease, user or role. */
   readonly isEmpty?: boolean;
 }
 
 type Row = Omit<Finding, "state" | "member">;
-/** Every row may use the name of the member that it is about. */
+/** The inputs of a state's message templates. They always include the member's name. */
 type Facts<More = unknown> = { readonly name: string } & Readonly<More>;
 
 const error = (problem: string, risk: string, action: string): Row => {
@@ -45,7 +45,7 @@ function choice(kept: IncarnationSide, other: IncarnationSide): string {
   );
 }
 
-/** Restored data comes first, then more data. An empty side is not offered beside one with data. */
+/** Advises which side to keep: restored data, else more data. Never an empty side over data. */
 function choices(sides: readonly [IncarnationSide, IncarnationSide]): string {
   const rank = ({ incarnation, keys, isEmpty }: IncarnationSide): number =>
     isEmpty ? -1 : incarnation === undefined ? Number.MAX_SAFE_INTEGER : keys;
@@ -161,7 +161,7 @@ const MEMBER_STATES = {
     ),
 };
 
-/** What a member's settings show. */
+/** States that are derived from a member's settings. */
 const SETTING_STATES = {
   "peer-port-open": ({ cause }: Facts<{ cause: string }>) =>
     warning(
@@ -172,7 +172,7 @@ const SETTING_STATES = {
     ),
 };
 
-/** What the cluster's alarms mean. */
+/** States that are derived from the cluster's alarms. */
 const ALARM_STATES = {
   "corrupt-cluster": (_: Facts) =>
     error(
@@ -204,7 +204,7 @@ const ALARM_STATES = {
   "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
     warning(
       `alarm ${alarm} of removed member ${id}`,
-      // One that came with a snapshot, or was raised by hand, names an ID that was never removed.
+      // An alarm that came with a snapshot, or was raised by hand, may name an ID never removed.
       alarm === "NOSPACE" || alarm === "CORRUPT"
         ? "writes may be rejected while it stands"
         : "none; the member is gone or is being replaced",
@@ -320,7 +320,7 @@ export type StateName = keyof typeof TABLE;
 type FactsOf = { [State in StateName]: Parameters<(typeof TABLE)[State]>[0] };
 const STATES: { [State in StateName]: (facts: FactsOf[State]) => Row } = TABLE;
 
-/** Fills in a row. A `name` of "" makes it a finding about the cluster. */
+/** Builds the finding for a state. A `name` of "" makes it a finding about the cluster. */
 export function diagnose<State extends StateName>(state: State, facts: FactsOf[State]): Finding {
   const { name } = facts;
   return { state, ...(name === "" ? {} : { member: name }), ...STATES[state](facts) };

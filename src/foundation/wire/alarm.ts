@@ -25,9 +25,9 @@ export function readAlarmRequest(reader: ByteReader, request: AlarmRequest): voi
 }
 
 export function encodeAlarmRequest(writer: ByteWriter, request: AlarmRequest): void {
-  fieldInt(writer, 8, request.action); // 1
-  fieldBig(writer, 16, request.memberId); // 2
-  fieldInt(writer, 24, request.alarm); // 3
+  fieldInt(writer, 8, request.action); // Field 1
+  fieldBig(writer, 16, request.memberId); // Field 2
+  fieldInt(writer, 24, request.alarm); // Field 3
   fieldScoped(writer, request);
 }
 
@@ -42,7 +42,7 @@ export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
   return isScoped === true && (alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT);
 }
 
-/** Ends the row of an optional alarm. It resets the type to NONE, so older releases skip it. */
+/** Appended to the stored form of an optional alarm: type NONE, so that older releases skip it. */
 export const OPTIONAL_ALARM_SUFFIX = Buffer.from([16, AlarmType.NONE]);
 
 /** The AlarmMember in the row of an optional alarm; undefined for other rows. */
@@ -52,8 +52,8 @@ export function optionalAlarmIn(row: Buffer): Buffer | undefined {
 }
 
 export function encodeAlarmMember(writer: ByteWriter, member: AlarmMember): void {
-  fieldBig(writer, 8, member.memberId); // 1
-  fieldInt(writer, 16, member.alarm); // 2
+  fieldBig(writer, 8, member.memberId); // Field 1
+  fieldInt(writer, 16, member.alarm); // Field 2
   fieldScoped(writer, member);
 }
 
@@ -78,9 +78,9 @@ export function encodeAlarmResponse(
   header: ResponseHeader,
   alarms: readonly AlarmMember[],
 ): void {
-  encodeHeaderField(writer, header); // 1
+  encodeHeaderField(writer, header); // Field 1
   for (const alarm of alarms) {
-    writer.byte(18); // 2
+    writer.byte(18); // Field 2
     const mark = writer.beginMessage();
     encodeAlarmMember(writer, alarm);
     writer.endMessage(mark);

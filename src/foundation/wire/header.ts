@@ -17,10 +17,10 @@ import type { ResponseHeader } from "./messages.ts";
 
 /** The header's own fields, without tag and length. At most 44 bytes. */
 export function encodeHeader(writer: ByteWriter, header: ResponseHeader): void {
-  fieldBig(writer, 8, header.clusterId); // 1
-  fieldBig(writer, 16, header.memberId); // 2
-  fieldInt(writer, 24, header.revision); // 3
-  fieldUint(writer, 32, header.raftTerm); // 4
+  fieldBig(writer, 8, header.clusterId); // Field 1
+  fieldBig(writer, 16, header.memberId); // Field 2
+  fieldInt(writer, 24, header.revision); // Field 3
+  fieldUint(writer, 32, header.raftTerm); // Field 4
 }
 
 export function sizeHeader(header: ResponseHeader): number {
@@ -64,16 +64,16 @@ export function readHeader(reader: ByteReader, header: ResponseHeader): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 8: // 1 cluster_id
+      case 8: // Field 1: cluster_id
         header.clusterId = reader.bigUint();
         break;
-      case 16: // 2 member_id
+      case 16: // Field 2: member_id
         header.memberId = reader.bigUint();
         break;
-      case 24: // 3 revision
+      case 24: // Field 3: revision
         header.revision = reader.int();
         break;
-      case 32: // 4 raft_term
+      case 32: // Field 4: raft_term
         header.raftTerm = reader.uint();
         break;
       default:

@@ -66,7 +66,7 @@ const FLEET_TAG = 101 * 8 + 2;
 const FEATURES_TAG = 102 * 8 + 2;
 const TOKEN_ID_TAG = 110 * 8 + 2;
 const HEADER_FIELD = 100;
-/** Alarm requests that etcd and releases before 0.3.0 skip. */
+/** Field numbers for alarm requests that etcd and releases before 0.3.0 must skip. */
 const OPTIONAL_ALARM_FIELD = 2004;
 const REWRITTEN_ALARM_FIELD = 2005;
 
@@ -138,9 +138,9 @@ function hideFromEtcd(writer: ByteWriter): void {
 }
 
 /**
- * Releases before 0.3.0 did not hide scoped alarms from etcd, and their entries stay in the log.
- * Returns such an entry in a form that is safe for etcd and means the same to this release, and
- * any other entry itself.
+ * Releases before 0.3.0 logged member-scoped alarms in a form that etcd would apply cluster-wide.
+ * Rewrites such an entry so that it is safe for etcd and means the same to this release. Returns
+ * any other entry unchanged.
  */
 export function entryForEtcd(entry: Entry): Entry {
   const { type, data } = entry;
@@ -150,7 +150,7 @@ export function entryForEtcd(entry: Entry): Entry {
   const { memberId, alarm } = seen;
   const rewrite = (writer: ByteWriter): void => {
     if (alarm === AlarmType.NOSPACE) {
-      // It ends the member's cluster-wide NOSPACE, if there is one, and must do so for etcd too.
+      // A member-scoped NOSPACE clears that member's cluster-wide one, so have etcd clear it too.
       const cleared = { action: AlarmAction.DEACTIVATE, memberId, alarm };
       writer.uint(FIELD_OF.alarm * 8 + 2);
       const mark = writer.beginMessage();
@@ -189,7 +189,7 @@ function fieldOf(operation: V3Operation): number {
 
 function encodePutOperation(writer: ByteWriter, put: PutRequest): void {
   const size = sizePutRequest(put);
-  writer.byte(34); // 4
+  writer.byte(34); // Field 4
   writer.uint(size);
   encodePutRequest(writer, put);
 }
@@ -224,29 +224,29 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
       encodeLeaseCheckpoints(writer, operation.checkpoints);
       return;
     case "clusterVersionSet":
-      fieldUtf8(writer, 10, operation.version); // 1 ver
+      fieldUtf8(writer, 10, operation.version); // Field 1: ver
       if (operation.incarnation === undefined) return;
-      writer.uint(INCARNATION_TAG); // 100, not etcd's
+      writer.uint(INCARNATION_TAG); // Field 100, a Holdfast extension
       writer.utf8(operation.incarnation);
       return;
     case "memberAttributesSet":
       encodeMemberAttributesSet(writer, operation.memberId, operation.attributes);
       if (operation.fleet !== undefined) {
-        writer.uint(FLEET_TAG); // 101, not etcd's
+        writer.uint(FLEET_TAG); // Field 101, a Holdfast extension
         writer.utf8(operation.fleet);
       }
       if (operation.features !== undefined) {
-        writer.uint(FEATURES_TAG); // 102, not etcd's
+        writer.uint(FEATURES_TAG); // Field 102, a Holdfast extension
         writer.utf8(operation.features);
       }
       if (operation.tokenId !== undefined) {
-        writer.uint(TOKEN_ID_TAG); // 110, not etcd's
+        writer.uint(TOKEN_ID_TAG); // Field 110, a Holdfast extension
         writer.utf8(operation.tokenId);
       }
       return;
     case "downgradeInfoSet":
-      fieldBool(writer, 8, operation.enabled); // 1 enabled
-      fieldUtf8(writer, 18, operation.version); // 2 ver
+      fieldBool(writer, 8, operation.enabled); // Field 1: enabled
+      fieldUtf8(writer, 18, operation.version); // Field 2: ver
       return;
     case "auth":
       writer.raw(encodeAuthRequest(operation.auth));
@@ -261,12 +261,12 @@ function encodeMemberAttributesSet(
   memberId: bigint,
   attributes: MemberAttributes,
 ): void {
-  fieldBig(writer, 8, memberId); // 1 member_ID
-  writer.byte(18); // 2 member_attributes
+  fieldBig(writer, 8, memberId); // Field 1: member_ID
+  writer.byte(18); // Field 2: member_attributes
   const mark = writer.beginMessage();
-  fieldUtf8(writer, 10, attributes.name); // 1 name
+  fieldUtf8(writer, 10, attributes.name); // Field 1: name
   for (const url of attributes.clientUrls) {
-    writer.byte(18); // 2 client_urls
+    writer.byte(18); // Field 2: client_urls
     writer.utf8(url);
   }
   writer.endMessage(mark);
@@ -281,7 +281,7 @@ function encodeId(writer: ByteWriter, header: RaftRequestHeader): void {
   }
 }
 
-/** Tag 100 with ID 1, username 2, auth_revision 3. */
+/** Writes the request header as field 100: ID (1), username (2) and auth_revision (3). */
 function encodeHeaderField(writer: ByteWriter, header: RaftRequestHeader): void {
   writer.uint(HEADER_FIELD * 8 + 2);
   const mark = writer.beginMessage();
@@ -322,7 +322,7 @@ function readRaftRequest(bytes: Buffer, lo: number, hi: number): RaftRequest {
       else operation = readOperation(reader, tag >>> 3, operation);
       reader.leave(outer);
     } else if (tag === 8) {
-      // 1 ID: used by etcd before 3.0. If nonzero, it overrides the header's ID.
+      // Field 1 (ID) was used by etcd before 3.0. If nonzero, it overrides the header's ID.
       reader.varint();
       oldIdLo = reader.lo;
       oldIdHi = reader.hi;
@@ -377,7 +377,7 @@ function setId(header: RaftRequestHeader, lo: number, hi: number): void {
   header.sequence = (hi & 0xffff) * TWO_32 + (lo >>> 0);
 }
 
-/** Reads one operation; into `before` when that is of the same kind (protobuf merges). */
+/** Reads one operation. If `before` is of the same kind, merges into it, as protobuf requires. */
 function readOperation(reader: ByteReader, field: number, before: RaftOperation): RaftOperation {
   switch (field) {
     case FIELD_OF.put: {

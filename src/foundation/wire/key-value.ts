@@ -8,12 +8,12 @@ import { marshal, marshalBorrowed } from "./marshal.ts";
 import type { EncodedKeyValue, KeyValue } from "./messages.ts";
 
 export function encodeKeyValue(writer: ByteWriter, kv: KeyValue): void {
-  fieldLatin1(writer, 10, kv.key); // 1
-  fieldInt(writer, 16, kv.createRevision); // 2
-  fieldInt(writer, 24, kv.modRevision); // 3
-  fieldInt(writer, 32, kv.version); // 4
-  fieldBytes(writer, 42, kv.value); // 5
-  fieldBig(writer, 48, kv.lease); // 6
+  fieldLatin1(writer, 10, kv.key); // Field 1
+  fieldInt(writer, 16, kv.createRevision); // Field 2
+  fieldInt(writer, 24, kv.modRevision); // Field 3
+  fieldInt(writer, 32, kv.version); // Field 4
+  fieldBytes(writer, 42, kv.value); // Field 5
+  fieldBig(writer, 48, kv.lease); // Field 6
 }
 
 /** The bytes to store; owned by the caller. */
@@ -39,22 +39,22 @@ export function decodeKeyValue(bytes: Buffer, lo = 0, hi = bytes.length): KeyVal
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 10: // 1 key
+      case 10: // Field 1: key
         kv.key = reader.latin1();
         break;
-      case 16: // 2 create_revision
+      case 16: // Field 2: create_revision
         kv.createRevision = reader.int();
         break;
-      case 24: // 3 mod_revision
+      case 24: // Field 3: mod_revision
         kv.modRevision = reader.int();
         break;
-      case 32: // 4 version
+      case 32: // Field 4: version
         kv.version = reader.int();
         break;
-      case 42: // 5 value
+      case 42: // Field 5: value
         kv.value = reader.bytes();
         break;
-      case 48: // 6 lease
+      case 48: // Field 6: lease
         kv.lease = reader.bigInt();
         break;
       default:

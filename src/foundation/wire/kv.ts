@@ -59,43 +59,43 @@ export function readRangeRequest(reader: ByteReader, request: RangeRequest): voi
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 10: // 1 key
+      case 10: // Field 1: key
         request.key = reader.latin1();
         break;
-      case 18: // 2 range_end
+      case 18: // Field 2: range_end
         request.rangeEnd = reader.latin1();
         break;
-      case 24: // 3 limit
+      case 24: // Field 3: limit
         request.limit = reader.int();
         break;
-      case 32: // 4 revision
+      case 32: // Field 4: revision
         request.revision = reader.int();
         break;
-      case 40: // 5 sort_order
+      case 40: // Field 5: sort_order
         request.sortOrder = reader.int32();
         break;
-      case 48: // 6 sort_target
+      case 48: // Field 6: sort_target
         request.sortTarget = reader.int32();
         break;
-      case 56: // 7 serializable
+      case 56: // Field 7: serializable
         request.serializable = reader.bool();
         break;
-      case 64: // 8 keys_only
+      case 64: // Field 8: keys_only
         request.keysOnly = reader.bool();
         break;
-      case 72: // 9 count_only
+      case 72: // Field 9: count_only
         request.countOnly = reader.bool();
         break;
-      case 80: // 10 min_mod_revision
+      case 80: // Field 10: min_mod_revision
         request.minModRevision = reader.int();
         break;
-      case 88: // 11 max_mod_revision
+      case 88: // Field 11: max_mod_revision
         request.maxModRevision = reader.int();
         break;
-      case 96: // 12 min_create_revision
+      case 96: // Field 12: min_create_revision
         request.minCreateRevision = reader.int();
         break;
-      case 104: // 13 max_create_revision
+      case 104: // Field 13: max_create_revision
         request.maxCreateRevision = reader.int();
         break;
       default:
@@ -105,19 +105,19 @@ export function readRangeRequest(reader: ByteReader, request: RangeRequest): voi
 }
 
 export function encodeRangeRequest(writer: ByteWriter, request: RangeRequest): void {
-  fieldLatin1(writer, 10, request.key); // 1
-  fieldLatin1(writer, 18, request.rangeEnd); // 2
-  fieldInt(writer, 24, request.limit); // 3
-  fieldInt(writer, 32, request.revision); // 4
-  fieldInt(writer, 40, request.sortOrder); // 5
-  fieldInt(writer, 48, request.sortTarget); // 6
-  fieldBool(writer, 56, request.serializable); // 7
-  fieldBool(writer, 64, request.keysOnly); // 8
-  fieldBool(writer, 72, request.countOnly); // 9
-  fieldInt(writer, 80, request.minModRevision); // 10
-  fieldInt(writer, 88, request.maxModRevision); // 11
-  fieldInt(writer, 96, request.minCreateRevision); // 12
-  fieldInt(writer, 104, request.maxCreateRevision); // 13
+  fieldLatin1(writer, 10, request.key); // Field 1
+  fieldLatin1(writer, 18, request.rangeEnd); // Field 2
+  fieldInt(writer, 24, request.limit); // Field 3
+  fieldInt(writer, 32, request.revision); // Field 4
+  fieldInt(writer, 40, request.sortOrder); // Field 5
+  fieldInt(writer, 48, request.sortTarget); // Field 6
+  fieldBool(writer, 56, request.serializable); // Field 7
+  fieldBool(writer, 64, request.keysOnly); // Field 8
+  fieldBool(writer, 72, request.countOnly); // Field 9
+  fieldInt(writer, 80, request.minModRevision); // Field 10
+  fieldInt(writer, 88, request.maxModRevision); // Field 11
+  fieldInt(writer, 96, request.minCreateRevision); // Field 12
+  fieldInt(writer, 104, request.maxCreateRevision); // Field 13
 }
 
 /* PutRequest */
@@ -144,22 +144,22 @@ export function readPutRequest(reader: ByteReader, request: PutRequest): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 10: // 1 key
+      case 10: // Field 1: key
         request.key = reader.latin1();
         break;
-      case 18: // 2 value
+      case 18: // Field 2: value
         request.value = reader.bytes();
         break;
-      case 24: // 3 lease
+      case 24: // Field 3: lease
         request.lease = reader.bigInt();
         break;
-      case 32: // 4 prev_kv
+      case 32: // Field 4: prev_kv
         request.prevKv = reader.bool();
         break;
-      case 40: // 5 ignore_value
+      case 40: // Field 5: ignore_value
         request.ignoreValue = reader.bool();
         break;
-      case 48: // 6 ignore_lease
+      case 48: // Field 6: ignore_lease
         request.ignoreLease = reader.bool();
         break;
       default:
@@ -169,12 +169,12 @@ export function readPutRequest(reader: ByteReader, request: PutRequest): void {
 }
 
 export function encodePutRequest(writer: ByteWriter, request: PutRequest): void {
-  fieldLatin1(writer, 10, request.key); // 1
-  fieldBytes(writer, 18, request.value); // 2
-  fieldBig(writer, 24, request.lease); // 3
-  fieldBool(writer, 32, request.prevKv); // 4
-  fieldBool(writer, 40, request.ignoreValue); // 5
-  fieldBool(writer, 48, request.ignoreLease); // 6
+  fieldLatin1(writer, 10, request.key); // Field 1
+  fieldBytes(writer, 18, request.value); // Field 2
+  fieldBig(writer, 24, request.lease); // Field 3
+  fieldBool(writer, 32, request.prevKv); // Field 4
+  fieldBool(writer, 40, request.ignoreValue); // Field 5
+  fieldBool(writer, 48, request.ignoreLease); // Field 6
 }
 
 export function sizePutRequest(request: PutRequest): number {
@@ -195,8 +195,8 @@ export function encodePutResponse(
   header: ResponseHeader,
   response: PutResponse,
 ): void {
-  encodeHeaderField(writer, header); // 1
-  encodePairField(writer, 18, response.prevKv); // 2
+  encodeHeaderField(writer, header); // Field 1
+  encodePairField(writer, 18, response.prevKv); // Field 2
 }
 
 /** `revision` is the header's. */
@@ -242,9 +242,9 @@ export function readDeleteRangeRequest(reader: ByteReader, request: DeleteRangeR
 }
 
 export function encodeDeleteRangeRequest(writer: ByteWriter, request: DeleteRangeRequest): void {
-  fieldLatin1(writer, 10, request.key); // 1
-  fieldLatin1(writer, 18, request.rangeEnd); // 2
-  fieldBool(writer, 24, request.prevKv); // 3
+  fieldLatin1(writer, 10, request.key); // Field 1
+  fieldLatin1(writer, 18, request.rangeEnd); // Field 2
+  fieldBool(writer, 24, request.prevKv); // Field 3
 }
 
 /* DeleteRangeResponse */
@@ -254,9 +254,9 @@ export function encodeDeleteRangeResponse(
   header: ResponseHeader,
   response: DeleteRangeResponse,
 ): void {
-  encodeHeaderField(writer, header); // 1
-  fieldInt(writer, 16, response.deleted); // 2
-  for (const kv of response.prevKvs) encodePairField(writer, 26, kv); // 3
+  encodeHeaderField(writer, header); // Field 1
+  fieldInt(writer, 16, response.deleted); // Field 2
+  for (const kv of response.prevKvs) encodePairField(writer, 26, kv); // Field 3
 }
 
 /** `revision` is the header's; the pairs are views into `bytes`. */
@@ -302,12 +302,12 @@ export function readCompactionRequest(reader: ByteReader, request: CompactionReq
 }
 
 export function encodeCompactionRequest(writer: ByteWriter, request: CompactionRequest): void {
-  fieldInt(writer, 8, request.revision); // 1
-  fieldBool(writer, 16, request.physical); // 2
+  fieldInt(writer, 8, request.revision); // Field 1
+  fieldBool(writer, 16, request.physical); // Field 2
 }
 
 export function encodeCompactionResponse(writer: ByteWriter, header: ResponseHeader): void {
-  encodeHeaderField(writer, header); // 1
+  encodeHeaderField(writer, header); // Field 1
 }
 
 /* Shared with txn.ts and watch.ts */

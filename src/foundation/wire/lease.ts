@@ -33,8 +33,8 @@ export function readLeaseGrantRequest(reader: ByteReader, request: LeaseGrantReq
 }
 
 export function encodeLeaseGrantRequest(writer: ByteWriter, request: LeaseGrantRequest): void {
-  fieldInt(writer, 8, request.ttlSeconds); // 1 TTL
-  fieldBig(writer, 16, request.id); // 2 ID
+  fieldInt(writer, 8, request.ttlSeconds); // Field 1: TTL
+  fieldBig(writer, 16, request.id); // Field 2: ID
 }
 
 export function encodeLeaseGrantResponse(
@@ -42,9 +42,9 @@ export function encodeLeaseGrantResponse(
   header: ResponseHeader,
   response: LeaseGrantResponse,
 ): void {
-  encodeHeaderField(writer, header); // 1
-  fieldBig(writer, 16, response.id); // 2 ID
-  fieldInt(writer, 24, response.ttlSeconds); // 3 TTL
+  encodeHeaderField(writer, header); // Field 1
+  fieldBig(writer, 16, response.id); // Field 2: ID
+  fieldInt(writer, 24, response.ttlSeconds); // Field 3: TTL
 }
 
 export function decodeLeaseGrantResponse(
@@ -66,11 +66,11 @@ export function decodeLeaseRevokeRequest(
 }
 
 export function encodeLeaseRevokeRequest(writer: ByteWriter, request: LeaseRevokeRequest): void {
-  fieldBig(writer, 8, request.id); // 1 ID
+  fieldBig(writer, 8, request.id); // Field 1: ID
 }
 
 export function encodeLeaseRevokeResponse(writer: ByteWriter, header: ResponseHeader): void {
-  encodeHeaderField(writer, header); // 1
+  encodeHeaderField(writer, header); // Field 1
 }
 
 export function decodeLeaseKeepAliveRequest(
@@ -87,7 +87,7 @@ export function encodeLeaseKeepAliveRequest(
   writer: ByteWriter,
   request: LeaseKeepAliveRequest,
 ): void {
-  fieldBig(writer, 8, request.id); // 1 ID
+  fieldBig(writer, 8, request.id); // Field 1: ID
 }
 
 export function encodeLeaseKeepAliveResponse(
@@ -95,9 +95,9 @@ export function encodeLeaseKeepAliveResponse(
   header: ResponseHeader,
   response: LeaseKeepAliveResponse,
 ): void {
-  encodeHeaderField(writer, header); // 1
-  fieldBig(writer, 16, response.id); // 2 ID
-  fieldInt(writer, 24, response.ttlSeconds); // 3 TTL
+  encodeHeaderField(writer, header); // Field 1
+  fieldBig(writer, 16, response.id); // Field 2: ID
+  fieldInt(writer, 24, response.ttlSeconds); // Field 3: TTL
 }
 
 export function decodeLeaseKeepAliveResponse(
@@ -108,7 +108,7 @@ export function decodeLeaseKeepAliveResponse(
   return readIdAndTtl(new ByteReader(bytes, lo, hi));
 }
 
-/** A message whose only field is 1 ID. */
+/** Reads a message whose only field is the lease ID (field 1). */
 export function readLeaseId(reader: ByteReader, request: { id: bigint }): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
@@ -132,9 +132,9 @@ function readIdAndTtl(reader: ByteReader): { id: bigint; ttlSeconds: number } {
 
 /** leasepb.Lease, as in the table `lease`. */
 export function encodeLeaseRecord(writer: ByteWriter, lease: LeaseRecord): void {
-  fieldBig(writer, 8, lease.id); // 1 ID
-  fieldInt(writer, 16, lease.ttlSeconds); // 2 TTL
-  fieldInt(writer, 24, lease.remainingTtlSeconds); // 3 RemainingTTL
+  fieldBig(writer, 8, lease.id); // Field 1: ID
+  fieldInt(writer, 16, lease.ttlSeconds); // Field 2: TTL
+  fieldInt(writer, 24, lease.remainingTtlSeconds); // Field 3: RemainingTTL
 }
 
 export function decodeLeaseRecord(bytes: Buffer, lo = 0, hi = bytes.length): LeaseRecord {
@@ -156,10 +156,10 @@ export function encodeLeaseCheckpoints(
   checkpoints: readonly LeaseCheckpoint[],
 ): void {
   for (const checkpoint of checkpoints) {
-    writer.byte(10); // 1
+    writer.byte(10); // Field 1
     const mark = writer.beginMessage();
-    fieldBig(writer, 8, checkpoint.id); // 1 ID
-    fieldInt(writer, 16, checkpoint.remainingTtlSeconds); // 2 remaining_TTL
+    fieldBig(writer, 8, checkpoint.id); // Field 1: ID
+    fieldInt(writer, 16, checkpoint.remainingTtlSeconds); // Field 2: remaining_TTL
     writer.endMessage(mark);
   }
 }

@@ -108,7 +108,7 @@ export type RequestOp =
   | { kind: "put"; put: PutRequest }
   | { kind: "deleteRange"; deleteRange: DeleteRangeRequest }
   | { kind: "txn"; txn: TxnRequest }
-  /** The oneof was not set (TX-03 refuses it). */
+  /** The operation's oneof was not set. Validation rejects such a transaction (TX-03). */
   | { kind: "none" };
 
 export interface TxnRequest {
@@ -227,7 +227,7 @@ export type RaftOperation =
   | { kind: "alarm"; alarm: AlarmRequest }
   /** `incarnation` (16 hex digits) is a Holdfast extension, set with the first cluster version. */
   | { kind: "clusterVersionSet"; version: string; incarnation?: string }
-  /** `fleet` is the agents' record, in a field that etcd and the first release skip. */
+  /** `fleet` is the fleet agents' record, in a field that etcd and Holdfast 0.1 skip. */
   | {
       kind: "memberAttributesSet";
       memberId: bigint;
@@ -240,7 +240,7 @@ export type RaftOperation =
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
   | { kind: "auth"; auth: AuthRequest }
   | { kind: "v2"; request: V2Request }
-  /** A v2 request that an etcd member wrote. It has no effect here: its store is not imported. */
+  /** A v2 request written by an etcd member. Ignored, because etcd's v2 store is not imported. */
   | { kind: "v2FromEtcd"; isWrite: boolean }
   /** An operation that this version does not know; see apply/decode-entry.ts. */
   | { kind: "unknown"; tag: number };
@@ -379,7 +379,7 @@ export interface Message {
   note: Buffer | undefined;
   /** No client is watching or reading at the sending follower (docs/design/replication.md). */
   isUnread: boolean;
-  /** The incarnation that the sender claims (integrity/incarnation-filter.ts). */
+  /** The random ID of the sender's cluster bootstrap (integrity/incarnation-filter.ts). */
   incarnation: string | undefined;
 }
 

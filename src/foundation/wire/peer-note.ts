@@ -16,7 +16,7 @@ export interface BootEpoch {
   readonly epoch: number;
   /** Distinguishes two starts with the same epoch, one of which used an old copy of the disk. */
   readonly nonce: number;
-  /** Watermarks from before this epoch are void: an operator accepted the loss. */
+  /** Log positions recorded before this boot epoch are ignored: an operator accepted their loss. */
   readonly base: number;
 }
 
@@ -24,12 +24,12 @@ export interface Watermark extends BootEpoch {
   readonly id: bigint;
   /** The highest term that is known to be on the peer's disk. */
   readonly term: number;
-  /** Highest term in which it voted, for another member or for itself. */
+  /** The highest term in which the peer voted, for another member or for itself. */
   readonly votedTerm: number;
   /** The peer acknowledged everything up to `match` to the leader of `ackTerm`. */
   readonly ackTerm: number;
   readonly match: number;
-  /** Highest committed index that it acknowledged. No leader will ever truncate it. */
+  /** The highest committed index that the peer acknowledged. No leader will ever truncate it. */
   readonly stable: number;
 }
 

@@ -22,13 +22,13 @@ import { fieldStateDigest, readStateDigest, STATE_DIGEST_TAG } from "./state-dig
 /* Entry */
 
 export function encodeEntry(writer: ByteWriter, entry: Entry): void {
-  writer.byte(8); // 1 Type
+  writer.byte(8); // Field 1: Type
   writer.int(entry.type);
-  writer.byte(16); // 2 Term
+  writer.byte(16); // Field 2: Term
   writer.uint(entry.term);
-  writer.byte(24); // 3 Index
+  writer.byte(24); // Field 3: Index
   writer.uint(entry.index);
-  fieldBytes(writer, 34, entry.data); // 4 Data
+  fieldBytes(writer, 34, entry.data); // Field 4: Data
 }
 
 export function sizeEntry(entry: Entry): number {
@@ -63,11 +63,11 @@ function readEntry(reader: ByteReader): Entry {
 /* HardState */
 
 export function encodeHardState(writer: ByteWriter, state: HardState): void {
-  writer.byte(8); // 1 term
+  writer.byte(8); // Field 1: term
   writer.uint(state.term);
-  writer.byte(16); // 2 vote
+  writer.byte(16); // Field 2: vote
   writer.big(state.vote);
-  writer.byte(24); // 3 commit
+  writer.byte(24); // Field 3: commit
   writer.uint(state.commit);
 }
 
@@ -87,11 +87,11 @@ export function decodeHardState(bytes: Buffer, lo = 0, hi = bytes.length): HardS
 /* ConfState */
 
 export function encodeConfState(writer: ByteWriter, state: ConfState): void {
-  encodeIds(writer, 8, state.voters); // 1
-  encodeIds(writer, 16, state.learners); // 2
-  encodeIds(writer, 24, state.votersOutgoing); // 3
-  encodeIds(writer, 32, state.learnersNext); // 4
-  writer.byte(40); // 5 auto_leave
+  encodeIds(writer, 8, state.voters); // Field 1
+  encodeIds(writer, 16, state.learners); // Field 2
+  encodeIds(writer, 24, state.votersOutgoing); // Field 3
+  encodeIds(writer, 32, state.learnersNext); // Field 4
+  writer.byte(40); // Field 5: auto_leave
   writer.bool(state.autoLeave);
 }
 
@@ -117,23 +117,23 @@ export function readConfState(reader: ByteReader, state: ConfState): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 8: // 1, unpacked as etcd writes it; the next case is the packed form
+      case 8: // Field 1, unpacked as etcd writes it; the next case is the packed form
       case 10:
         readIds(reader, tag, state.voters);
         break;
-      case 16: // 2
+      case 16: // Field 2
       case 18:
         readIds(reader, tag, state.learners);
         break;
-      case 24: // 3
+      case 24: // Field 3
       case 26:
         readIds(reader, tag, state.votersOutgoing);
         break;
-      case 32: // 4
+      case 32: // Field 4
       case 34:
         readIds(reader, tag, state.learnersNext);
         break;
-      case 40: // 5
+      case 40: // Field 5
         state.autoLeave = reader.bool();
         break;
       default:
@@ -155,13 +155,13 @@ function readIds(reader: ByteReader, tag: number, ids: bigint[]): void {
 /* ConfChange */
 
 export function encodeConfChange(writer: ByteWriter, change: ConfChange): void {
-  writer.byte(8); // 1 id
+  writer.byte(8); // Field 1: id
   writer.big(change.id);
-  writer.byte(16); // 2 type
+  writer.byte(16); // Field 2: type
   writer.int(change.type);
-  writer.byte(24); // 3 node_id
+  writer.byte(24); // Field 3: node_id
   writer.big(change.nodeId);
-  fieldBytes(writer, 34, change.context); // 4
+  fieldBytes(writer, 34, change.context); // Field 4
 }
 
 export function decodeConfChange(bytes: Buffer, lo = 0, hi = bytes.length): ConfChange {
@@ -179,18 +179,18 @@ export function decodeConfChange(bytes: Buffer, lo = 0, hi = bytes.length): Conf
 }
 
 export function encodeConfChangeV2(writer: ByteWriter, change: ConfChangeV2): void {
-  writer.byte(8); // 1 transition
+  writer.byte(8); // Field 1: transition
   writer.int(change.transition);
   for (const single of change.changes) {
-    writer.byte(18); // 2 changes
+    writer.byte(18); // Field 2: changes
     const mark = writer.beginMessage();
-    writer.byte(8); // 1 type
+    writer.byte(8); // Field 1: type
     writer.int(single.type);
-    writer.byte(16); // 2 node_id
+    writer.byte(16); // Field 2: node_id
     writer.big(single.nodeId);
     writer.endMessage(mark);
   }
-  fieldBytes(writer, 26, change.context); // 3
+  fieldBytes(writer, 26, change.context); // Field 3
 }
 
 export function decodeConfChangeV2(bytes: Buffer, lo = 0, hi = bytes.length): ConfChangeV2 {
@@ -219,13 +219,13 @@ export function decodeConfChangeV2(bytes: Buffer, lo = 0, hi = bytes.length): Co
 /* Snapshot */
 
 export function encodeSnapshotMetadata(writer: ByteWriter, metadata: SnapshotMetadata): void {
-  writer.byte(10); // 1 conf_state
+  writer.byte(10); // Field 1: conf_state
   const mark = writer.beginMessage();
   encodeConfState(writer, metadata.confState);
   writer.endMessage(mark);
-  writer.byte(16); // 2 index
+  writer.byte(16); // Field 2: index
   writer.uint(metadata.index);
-  writer.byte(24); // 3 term
+  writer.byte(24); // Field 3: term
   writer.uint(metadata.term);
 }
 
@@ -253,8 +253,8 @@ function readSnapshotMetadata(reader: ByteReader, metadata: SnapshotMetadata): v
 }
 
 export function encodeSnapshot(writer: ByteWriter, snapshot: Snapshot): void {
-  fieldBytes(writer, 10, snapshot.data); // 1
-  writer.byte(18); // 2 metadata
+  fieldBytes(writer, 10, snapshot.data); // Field 1
+  writer.byte(18); // Field 2: metadata
   const mark = writer.beginMessage();
   encodeSnapshotMetadata(writer, snapshot.metadata);
   writer.endMessage(mark);
@@ -287,7 +287,7 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 
 /** Field 2004 of raftpb.Message, a varint that etcd ignores. */
 const UNREAD_TAG = 2004 << 3;
-/** Field 2005, a string, which etcd and the first release skip. */
+/** Field 2005 of raftpb.Message, a string that etcd and Holdfast 0.1 skip. */
 const INCARNATION_TAG = (2005 << 3) | 2;
 
 export function emptyRaftMessage(): Message {
@@ -313,38 +313,38 @@ export function emptyRaftMessage(): Message {
 }
 
 export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
-  writer.byte(8); // 1 type
+  writer.byte(8); // Field 1: type
   writer.int(message.type);
-  writer.byte(16); // 2 to
+  writer.byte(16); // Field 2: to
   writer.big(message.to);
-  writer.byte(24); // 3 from
+  writer.byte(24); // Field 3: from
   writer.big(message.from);
-  writer.byte(32); // 4 term
+  writer.byte(32); // Field 4: term
   writer.uint(message.term);
-  writer.byte(40); // 5 logTerm
+  writer.byte(40); // Field 5: logTerm
   writer.uint(message.logTerm);
-  writer.byte(48); // 6 index
+  writer.byte(48); // Field 6: index
   writer.uint(message.index);
   for (let at = 0; at < message.entries.length; at += 1) {
     const entry = message.entries[at] as Entry;
-    writer.byte(58); // 7 entries
+    writer.byte(58); // Field 7: entries
     writer.uint(sizeEntry(entry));
     encodeEntry(writer, entry);
   }
-  writer.byte(64); // 8 commit
+  writer.byte(64); // Field 8: commit
   writer.uint(message.commit);
   if (message.snapshot !== undefined) {
-    writer.byte(74); // 9 snapshot
+    writer.byte(74); // Field 9: snapshot
     const mark = writer.beginMessage();
     encodeSnapshot(writer, message.snapshot);
     writer.endMessage(mark);
   }
-  writer.byte(80); // 10 reject
+  writer.byte(80); // Field 10: reject
   writer.bool(message.reject);
-  writer.byte(88); // 11 rejectHint
+  writer.byte(88); // Field 11: rejectHint
   writer.uint(message.rejectHint);
-  fieldBytes(writer, 98, message.context); // 12
-  writer.byte(104); // 13 vote
+  fieldBytes(writer, 98, message.context); // Field 12
+  writer.byte(104); // Field 13: vote
   writer.big(message.vote);
   if (message.digest !== undefined) fieldStateDigest(writer, message.digest);
   if (message.note !== undefined) {
@@ -372,52 +372,52 @@ export function decodeRaftMessage(bytes: Buffer, lo = 0, hi = bytes.length): Mes
 
 function readMessageField(reader: ByteReader, message: Message, tag: number): void {
   switch (tag) {
-    case 8: // 1
+    case 8: // Field 1
       message.type = reader.int32();
       return;
-    case 16: // 2
+    case 16: // Field 2
       message.to = reader.bigUint();
       return;
-    case 24: // 3
+    case 24: // Field 3
       message.from = reader.bigUint();
       return;
-    case 32: // 4
+    case 32: // Field 4
       message.term = reader.uint();
       return;
-    case 40: // 5
+    case 40: // Field 5
       message.logTerm = reader.uint();
       return;
-    case 48: // 6
+    case 48: // Field 6
       message.index = reader.uint();
       return;
     case 58: {
-      // 7
+      // Field 7
       const outer = reader.enter();
       message.entries.push(readEntry(reader));
       reader.leave(outer);
       return;
     }
-    case 64: // 8
+    case 64: // Field 8
       message.commit = reader.uint();
       return;
     case 74: {
-      // 9
+      // Field 9
       const outer = reader.enter();
       message.snapshot ??= emptySnapshot();
       readSnapshot(reader, message.snapshot);
       reader.leave(outer);
       return;
     }
-    case 80: // 10
+    case 80: // Field 10
       message.reject = reader.bool();
       return;
-    case 88: // 11
+    case 88: // Field 11
       message.rejectHint = reader.uint();
       return;
-    case 98: // 12
+    case 98: // Field 12
       message.context = reader.bytes();
       return;
-    case 104: // 13
+    case 104: // Field 13
       message.vote = reader.bigUint();
       return;
     case STATE_DIGEST_TAG:

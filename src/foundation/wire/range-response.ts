@@ -47,12 +47,12 @@ export function readRangeResponse(reader: ByteReader, response: RangeResponse): 
 /* In chunks */
 
 export function encodeRangeHead(writer: ByteWriter, header: ResponseHeader): void {
-  encodeHeaderField(writer, header); // 1
+  encodeHeaderField(writer, header); // Field 1
 }
 
 /** Writes one key-value with its tag and length. */
 export function encodePair(writer: ByteWriter, pair: EncodedKeyValue): void {
-  writer.byte(18); // 2
+  writer.byte(18); // Field 2
   writer.bytes(pair);
 }
 
@@ -62,8 +62,8 @@ export function sizeFramedPair(pairBytes: number): number {
 }
 
 export function encodeRangeTail(writer: ByteWriter, more: boolean, count: number): void {
-  fieldBool(writer, 24, more); // 3
-  fieldInt(writer, 32, count); // 4
+  fieldBool(writer, 24, more); // Field 3
+  fieldInt(writer, 32, count); // Field 4
 }
 
 export function sizeRangeTail(more: boolean, count: number): number {
@@ -120,7 +120,7 @@ export function encodeRangeStreamResponse(
   response: RangeResponse,
 ): void {
   const pairsBytes = sizeFramedPairs(response.kvs);
-  writer.byte(10); // 1
+  writer.byte(10); // Field 1
   if (header === undefined) {
     writer.uint(pairsBytes);
     encodePairs(writer, response.kvs);
@@ -130,7 +130,7 @@ export function encodeRangeStreamResponse(
   encodeRangeResponse(writer, header, response);
 }
 
-/** The inner RangeResponse; merging all of a stream's gives the unary answer (RS-04). */
+/** Decodes one chunk's RangeResponse. Merging all chunks gives the unary response (RS-04). */
 export function decodeRangeStreamResponse(bytes: Buffer, lo = 0, hi = bytes.length): RangeResponse {
   const reader = new ByteReader(bytes, lo, hi);
   const response: RangeResponse = { revision: 0, kvs: [], more: false, count: 0 };

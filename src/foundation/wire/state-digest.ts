@@ -8,14 +8,14 @@ import { ByteReader, type ByteWriter, copyShort, MalformedError } from "#base";
 /** Members that applied the same entries with the same effects have equal `a` and `b`. */
 export interface StateDigest {
   readonly index: number;
-  /** Signed 32-bit numbers. */
+  /** The two halves of the hash, each a signed 32-bit number. */
   readonly a: number;
   readonly b: number;
 }
 
 export const STATE_DIGEST_BYTES = 16;
 
-/** Index (double LE), then lanes a and b (int32 LE). */
+/** Layout, little-endian: the log index (double), then the hash halves `a` and `b` (int32). */
 export function encodeStateDigest(digest: StateDigest): Buffer {
   const bytes = Buffer.allocUnsafe(STATE_DIGEST_BYTES);
   writeDigest(bytes, 0, digest);

@@ -84,10 +84,10 @@ function readTxnLevel(
       throw new MalformedError("transaction has too many operations", reader.pos);
     const outer = reader.enter();
     if (tag === 10)
-      request.compare.push(readCompare(reader)); // 1
+      request.compare.push(readCompare(reader)); // Field 1
     else if (tag === 18)
-      request.success.push(readRequestOp(reader, budget, depth)); // 2
-    else request.failure.push(readRequestOp(reader, budget, depth)); // 3
+      request.success.push(readRequestOp(reader, budget, depth)); // Field 2
+    else request.failure.push(readRequestOp(reader, budget, depth)); // Field 3
     reader.leave(outer);
   }
 }
@@ -97,31 +97,31 @@ function readCompare(reader: ByteReader): Compare {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 8: // 1 result
+      case 8: // Field 1: result
         compare.result = reader.int32();
         break;
-      case 16: // 2 target
+      case 16: // Field 2: target
         compare.target = reader.int32();
         break;
-      case 26: // 3 key
+      case 26: // Field 3: key
         compare.key = reader.latin1();
         break;
-      case 32: // 4 version
+      case 32: // Field 4: version
         compare.operand = { kind: "version", value: reader.int() };
         break;
-      case 40: // 5 create_revision
+      case 40: // Field 5: create_revision
         compare.operand = { kind: "createRevision", value: reader.int() };
         break;
-      case 48: // 6 mod_revision
+      case 48: // Field 6: mod_revision
         compare.operand = { kind: "modRevision", value: reader.int() };
         break;
-      case 58: // 7 value
+      case 58: // Field 7: value
         compare.operand = { kind: "value", value: reader.bytes() };
         break;
-      case 64: // 8 lease
+      case 64: // Field 8: lease
         compare.operand = { kind: "lease", value: reader.bigInt() };
         break;
-      case 514: // 64 range_end
+      case 514: // Field 64: range_end
         compare.rangeEnd = reader.latin1();
         break;
       default:
@@ -162,52 +162,52 @@ function readRequestOp(reader: ByteReader, budget: Budget, depth: number): Reque
 
 export function encodeTxnRequest(writer: ByteWriter, request: TxnRequest): void {
   for (const compare of request.compare) {
-    writer.byte(10); // 1
+    writer.byte(10); // Field 1
     const mark = writer.beginMessage();
     encodeCompare(writer, compare);
     writer.endMessage(mark);
   }
   for (const op of request.success) {
-    writer.byte(18); // 2
+    writer.byte(18); // Field 2
     encodeRequestOp(writer, op);
   }
   for (const op of request.failure) {
-    writer.byte(26); // 3
+    writer.byte(26); // Field 3
     encodeRequestOp(writer, op);
   }
 }
 
 function encodeCompare(writer: ByteWriter, compare: Compare): void {
-  fieldInt(writer, 8, compare.result); // 1
-  fieldInt(writer, 16, compare.target); // 2
-  fieldLatin1(writer, 26, compare.key); // 3
+  fieldInt(writer, 8, compare.result); // Field 1
+  fieldInt(writer, 16, compare.target); // Field 2
+  fieldLatin1(writer, 26, compare.key); // Field 3
   const operand = compare.operand;
   // A oneof member is written even when zero, because its presence selects the variant.
   switch (operand?.kind) {
     case "version":
-      writer.byte(32); // 4
+      writer.byte(32); // Field 4
       writer.int(operand.value);
       break;
     case "createRevision":
-      writer.byte(40); // 5
+      writer.byte(40); // Field 5
       writer.int(operand.value);
       break;
     case "modRevision":
-      writer.byte(48); // 6
+      writer.byte(48); // Field 6
       writer.int(operand.value);
       break;
     case "value":
-      writer.byte(58); // 7
+      writer.byte(58); // Field 7
       writer.bytes(operand.value);
       break;
     case "lease":
-      writer.byte(64); // 8
+      writer.byte(64); // Field 8
       writer.big(operand.value);
       break;
     case undefined:
       break;
   }
-  fieldLatin1(writer, 514, compare.rangeEnd); // 64
+  fieldLatin1(writer, 514, compare.rangeEnd); // Field 64
 }
 
 /** Length and body of a RequestOp. */
@@ -216,7 +216,7 @@ function encodeRequestOp(writer: ByteWriter, op: RequestOp): void {
     // Puts are often large. Computing the size first avoids moving the value afterwards.
     const size = sizePutRequest(op.put);
     writer.uint(1 + sizeOfUint(size) + size);
-    writer.byte(18); // 2
+    writer.byte(18); // Field 2
     writer.uint(size);
     encodePutRequest(writer, op.put);
     return;
@@ -226,10 +226,10 @@ function encodeRequestOp(writer: ByteWriter, op: RequestOp): void {
     writer.byte(op.kind === "range" ? 10 : op.kind === "deleteRange" ? 26 : 34);
     const body = writer.beginMessage();
     if (op.kind === "range")
-      encodeRangeRequest(writer, op.range); // 1
+      encodeRangeRequest(writer, op.range); // Field 1
     else if (op.kind === "deleteRange")
-      encodeDeleteRangeRequest(writer, op.deleteRange); // 3
-    else encodeTxnRequest(writer, op.txn); // 4
+      encodeDeleteRangeRequest(writer, op.deleteRange); // Field 3
+    else encodeTxnRequest(writer, op.txn); // Field 4
     writer.endMessage(body);
   }
   writer.endMessage(mark);
@@ -242,15 +242,15 @@ export function encodeTxnResponse(
   header: ResponseHeader,
   response: TxnResponse,
 ): void {
-  encodeHeaderField(writer, header); // 1
+  encodeHeaderField(writer, header); // Field 1
   encodeTxnResponseBody(writer, response);
 }
 
 function encodeTxnResponseBody(writer: ByteWriter, response: TxnResponse): void {
-  fieldBool(writer, 16, response.succeeded); // 2
+  fieldBool(writer, 16, response.succeeded); // Field 2
   for (const op of response.responses) {
     const inner = sizeInner(op);
-    writer.byte(26); // 3
+    writer.byte(26); // Field 3
     writer.uint(1 + sizeOfUint(inner) + inner);
     encodeResponseOp(writer, op, inner);
   }
@@ -259,25 +259,25 @@ function encodeTxnResponseBody(writer: ByteWriter, response: TxnResponse): void 
 function encodeResponseOp(writer: ByteWriter, op: ResponseOp, size: number): void {
   switch (op.kind) {
     case "range":
-      writer.byte(10); // 1
+      writer.byte(10); // Field 1
       writer.uint(size);
       encodeInnerRangeResponse(writer, op.range);
       break;
     case "put":
-      writer.byte(18); // 2
+      writer.byte(18); // Field 2
       writer.uint(size);
       encodeInnerHeaderField(writer, op.put.revision);
       encodePairField(writer, 18, op.put.prevKv);
       break;
     case "deleteRange":
-      writer.byte(26); // 3
+      writer.byte(26); // Field 3
       writer.uint(size);
       encodeInnerHeaderField(writer, op.deleteRange.revision);
       fieldInt(writer, 16, op.deleteRange.deleted);
       for (const kv of op.deleteRange.prevKvs) encodePairField(writer, 26, kv);
       break;
     case "txn":
-      writer.byte(34); // 4
+      writer.byte(34); // Field 4
       writer.uint(size);
       encodeInnerHeaderField(writer, op.txn.revision);
       encodeTxnResponseBody(writer, op.txn);

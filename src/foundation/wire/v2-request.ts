@@ -33,8 +33,8 @@ export function emptyV2Request(method: V2Request["method"]): V2Request {
 }
 
 /**
- * Everything after the ID. Like etcd it writes default values too: a reader tells this message from
- * an InternalRaftRequest by field 5 not being a message.
+ * Writes all fields after the ID. Like etcd it writes default values too, because readers tell a v2
+ * request from an InternalRaftRequest by field 5 not being a message.
  */
 export function encodeV2Request(writer: ByteWriter, request: V2Request): void {
   const text = (field: number, value: Key): void => {
@@ -72,7 +72,7 @@ export function isV2Request(bytes: Buffer, lo: number, hi: number): boolean {
   return end <= hi && METHODS.has(bytes.latin1Slice(at + 2, end));
 }
 
-/** For an entry that `isV2Request`. `readHeader` reads field 100. Throws MalformedError. */
+/** Decodes a v2 entry (see `isV2Request`). `readHeader` reads field 100. Throws MalformedError. */
 export function readV2Request(reader: ByteReader, readHeader: () => void): RaftOperation {
   const request = emptyV2Request("SYNC");
   let method = "";

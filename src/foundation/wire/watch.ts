@@ -66,35 +66,35 @@ function readCreate(reader: ByteReader, create: WatchCreateRequest): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 10: // 1 key
+      case 10: // Field 1: key
         create.key = reader.latin1();
         break;
-      case 18: // 2 range_end
+      case 18: // Field 2: range_end
         create.rangeEnd = reader.latin1();
         break;
-      case 24: // 3 start_revision
+      case 24: // Field 3: start_revision
         create.startRevision = reader.int();
         break;
-      case 32: // 4 progress_notify
+      case 32: // Field 4: progress_notify
         create.progressNotify = reader.bool();
         break;
-      case 40: // 5 filters
+      case 40: // Field 5: filters
         addFilter(create.filters, reader.int32());
         break;
       case 42: {
-        // 5 filters, packed
+        // Field 5: filters, packed
         const outer = reader.enter();
         while (reader.pos < reader.end) addFilter(create.filters, reader.int32());
         reader.leave(outer);
         break;
       }
-      case 48: // 6 prev_kv
+      case 48: // Field 6: prev_kv
         create.prevKv = reader.bool();
         break;
-      case 56: // 7 watch_id
+      case 56: // Field 7: watch_id
         create.watchId = readWatchId(reader);
         break;
-      case 64: // 8 fragment
+      case 64: // Field 8: fragment
         create.fragment = reader.bool();
         break;
       default:
@@ -136,38 +136,38 @@ export function encodeWatchRequest(writer: ByteWriter, request: WatchRequest): v
   writer.byte(request.kind === "create" ? 10 : request.kind === "cancel" ? 18 : 26);
   const mark = writer.beginMessage();
   if (request.kind === "create")
-    encodeCreate(writer, request.create); // 1
-  else if (request.kind === "cancel") fieldWatchId(writer, 8, request.watchId); // 2
+    encodeCreate(writer, request.create); // Field 1
+  else if (request.kind === "cancel") fieldWatchId(writer, 8, request.watchId); // Field 2
   writer.endMessage(mark);
 }
 
 function encodeCreate(writer: ByteWriter, create: WatchCreateRequest): void {
-  fieldLatin1(writer, 10, create.key); // 1
-  fieldLatin1(writer, 18, create.rangeEnd); // 2
-  fieldInt(writer, 24, create.startRevision); // 3
-  fieldBool(writer, 32, create.progressNotify); // 4
+  fieldLatin1(writer, 10, create.key); // Field 1
+  fieldLatin1(writer, 18, create.rangeEnd); // Field 2
+  fieldInt(writer, 24, create.startRevision); // Field 3
+  fieldBool(writer, 32, create.progressNotify); // Field 4
   if (create.filters.length > 0) {
-    writer.byte(42); // 5, packed
+    writer.byte(42); // Field 5, packed
     const mark = writer.beginMessage();
     for (const filter of create.filters) writer.int(filter);
     writer.endMessage(mark);
   }
-  fieldBool(writer, 48, create.prevKv); // 6
-  fieldWatchId(writer, 56, create.watchId); // 7
-  fieldBool(writer, 64, create.fragment); // 8
+  fieldBool(writer, 48, create.prevKv); // Field 6
+  fieldWatchId(writer, 56, create.watchId); // Field 7
+  fieldBool(writer, 64, create.fragment); // Field 8
 }
 
 /* WatchResponse */
 
 export function encodeWatchResponse(writer: ByteWriter, response: WatchResponse): void {
-  encodeHeaderField(writer, response.header); // 1
-  fieldWatchId(writer, 16, response.watchId); // 2
-  fieldBool(writer, 24, response.created); // 3
-  fieldBool(writer, 32, response.canceled); // 4
-  fieldInt(writer, 40, response.compactRevision); // 5
-  fieldUtf8(writer, 50, response.cancelReason); // 6
-  fieldBool(writer, 56, response.fragment); // 7
-  encodeEvents(writer, response.events); // 11
+  encodeHeaderField(writer, response.header); // Field 1
+  fieldWatchId(writer, 16, response.watchId); // Field 2
+  fieldBool(writer, 24, response.created); // Field 3
+  fieldBool(writer, 32, response.canceled); // Field 4
+  fieldInt(writer, 40, response.compactRevision); // Field 5
+  fieldUtf8(writer, 50, response.cancelReason); // Field 6
+  fieldBool(writer, 56, response.fragment); // Field 7
+  encodeEvents(writer, response.events); // Field 11
 }
 
 /** The part that all watchers of a batch share. */
@@ -177,14 +177,14 @@ export function encodeEvents(writer: ByteWriter, events: readonly WatchEvent[]):
 
 /** One event as field 11, tag and length included. */
 export function encodeEventField(writer: ByteWriter, event: WatchEvent): void {
-  writer.byte(90); // 11
+  writer.byte(90); // Field 11
   writer.uint(sizeEvent(event));
   if (event.type === "delete") {
-    writer.byte(8); // 1
+    writer.byte(8); // Field 1
     writer.byte(1);
   }
-  encodePairField(writer, 18, event.kv); // 2
-  encodePairField(writer, 26, event.prevKv); // 3
+  encodePairField(writer, 18, event.kv); // Field 2
+  encodePairField(writer, 26, event.prevKv); // Field 3
 }
 
 function sizeEvent(event: WatchEvent): number {
@@ -203,9 +203,9 @@ export function encodeWatchResponseHead(
   watchId: WatchId,
   fragment: boolean,
 ): void {
-  writer.raw(headerField); // 1
-  fieldWatchId(writer, 16, watchId); // 2
-  fieldBool(writer, 56, fragment); // 7
+  writer.raw(headerField); // Field 1
+  fieldWatchId(writer, 16, watchId); // Field 2
+  fieldBool(writer, 56, fragment); // Field 7
 }
 
 /** Pairs are views into `bytes`. */
@@ -225,32 +225,32 @@ export function decodeWatchResponse(bytes: Buffer, lo = 0, hi = bytes.length): W
     const tag = reader.tag();
     switch (tag) {
       case 10: {
-        // 1 header
+        // Field 1: header
         const outer = reader.enter();
         readHeader(reader, response.header);
         reader.leave(outer);
         break;
       }
-      case 16: // 2 watch_id
+      case 16: // Field 2: watch_id
         response.watchId = readWatchId(reader);
         break;
-      case 24: // 3 created
+      case 24: // Field 3: created
         response.created = reader.bool();
         break;
-      case 32: // 4 canceled
+      case 32: // Field 4: canceled
         response.canceled = reader.bool();
         break;
-      case 40: // 5 compact_revision
+      case 40: // Field 5: compact_revision
         response.compactRevision = reader.int();
         break;
-      case 50: // 6 cancel_reason
+      case 50: // Field 6: cancel_reason
         response.cancelReason = reader.utf8();
         break;
-      case 56: // 7 fragment
+      case 56: // Field 7: fragment
         response.fragment = reader.bool();
         break;
       case 90: {
-        // 11 events
+        // Field 11: events
         const outer = reader.enter();
         response.events.push(readEvent(reader));
         reader.leave(outer);
