@@ -46,7 +46,7 @@ export class ClientCall {
   onDrain: (() => void) | undefined = undefined;
   /** The final event; called once. */
   onEnd: ((code: Code, message: string) => void) | undefined = undefined;
-  /** Monotonic milliseconds. */
+  /** The call's deadline, in monotonic milliseconds. */
   readonly deadlineMs: number;
   /** The response's header fields and trailers, when they have come. */
   headers: HeaderBlock | undefined = undefined;
@@ -131,7 +131,7 @@ export class ClientCall {
     this.#unsentEnd = message !== undefined;
   }
 
-  /** One message, copied. False: wait for `onDrain`. */
+  /** Sends a copy of one message. If it returns false, wait for `onDrain`. */
   send(message: Uint8Array): boolean {
     if (this.isDone) return true;
     const framed = frame(message);
@@ -144,7 +144,7 @@ export class ClientCall {
     return !this.#stream.wantsDrain;
   }
 
-  /** No more messages from this side. */
+  /** Tells the server that the client will send no more messages. */
   halfClose(): void {
     if (this.isDone) return;
     if (this.#stream === undefined) this.#unsentEnd = true;
@@ -217,7 +217,7 @@ export class ClientCall {
     if (reader.fault !== undefined) this.#abort(reader.fault.code, reader.fault.message);
   }
 
-  /** The usual response: one message alone in one DATA frame that lies whole in one chunk. */
+  /** Fast path for the usual response: one message in one DATA frame, within one socket read. */
   #readWhole(chunk: Buffer, lo: number, hi: number): boolean {
     const length = hi - lo - MESSAGE_PREFIX_BYTES;
     if (

@@ -48,7 +48,7 @@ export interface ClientOptions {
 
 export interface CallOptions {
   readonly timeoutMs?: number;
-  /** Fields of this call alone: name, value, ... */
+  /** Metadata for this call only, as alternating names and values. */
   readonly metadata?: HeaderList;
 }
 
@@ -75,7 +75,7 @@ export class ClientGroup {
     this.flushQueue = options.flushQueue ?? new FlushQueue();
   }
 
-  /** Takes over a connection that was just opened, and its events. */
+  /** Creates a client on a newly opened connection, and installs its event handlers there. */
   open(connection: Connection, options: ClientOptions): GrpcClient {
     const client = new GrpcClient(this, connection, options, () => this.#remove(client));
     this.#clients.add(client);
@@ -166,7 +166,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
     return call;
   }
 
-  /** A streaming call; its events are set on what is returned. */
+  /** Starts a streaming call. Set the event handlers on the returned call. */
   stream(path: string, options: CallOptions = NO_OPTIONS): ClientCall {
     const call = this.#call(path, options, undefined);
     if (this.http2.canOpenStream && this.#waiting.length === 0) call.start();

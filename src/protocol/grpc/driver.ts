@@ -86,7 +86,7 @@ export class Driver implements ConnectionEvents, Flushable {
     }
     this.#recycleOutput();
     if (this.#http2.isClosed) {
-      // Taking the output may have ended the last stream and produced more; a flush is scheduled.
+      // Taking the output may have ended the last stream and queued frames for the next flush.
       if (this.#http2.output.pendingBytes === 0) this.#end();
     } else if (!isOpen && connection.bufferedBytes > 0) {
       this.#http2.setOutputBlocked(true);
@@ -97,7 +97,7 @@ export class Driver implements ConnectionEvents, Flushable {
     }
   }
 
-  /** A plain socket has usually passed a write to the kernel at once, a TLS socket by the next. */
+  /** Reuses output buffers once written: at once on a plain socket, by the next flush with TLS. */
   #recycleOutput(): void {
     const connection = this.#connection;
     if (connection.releasesWrittenBytes === true && connection.bufferedBytes === 0) {
@@ -111,7 +111,7 @@ export class Driver implements ConnectionEvents, Flushable {
     this.#connection.end();
   }
 
-  /** Drops the byte stream at once. */
+  /** Closes the socket at once, without flushing. */
   destroy(): void {
     if (!this.#isGone) this.#connection.destroy();
   }

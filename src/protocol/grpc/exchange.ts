@@ -1,7 +1,7 @@
 /** Per-stream state of a server connection: a gRPC call or a plain HTTP request. */
 export interface Exchange {
   streamData(chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
-  /** The request ended with trailers, or with its headers. */
+  /** The client ended the request with a HEADERS frame: its trailers, or headers without a body. */
   streamEnd(): void;
   /** The peer reset the stream or the connection is gone. Nothing follows. */
   streamReset(): void;

@@ -155,7 +155,7 @@ export class HttpExchange implements Exchange {
       onClose: undefined,
       onMessage: undefined,
       write: (text) => isOver() || http2.sendData(stream, Buffer.from(text), false),
-      // The request was read whole.
+      // Pausing does nothing, because the whole request has already been read.
       pause: () => {},
       resume: () => {},
       end: () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Keepalive, KEEPALIVE_DEFAULT } from "./keepalive.ts";
 
-/** How many PINGs, `everyMs` apart, are allowed before one is not; at most 10. */
+/** Counts the PINGs, sent `everyMs` apart, that are accepted before one is rejected; up to 10. */
 function allowed(everyMs: number, streamCount: number, hasSent: boolean, permit = false): number {
   const keepalive = new Keepalive({ ...KEEPALIVE_DEFAULT, permitWithoutStream: permit });
   for (let count = 0; count < 10; count += 1) {

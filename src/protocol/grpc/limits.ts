@@ -35,7 +35,7 @@ export const BUDGET_LOW_SHARE = 1 / 8;
 export const MESSAGE_PREFIX_BYTES = 5;
 /** Initial buffer size for a partial message. The buffer grows as bytes arrive. */
 export const MESSAGE_START_BYTES = 64 * 1024;
-/** A kept message whose chunk is this many times larger is copied, so as not to hold the chunk. */
+/** A buffered message is copied if it would otherwise pin a chunk this many times its size. */
 export const KEPT_CHUNK_RATIO = 4;
 /** Overhead charged to the budget for each buffered message. */
 export const KEPT_MESSAGE_BYTES = 64;

@@ -34,7 +34,7 @@ export class LocalCall implements ServerStream {
   readonly deadlineMs: number;
   readonly queuedBytes = 0;
   isOver = false;
-  /** The handler takes no request messages now; `onResume` follows. */
+  /** Set while the handler accepts no request messages. `onResume` is called when that ends. */
   isPaused = false;
   onResume: (() => void) | undefined = undefined;
   onMessage: ((message: Buffer) => void) | undefined = undefined;

@@ -1,8 +1,8 @@
 /** Counters of one method, in the terms of the grpc_server_* metrics. */
 export class MethodStats {
-  /** "etcdserverpb.KV". */
+  /** The service name, such as "etcdserverpb.KV". */
   readonly service: string;
-  /** "Put". */
+  /** The method name, such as "Put". */
   readonly method: string;
   /** `grpc_type`: unary, client_stream, server_stream or bidi_stream. */
   readonly type: string;

@@ -30,9 +30,9 @@ export interface CallHost {
   readonly limits: GrpcLimits;
   readonly budget: BufferBudget;
   readonly heldStreams: HeldStreams;
-  /** `:status 200`, `content-type application/grpc`. */
+  /** The headers of every response: `:status 200` and `content-type application/grpc`. */
   readonly responseHeaders: PreparedHeaders;
-  /** `grpc-status 0`. */
+  /** The trailers of a successful call: `grpc-status 0`. */
   readonly okTrailers: PreparedHeaders;
   readonly gunzip: Gunzip | undefined;
   readonly onCallEnded: CallEnded | undefined;
@@ -209,7 +209,7 @@ export class Call implements Exchange, ServerStream {
   fail(code: Code, message: string): void {
     if (this.isOver) return;
     if (this.#messageBytesLeft > 0) {
-      // The announced message can no longer be completed, so a status after it would not be read.
+      // A message is only partly sent, so the client could not read a status. Reset the stream.
       this.#done(code);
       this.#host.http2.resetStream(this.#stream, ErrorCode.INTERNAL_ERROR);
       return;
@@ -276,7 +276,7 @@ export class Call implements Exchange, ServerStream {
     if (endStream && !this.isOver) this.streamEnd();
   }
 
-  /** The usual request: one message, alone in one DATA frame that lies whole in one chunk. */
+  /** Fast path for the usual request: one message in one DATA frame, within one socket read. */
   #isWholeUnary(chunk: Buffer, lo: number, hi: number): boolean {
     const length = hi - lo - MESSAGE_PREFIX_BYTES;
     return (

@@ -199,7 +199,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.#deadlineNextMs = next;
   }
 
-  /** GOAWAY; the connection closes when its calls are done. */
+  /** Sends GOAWAY. The connection closes when its calls are done. */
   drain(): void {
     this.http2.drain();
   }

@@ -30,7 +30,7 @@ export interface GrpcServerOptions {
   readonly onCallEnded?: CallEnded;
   readonly limits?: Partial<GrpcLimits>;
   readonly keepalive?: Partial<KeepaliveOptions>;
-  /** Shared with others who write once per event-loop iteration. Created if missing. */
+  /** Batches socket writes, and may be shared with other writers. Created if missing. */
   readonly flushQueue?: FlushQueue;
 }
 

@@ -44,7 +44,7 @@ export class GrpcServer {
     return this.#connections.size;
   }
 
-  /** Takes a connection whose first bytes are HTTP/2's preface, and its events. */
+  /** Serves a connection that starts with the HTTP/2 preface, and installs its event handlers. */
   serve(connection: Connection): void {
     const served = new GrpcServerConnection(connection, this.#options, this.#shared, (gone) =>
       this.#onGone(gone),
@@ -68,7 +68,7 @@ export class GrpcServer {
     onIdle();
   }
 
-  /** Deadlines, keepalive, flood counters. Called by a timer of its own. */
+  /** Checks deadlines, keepalive and flood counters. Called by the server's own timer. */
   tick(nowMs: number): void {
     for (const connection of this.#connections) connection.tick(nowMs);
   }

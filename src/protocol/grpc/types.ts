@@ -9,7 +9,7 @@ import type { Code } from "#errors";
 import type { PeerInfo } from "#io";
 
 export interface ServerCall {
-  /** "/etcdserverpb.KV/Put". */
+  /** The method's full path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
   readonly peer: PeerInfo;
   /** Monotonic time at which the client gives up, or Infinity if it set no deadline. */
@@ -35,7 +35,7 @@ export interface ServerCall {
    * `onDrain` follows.
    */
   hasCapacity(): boolean;
-  /** Unary and client streaming: the one response. `message` is copied before this returns. */
+  /** Sends the single response of a unary or client-streaming call. `message` is copied. */
   respond(message: Uint8Array): void;
   /** Ends the call with a status other than OK, at any time. */
   fail(code: Code, message: string): void;
@@ -49,7 +49,7 @@ export interface ServerCall {
    */
   beginMessage(lengthBytes: number): boolean;
   sendChunk(chunk: Uint8Array, isLent?: boolean): boolean;
-  /** Streaming: status OK after all that was sent. */
+  /** Ends a streaming call with status OK, after all messages that were sent. */
   end(): void;
   /** Bytes accepted by `send` and not yet given to the connection (flow control holds them). */
   readonly queuedBytes: number;
@@ -57,9 +57,7 @@ export interface ServerCall {
 
 /** Events of a streaming call, each optional; set by the handler before it returns. */
 export interface ServerStream extends ServerCall {
-  /**
-   * `message` belongs to the receiver. While `pauseMessages` holds, the client is not given window.
-   */
+  /** The receiver owns `message`. After `pauseMessages`, the client gets no flow-control window. */
   onMessage: ((message: Buffer) => void) | undefined;
   onHalfClose: (() => void) | undefined;
   onDrain: (() => void) | undefined;
@@ -73,9 +71,7 @@ export interface ServerStream extends ServerCall {
 }
 
 export type Method =
-  /**
-   * `call.onDrain` may be set too (a large answer in chunks). `request` belongs to the handler.
-   */
+  /** The handler owns `request`. It may set `call.onDrain` to send a large response in chunks. */
   | {
       readonly kind: "unary" | "server_stream";
       readonly handle: (call: ServerStream, request: Buffer) => void;

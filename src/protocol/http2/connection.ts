@@ -112,7 +112,7 @@ export class Http2Connection<C> {
   #prefaceLeft: number;
   #settingsReceived = false;
   #startedMs = 0;
-  /** An incomplete frame that is not DATA, or less than a frame header. */
+  /** Buffers a partly received frame header, or a partly received frame other than DATA. */
   #held = Buffer.alloc(0);
   #heldLength = 0;
   /** The incomplete header block: its stream (0 if none), HEADERS flags and fragments so far. */
@@ -128,7 +128,7 @@ export class Http2Connection<C> {
 
   #lastPeerStreamId = 0;
   #nextStreamId: number;
-  /** Ids of streams reset here, the oldest overwritten first. */
+  /** A ring of the stream IDs that this side reset most recently. */
   readonly #resetIds: number[] = [];
   #resetIdsNext = 0;
 
@@ -329,7 +329,7 @@ export class Http2Connection<C> {
     return next;
   }
 
-  /** One whole frame, its header at `at`. */
+  /** Handles one complete frame, whose header starts at `at`. */
   #receiveFrame(chunk: Buffer, at: number, length: number): void {
     const type = chunk[at + 3] as number;
     const flags = chunk[at + 4] as number;
@@ -603,8 +603,8 @@ export class Http2Connection<C> {
   #strayHeaders(id: number): void {
     if (this.#isIdle(id)) throw protocolError("HEADERS on an idle stream");
     this.#guard.overhead();
-    // Late trailers on a stream that was reset here are expected; a client may have cancelled
-    // anything.
+    // Late trailers are expected on a stream that this side reset. A client ignores them on any
+    // closed stream, because it may have canceled more calls than it remembers.
     if (!this.#isServer || this.#resetIds.includes(id)) return;
     throw new ConnectionError(ErrorCode.STREAM_CLOSED, "HEADERS on a closed stream");
   }
@@ -797,8 +797,8 @@ export class Http2Connection<C> {
   // ---- methods for the layer above ----
 
   /**
-   * Opens a stream with a request's fields: `headers`, then `rest` fields of this request alone.
-   * Only while `canOpenStream`.
+   * Opens a stream and sends the request headers: the shared `headers`, then the per-request
+   * `rest`. Call only while `canOpenStream` is true.
    */
   openStream(
     headers: PreparedHeaders,
@@ -817,7 +817,7 @@ export class Http2Connection<C> {
     return stream;
   }
 
-  /** A response's fields, or trailers with `endStream`; trailers wait behind queued data. */
+  /** Sends response headers, or trailers with `endStream`. Trailers wait behind queued data. */
   sendHeaders(stream: Stream<C>, headers: HeaderSource, endStream: boolean): void {
     if (stream.isClosed) return;
     assert(!stream.endPending, "headers after the end of a stream");
@@ -905,7 +905,7 @@ export class Http2Connection<C> {
     const streams = [...this.#awaitingCapacity];
     this.#awaitingCapacity.clear();
     for (const stream of streams) {
-      // A stream that waits for its own queue is notified when that queue drains.
+      // A stream whose own queue is full gets its `onDrain` later, when that queue drains.
       if (!stream.isClosed && !stream.wantsDrain) this.#events.onDrain(stream);
     }
   }
@@ -965,7 +965,7 @@ export class Http2Connection<C> {
     return sent;
   }
 
-  /** A DATA frame within all windows; the caller writes its payload at the offset returned. */
+  /** Starts a DATA frame that fits the windows. Returns the offset for the caller's payload. */
   #dataFrame(stream: Stream<C>, length: number, endStream: boolean): number {
     this.#sendWindow -= length;
     stream.sendWindowDelta -= length;
@@ -974,7 +974,7 @@ export class Http2Connection<C> {
     return this.#frame(length, endStream ? FRAME_DATA | Flag.END_STREAM : FRAME_DATA, stream.id);
   }
 
-  /** RST_STREAM; no event follows. Also after the stream has ended here. */
+  /** Sends RST_STREAM, even if this side has already sent END_STREAM. No event follows. */
   resetStream(stream: Stream<C>, code: number): void {
     if (stream.isClosed) return;
     this.#remove(stream);
@@ -1107,7 +1107,7 @@ export class Http2Connection<C> {
     this.#waiting.push(stream);
   }
 
-  /** One frame of each waiting stream in turn, while windows and the socket allow. */
+  /** Sends one frame of each waiting stream in turn, while flow control and the socket allow. */
   #pump(): void {
     if (this.#isPumping || this.isClosed) return;
     this.#isPumping = true;
@@ -1242,7 +1242,7 @@ export class Http2Connection<C> {
   }
 }
 
-/** RFC 7540 5.3.1. */
+/** The error for a priority that makes a stream depend on itself (RFC 7540 5.3.1). */
 function selfDependency(): ConnectionError {
   return protocolError("a stream depends on itself");
 }

@@ -35,7 +35,7 @@ export const Setting = {
 /** What a client sends first (RFC 9113 3.4). */
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 
-/** RFC 9113 6.9.2. */
+/** The flow-control window before any SETTINGS or WINDOW_UPDATE (RFC 9113 6.9.2). */
 export const INITIAL_WINDOW_BYTES = 65_535;
 
 export function readUint32(bytes: Uint8Array, at: number): number {

@@ -19,7 +19,7 @@ export type HeaderList = readonly string[];
 /** Fields that one connection sends many times; indexed in the dynamic table where they fit. */
 export class PreparedHeaders {
   readonly list: HeaderList;
-  /** The block's bytes while `epoch` is the encoder's. */
+  /** The cached encoding, valid while `epoch` equals the encoder's table version. */
   bytes: Uint8Array = new Uint8Array(0);
   epoch = -1;
 
@@ -29,7 +29,7 @@ export class PreparedHeaders {
 }
 
 export class HpackEncoder {
-  /** Entries by `name\0value`: their insertion number, 1 for the first. */
+  /** Maps `name\0value` of each dynamic table entry to its insertion number, starting at 1. */
   readonly #entries = new Map<string, number>();
   #tableBytes = 0;
   #tableBytesMax = HEADER_TABLE_BYTES;
@@ -49,7 +49,7 @@ export class HpackEncoder {
     this.#epoch += 1;
   }
 
-  /** The block for fields used often. Borrowed until the next call of any encoder. */
+  /** Encodes frequently sent fields. The result is valid until the next call of any encoder. */
   encodePrepared(headers: PreparedHeaders): Uint8Array {
     if (headers.epoch === this.#epoch && !this.#resizePending) return headers.bytes;
     const epoch = this.#epoch;
@@ -64,8 +64,8 @@ export class HpackEncoder {
   }
 
   /**
-   * The block for fields used once: nothing enters the table. Borrowed until the next call of any
-   * encoder.
+   * Encodes one-off fields without adding them to the dynamic table. The result is valid until the
+   * next call of any encoder.
    */
   encode(list: HeaderList): Uint8Array {
     return this.#encode(list, false);

@@ -65,7 +65,7 @@ const PAIRS: readonly (readonly [string, string])[] = [
   ["www-authenticate", ""],
 ];
 
-/** Position 0 holds index 1. */
+/** HPACK index i is at array position i - 1. */
 export const STATIC_TABLE: readonly HeaderField[] = PAIRS.map(
   ([name, value]) => new HeaderField(name, value),
 );

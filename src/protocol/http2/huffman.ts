@@ -80,7 +80,7 @@ export function huffmanEncode(text: string, into: Uint8Array, offset: number): n
     const symbol = text.charCodeAt(position) & 0xff;
     let code = CODES[symbol] as number;
     let bits = LENGTHS[symbol] as number;
-    // At most 7 bits are pending, so a code goes in by parts of 16 to stay within 32 bits.
+    // Write a long code in two parts, so that with up to 7 pending bits it stays within 32 bits.
     if (bits > 16) {
       pending = (pending << (bits - 16)) | (code >>> 16);
       pendingBits += bits - 16;

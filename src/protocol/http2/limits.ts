@@ -78,7 +78,7 @@ export const RAPID_RESET_MS = 50;
  * SETTINGS.
  */
 export const OVERHEAD_FRAMES_PER_USEFUL = 4;
-/** A peer that has not sent its SETTINGS by then is dropped. */
+/** A peer that has not sent its SETTINGS within this time is disconnected. */
 export const HANDSHAKE_MS = 120_000;
 /**
  * Largest frame payload accepted: the minimum SETTINGS_MAX_FRAME_SIZE. If exceeded:
@@ -95,7 +95,7 @@ export const CACHED_BLOCKS = 32;
 export const WINDOW_BYTES_MAX = 0x7fff_ffff;
 /** Queue size at which `sendData` returns false; the stream's owner should wait for `onDrain`. */
 export const STREAM_QUEUE_HIGH_BYTES = 256 * 1024;
-/** `onDrain` comes when a stream's queue has fallen to this. */
+/** `onDrain` fires when a stream's queue has shrunk to this size. */
 export const STREAM_QUEUE_LOW_BYTES = 64 * 1024;
 /** Pending output at which queued stream data waits for the next flush. */
 export const OUTPUT_BULK_BYTES = 256 * 1024;
@@ -103,7 +103,7 @@ export const OUTPUT_BULK_BYTES = 256 * 1024;
 export const OUTPUT_DIRECT_BYTES = 4 * 1024 * 1024;
 /** Output chunks grow from this size to the maximum with the amount sent per flush. */
 export const OUTPUT_CHUNK_BYTES_MIN = 1024;
-/** Holds four DATA frames of the default size with their headers. */
+/** The largest output chunk: four DATA frames of the default size with their headers. */
 export const OUTPUT_CHUNK_BYTES_MAX = 65 * 1024;
 /** DATA frames sent are at most this long, even when the peer would take longer ones. */
 export const SENT_FRAME_BYTES_MAX = 32 * 1024;

@@ -11,21 +11,21 @@ const REMAINDER_BYTES_MIN = 128;
 const RETIRED_CHUNKS_MAX = 16;
 const FREE_CHUNKS_MAX = 32;
 
-/** Chunks of the largest size, for all connections. New ones would cause frequent major GCs. */
+/** A pool of maximum-size chunks for all connections. New ones would cause frequent major GCs. */
 const freeChunks: Buffer[] = [];
 
 export class Output {
   /** The chunk being filled; valid until the next `reserve`. */
   buffer: Buffer = EMPTY;
   #at = 0;
-  /** Start of what was not yet taken in `buffer`. */
+  /** Offset in `buffer` of the first byte that has not been taken yet. */
   #start = 0;
   #full: Buffer[] = [];
   #fullBytes = 0;
   #chunkBytes = OUTPUT_CHUNK_BYTES_MIN;
-  /** Chunks of the largest size that are no longer filled, oldest first. */
+  /** Maximum-size chunks that are no longer being written to, oldest first. Kept for `recycle`. */
   readonly #retired: Buffer[] = [];
-  /** How many of those chunks have no pending bytes. */
+  /** How many of the `#retired` chunks have been taken completely. */
   #retiredTaken = 0;
   #isSignalled = false;
   readonly #onOutput: () => void;
@@ -78,7 +78,7 @@ export class Output {
     this.#start = this.#at;
   }
 
-  /** All that is pending, in order; the caller owns it. */
+  /** Returns all pending output, in order, and passes its ownership to the caller. */
   take(): Buffer[] {
     this.#seal();
     const taken = this.#full;
@@ -98,7 +98,7 @@ export class Output {
     return taken;
   }
 
-  /** Nothing refers to the bytes that were taken so far: any connection may reuse their memory. */
+  /** Lets any connection reuse the chunks taken so far. Call only when nothing refers to them. */
   recycle(): void {
     if (this.#retiredTaken === 0) return;
     for (const chunk of this.#retired.splice(0, this.#retiredTaken)) {

@@ -19,7 +19,7 @@ export class Stream<C> {
   headersSent = false;
   /** The peer is given no window while this holds. */
   isPaused = false;
-  /** Window to send, without the peer's SETTINGS_INITIAL_WINDOW_SIZE. */
+  /** The send window minus the peer's SETTINGS_INITIAL_WINDOW_SIZE. */
   sendWindowDelta = 0;
   /** The receive window: how many bytes the peer may still send. */
   receiveWindow: number;
@@ -34,7 +34,7 @@ export class Stream<C> {
   /** Bytes of `queue[queueHead]` that were sent. */
   queueOffset = 0;
   queuedBytes = 0;
-  /** After the queue: trailers, or with `endPending` alone an END_STREAM on the last DATA. */
+  /** Trailers to send after the queued data. If none, `endPending` puts END_STREAM on the data. */
   trailers: PreparedHeaders | HeaderList | undefined = undefined;
   endPending = false;
   /** Whether the stream is in the connection's send queue. */

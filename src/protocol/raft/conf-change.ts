@@ -10,9 +10,9 @@ import { NONE } from "./types.ts";
 
 /** raftpb.ConfChangeTransition: whether a change uses a joint configuration. */
 export const ConfChangeTransition = {
-  /** Joint only when needed, and left automatically. */
+  /** Uses a joint configuration only when needed, and leaves it automatically. */
   AUTO: 0,
-  /** Always joint, and left automatically. */
+  /** Always uses a joint configuration, and leaves it automatically. */
   JOINT_IMPLICIT: 1,
   /** Always uses a joint configuration, which a further, empty change must leave. */
   JOINT_EXPLICIT: 2,

@@ -10,7 +10,7 @@ import { assert } from "#base";
  */
 export class Inflights {
   readonly #messagesMax: number;
-  /** 0 = no limit. */
+  /** Limit on the payload bytes in flight; 0 = no limit. */
   readonly #bytesMax: number;
   #indexes: number[] = [];
   #sizes: number[] = [];

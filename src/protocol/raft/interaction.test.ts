@@ -106,7 +106,7 @@ class Scenario {
     return node;
   }
 
-  /** The nodes named, or all. */
+  /** The nodes that the directive names, or all nodes if it names none. */
   #named(directive: Directive): Node[] {
     if (directive.plain.length === 0) return [...this.#nodes];
     return directive.plain.map((id) => this.#node(id));
@@ -273,7 +273,7 @@ class Scenario {
     for (let tick = 0; tick < ticks; tick += 1) raw.tick();
   }
 
-  /** A header for each node, unless there is only one. */
+  /** Runs `act` on each named node. Prints a header for each, unless there is only one. */
   #eachNamed(directive: Directive, what: string, act: (node: Node) => void): void {
     const nodes = this.#named(directive);
     for (const node of nodes) {
@@ -331,7 +331,7 @@ class Scenario {
     storage.append(entries);
   }
 
-  /** The machine appends what is applied to its data, and makes a snapshot each time. */
+  /** The test's state machine: appends each applied entry to its data and takes a snapshot. */
   #apply({ raw, storage }: Node, entries: readonly Entry[]): void {
     for (const entry of entries) {
       const last = storage.history.at(-1);
@@ -425,7 +425,7 @@ class Scenario {
   }
 }
 
-/** The expected lines that are not log text; a command that printed nothing else said `ok`. */
+/** The expected output without log lines, or `ok` if no other line remains. */
 function comparable(expected: readonly string[]): string[] {
   const lines = expected.filter((line) => !LOG_LINE.test(line));
   return lines.length === 0 ? ["ok"] : lines;

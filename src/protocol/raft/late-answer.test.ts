@@ -27,7 +27,7 @@ test("Raft: the response to a delayed message from an earlier term does not trig
   const [late] = cluster.held;
   assert.equal(late?.term, 1);
   cluster.holds = () => false;
-  // No answers for an election timeout: it steps down, and is elected again, with 2's vote.
+  // The leader steps down after an election timeout without responses; member 2 then re-elects it.
   cluster.tick(1n, 1);
   while (leader.raft.role === "leader") leader.tick();
   cluster.work(1n);

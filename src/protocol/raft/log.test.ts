@@ -8,7 +8,7 @@ import { Unstable } from "./unstable.ts";
 
 const ALL = Number.POSITIVE_INFINITY;
 
-/** Snapshot at 2, then `durable` terms from 3 on in storage and `unstable` ones after them. */
+/** A log with a snapshot at index 2, then stored and unstable entries with the given terms. */
 function newLog(durable: readonly number[], unstable: readonly number[] = []): RaftLog {
   const storage = new MemoryStorage();
   const metadata = { confState: confState([1n]), index: 2, term: 1 };

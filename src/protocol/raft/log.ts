@@ -9,7 +9,7 @@ export type LogEntries = Entry[] | "compacted" | "pending";
 
 const NO_ENTRIES: Entry[] = [];
 
-/** Encoded bytes, as they count against limits of what is sent or applied at once. */
+/** The entries' encoded size, which counts against the limits on sending and applying. */
 export function encodedBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (let at = 0; at < entries.length; at += 1) bytes += sizeEntry(entries[at] as Entry);
@@ -39,7 +39,7 @@ export class RaftLog {
   readonly unstable: Unstable;
   readonly #storage: Storage;
   readonly #applyingBytesMax: number;
-  /** Encoded bytes of (applied, applying]. */
+  /** Encoded size of the entries being applied, those in (applied, applying]. */
   #applyingBytes = 0;
   #isApplyingPaused = false;
 
@@ -109,7 +109,7 @@ export class RaftLog {
     return lastNewIndex;
   }
 
-  /** Position of the first entry that is not in the log; the count when all are. */
+  /** Position in `entries` of the first one that the log lacks; their count if it has all. */
   #firstNew(entries: readonly Entry[]): number {
     let at = 0;
     while (at < entries.length) {
@@ -120,7 +120,7 @@ export class RaftLog {
     return at;
   }
 
-  /** A leader's own entries, already numbered. */
+  /** Appends a leader's own entries, whose indexes and terms are already set. */
   append(entries: readonly Entry[]): void {
     assert(
       entries.length === 0 || (entries[0] as Entry).index > this.committed,
@@ -215,7 +215,7 @@ export class RaftLog {
   }
 
   hasNextCommitted(allowUnstable: boolean): boolean {
-    // A snapshot that is not yet restored comes first.
+    // No entries are applied while a snapshot is waiting to be restored.
     if (this.#isApplyingPaused || this.unstable.snapshot !== undefined) return false;
     return this.applying < this.#maxAppliable(allowUnstable);
   }
@@ -230,12 +230,12 @@ export class RaftLog {
     return entries;
   }
 
-  /** Entries up to `index`, `bytes` of them, were handed out. */
+  /** Records that entries up to `index`, of total size `bytes`, were handed out for applying. */
   acceptApplying(index: number, bytes: number, allowUnstable: boolean): void {
     assert(index <= this.committed, "raft log: only committed entries may be applied");
     this.applying = index;
     this.#applyingBytes += bytes;
-    // If the batch was cut short, pause until some is applied; otherwise batches keep shrinking.
+    // If the byte limit cut this batch short, pause until some is applied, to avoid tiny batches.
     this.#isApplyingPaused =
       this.#applyingBytes >= this.#applyingBytesMax || index < this.#maxAppliable(allowUnstable);
   }

@@ -27,7 +27,7 @@ export interface ProgressOptions {
 export class Progress {
   state: ProgressState = "probe";
   isLearner: boolean;
-  /** Heard from since the quorum was last checked. */
+  /** Whether the member has responded since the leader last checked its quorum. */
   isRecentlyActive = false;
   /** Index of the snapshot in flight; 0 if none. */
   pendingSnapshot = 0;
@@ -80,7 +80,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // After a snapshot the member is expected to hold it; if not, the first probe will tell.
+    // Assume that the member got the snapshot sent to it. If not, it rejects the first probe.
     const snapshotIndex =
       this.state === "snapshot" ? Math.max(this.#match, this.pendingSnapshot) : 0;
     this.#enter("probe");

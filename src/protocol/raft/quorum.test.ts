@@ -37,7 +37,7 @@ function votersOf(directive: Directive): JointVoters {
   };
 }
 
-/** Values in the order of the ids, first those of cfg and then those that only cfgj has. */
+/** Maps the values of argument `key` to voters: first the IDs in `cfg`, then the rest of `cfgj`. */
 function byVoter<T>(directive: Directive, key: string, parse: (text: string) => T): Map<bigint, T> {
   const ids = [...new Set([...idsOf(directive, "cfg"), ...idsOf(directive, "cfgj")])];
   const values = directive.named.get(key) ?? [];

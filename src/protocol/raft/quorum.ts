@@ -5,7 +5,7 @@ import { quorumSize } from "#base";
 
 /** Source of each voter's acknowledged index: the Tracker, or ReadOnly for read rounds. */
 export interface Acknowledged {
-  /** Undefined = nothing is known of the voter. */
+  /** The highest index that the voter has acknowledged; undefined if nothing is known. */
   acknowledged(id: bigint): number | undefined;
 }
 

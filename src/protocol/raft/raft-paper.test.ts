@@ -271,7 +271,7 @@ test("Raft: divergent follower logs are overwritten with the leader's (§3.5, fi
       cluster.storages.set(id, storage as never);
       cluster.nodes.set(id, newNode({ id, storage, prng: new Prng(at) }).node);
     });
-    // The third voter's vote decides, as in the figure.
+    // Member 3's vote completes the majority, as in figure 3.7 of the thesis.
     cluster.node(1n).campaign();
     cluster.settle();
     cluster.node(1n).step(message(MessageType.VOTE_RESP, { from: 3n, term: 8 }));

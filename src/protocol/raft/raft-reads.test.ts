@@ -43,7 +43,7 @@ test("readIndex: a response from an earlier term or process confirms no current 
   cluster.settle();
   const old = cluster.held;
   cluster.held = [];
-  // Another leads for a while, then this one again; the same request is made again.
+  // Member 2 leads for a term, then member 1 is re-elected and gets a read with the same ID.
   cluster.holds = () => false;
   cluster.elect(2n);
   cluster.propose(2n, "a");
@@ -54,7 +54,7 @@ test("readIndex: a response from an earlier term or process confirms no current 
   for (const answer of old) node.step({ ...answer, term: node.raft.term });
   cluster.settle();
   assert.equal(cluster.reads.length, 0);
-  // Another run of the program in the same term would have another epoch.
+  // Alter the per-process random ID in the read context, as if it came from before a restart.
   for (const answer of cluster.held) {
     const context = Buffer.from(answer.context);
     context.writeUInt8(context.readUInt8(0) ^ 1, 0);
@@ -102,8 +102,8 @@ test("readIndex: a read waits until the leader commits an entry in its term (§6
 });
 
 /**
- * The commit index is not synced, so a single voter comes back with an older one than it had served
- * reads at. It must not answer at that index before it has committed an entry of its new term.
+ * The commit index is not synced to disk, so after a restart it may be below an index at which
+ * reads were served. Even a single voter must therefore commit an entry of its new term first.
  */
 test("readIndex: a newly elected single voter also waits for an entry in its term (§6.4, RA-04)", () => {
   const { node, storage } = newNode({ voters: [1n] });

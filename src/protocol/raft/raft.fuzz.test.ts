@@ -1,6 +1,6 @@
 /**
- * Whatever peers send, in whatever order, a node refuses it or takes it, and never throws. The
- * messages are partly what a peer might send now, and partly nonsense in the same shape.
+ * In any order, a node accepts or rejects each peer message, and never throws. Some of the messages
+ * are plausible in the node's current state, and others have random field values.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -22,7 +22,7 @@ const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2000);
 const STEPS = 100;
 const ID = 1n;
 
-/** Small numbers near what the node has, and now and then ones at the edge. */
+/** A random number: usually close to `near`, and occasionally an extreme value. */
 function someNumber(prng: Prng, near: number): number {
   const dice = prng.below(20);
   if (dice === 0) return Number.MAX_SAFE_INTEGER;
@@ -109,7 +109,7 @@ function newNode(prng: Prng): { node: RawNode; storage: MemoryStorage } {
   return { node, storage };
 }
 
-/** Does what a driver does, and a little of what a cluster would answer, so that roles change. */
+/** Drives the node at random and fakes some responses from peers, so that its role changes. */
 function drive(node: RawNode, storage: MemoryStorage, prng: Prng): void {
   if (prng.chance(0.3)) node.tick();
   if (prng.chance(0.05)) node.campaign();

@@ -254,9 +254,9 @@ export class Raft {
     assert(own !== undefined, "raft: the leader must be in the configuration");
     own.becomeReplicate();
     own.isRecentlyActive = true;
-    // There may be a configuration change in the tail: none is proposed until all is applied.
+    // The log's tail may hold a configuration change, so refuse new ones until it is applied.
     this.#pendingConfIndex = this.log.lastIndex();
-    // Commits what earlier terms left behind (thesis 3.6.2), and marks the new term (RA-07).
+    // An empty entry of the new term commits the entries of earlier terms (thesis 3.6.2, RA-07).
     this.#appendEntries([{ type: EntryType.NORMAL, term: 0, index: 0, data: EMPTY }], 0);
   }
 
@@ -389,7 +389,7 @@ export class Raft {
       // vote requests are ignored. This response makes the leader step down and adopt the term.
       this.#send(this.#message(MessageType.APP_RESP, message.from));
     } else if (type === MessageType.PRE_VOTE) {
-      // Reject it with our term, which the pre-candidate would otherwise never learn.
+      // Reject the stale pre-vote with our term, which its sender would otherwise never learn.
       const response = this.#message(MessageType.PRE_VOTE_RESP, message.from);
       response.term = this.term;
       response.reject = true;
@@ -671,7 +671,7 @@ export class Raft {
       numbered[at] = { type: entry.type, term: this.term, index, data: entry.data };
     }
     this.log.append(numbered);
-    // The leader's own copy counts once it is durable: it acknowledges to itself then.
+    // The leader acknowledges to itself, so that its own copy counts only once it is durable.
     const response = this.#message(MessageType.APP_RESP, this.id);
     response.index = index;
     this.#send(response);
@@ -711,7 +711,7 @@ export class Raft {
     this.shareCommit(index);
   }
 
-  /** Sends what is next to a member, an empty append if there is nothing new. */
+  /** Sends a member its next entries, or an empty append if there are none. */
   #sendAppend(to: bigint, progress: Progress): void {
     this.#trySendAppend(to, progress, true);
   }
@@ -722,7 +722,7 @@ export class Raft {
     const previous = progress.next - 1;
     const previousTerm = this.log.term(previous);
     if (previousTerm === undefined) return this.#trySendSnapshot(to, progress);
-    // A full window still lets an empty append through: the answer to it tells what was lost.
+    // With a full inflight window, send an empty append: its response reveals lost messages.
     const isFull = progress.state === "replicate" && progress.inflights.isFull;
     const entries: LogEntries = isFull
       ? []
@@ -757,7 +757,7 @@ export class Raft {
       if (id === this.id) continue;
       const progress = this.tracker.progress(id) as Progress;
       const message = this.#message(MessageType.HEARTBEAT, id);
-      // Cap it at `match`: beyond that, the member's log may be missing entries or have stale ones.
+      // Cap the commit index at `match`: beyond it, the member's entries may be missing or stale.
       message.commit = Math.min(progress.match, this.log.committed);
       message.context = context;
       this.#send(message);
@@ -809,7 +809,7 @@ export class Raft {
         progress.becomeReplicate();
         return;
       case "snapshot":
-        // Whichever snapshot it applied, replication can resume if our log continues from there.
+        // Whichever snapshot the member applied, resume replication if our log continues from it.
         if (progress.match + 1 >= this.log.firstIndex()) {
           progress.becomeProbe();
           progress.becomeReplicate();
@@ -858,7 +858,7 @@ export class Raft {
     if (progress.state !== "snapshot") return;
     if (isFailure) progress.pendingSnapshot = 0;
     progress.becomeProbe();
-    // Success: wait for the acknowledgement. Failure: for a heartbeat's answer, then try again.
+    // Pause until the member acknowledges the snapshot or, after a failure, answers a heartbeat.
     progress.isFlowPaused = true;
   }
 
@@ -881,7 +881,7 @@ export class Raft {
   }
 
   #startRead(message: Message): StepResult {
-    // A removed leader keeps leading briefly, and then the single voter is another member.
+    // A removed leader keeps leading briefly, so check that the single voter is this node.
     const isAlone = this.tracker.isSingleton && this.tracker.isVoter(this.id);
     if (this.#isLeaseBased || isAlone) {
       this.#answerRead(message, this.log.committed);
@@ -1044,7 +1044,7 @@ export class Raft {
       payload += entry.data.length;
     }
     this.#appliedTo(Math.max(last.index, this.log.applied), bytes);
-    // Entries from earlier terms were never counted, so clamp at zero.
+    // Entries of earlier terms were never added to the uncommitted size, so clamp it at zero.
     this.#uncommittedBytes = Math.max(0, this.#uncommittedBytes - payload);
   }
 
@@ -1053,7 +1053,7 @@ export class Raft {
     const isDue = this.tracker.config.autoLeave && index >= this.#pendingConfIndex;
     if (!isDue || this.role !== "leader") return;
     // Propose leaving the joint configuration. The entry is empty, so no size limit drops it. If a
-    // transfer drops it, the next applied entry retries, or the new leader does.
+    // leadership transfer does, it is proposed again at the next apply, or by the new leader.
     const proposal = this.#local(MessageType.PROP);
     proposal.entries = [{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data: EMPTY }];
     this.step(proposal);
@@ -1131,7 +1131,7 @@ export class Raft {
     switch (message.type) {
       case MessageType.VOTE:
       case MessageType.PRE_VOTE:
-        // The caller has set the term of the election.
+        // The caller has already set `message.term` to the term of the election.
         this.messages.push(message);
         return;
       case MessageType.VOTE_RESP:

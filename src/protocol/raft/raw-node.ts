@@ -127,7 +127,7 @@ export class RawNode {
     return this.proposeEntries([{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data }]);
   }
 
-  /** Proposes as this node. If forwarded, the entries may reach their author, now the leader. */
+  /** Proposes in this node's name: a new leader would reject entries forwarded in its own name. */
   proposeEntries(entries: Entry[]): StepResult {
     const message = emptyRaftMessage();
     message.type = MessageType.PROP;
@@ -200,7 +200,7 @@ export class RawNode {
     this.raft.resumeSending(id);
   }
 
-  /** Whether a snapshot to a member went well. Must be called for each one that was sent. */
+  /** Reports whether a snapshot reached a member. Must be called for each snapshot sent. */
   reportSnapshot(id: bigint, isFailure: boolean): void {
     const message = emptyRaftMessage();
     message.type = MessageType.SNAP_STATUS;
@@ -443,7 +443,7 @@ function isResponse(type: number): boolean {
   }
 }
 
-/** No term or index gets this far; beyond it, adding one would soon be inexact. */
+/** No real term or index gets this large. Beyond it, increments would soon lose precision. */
 const PLAUSIBLE_MAX = 2 ** 52;
 
 function hasPlausibleNumbers(message: Message): boolean {

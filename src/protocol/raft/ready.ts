@@ -22,11 +22,11 @@ export interface SoftState {
 export interface Ready {
   /** Undefined if unchanged. Need not be durable. */
   readonly softState: SoftState | undefined;
-  /** Undefined if unchanged. */
+  /** The term, vote and commit index to persist; undefined if unchanged. */
   readonly hardState: HardState | undefined;
   /** Reads that may be answered once their index is applied. */
   readonly readStates: readonly ReadState[];
-  /** To be made durable before the messages go. */
+  /** Entries that must be made durable before `messages` are sent. */
   readonly entries: Entry[];
   readonly snapshot: Snapshot | undefined;
   readonly committedEntries: Entry[];

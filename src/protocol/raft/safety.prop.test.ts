@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClusterOptions, RandomCluster } from "../../../test/fixtures/raft-random-cluster.ts";
 
-/** A small slice by default; the long suite raises FUZZ_RUNS. */
+/** Only a few clusters by default; the long suite raises FUZZ_RUNS. */
 const CLUSTERS = Math.max(1, Math.floor(Number(process.env["FUZZ_RUNS"] ?? 2000) / 100));
 const FIRST_SEED = Number(process.env["FUZZ_SEED"] ?? 1);
 const ACTIONS = 20_000;
@@ -45,8 +45,8 @@ for (const [changes, name] of CASES) {
       try {
         const cluster = run({ seed, size: changes === "none" ? 3 + (seed % 3) : 5, changes });
         assert.deepEqual(cluster.evidence, [], "no member lost anything, so none is reported");
-        // A leader that removes itself by a joint change can leave voters behind that wait for its
-        // vote, because a configuration takes effect when it is applied.
+        // Progress is not checked with joint changes: they take effect only when applied, so the
+        // remaining voters may still need the vote of a leader that has removed itself.
         if (changes !== "joint") assert.ok(makesProgress(cluster), "without faults it goes on");
         cluster.checkLogMatching();
         applied += cluster.applied.size;

@@ -92,7 +92,7 @@ export class Tracker implements Acknowledged {
     this.#votes.delete(id);
   }
 
-  /** The first answer of a voter counts; others are repetitions. */
+  /** Records a voter's first response, and ignores later ones. */
   recordVote(id: bigint, isGranted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, isGranted);
   }

@@ -11,9 +11,9 @@ import type { Storage } from "./storage.ts";
 /** The ID that means no member, as when there is no leader or no vote. */
 export const NONE = 0n;
 
-/** Where StorageAppend goes: whoever makes hard state, entries and snapshots durable. */
+/** The pseudo member ID to which StorageAppend is sent, to persist state, entries and snapshots. */
 export const APPEND_THREAD = 0xffff_ffff_ffff_ffffn;
-/** Where StorageApply goes: whoever applies committed entries. */
+/** The pseudo member ID to which StorageApply is sent, to apply committed entries. */
 export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
 
 /**
@@ -104,7 +104,7 @@ export interface RaftOptions {
   readonly appliedIndex?: number;
   /** Maximum entry bytes in one append message, which always includes at least one entry. */
   readonly appendBytesMax: number;
-  /** Entry bytes handed out for applying, not yet reported applied. 0 = `appendBytesMax`. */
+  /** Limit on entry bytes handed out but not yet reported as applied. 0 = `appendBytesMax`. */
   readonly applyingBytesMax?: number;
   /** Limit on the uncommitted tail's payload, above which proposals are dropped. 0 = none. */
   readonly uncommittedBytesMax?: number;
@@ -134,7 +134,7 @@ export interface RaftOptions {
   readonly commitInVotes?: boolean;
   /** Followers drop proposals instead of passing them to the leader. */
   readonly disableProposalForwarding?: boolean;
-  /** Lets configuration changes into the log that do not fit the present configuration. */
+  /** Accepts proposed configuration changes that are invalid in the current configuration. */
   readonly disableConfChangeValidation?: boolean;
   /** A leader that removes itself, or becomes a learner, steps down at once. */
   readonly stepDownOnRemoval?: boolean;

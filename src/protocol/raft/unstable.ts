@@ -87,7 +87,7 @@ export class Unstable {
     const first = (entries[from] as Entry).index;
     assert(first <= this.offset + this.entries.length, "unstable log: append leaves a gap");
     if (first <= this.offset) {
-      // Replaces durable entries too: they are cut when the driver writes these.
+      // This may replace durable entries too. Storage truncates them when it writes the new ones.
       this.entries = [];
       this.offset = first;
       this.inProgressTo = first;
