@@ -82,7 +82,7 @@ export class Agent {
       await this.#readDirectory();
       await this.#rememberIdentity();
       for (const url of this.#state.peerUrls) this.#neighbors.learn(url);
-      // Before the member starts: its cluster may have been replaced while this host was away.
+      // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
       // A host without data polls again, to reach the hosts that the first reports named.
       if (!this.#hasData) await this.#poll();
@@ -190,7 +190,7 @@ export class Agent {
     return isLessKnown ? stored : (running ?? stored);
   }
 
-  /** Undefined if this host leads, or no leader's agent responds. */
+  /** The peer URL of the leader's agent. Undefined if this host leads or none responds. */
   #leaderUrl(): string | undefined {
     const hosts = this.hosts();
     const [self] = hosts;
@@ -266,12 +266,12 @@ export class Agent {
         return this.#leave("copy");
       case "pledge":
         assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
-        // Otherwise two candidates could both count this host.
+        // Otherwise two bootstrap candidates could both count this host's pledge (its vote).
         assert(!this.#state.pledge || !decision.pledge, "second pledge before the first has ended");
         this.#ticket = this.#random();
         return this.#save({ pledge: decision.pledge });
       case "retire":
-        // A quarantined member is removed in the course of its own repair, and ends by itself.
+        // A quarantined member is removed as part of its own repair, and then stops by itself.
         return this.#running?.local.isQuarantined ? undefined : this.#leave("removed");
       case "enter":
         if (this.#hasData) await this.#leave("disaster");

@@ -34,7 +34,7 @@ export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler
   };
 }
 
-/** Request and response are JSON. With authentication on it needs root, as any unlisted method. */
+/** The fleet's gRPC method, with JSON bodies. With auth enabled it requires the root role. */
 export function fleetMethods(agent: Agent, publicId: PublicId): MethodTable {
   return new Map([
     [

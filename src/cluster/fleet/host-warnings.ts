@@ -31,7 +31,7 @@ export class HostWarnings {
   }
 }
 
-/** One for each host of another cluster, unless `holdfast disaster` replaced either cluster. */
+/** A warning for each host of another cluster, unless `holdfast disaster` replaced either. */
 function foreignTexts(hosts: ObserverInput["hosts"]): string[] {
   const [{ cluster: own }] = hosts;
   if (own === undefined) return [];

@@ -21,7 +21,7 @@ export function parseId(hex: string): bigint {
 export class LocalMember {
   readonly id: string;
   readonly #member: ManagedMember;
-  /** By member id: its listed and its actual URLs when the connection was last pointed there. */
+  /** By member id: its listed and actual peer URLs when Raft traffic was last redirected. */
   readonly #redirected = new Map<string, string>();
   #isPublished = false;
   #parsed: { row: string | undefined; record: FleetRecord } | undefined;
@@ -128,7 +128,7 @@ export class LocalMember {
     return promised((waiter) => this.#member.readIndex(waiter));
   }
 
-  /** Resolves when it is applied here, and with it all that the log held before. Leader only. */
+  /** Leader only. Resolves when the record, and so every earlier entry, is applied here. */
   async commit(record: FleetRecord): Promise<void> {
     const { name = "", clientUrls = [] } = this.#rows().find(({ id }) => id === this.id) ?? {};
     const attributes = { name, clientUrls: [...clientUrls] };

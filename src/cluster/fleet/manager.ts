@@ -10,7 +10,7 @@ import type { Step } from "./plan/step.ts";
 import type { FleetView } from "./plan/view.ts";
 import { amend } from "./record.ts";
 
-/** Steps that follow each other within one tick. */
+/** Most plan steps that are carried out in one tick. */
 const STEPS_MAX = 8;
 
 export interface ManagerOptions {
@@ -31,7 +31,7 @@ export class Manager {
   #isConverging = false;
   /** The term in which the member led at the last tick. */
   #term: number | undefined;
-  /** The term in which it has applied all that earlier leaders committed. */
+  /** The term in which the member, as leader, has applied all entries of earlier terms. */
   #readyTerm: number | undefined;
   #lastFailure = "";
 
@@ -89,7 +89,7 @@ export class Manager {
       if (next.action !== undefined) assertSafe(next.action, view);
       await this.#record(next, view);
       if (next.action === undefined) continue;
-      // Committing the record has applied any change that timed out earlier, so look again.
+      // Replan: an earlier membership change that timed out may have committed with the record.
       const after = this.#viewIn(term);
       const again = after && plan(after, initialSize);
       if (JSON.stringify(again) !== JSON.stringify(next)) continue;

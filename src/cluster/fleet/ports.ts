@@ -19,7 +19,7 @@ export interface AgentSettings {
   readonly size: number;
   readonly bootstrapExpect: number;
   readonly deadAfterMs: number;
-  /** The agent's intervals and timeouts are multiples of it. */
+  /** The agent's intervals and timeouts are multiples of the election timeout. */
   readonly electionTimeoutMs: number;
 }
 
@@ -56,7 +56,7 @@ export type ManagedMember = Pick<
 
 export interface HostedMember {
   readonly member: ManagedMember;
-  /** "replaced": it has repaired itself and is to be started again. An error is fatal. */
+  /** How the member ended. "replaced": it repaired itself and must restart. An error is fatal. */
   readonly ended: Promise<"removed" | "replaced" | Error>;
   close(): Promise<void>;
 }
@@ -93,7 +93,7 @@ export interface Listing {
   readonly name: string;
   /** Empty if the name has not resolved yet. */
   readonly urls: readonly string[];
-  /** How many hosts it stands for. One host may have several URLs. Undefined if unknown. */
+  /** The number of hosts behind `urls`, as a host may have several. Undefined if unknown. */
   readonly hosts: number | undefined;
 }
 

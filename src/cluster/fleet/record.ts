@@ -22,7 +22,7 @@ const PLACEMENT = object({
   zone: string,
 });
 
-/** One run of a host's agent. It has restarted when it reports another `boot`. */
+/** One run of a host's agent. A different `boot` id means that the agent has restarted. */
 export type HostRun = Infer<typeof HOST_RUN>;
 const HOST_RUN = object({
   host: string,
@@ -56,7 +56,7 @@ export const FLEET_RECORD = object({
   placements: array(PLACEMENT),
   /** Ids of hosts that get no member. */
   drained: array(string),
-  /** The host that may start the newest learner, if it still holds this ticket. */
+  /** The host that may start the newest learner, while it reports this single-use ticket. */
   invited: object({ host: string, ticket: string }).optional(),
   /** The host whose learner failed last. Other standbys are tried first. */
   failedHost: string.optional(),
@@ -73,7 +73,7 @@ export function isRunOn(
   return id === host && (peerUrl === undefined || peerUrls.includes(peerUrl));
 }
 
-/** An unknown incarnation matches any: a member learns it only with its first entries. */
+/** An unknown incarnation matches any, since a new member learns it only from the Raft log. */
 export function isSameCluster(a: ClusterRef | undefined, b: ClusterRef | undefined): boolean {
   if (a === undefined || a.id !== b?.id) return false;
   const isKnown = a.incarnation !== undefined && b.incarnation !== undefined;
@@ -91,7 +91,7 @@ export function readRecord(row: string | undefined, incarnation: string): FleetR
   return { revision, incarnation, size, placements: [], drained: [], predecessors: [], events: [] };
 }
 
-/** The next revision. An event that repeats the last one, as a retry does, is listed once. */
+/** The record's next revision. An event that repeats the last, as on a retry, is listed once. */
 export function amend(
   record: FleetRecord,
   changes: Partial<FleetRecord>,

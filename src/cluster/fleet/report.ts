@@ -22,9 +22,9 @@ const MEMBER_REPORT = object({
   lastTerm: count,
   lastIndex: count,
   revision: count,
-  /** Undefined until the cluster has decided it, and up to 0.2.0. */
+  /** Undefined until the cluster has decided its version, and from releases up to 0.2.0. */
   clusterVersion: string.optional(),
-  /** It answers clients, and is not quarantined. */
+  /** The member serves clients, and is not quarantined. */
   isServing: boolean,
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
@@ -37,7 +37,7 @@ const MEMBER_REPORT = object({
 export type StoredMember = Infer<typeof STORED_MEMBER>;
 const STORED_MEMBER = object({
   memberId: hexId,
-  /** Its URLs in the member list of that data. */
+  /** The member's peer URLs according to the member list in its own data. */
   peerUrls: array(string),
 });
 
@@ -53,8 +53,8 @@ export const HOST_REPORT = object({
   /** Random for each run of the agent. */
   boot: string,
   /**
-   * Random, and good for one bootstrap or one join. It is never stored, so a host that has lost its
-   * data cannot start under its former member id.
+   * A random token, valid for one bootstrap or one join. It is never stored, so a host that has
+   * lost its data cannot start under its former member id.
    */
   ticket: string,
   /** The cluster that it belongs to, as a member or as a standby. */
@@ -64,11 +64,11 @@ export const HOST_REPORT = object({
   stored: STORED_MEMBER.optional(),
   /** Undefined unless its member is running. */
   member: MEMBER_REPORT.optional(),
-  /** 0 if it takes no part in a bootstrap. */
+  /** The host's --bootstrap-expect; 0 if it takes no part in a bootstrap. */
   bootstrapExpect: count,
-  /** The ticket of the host that it has agreed to let bootstrap. */
+  /** This host's bootstrap vote: the ticket of the candidate that may create the cluster. */
   pledge: string.optional(),
-  /** "restorable": --initial-restore-from has some. "found": only --backup-location has. */
+  /** "restorable": --initial-restore-from has backups. "found": only --backup-location does. */
   backups: oneOf("none", "found", "restorable"),
   /** A peer URL of each host that it reaches. */
   neighbors: array(string),
@@ -80,7 +80,7 @@ export const HOST_REPORT = object({
   unresolved: array(string).optional(),
   /** Directories with data that it has moved aside. */
   setAside: array(string),
-  /** What it is waiting for, if it is neither a member nor a standby. */
+  /** What the host is waiting for, if it is neither a member nor a standby. */
   note: string.optional(),
 });
 

@@ -14,7 +14,7 @@ export interface ServerVersions {
 
 const API_PATH = /^\/(v2|v3|v3beta|v3alpha)(\/|$)/;
 
-/** Every client tries its next endpoint if the connection fails. Only some do so after a 503. */
+/** Drops the connection: all clients then try another endpoint, but only some do after a 503. */
 const HANG_UP: HttpResponse = { status: 503, headers: {}, body: "", hangsUp: true };
 
 export function standbyRoutes(

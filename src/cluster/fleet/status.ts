@@ -138,7 +138,7 @@ function memberStatus(member: MemberView, lag: number | undefined): HostStatus {
 function otherStatus(host: HostReport, view: FleetView): HostStatus {
   const status = hostStatus(host, view.cluster);
   const isDrained = view.record.drained.includes(host.id);
-  // A host id gets one member, so a clone is no standby.
+  // Only one host per host id can get a member, so a clone is not shown as a standby.
   const isClone = !view.standbys.includes(host) && hostsWithId(host.id, view).length > 1;
   return {
     ...status,

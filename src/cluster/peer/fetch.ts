@@ -65,8 +65,8 @@ export async function fetchDowngradeEnabled(options: FetchOptions, url: string):
 }
 
 /**
- * Whether a member that does not name its leader leads itself. It is asked to renew lease 0, which
- * never exists: a follower rejects the request, and only a leader looks the lease up.
+ * Whether a member is the leader, for members that do not report one. It is asked to renew lease 0,
+ * which never exists: a follower rejects the request, and only a leader looks the lease up.
  */
 export async function fetchIsLeader(options: FetchOptions, url: string): Promise<boolean> {
   const { status, text } = await ask(options, url, "POST", "/leases");

@@ -159,7 +159,7 @@ export class ForwardedRequests {
     });
     const text = answer.body.toString("utf8");
     if (answer.status === 200) return decodeMembers(text);
-    // etcd, and Holdfast 0.2 and older, have no such check.
+    // etcd, and Holdfast up to 0.2, lack this route, so they report no blockers.
     if (answer.status === 404) return [];
     throw known(text) ?? unexpected(answer);
   }
@@ -182,7 +182,7 @@ export class ForwardedRequests {
       if (isUnreachable) for (const waiter of this.#waiting.splice(0)) waiter.fail(error);
       throw error;
     } finally {
-      // Deferred, because the connection is reusable only after the response has been handled.
+      // Defer the next request: the connection is reusable only once this response is handled.
       this.#context.timers.soon(() => this.#next());
     }
   }

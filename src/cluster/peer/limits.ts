@@ -40,7 +40,7 @@ export const WRITE_TIMEOUT_MS = 5_000;
 export const DIAL_TIMEOUT_MS = 1_000;
 /** Minimum interval between dials of one stream (PE-35). */
 export const REDIAL_MS = 100;
-/** Delay of one quick retry after a reset: the kernel may have accepted for a dying process. */
+/** Delay of one quick redial after a connection reset, which may mean that the peer is exiting. */
 export const REDIAL_AFTER_RESET_MS = 10;
 /** Redial interval after a peer has reported that this member was removed. */
 export const REDIAL_REMOVED_MS = 1_000;

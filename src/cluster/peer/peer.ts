@@ -28,7 +28,7 @@ export interface PeerEvents {
   readonly onMessage: (from: Peer, message: Message) => void;
   /** A peer says that this member was removed. */
   readonly onRemoved: () => void;
-  /** A peer says that another process is this member. */
+  /** A peer reports that another process is already running with this member's ID. */
   readonly onDuplicate: () => void;
 }
 
@@ -202,7 +202,7 @@ export class Peer {
     if (this.isHoldfast) return this.#send(message);
     const entries = message.entries.map(entryForEtcd);
     if (entries.every((entry, at) => entry === message.entries[at])) return this.#send(message);
-    // Until a stream tells etcd from an earlier release, neither form is safe. Raft retransmits.
+    // etcd needs the converted entries, old Holdfast the originals. Drop until the peer is known.
     if (this.release === undefined) return this.#reportUnreachable();
     this.#send({ ...message, entries });
   }

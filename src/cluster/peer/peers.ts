@@ -44,7 +44,7 @@ class Network implements PeerNetwork {
   readonly #context: Context;
   readonly #events: PeerEvents;
   readonly #peers = new Map<bigint, Peer>();
-  /** Oldest first. */
+  /** Senders that are not in the local membership, oldest first. */
   readonly #remotes = new Map<bigint, Peer>();
   readonly #timers: readonly Timer[];
   #scheduled: StreamWriter[] = [];
@@ -148,7 +148,7 @@ class Network implements PeerNetwork {
     this.#context.handler.removedByPeers();
   }
 
-  /** Stops for good: it would otherwise be admitted as soon as the original restarts. */
+  /** This process is a clone. Closes for good, or peers would admit it when the original stops. */
   #onDuplicate(): void {
     if (this.#isClosed) return;
     void this.close();

@@ -23,12 +23,12 @@ export interface ProcessCheckOptions {
   readonly isActive: () => boolean;
 }
 
-/** For one peer. */
+/** Checks that requests under one peer's ID come from that member, and not from a clone. */
 export class ProcessCheck {
   readonly #context: Context;
   readonly #options: ProcessCheckOptions;
   #admitted: string | undefined;
-  /** Requests of one process that arrive together share a probe. */
+  /** The pending probe of the member's URL, shared by concurrent requests of one process. */
   #probe: { readonly process: string; readonly verdict: Promise<ProcessVerdict> } | undefined;
 
   constructor(context: Context, options: ProcessCheckOptions) {

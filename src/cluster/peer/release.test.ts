@@ -12,7 +12,7 @@ import {
 import { releaseOf, skewError } from "./release.ts";
 import { HEADER } from "./versions.ts";
 
-test("releaseOf: tells etcd, 0.1.0 and 0.2.0, which calls itself 0.1.0, apart", () => {
+test("releaseOf: distinguishes etcd, Holdfast 0.1.0, and 0.2.0 (which reports 0.1.0)", () => {
   const first = { [HEADER.holdfastVersion]: "0.1.0" };
   assert.deepEqual(releaseOf({}), { version: "", features: [] });
   assert.deepEqual(releaseOf(first), { version: "0.1.0", features: [] });
@@ -66,7 +66,7 @@ test("StreamReader: rejects excessive version skew even if the peer does not", a
   assert.equal(a.peers.network.releaseOf(b.id), undefined);
 });
 
-test("Peer: a scoped alarm of 0.2.0 waits until the release is known, and reaches Holdfast unchanged", async (t) => {
+test("Peer: an alarm entry unsafe for etcd is sent, unchanged, only once the peer is known as Holdfast", async (t) => {
   const [a, b] = await startPair(t, { holdfastVersion: "0.3.0" });
   const data = Buffer.from("5209080110071801887d01", "hex");
   const append = (index: number) => {

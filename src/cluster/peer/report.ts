@@ -51,7 +51,7 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
   };
 }
 
-/** What releases before 0.3 do not report. */
+/** Reads the report's fields that were added in release 0.3. Empty for older peers. */
 function additionsOf(headers: HttpHeaders): Partial<PeerReport> {
   const holdsData = headers[HEADER.holdsData];
   if (holdsData === undefined) return {};

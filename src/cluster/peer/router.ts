@@ -176,7 +176,7 @@ export class Router {
     peer.attach(kind satisfies StreamKind, response);
   }
 
-  /** PE-03. */
+  /** Receives one Raft message sent by POST (PE-03). */
   async #message(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
     allow(request, "POST");
     this.#checkSender(request);

@@ -39,7 +39,7 @@ export interface StreamReaderEvents {
 
 export interface StreamReaderOptions {
   readonly kind: StreamKind;
-  /** The peer. */
+  /** The peer's member ID. */
   readonly id: bigint;
   readonly picker: UrlPicker;
   readonly events: StreamReaderEvents;

@@ -26,11 +26,11 @@ export const HEADER = {
   memberId: "x-holdfast-member-id",
   /** Random for each process, in requests and responses (process-check.ts). */
   process: "x-holdfast-process",
-  /** In the refusal of a request from a second process of a member. */
+  /** Set when a request is refused because it comes from a clone of a running member. */
   duplicate: "x-holdfast-duplicate",
   /** The sender's incarnation, in requests and responses; missing while it has none. */
   incarnation: "x-holdfast-incarnation",
-  /** Likewise: its `ClusterOrigin`. */
+  /** Whether the sender's cluster began empty or from a snapshot (`ClusterOrigin`). */
   origin: "x-holdfast-origin",
   /** Headers of the response to /members (report.ts). */
   leader: "x-holdfast-leader",

@@ -105,7 +105,7 @@ export interface KeyView {
   readonly format: ValueFormat;
   readonly formats: readonly ValueFormat[];
   readonly isSecret: boolean;
-  /** The first version's value, if a text area can hold it without changing it. */
+  /** The value of `versions[0]`, if a text area can hold it without changing it. */
   readonly editable: string | undefined;
   /** The key's mod revision at the latest revision; 0 if it no longer exists. */
   readonly latestModRevision: number;
@@ -125,7 +125,7 @@ export interface LeasesView {
     readonly id: string;
     readonly ttlSeconds: number;
     readonly grantedSeconds: number;
-    /** Undefined: this user may not read its keys. */
+    /** Undefined if this user may not read the lease's keys. */
     readonly keyCount: number | undefined;
     readonly keys: readonly Key[];
   }[];

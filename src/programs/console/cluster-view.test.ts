@@ -11,7 +11,7 @@ function observation(atMs: number, ...pages: string[]): Observation {
   return { atMs, poll: { members, alarms: [] }, assessment } as unknown as Observation;
 }
 
-test("cluster view: reads add up, writes count once, and a restart is no negative rate", () => {
+test("cluster view: sums reads, counts each write once, and shows no negative rate after a restart", () => {
   const page = (reads: number, puts: number) =>
     `etcd_mvcc_range_total ${reads}\netcd_mvcc_put_total ${puts}`;
   const before = observation(0, page(0, 10), page(0, 10), page(99, 10));
@@ -22,7 +22,7 @@ test("cluster view: reads add up, writes count once, and a restart is no negativ
   assert.deepEqual([readsPerSecond, writesPerSecond], [3, 10]);
 });
 
-test("cluster view: a lost quorum, the newest backup and the first certificate to expire", () => {
+test("cluster view: shows a lost quorum, the newest backup and the earliest certificate expiry", () => {
   const backup = "holdfast_backup_last_snapshot_timestamp_seconds";
   const expiry = "holdfast_tls_certificate_expiry_seconds";
   const seen = observation(

@@ -20,7 +20,7 @@ export function clusterStateOf(
     largest(poll.members.flatMap((one) => names.map((name) => one.metrics?.value(name))));
   const backupSeconds = metric(
     "holdfast_backup_last_snapshot_timestamp_seconds",
-    // The only name that members up to 0.2.0 have.
+    // Members up to 0.2.0 export the metric only under this name.
     "holdfast_backup_last_image_timestamp_seconds",
   );
   const isDown = failureTolerance < 0 || leader === undefined;

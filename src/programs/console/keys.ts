@@ -50,7 +50,7 @@ export async function listKeys(client: Client, fields: Fields): Promise<Response
 export async function countKeys(client: Client, fields: Fields): Promise<ResponseOf<"count">> {
   let revision = fields.count("revision");
   const counts = [];
-  // One at a time: counting takes the server time in proportion to the keys.
+  // Count one prefix at a time: the server's work grows with the number of keys.
   for (const prefix of fields.keys("prefixes", ENTRIES_MAX)) {
     const found = await range(client, prefix, endOf(prefix), { countOnly: true, revision });
     revision ||= found.header.revision;
@@ -117,7 +117,7 @@ export async function readKey(client: Client, fields: Fields): Promise<KeyView> 
   };
 }
 
-/** Each version is the key as of the revision before the next one was written. */
+/** Walks a key's history backwards, reading it just before each version's mod revision. */
 async function historyOf(
   client: Client,
   newest: KeyValue | undefined,

@@ -19,7 +19,7 @@ const PERIOD_MS = 2_000;
 const IDLE_PERIOD_MS = 15_000;
 const MEMBER_TIMEOUT_MS = 4_000;
 const CHART_MS = 10 * 60_000;
-/** Verdicts are worded as by this minor version of etcdctl. */
+/** The health verdict uses the wording of this etcdctl minor version. */
 const ETCDCTL_MINOR = 7;
 
 export class Monitor {

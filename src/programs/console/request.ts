@@ -47,7 +47,7 @@ export function refusalOf(error: unknown): Refusal {
   return new Refusal("unavailable", message + detail);
 }
 
-/** A watch is refused with the same text inside a longer one. */
+/** Matches a substring, because a denied watch has this text inside a longer message. */
 export function isDenied(error: unknown): boolean {
   return error instanceof ClientError && error.message.includes("permission denied");
 }

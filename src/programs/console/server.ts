@@ -105,7 +105,7 @@ async function call(
     const fields = await readFields(request, LOGIN_BYTES_MAX);
     return { session: await sessions.login(fields.text("name"), fields.text("secret")) };
   }
-  // Not a cookie: browsers send those to every port of a host.
+  // The session ID is not in a cookie, because browsers send cookies to every port of a host.
   const session = request.headers.authorization?.replace(/^Bearer /, "") ?? "";
   const connection = sessions.connection(session);
   const fields = await readFields(request, BODY_BYTES_MAX);

@@ -17,7 +17,7 @@ export interface SessionOptions {
   readonly auth: Auth;
   /** Connects as a cluster user or, without one, with the console's own credentials. */
   readonly connect: (user?: { name: string; password: string }) => Promise<Client>;
-  /** For the members' status pages. */
+  /** TLS options for fetching the members' HTTP status pages. */
   readonly clusterTls?: TlsOptions | undefined;
 }
 
@@ -34,7 +34,7 @@ export class Sessions {
   readonly #sessions = new Map<string, { connection: Connection; expiry: NodeJS.Timeout }>();
   #pendingLogins = 0;
 
-  /** Takes over `client`. */
+  /** Takes ownership of `client`. */
   constructor(options: SessionOptions, client: Client) {
     this.#options = options;
     this.#client = client;

@@ -69,7 +69,7 @@ export async function readGuards(client: Client, fields: Fields): Promise<Guards
     };
   });
   if (switchover === undefined) return { guards: rows, switchover };
-  // Count the guards that the switchover affects, by asking which are behind an infinite revision.
+  // Count all guards that the switchover affects: each is behind an infinite revision.
   const unreachable = { ...switchover, revision: Number.POSITIVE_INFINITY };
   const total = guards.filter((guard) => isBehind(guard, unreachable)).length;
   const confirmed = total - rows.filter((row) => row.isBehind).length;

@@ -6,7 +6,7 @@ import type { Observation } from "./cluster-view.ts";
 const EVENTS_MAX = 500;
 
 export class Timeline {
-  /** By their JSON, because members report the same events again and again. */
+  /** Keyed by the event's JSON, because members report the same events repeatedly. */
   readonly #events = new Map<string, TimelineEvent>();
   #term = 0;
 

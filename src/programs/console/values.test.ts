@@ -4,7 +4,7 @@ import { editableText, formatsOf, isSecret, render } from "./values.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 
-test("values: each gets the formats that fit it", () => {
+test("values: a value is offered only in the display formats that fit it", () => {
   assert.deepEqual(formatsOf(bytes('{"a":1}')), ["json", "yaml", "text", "hex"]);
   assert.deepEqual(formatsOf(bytes("a: 1\n")), ["text", "yaml", "hex"]);
   assert.deepEqual(formatsOf(bytes("hello")), ["text", "hex"]);
@@ -18,7 +18,7 @@ test("values: large integers keep their digits", () => {
   assert.match(render(value, "json"), /9007199254740993/);
 });
 
-test("values: what a text area would change cannot be edited", () => {
+test("values: a value that an HTML text area would alter is not editable", () => {
   assert.equal(editableText(bytes("a\nb")), "a\nb");
   assert.equal(editableText(bytes("a\r\nb")), undefined);
   assert.equal(editableText(bytes("\xff")), undefined);

@@ -1,4 +1,4 @@
-/** The command-line kit's declarations, bound to ctl's context. */
+/** The generic command types of cli/, specialized for ctl. */
 import type { Command as KitCommand, Entry as KitEntry } from "#cli";
 import type { Context } from "./context.ts";
 

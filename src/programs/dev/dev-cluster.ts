@@ -163,7 +163,7 @@ class DevCluster {
         (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : "") +
         `\n  console: ${this.#consoleUrl}\n`,
     );
-    // Start killing only now, or a slow machine would never have all members up at once.
+    // Start the periodic leader kills only now, or on a slow machine startup would never finish.
     if (this.#killLeaderEveryMs === 0) return;
     this.#killing = setInterval(() => this.#killLeader(), this.#killLeaderEveryMs);
   }

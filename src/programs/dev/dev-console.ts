@@ -6,7 +6,7 @@ import type { Plan } from "./plan.ts";
 const DEFAULT_BASE_PORT = 2379;
 const CONSOLE_PORT = 2390;
 
-/** Beside a cluster on the default ports it tries the console's default port, otherwise any. */
+/** Tries the console's default port if the cluster uses default ports; else takes a free one. */
 export async function startDevConsole({
   basePort,
   members,

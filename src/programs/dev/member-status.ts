@@ -27,7 +27,7 @@ export class StatusClient {
     this.#port = port;
   }
 
-  /** Undefined when it does not answer in time. */
+  /** Undefined if the member does not respond in time. */
   async ask(): Promise<MemberStatus | undefined> {
     const answer = await this.#exchange();
     if (answer === undefined) this.close();

@@ -10,7 +10,7 @@ export interface DevOptions {
   readonly dataDirectory: string | undefined;
   /** The first port; each member takes two. Defaults to the data directory's value, or 2379. */
   readonly basePort: number | undefined;
-  /** 0 = never. */
+  /** How often to kill the leader; 0 = never. */
   readonly killLeaderEveryMs: number;
   /** More flags for each member, after `--`. */
   readonly memberFlags: readonly string[];

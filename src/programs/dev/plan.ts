@@ -9,12 +9,12 @@ import type { DevOptions } from "./options.ts";
 
 const MEMBERS_DEFAULT = 3;
 const BASE_PORT_DEFAULT = 2379;
-/** Short enough to watch a replacement. */
+/** The agents' --dead-after: short, so that a user can watch a dead member being replaced. */
 const DEAD_AFTER = "5s";
 const STATE_FILE = "dev.json";
 
 export interface PlannedMember {
-  /** "m1" */
+  /** For example "m1". */
   readonly name: string;
   readonly clientPort: number;
   readonly peerPort: number;
@@ -26,7 +26,7 @@ export interface PlannedMember {
 export interface Plan {
   readonly directory: string;
   readonly isTemporary: boolean;
-  /** Its members are hosts that run the agent. */
+  /** Whether each process runs `holdfast agent` instead of a plain member. */
   readonly isFleet: boolean;
   readonly basePort: number;
   readonly members: readonly PlannedMember[];
@@ -142,7 +142,7 @@ function readShape(path: string): Shape {
       };
     }
   } catch {
-    // Reported below.
+    // An unreadable file gets the same error as invalid contents, below.
   }
   throw new PlanError(`${path} is damaged: remove it and give --members and --base-port again`);
 }

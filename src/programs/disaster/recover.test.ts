@@ -111,7 +111,7 @@ test("recover: after an interrupted snapshot install, uses the store that matche
   const { mark } = (await checkRecovered(place)).store;
   assert.equal(existsSync(pathsOf(mark?.keptDirectory ?? "").incoming), true, "kept as it was");
 
-  // Killed earlier: the old store was moved aside, and no new one was in place.
+  // An install killed at an earlier step: the old store is moved aside, the new one not in place.
   const early = { directory: temporary(t), walDirectory: undefined };
   await makeMember(early.directory, { puts: PUTS });
   renameSync(pathsOf(early.directory).store, pathsOf(early.directory).replaced);

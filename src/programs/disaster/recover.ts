@@ -140,7 +140,7 @@ async function discardDraft(disk: Disk, draft: string, plan: Plan): Promise<void
   }
 }
 
-/** A mount point cannot be renamed, so there both the old and the new WAL are subdirectories. */
+/** Plans the new and old WAL's paths: beside `place`, or inside it if it is a mount point. */
 function planWal(place: string, timestamp: string): WalPlan {
   const prefix = isMountPoint(place) ? `${place}/` : `${place}.`;
   return { place, made: `${prefix}disaster`, kept: `${prefix}before-disaster-${timestamp}` };
@@ -287,7 +287,7 @@ async function swap(disk: Disk, directory: string, plan: Plan): Promise<void> {
   const made = `${directory}/${RECOVERY_READY}/member`;
   const member = `${directory}/member`;
   await disk.makeDirectory(keptDirectory);
-  // Move the rejoin note first: at the next start it would have the recovered data set aside.
+  // Move the rejoin note first, or the next start would act on it and move the new data aside.
   await renameOnce(disk, `${directory}/${REJOIN_NOTE}`, `${keptDirectory}/${REJOIN_NOTE}`);
   if (log !== undefined && (await disk.exists(log.made))) await swapWal(disk, log);
   if (await disk.exists(made)) {
@@ -302,7 +302,7 @@ async function swapWal(disk: Disk, { place, made, kept }: WalPlan): Promise<void
     await renameOnce(disk, made, place);
     return;
   }
-  // `kept` gets its name only when it has all old files: after that, the files in `place` are new.
+  // `kept` appears only once it has all old WAL files, so a rerun never moves the new ones there.
   if (!(await disk.exists(kept))) {
     const partial = `${kept}.partial`;
     await disk.makeDirectory(partial);

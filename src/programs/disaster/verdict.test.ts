@@ -188,7 +188,7 @@ test("assessSurvivors: chooses a member marked as corrupt only if no other is le
     alone.warnings.join(),
     /had marked \/data\/m1 as corrupt .* no other survivor is left/,
   );
-  // Repaired since, which the older log does not know yet.
+  // m1 was repaired later; only the other survivor's older log still marks it as corrupt.
   const healed = assessSurvivors(
     [survivor({ ...wrong, divergent: [] }), survivor({ ...sound, divergent: [1n] })],
     undefined,
@@ -196,7 +196,7 @@ test("assessSurvivors: chooses a member marked as corrupt only if no other is le
   assert.equal(directoryOf(healed), "/data/m1");
 });
 
-/** Regression: it counted as having all that it acknowledged, so nothing seemed to be missing. */
+/** Regression: a quarantined survivor was assumed to have every entry that it had acknowledged. */
 test("assessSurvivors: a quarantined survivor counts as lost, with a warning", () => {
   const given: Given[] = [
     {

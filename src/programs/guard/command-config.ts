@@ -8,7 +8,7 @@ const PREFIX = "HOLDFAST_GUARD_";
 /** Linux limits one variable to 128 KiB, and all of them to a quarter of the stack. */
 const VARIABLE_BYTES_MAX = 64 * 1024;
 const VARIABLES_BYTES_MAX = 512 * 1024;
-/** The guard talks to systemd; a command that did so too would hide stale configuration. */
+/** Not passed to the command: its own systemd notifications would hide stale configuration. */
 const WITHHELD = /^(NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|HOLDFAST_GUARD_[^=]*)=/;
 
 /**

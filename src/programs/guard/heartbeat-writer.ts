@@ -15,7 +15,7 @@ import { sleepUntil } from "./sleep.ts";
 
 /** A standby takes over after this many periods without a beat. */
 const TAKEOVER_PERIODS = 2;
-/** The first timeout is short, to leave a silent endpoint soon. The others suit a slow network. */
+/** Timeouts of successive attempts: short to fail over quickly, then longer for slow networks. */
 const REQUEST_TIMEOUTS_MS = [500, 1_000, 2_000] as const;
 const RETRY_MS_MAX = 250;
 

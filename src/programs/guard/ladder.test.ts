@@ -21,7 +21,7 @@ function setUp(deadlineMs: number) {
   return { time, pause, sent, timer };
 }
 
-test("StopTimer: an extension moves the ladder, but not once it has begun", () => {
+test("StopTimer: extending the deadline delays the stop signals, unless one was already sent", () => {
   const { time, sent, timer } = setUp(1_000);
   timer.extend(2_000);
   time.advance(2_100);
@@ -31,7 +31,7 @@ test("StopTimer: an extension moves the ladder, but not once it has begun", () =
   assert.ok(timer.hasExpired);
 });
 
-test("StopTimer: a requested stop begins at once, is no expiry, and ends with cancel", () => {
+test("StopTimer: stop() signals at once and does not count as expiry; cancel() ends the signals", () => {
   const { time, sent, timer } = setUp(9_000);
   timer.stop();
   timer.cancel();
@@ -39,7 +39,7 @@ test("StopTimer: a requested stop begins at once, is no expiry, and ends with ca
   assert.deepEqual([sent, timer.hasExpired], [["SIGINT@0"], false]);
 });
 
-test("StopTimer: after a suspend that outlasts the ladder, it sends only SIGKILL, repeatedly", () => {
+test("StopTimer: after a suspend past all signal times, sends only SIGKILL, repeatedly", () => {
   const { time, pause, sent } = setUp(1_000);
   pause.ms = 60_000;
   time.advance(500);

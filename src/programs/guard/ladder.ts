@@ -20,8 +20,8 @@ const TICK_MS_MAX = 200;
 const KILL_REPEAT_MS_MIN = 10;
 
 /**
- * Runs the ladder from the moment the deadline passes or `stop` is called. Steps keep their times
- * even if this process was paused: after a long pause the first signal is SIGKILL.
+ * Sends the stop signals in order, once the deadline passes or `stop` is called. They keep their
+ * times even if this process was paused: after a long pause the first signal is SIGKILL.
  */
 export class StopTimer {
   readonly #clock: Clock;
@@ -48,7 +48,7 @@ export class StopTimer {
     this.#timer = this.#timers.after(0, () => this.#tick());
   }
 
-  /** The deadline began the stop, not a request. */
+  /** Whether the stop began because the deadline passed, and not through `stop`. */
   get hasExpired(): boolean {
     return this.#sent !== undefined && !this.#isRequested;
   }

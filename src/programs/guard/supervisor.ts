@@ -39,7 +39,7 @@ export interface SupervisorOptions extends Omit<MonitorOptions, "ignoresChanges"
   readonly startTimeoutMs?: number | undefined;
 }
 
-/** Runs the command. Once started, it stops it at the permit's expiry without being told to. */
+/** Runs the command, and stops it unprompted when the permit (its fresh configuration) expires. */
 export interface Runner {
   start(permit: Permit): void;
   /** Delivers the newest values and moves the expiry; then sends `signal`, if given. */

@@ -33,7 +33,7 @@ export interface PendingGuard {
 export interface SwitchProgress {
   readonly revision: number;
   readonly pending: readonly PendingGuard[];
-  /** Guards that did not respond, and whose bound has passed. */
+  /** Guards that did not respond, but whose staleness bound has passed, so they have stopped. */
   readonly waitedOut: readonly RegisteredGuard[];
   /** Time left to wait for guards that a wipe or restore may have erased from the registry. */
   readonly forgottenMs: number;
@@ -94,7 +94,7 @@ export class Switcher {
   async wait(switchover: Switchover): Promise<SwitchProgress> {
     const { clock } = this.#runtime;
     let registry = await this.#read(switchover);
-    // The revision was committed before this moment, so every bound can be counted from it.
+    // The revision is committed by now, so each guard's staleness bound can be counted from here.
     const beganAtMs = clock.monotonicMs();
     const { barrier } = registry;
     if (barrier.modRevision <= switchover.revision) {
@@ -140,7 +140,7 @@ export class Switcher {
     history.advance(header.revision);
   }
 
-  /** Spares later switchovers of this incarnation the wait for forgotten guards. */
+  /** Records that the wait for guards erased by a restore is over, so later switchovers skip it. */
   async #markSettled({ incarnation, settledMs, barrier }: Registry, ageMs: number): Promise<void> {
     if (incarnation === undefined || settledMs >= ageMs) return;
     const keys = registryKeys(this.#options.registryPrefix);
@@ -179,7 +179,7 @@ function resetError(cause: string): SwitchError {
   return new SwitchError(`${cause}; check the value and run the switchover again`);
 }
 
-/** Guards that the store has forgotten are probably configured like those that it knows. */
+/** The longest staleness bound of any registered guard: an estimate for those that were erased. */
 function longestBoundMs({ guards }: Registry): number {
   return guards.reduce(
     (longest, { registration }) => Math.max(longest, registration ? boundMsOf(registration) : 0),

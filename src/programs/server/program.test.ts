@@ -362,7 +362,7 @@ test("program: a newer data format or a data directory that cannot be created â†
 });
 
 test("program: a full disk â†’ one line that says so, exit 1", async (t) => {
-  // The first size cannot hold an empty store. The second can, but not the files created next.
+  // 32k cannot hold an empty store. 136k can, but not the files that are created next.
   for (const size of ["32k", "136k"]) {
     const directory = temporary(t);
     const mount = `mount -t tmpfs -o size=${size} tmpfs ${directory}`;

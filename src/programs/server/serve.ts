@@ -244,7 +244,7 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
     if (!(error instanceof FlagError) && !(error instanceof ConfigError)) throw error;
     const usage = error instanceof FlagError ? `\n${USAGE}` : "";
     print(STDERR, `holdfast: ${error.message}\n${usage}`);
-    // Without the variable, the codes are etcd's. With it, 2 means that a restart cannot help.
+    // etcd's exit codes by default. In strict mode, 2 means that a restart cannot help.
     const isStrict = process.env["HOLDFAST_STRICT_EXIT_CODE"] === "1";
     const isFinal = isStrict && !(error instanceof TransientConfigError);
     process.exit(error instanceof FlagError || isFinal ? 2 : 1);

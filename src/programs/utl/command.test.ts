@@ -233,7 +233,7 @@ test("utl snapshot restore: run as root, gives the files to the owner of the tar
   }
 });
 
-/** Regression: only restore checked this, when it is too late to take another snapshot. */
+/** Regression: only restore verified the checksum, when it is too late for another snapshot. */
 test("utl: snapshot status, bbolt check and hashkv refuse a file with a wrong checksum", async (t) => {
   const path = join(directoryOf(t), "s.db");
   await snapshotAt(path);

@@ -36,7 +36,7 @@ export const hashKv: UtlCommand = {
 };
 
 interface HashKvOptions {
-  /** 0 = the newest. */
+  /** 0 = the latest revision. */
   readonly revision: number;
   readonly format: string;
   readonly timeoutMs: number;

@@ -165,7 +165,7 @@ function newMemberOf(flags: Flags) {
   };
 }
 
-/** Undefined when it is not given. */
+/** The value of --bump-revision; undefined if the flag is not given. */
 function readBump(flags: Flags): number | undefined {
   const bump = readDecimal(flags, "bump-revision");
   if (bump > 0 !== flags.on("mark-compacted")) {

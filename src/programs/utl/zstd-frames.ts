@@ -5,7 +5,7 @@
 import type { OpenFile } from "#io";
 
 const FRAME_MAGIC = 0xfd2fb528;
-/** Without its last four bits, which may have any value. */
+/** The magic number of a skippable frame, without its low four bits, which may have any value. */
 const SKIPPABLE_MAGIC = 0x184d2a5;
 const RLE_BLOCK = 1;
 

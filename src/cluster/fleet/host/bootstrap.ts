@@ -25,7 +25,7 @@ export const PLEDGE = object({
 
 export type BootstrapDecision =
   | { readonly kind: "bootstrap" }
-  /** Replaces or ends this host's pledge, and gives up its own ticket. */
+  /** Sets or ends this host's pledge (its vote for a candidate), and voids its own ticket. */
   | { readonly kind: "pledge"; readonly pledge: Pledge | undefined }
   | { readonly kind: "wait"; readonly reason: string };
 
@@ -99,7 +99,7 @@ function unseenHosts(self: HostReport, all: readonly HostReport[]): string | und
 }
 
 /**
- * One candidate per host id. The first one bootstraps: one that can restore, else the lowest id.
+ * The bootstrap candidates, one per host id. Those that can restore come first, then lowest ids.
  */
 function candidatesAmong(all: readonly HostReport[]): HostReport[] {
   const restores = ({ backups }: HostReport): number => Number(backups === "restorable");
@@ -116,7 +116,7 @@ function candidatesAmong(all: readonly HostReport[]): HostReport[] {
 
 function keepOrRelease(pledge: Pledge, others: readonly HostReport[]): BootstrapDecision {
   const { host, peerUrl } = pledge;
-  // A clone has the candidate's id and another ticket, but was never at the candidate's address.
+  // Ignore clones of the candidate: they have its host id, but never had its address.
   const reports = others.filter(
     ({ id, peerUrls, formerUrls }) =>
       id === host &&

@@ -31,7 +31,7 @@ export function decideCopy(
   if (id === undefined) return undefined;
   const storedUrls = self.stored?.peerUrls ?? [];
   const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
-  // The original may have just started too, and not have read its data directory yet.
+  // The host that this data was copied from may be starting too, and not report its member yet.
   const starting = others.filter(
     (host) =>
       self.member === undefined &&

@@ -51,7 +51,7 @@ export function decideHost(
   return { kind: "join", cluster: self.cluster, id: row.id, members: leader.members };
 }
 
-/** Only `holdfast disaster` names a predecessor. A restore or a second bootstrap does not. */
+/** Whether the host's cluster replaced `cluster` through `holdfast disaster`. */
 export function succeeds({ member }: HostReport, cluster: ClusterRef | undefined): boolean {
   return member?.record?.predecessors.some((lost) => isSameCluster(lost, cluster)) === true;
 }

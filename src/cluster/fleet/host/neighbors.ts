@@ -9,8 +9,8 @@ import { type Listing, NotAnAgent } from "../ports.ts";
 import type { HostReport } from "../report.ts";
 
 /**
- * URLs that are polled besides --join and the members'. If exceeded: new ones wait for a free
- * place.
+ * Most URLs polled besides those of --join and the members. If exceeded: further URLs are not
+ * learned until one is dropped.
  */
 const LEARNED_MAX = 64;
 /** A learned URL that has not responded for this long is dropped. */
@@ -31,7 +31,7 @@ export class Neighbors {
   readonly #options: NeighborsOptions;
   /** When each URL was learned or last responded. */
   readonly #learned = new Map<string, number>();
-  /** By the host's first peer URL; one host may respond at several. */
+  /** Each host's latest report, by its first peer URL; a host may respond at several. */
   readonly #reports = new Map<string, { readonly report: HostReport; readonly askedMs: number }>();
   /** The agent that last responded at each URL, which may be this one. */
   readonly #responders = new Map<string, { readonly boot: string; readonly askedMs: number }>();
@@ -74,7 +74,7 @@ export class Neighbors {
     return [...this.#reports.values()].map(({ report }) => report);
   }
 
-  /** A listing's name for each of its hosts that does not respond. */
+  /** The --join hosts that do not respond, each under the name by which it is listed. */
   silent(listings: readonly Listing[]): string[] {
     const { clock, validMs, peerUrls, boot } = this.#options;
     const responderAt = (url: string): string[] => {

@@ -74,7 +74,7 @@ export class HostStorage {
     if (unfinished !== undefined) await this.#move(unfinished.toString());
     const state = (await readState(this.#disk, this.#root)) ?? { peerUrls: [] };
     if (!(await this.hasData())) return state;
-    // The data decides: an operator may have restored a snapshot while the agent was stopped.
+    // Trust the member's data over agent.json: a snapshot may have been restored since.
     const known = await readPeers(this.#disk, pathsOf(this.#root));
     const cluster = known && { id: formatId(known.clusterId), incarnation: known.incarnation };
     const peerUrls = [...state.peerUrls, ...(known?.members.flatMap((row) => row.peerUrls) ?? [])];
@@ -97,7 +97,7 @@ export class HostStorage {
     const names = await this.#disk.list(this.#root);
     if (names.includes(REJOIN_NOTE)) return true;
     if (!names.includes("member")) return false;
-    // A volume for the WAL may be mounted there before the first start.
+    // member/wal alone is not data: a volume may be mounted there before the first start.
     return (await this.#disk.list(`${this.#root}/member`)).some((name) => name !== "wal");
   }
 
@@ -121,7 +121,7 @@ export class HostStorage {
   async #move(suffix: string): Promise<void> {
     const disk = this.#disk;
     await this.#renameAll(this.#root, [REJOIN_NOTE, "member"], suffix);
-    // A WAL inside member/ has gone with it.
+    // A WAL directory inside member/ has just been moved with it, and no longer exists.
     if (this.#wal !== undefined && (await disk.exists(this.#wal))) {
       const names = await disk.list(this.#wal);
       const segments = names.filter((name) => !isOutsideWal(name) && !name.includes(ASIDE));

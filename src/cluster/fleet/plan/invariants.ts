@@ -10,7 +10,7 @@ import { type FleetView, isHealthy, votersOf } from "./view.ts";
 /** A rolling restart takes a host down only while the cluster can spare it. */
 export function assertSafeRestart({ changes }: Step, { members, record }: FleetView): void {
   const host = changes?.restart?.current;
-  // A step with a revision takes over another member's record, whatever that holds.
+  // A step that sets `revision` only copies another member's newer record, so it is exempt.
   if (host === undefined || changes?.revision !== undefined) return;
   assert(record.restart?.current === undefined, "two hosts restart at once", host);
   assert(members.every(isHealthy), "restarting a host while a member is unhealthy", host);

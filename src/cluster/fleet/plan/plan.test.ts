@@ -35,8 +35,8 @@ function member(id: string, more: Partial<MemberReport> = {}): MemberReport {
 }
 
 /**
- * Hosts as "name:zone:traits", of learner, standby, behind, down, dead, wiped, and clone, which has
- * the host id of b. The first leads.
+ * Builds a view from hosts written as "name:zone:traits"; the first host leads. Traits: learner,
+ * standby, behind, down, dead, wiped, and clone (has the host id of b).
  */
 function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs = 0): FleetView {
   const all = hosts.split(" ").map((text) => {
@@ -218,7 +218,7 @@ test("clones: are named in the status, and neither can be drained", () => {
   }
 });
 
-test("clones: one does not stand in for the other during a restart", () => {
+test("clones: a restarting host does not count as back because its clone responds", () => {
   const pending = [{ host: "b", name: "c", boot: "boot-c" }];
   const first = plan(view("a b c::clone", { restart: { state: "running", pending } }), 0);
   assert.ok(first.state === "acting" && first.changes !== undefined);
@@ -228,7 +228,7 @@ test("clones: one does not stand in for the other during a restart", () => {
   assert.equal(stopObjection(status, "b"), "c is restarting");
 });
 
-test("clones: a pledge to an unreachable host is not ended by that host's clone", () => {
+test("clones: a bootstrap vote for an unreachable host is not released by its clone", () => {
   const pledge = { host: "a", name: "a", ticket: "ticket-a", peerUrl: "http://a:2380" };
   const kindBeside = (formerUrls: string[]): string =>
     decideHost(host("b", { bootstrapExpect: 2 }), [host("c", { id: "a", formerUrls })], pledge)
@@ -298,7 +298,7 @@ test("bootstrap: needs enough pledges, and no sign of a cluster", () => {
     assert.equal(kindFor([...pledged, host("d", sign)]), "wait");
   }
   assert.equal(kindFor([empty("a"), empty("c")], empty("b")), "pledge");
-  // A candidate that is out of sight may have bootstrapped, so the pledge holds.
+  // An unreachable candidate may have bootstrapped, so this host keeps its vote for it.
   const pledge = { host: "a", name: "a", ticket: "ticket-a" };
   assert.equal(decideHost(empty("b"), [empty("c"), empty("d")], pledge).kind, "wait");
   assert.deepEqual(decideHost(empty("b"), [empty("a", { ticket: "new" })], pledge), {

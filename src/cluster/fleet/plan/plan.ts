@@ -65,7 +65,7 @@ function requireAgents({ members }: FleetView): Plan | undefined {
 
 function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
   const { record, members, hosts } = view;
-  // A member skips the record while it runs a version without the fleet, and may lead afterwards.
+  // The leader's fleet record may be stale if it ran a version that ignores record updates.
   const copies = hosts.flatMap(({ member }) => member?.record ?? []);
   const newer = copies.find(({ revision }) => revision > record.revision);
   if (newer !== undefined)
@@ -83,8 +83,8 @@ function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
 }
 
 /**
- * Cancels a drain of a host id that two members share. The second may have got the id after the
- * command, or 0.2.0 accepted the command.
+ * Cancels the drain of a host id that two members share. The second member may have got the id
+ * after the drain command, or release 0.2.0 may have accepted the command.
  */
 function cancelSharedDrain(view: FleetView): Plan | undefined {
   const { drained } = view.record;
@@ -127,7 +127,7 @@ function updateAddress(view: FleetView): Plan | undefined {
   return undefined;
 }
 
-/** Removes members that are down and not worth waiting for. The others have a quorum. */
+/** Removes a member that lost its data, is drained or is dead. The others have a quorum. */
 function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | undefined {
   for (const member of view.members) {
     const remove = { kind: "remove", id: member.id } as const;

@@ -4,7 +4,7 @@ import { type HostReport, namesOf } from "../report.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
 import { type FleetView, isDead, isHealthy, type MemberView, votersOf } from "./view.ts";
 
-/** While a host is restarting, nothing else happens. Undefined if none is. */
+/** The plan while a host restarts, which blocks all other steps. Undefined if none does. */
 export function awaitRestart(view: FleetView): Plan | undefined {
   const { restart } = view.record;
   if (restart?.current === undefined) return undefined;

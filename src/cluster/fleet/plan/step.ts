@@ -12,11 +12,11 @@ export interface Step {
   readonly text: string;
   readonly changes?: Partial<FleetRecord>;
   readonly action?: Action;
-  /** Bookkeeping, which is not listed among the events. */
+  /** The step is only bookkeeping, and is not listed among the fleet's events. */
   readonly isQuiet?: true;
 }
 
-/** docs/operating/fleet.md explains each. */
+/** The rules that can block the planner. docs/operating/fleet.md explains each. */
 export type Rule =
   | "bootstrap"
   | "quorum"

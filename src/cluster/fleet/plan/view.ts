@@ -4,10 +4,10 @@ import { compareText, type HostReport, hostRunning, type MemberRow, sharesUrl } 
 
 /** What Raft knows about a member. Only the leader knows it first-hand. */
 export interface Progress {
-  /** It has taken part in Raft within the last election timeout. */
+  /** The member has taken part in Raft within the last election timeout. */
   readonly isActive: boolean;
   readonly isCaughtUp: boolean;
-  /** For how long it has been inactive while the cluster had a leader. */
+  /** How long the member has been inactive while the cluster had a leader. */
   readonly downMs: number;
 }
 
@@ -18,7 +18,7 @@ export interface MemberView extends MemberRow, Progress {
   readonly zone: string;
   /** The report of the agent that runs it now. */
   readonly agent: HostReport | undefined;
-  /** Its host is up and does not have its data, so it cannot come back. */
+  /** The member's host is up but no longer has its data, so the member cannot come back. */
   readonly isLost: boolean;
   readonly isDrained: boolean;
 }
@@ -34,7 +34,7 @@ export interface Observation {
   /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
   readonly repairing: readonly string[];
   readonly deadAfterMs: number;
-  /** Since this host saw the record name the host that is restarting now. */
+  /** How long this host has been waiting for the host that is restarting now. */
   readonly restartWaitedMs: number;
 }
 
@@ -97,7 +97,7 @@ function memberView(
   };
 }
 
-/** The members on hosts with this id, and the responding hosts with it that have none. */
+/** All users of a host id: members placed on it, and responding hosts without a member. */
 export function hostsWithId(
   id: string,
   { members, hosts }: FleetView,

@@ -11,7 +11,7 @@ export function improvesSpread(zone: string, voters: readonly MemberView[]): boo
   return voters.some((voter) => countIn(voter.zone, voters) >= countIn(zone, voters) + 2);
 }
 
-/** From the zone with the fewest voters that stay; among those, the zone of one that leaves. */
+/** Picks a standby from the zone with the fewest staying voters; on a tie, a leaving voter's. */
 export function bestStandby(
   standbys: readonly HostReport[],
   voters: { readonly staying: readonly MemberView[]; readonly leaving: readonly MemberView[] },

@@ -34,7 +34,7 @@ export const elect: Command = {
 
 async function observe(context: Context, name: string, interrupt: AbortSignal): Promise<void> {
   const client = await context.client();
-  // Fail before printing anything if access is denied. Also get the header, which observe lacks.
+  // This read fails early if access is denied, and gives the header that `observe` lacks.
   const { header } = await client.kv.get(name, { countOnly: true, timeoutMs: context.timeoutMs });
   try {
     for await (const kv of client.election(name).observe({ signal: interrupt })) {

@@ -117,7 +117,7 @@ async function keepAlive(context: Context, id: bigint): Promise<void> {
   context.io.onInterrupt(ended.resolve);
   const interruption = await ended.promise.finally(() => keeper.stop());
   if (interruption !== undefined) throw new CliExit(exitCodeOfSignal(interruption));
-  // Both causes of a loss have the code NotFound. Only the cluster's verdict has this text.
+  // An expired lease and a renewal timeout both have code NotFound, so compare the message.
   if ((keeper.lost.reason as Error).message !== errors.LeaseNotFound.message) {
     throw new CliError(
       `cannot renew lease ${hex16(id)}: no member confirmed a renewal in time, and the lease may ` +

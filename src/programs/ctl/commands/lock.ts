@@ -94,7 +94,7 @@ async function hold(context: Context, held: Lock, interrupt: AbortSignal): Promi
   await held.unlock();
 }
 
-/** Resolves when one of them is aborted. */
+/** Resolves when any of the signals is aborted. */
 export async function firstOf(...signals: readonly AbortSignal[]): Promise<void> {
   const any = AbortSignal.any([...signals]);
   if (any.aborted) return;

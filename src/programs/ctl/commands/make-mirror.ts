@@ -136,7 +136,7 @@ export interface MirrorOptions {
 
 export class Mirror {
   readonly #options: MirrorOptions;
-  /** Pairs put and keys deleted. */
+  /** The number of puts and deletes mirrored so far. */
   copied = 0;
 
   constructor(options: MirrorOptions) {

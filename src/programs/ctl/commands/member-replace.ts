@@ -73,7 +73,7 @@ function idOf(args: readonly string[]): bigint {
     return parseUint64(text, 16);
   } catch (error) {
     const why = (error as Error).message;
-    // A name would be ambiguous on resuming: the new member has the same one.
+    // Names are not accepted: on a rerun, the old and the new member would have the same name.
     const hint = "give the member's ID from `holdfast health` or `member list`, not its name";
     throw badArgs(`bad member ID arg (${why}), expecting ID in Hex; ${hint}`);
   }

@@ -9,7 +9,7 @@ import { tree } from "./tree.ts";
 
 test("tree --sizes: reads keys and sizes at one revision, while the store changes", async () => {
   let current = 10;
-  /** The only key has as many bytes of value as the revision says. */
+  /** A fake store with one key, whose value at revision N is N bytes long. */
   const get = async (_key: Buffer, { revision }: GetOptions) => {
     const kvs = [{ key: Buffer.from("k"), value: Buffer.alloc(revision || current) }];
     return { header: { revision: current++ }, kvs, count: 1, more: false };

@@ -107,7 +107,7 @@ test("health: asks for credentials if there is no leader and /health/details req
   await assert.rejects(pollCluster(reader, ["http://a:2379"]), /needs credentials; pass --user/);
 });
 
-test("pollCluster: a member that has only /care → its report and events are read there", async () => {
+test("pollCluster: falls back to the older /care page if /health/details is missing", async () => {
   const page = JSON.stringify({ clusterId: "9", revision: 5, log: [{ kind: "damage" }] });
   const reader = clusterReaderOf(PLAIN);
   const pages: Record<string, string> = {
@@ -159,7 +159,7 @@ test("health: with one member down, reports degraded, names it, and tolerates no
   assert.match(problems.join("\n"), /^no further voter may fail.*\nb: it does not respond/);
 });
 
-// Regression: it responds, so one failure seemed tolerable, but stopping another lost quorum.
+// Regression: the partitioned member responded, so it was counted towards the failure tolerance.
 test("health: a member partitioned from its peers leaves no failure tolerance", async () => {
   const { failureTolerance, answeringVoters, problems } = await found(but("b", { state: "alone" }));
   assert.deepEqual(
@@ -182,7 +182,7 @@ test("health: a server of another cluster at a member's address is reported, not
   );
 });
 
-// Regression: it advised replacing a missing member, although none was missing.
+// Regression: `health` advised replacing a missing member, although none was missing.
 test("health: two healthy voters tolerate no failure, but have no problems", async () => {
   const { verdict, failureTolerance, problems } = await found(PLAIN.slice(0, 2));
   assert.deepEqual(
@@ -492,6 +492,6 @@ test("health: endpoints of different clusters → not healthy, and each cluster 
   const [isHealthy, problem] = await check([{ ...twin, clusterId: 7n }], {});
   assert.equal(isHealthy, false);
   assert.match(String(problem), /\(cluster 9\); http:..d:2379 \(cluster 7\)$/);
-  // A proxy or an etcd member tells no incarnation, and a former member may be down.
+  // Not another cluster: a proxy or etcd member without an incarnation, or a server that is down.
   assert.deepEqual(await check([twin, { id: 5n, name: "e", state: "down" }], { a: "aa" }), [true]);
 });

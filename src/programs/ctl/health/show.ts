@@ -43,7 +43,7 @@ function cellsOf(row: MemberRow): string[] {
   ];
 }
 
-/** JSON keeps the released name of this role. */
+/** Text shows the role "silent" as "unreachable". JSON keeps "silent" for compatibility. */
 function roleText({ role }: MemberRow): string {
   return role === "silent" ? "unreachable" : role;
 }

@@ -39,7 +39,7 @@ class TreeWriter {
     this.#write = write;
   }
 
-  /** False when there are too many lines. */
+  /** Prints one directory. Resolves to false if the line limit was reached. */
   async level(path: Buffer, indent: string, depth: number): Promise<boolean> {
     if (depth === 0) return true;
     const level = new Level(this.#reader, this.#options.separator, path);

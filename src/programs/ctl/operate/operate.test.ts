@@ -121,7 +121,7 @@ class World {
       alarms: async () => this.alarms,
       status: async (url) => {
         const found = find(url);
-        // Each status call advances its catch-up.
+        // A lagging member applies more entries with each status call.
         found.applied = Math.min(this.committed, found.applied + this.caughtUpPerPoll);
         const { id, applied, isLearner, version } = found;
         return {
@@ -148,7 +148,7 @@ class World {
 
 function memberOf({ id, name, isLearner }: FakeMember): ClusterMember {
   const clientUrls = name === "" ? [] : [`http://h${id}:2379`];
-  // The new member takes the place of the third.
+  // A new member (ID above 3) reuses the peer URL of member 3.
   return { id, name, peerUrls: [`http://h${id > 3n ? 3n : id}:2380`], clientUrls, isLearner };
 }
 
@@ -263,7 +263,7 @@ test("RollingRestart: a rerun restarts a member that came back with the old vers
 });
 
 test("RollingRestart: still upgrades a member that restarted by itself with the old version", async () => {
-  // Regression: it counted as done, and the upgrade as complete.
+  // Regression: such a member was skipped, and the upgrade was reported as complete.
   const world = new World(3);
   world.exec = (member) => {
     world.restart(member);

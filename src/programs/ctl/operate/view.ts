@@ -14,7 +14,7 @@ export interface MemberView {
   readonly status: StatusResponse | undefined;
   /** The process start time by the member's clock; undefined if /metrics is unavailable. */
   readonly startSeconds: number | undefined;
-  /** Its own alarms and the cluster-wide ones. */
+  /** The member's own alarms and the cluster-wide ones. */
   readonly alarms: readonly string[];
 }
 
@@ -44,7 +44,7 @@ function memberView(
     member,
     id,
     name: member.name === "" ? id : member.name,
-    // Another member may answer at its address.
+    // Ignore a status from a different member that now has this address.
     status: status?.header.memberId === member.id ? status : undefined,
     startSeconds: metrics?.value("process_start_time_seconds"),
     alarms: alarms

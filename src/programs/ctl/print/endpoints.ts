@@ -13,7 +13,7 @@ export interface At<T> {
   readonly answer: T;
 }
 
-/** `error` is "" for a healthy one; `took` as Go prints durations. */
+/** `error` is "" for a healthy endpoint. `took` is in Go's duration format. */
 export interface EndpointHealth {
   readonly endpoint: string;
   readonly isHealthy: boolean;

@@ -69,7 +69,7 @@ export function keyValueFields(
 
 const NEWLINE = Buffer.from("\n");
 
-/** A line of the key and one of the value; with --hex as `\x61\x62`. */
+/** Formats the key and the value on a line each; with --hex, as `\x61\x62`. */
 export function keyValueLines(kv: KeyValue, isHex: boolean, isValueOnly = false): Buffer {
   const value = [isHex ? hexBytes(kv.value) : kv.value, NEWLINE];
   if (isValueOnly) return Buffer.concat(value);

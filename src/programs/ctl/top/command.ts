@@ -77,7 +77,7 @@ async function takeSample(
   return { poll, atMs: performance.now() };
 }
 
-/** q or Ctrl-C, which arrives as a character in raw mode. */
+/** Whether the input has q or Ctrl-C, which arrives as a character in raw mode. */
 function isQuitKey(text: string): boolean {
   return /[q\u0003]/.test(text);
 }

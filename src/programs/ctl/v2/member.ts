@@ -180,7 +180,7 @@ function checkUrls(context: Context, urls: string): void {
   }
 }
 
-/** The v2 API has its own message for one error. */
+/** The error's message, in the v2 API's wording where that differs. */
 function v2Text(error: Error): string {
   return isRefusal(error, "PeerURLExist") ? "membership: peerURL exists" : error.message;
 }

@@ -18,7 +18,7 @@ const EXIT_CLUSTER_UNAVAILABLE = 2;
 
 export interface V2Session {
   readonly client: Client;
-  /** URLs. */
+  /** The endpoints as URLs. */
   readonly endpoints: readonly string[];
   readonly tls: TlsOptions | undefined;
   readonly user: { readonly name: string; readonly password: string } | undefined;

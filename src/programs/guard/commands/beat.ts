@@ -24,7 +24,7 @@ export const beat: Command = {
     const options = {
       registryPrefix: registryPrefixOf(flags),
       periodMs,
-      // Containers share host names and process IDs.
+      // The random suffix keeps names unique: containers can share host names and process IDs.
       name: `${hostname()}/${process.pid}/${randomUUID().slice(0, 4)}`,
       newChainId: () => randomUUID(),
       log: loggerOf(io),

@@ -161,7 +161,7 @@ function containment(mode: RunOptions["cgroup"]): { cgroup: string | undefined; 
   };
 }
 
-/** Tells systemd and monit of each fresh read. */
+/** Reports each read of fresh configuration to systemd, and touches a file for monit. */
 function announcer(
   systemd: SystemdNotifier,
   touchPath: string,
@@ -205,7 +205,7 @@ function forwardSignals(
     if (effect.isFinal) systemd.notify("STOPPING=1");
     supervisor.signal(signal, effect);
   });
-  // Lets this thread log to a terminal that the command has. The other threads take the signal.
+  // Block SIGTTOU in this thread, so that it can log while the command owns the terminal.
   maskSignals("block", signalSet(osConstants.signals.SIGTTOU));
 }
 

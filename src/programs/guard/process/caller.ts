@@ -10,7 +10,7 @@ export interface CallerState {
   readonly blockedSignals: string;
   readonly ignoredSignals: string;
   readonly descriptors: readonly number[];
-  /** The soft limit. */
+  /** The soft RLIMIT_NOFILE. */
   readonly openFilesLimit: number | undefined;
 }
 

@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { dirname, join, relative } from "node:path";
 
-/** Returns its path. Throws an Error that says why this process cannot have one. */
+/** Returns the new cgroup's path. Throws an Error that says why it cannot be created. */
 export function createCgroup(name: string): string {
   const parent = ownCgroup();
   accessSync(join(parent, "cgroup.procs"), constants.W_OK);
@@ -43,7 +43,7 @@ export function spawnInCgroup<T>(path: string, pid: number, spawn: () => T): T {
   }
 }
 
-/** Atomic with respect to forks, and reaches processes of other users. */
+/** Kills all processes in the cgroup, even those being forked and those of other users. */
 export function killCgroup(path: string): void {
   if (existsSync(path)) writeFileSync(join(path, "cgroup.kill"), "1");
 }

@@ -21,7 +21,7 @@ import type { ExecRequest } from "./messages.ts";
 const [requests, errors] = process.argv.slice(2).map(Number) as [number, number];
 
 function execute({ command, env, caller, callerPid, takesTerminal }: ExecRequest): void {
-  // Socket activation addresses the descriptors to one pid.
+  // systemd socket activation works only if LISTEN_PID is the command's own pid.
   const activated = `LISTEN_PID=${callerPid}`;
   const own = env.map((entry) => (entry === activated ? `LISTEN_PID=${process.pid}` : entry));
   const exec = prepareExec(command, own);

@@ -1,4 +1,4 @@
-/** Shares the guard's terminal with the command's process group, and follows its stops. */
+/** Job control: lends the terminal to the command, and suspends the guard along with it. */
 import { constants } from "node:os";
 import {
   foregroundGroup,
@@ -30,7 +30,7 @@ export class JobControl {
       this.#hasLentTerminal = true;
       setForegroundGroup(pid);
     }
-    // SIGCONT is forwarded anyway, but the kernel discards the stop if no shell controls the job.
+    // Resume the command here too: without a controlling shell, the guard gets no SIGCONT.
     if (isStopped(pid)) send(-pid, constants.signals.SIGCONT);
   }
 

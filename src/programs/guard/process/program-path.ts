@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 
-/** The file of a helper process. Once built, the guard is part of a bundle, and they are not. */
+/** The path of a helper process's script. The build bundles the guard, but not these scripts. */
 export function programPath(name: "watchdog" | "exec"): string {
   const directory = import.meta.dirname.endsWith("/guard/process")
     ? "."

@@ -29,14 +29,14 @@ export interface RunnerOptions {
 type Listener = Pick<Supervisor, "exited" | "signalled" | "fail" | "endAfterThisRun">;
 
 export class ProcessRunner implements Runner {
-  /** Resolves when the watchdog has started, so that its start uses up no permit's time. */
+  /** Resolves when the watchdog is up. Await it first, or the configuration ages meanwhile. */
   readonly ready: Promise<void>;
   readonly #options: RunnerOptions;
   readonly #listener: () => Listener;
   readonly #watchdog: WatchdogClient;
   readonly #job = new JobControl();
   #isStopping = false;
-  /** What the file holds, until it is marked as expired. */
+  /** The permit whose values are in the configuration file, until that is marked as expired. */
   #written: Permit | undefined = undefined;
 
   constructor(options: RunnerOptions, listener: () => Listener) {

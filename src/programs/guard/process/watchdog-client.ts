@@ -13,7 +13,7 @@ import type { FromWatchdog, ToWatchdog } from "./messages.ts";
 import { programPath } from "./program-path.ts";
 import { ownChildren, send, signalTree } from "./tree.ts";
 
-/** The watchdog gets this long beyond the ladder before the guard steps in. */
+/** The guard kills the command itself this long after the watchdog's SIGKILL was due. */
 const BACKSTOP_MS = 100;
 const SWEEP_MS = 10;
 const NODE_FLAGS = ["--disable-sigusr1", "--max-semi-space-size=1", "--v8-pool-size=1"];
@@ -60,7 +60,7 @@ export class WatchdogClient {
     }
     if (message.kind === "extend") this.#backstop?.extend(message.deadlineMs);
     if (message.kind === "stop") this.#backstop?.stop();
-    // A watchdog that cannot be told has died, which "exit" handles.
+    // Ignore send errors: they mean that the watchdog died, which the "exit" handler covers.
     if (this.#child.connected) this.#child.send(message, () => undefined);
   }
 
@@ -77,7 +77,7 @@ export class WatchdogClient {
     if (pid !== undefined) send(pid, "SIGCONT");
   }
 
-  /** The watchdog's children are this process's now. */
+  /** After the watchdog's death, kills and reaps the processes that the guard inherits from it. */
   #sweep(events: WatchdogEvents, cause: string): void {
     this.#backstop?.cancel();
     if (this.#reap()) {
@@ -94,10 +94,10 @@ export class WatchdogClient {
   #reap(): boolean {
     const unrelated = this.#unrelated;
     const hasChildren = reapChildren(({ kind, pid }) => {
-      // Its pid can be reused from now on.
+      // Forget an exited child, because its pid can be reused.
       if (kind === "exited") unrelated.delete(pid);
     });
-    // The kernel's answer is preferred, because /proc may hide the processes of other users.
+    // Prefer the result of reaping to /proc, which may hide the processes of other users.
     if (unrelated.size === 0) return hasChildren;
     return ownChildren().some((pid) => !unrelated.has(pid));
   }

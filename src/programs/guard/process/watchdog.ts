@@ -59,7 +59,7 @@ class Run {
     this.#main = { pid, errors };
     closeSync(requestEnd);
     closeSync(errorEnd);
-    // Arm this before sending the exec request, so that the command never runs unprotected.
+    // Set up the group kill before the exec request, so that the command never runs without it.
     this.#killGroup = killGroupOnExit(pid);
     const pipe = new Socket({ fd: requests, readable: false });
     // The write fails only if the process has died, which `reap` reports.
@@ -100,7 +100,7 @@ class Run {
     if (event.pid !== main?.pid) return;
     if (event.kind === "stopped") return tell(event);
     if (event.kind === "continued") {
-      // The guard may have stopped with its command.
+      // The guard may have suspended itself along with the command, so resume it too.
       if (isStopped(guardPid)) send(guardPid, "SIGCONT");
       return;
     }
@@ -118,7 +118,7 @@ class Run {
 }
 
 function tell(message: FromWatchdog): void {
-  // A guard that cannot be told is gone, which "disconnect" handles.
+  // Ignore send errors: they mean that the guard is gone, which the "disconnect" handler covers.
   if (process.connected) process.send?.(message, undefined, undefined, () => undefined);
 }
 

@@ -30,7 +30,7 @@ export async function withAgentDefaults(
   const fill = (name: string, value: string): void => {
     if (!isSet(name)) settings.set(name, value);
   };
-  // A member that is adopted keeps the directory that the server chose for it.
+  // A member that used to run without an agent keeps its default directory, <name>.etcd.
   const former = `${given.get("name") || "default"}.etcd`;
   fill("data-dir", existsSync(former) ? former : AGENT_DATA_DIRECTORY);
   fill("name", hostname());

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import type { AgentSettings } from "#fleet";
 
-/** Changing it would change every default host id. */
+/** An input of the machine ID's hash. Changing it would change every default host id. */
 const APPLICATION = "holdfast fleet host id";
 const MACHINE_ID = /^[\da-f]{32}$/i;
 

@@ -47,7 +47,7 @@ export function urlOf(scheme: string, host: string, port: number): string {
   return `${scheme}://${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 }
 
-/** Without brackets. Empty if `url` is none. */
+/** The URL's host, without IPv6 brackets. Empty if `url` is invalid. */
 export function hostOf(url: string): string {
   return URL.parse(url)?.hostname.replaceAll(/[[\]]/g, "") ?? "";
 }
@@ -104,8 +104,8 @@ export class JoinAddresses {
   }
 
   /**
-   * Each name once. A host name that fails while other entries resolve is taken for one host that
-   * does not exist yet. Of any other entry that has never resolved, the number is unknown.
+   * What --join resolves to, each name once. An unresolved host name counts as one future host if
+   * other entries resolve. Any other unresolved entry has an unknown number of hosts.
    */
   get listings(): Listing[] {
     const all = this.#options.entries.flatMap((entry): readonly Listing[] => {

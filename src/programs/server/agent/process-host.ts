@@ -56,7 +56,7 @@ export class ProcessHost implements MemberHost {
     return this.#serving;
   }
 
-  /** From here on other agents are answered, and Raft peers by `member`. */
+  /** Starts to serve the peer ports: the agent's routes, and `member` for Raft requests. */
   answerPeers(member: HttpStreamHandler = NO_MEMBER): void {
     const { peerPorts, agent } = this.#options;
     peerPorts.open(peerRoutes(agent(), member));

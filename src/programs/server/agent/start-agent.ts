@@ -27,7 +27,7 @@ const DNS_PERIOD_MS = 5_000;
 export interface RunningAgent {
   /** Resolves when a member first answers clients. */
   readonly serving: Promise<void>;
-  /** Resolves when the process is to restart, or has to end. It is to be closed then. */
+  /** Resolves when the process must restart or exit. The caller then closes the agent. */
   readonly ended: Promise<"restart" | Error>;
   close(): Promise<void>;
 }
@@ -53,7 +53,7 @@ export async function startAgent(
   });
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
-  // Until these are finished, the directory could be taken for an empty one.
+  // Finish an interrupted recovery or etcd import first, or the directory could look empty.
   await finishRecovery(hostDisk, directory);
   await resumeConversion({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });
   const peerPorts = await bindPeerPorts(config, parent);

@@ -114,7 +114,7 @@ export function readEnvironment(
     if (!isValue(flag, value)) {
       throw new ConfigError(`invalid value ${JSON.stringify(value)} for ${variable}: parse error`);
     }
-    // Kept, as in etcd: a member may already have its data in a directory of that name.
+    // Keep a trailing CR, as etcd does: an existing data directory may have it in its name.
     if (value.endsWith("\r")) warn(CARRIAGE_RETURN, variable);
     settings.set(flag.name, value);
   }

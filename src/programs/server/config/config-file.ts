@@ -22,7 +22,7 @@ import { FLAG_BY_NAME, type Flag } from "./flag-table.ts";
 const FILE_BYTES_MAX = 1024 * 1024;
 /** A duration without a unit below this is rejected for Holdfast's own keys: 100 ms. */
 const OWN_BARE_NANOSECONDS_MIN = 100_000_000;
-/** Below this it is accepted with a warning for etcd's keys: 1 ms. */
+/** For etcd's keys, a duration without a unit below this only causes a warning: 1 ms. */
 const ETCD_BARE_NANOSECONDS_MIN = 1_000_000;
 
 const NESTED: Readonly<Record<string, Readonly<Record<string, string>>>> = {

@@ -56,6 +56,6 @@ export interface ServerConfig {
   readonly log: LogOptions;
   /** The etcd minor version to behave as: 4 to 7. */
   readonly minorVersion: number;
-  /** Set if the data directory stores the version. Known once the directory is locked. */
+  /** The etcd minor version stored in the data directory, if any. Read once that is locked. */
   readonly keptMinorVersion?: number;
 }

@@ -35,7 +35,7 @@ function underCurrentNames(given: Settings, warnings: string[]): Settings {
       warnings.push(`--${name} is ignored because --${current} is also set`);
     } else {
       texts.set(current, text);
-      // An ignored flag gets one warning, which says so.
+      // Skip the deprecation warning for a flag that already gets one for having no effect.
       if (FLAG_BY_NAME.get(current)?.ignored !== undefined) continue;
       warnings.push(`--${name} is deprecated: use --${current}`);
     }

@@ -146,7 +146,7 @@ function keepaliveOf(flags: Flags): ServerConfig["keepalive"] {
   const timeoutMs = flags["grpc-keepalive-timeout"];
   return {
     ...GRPC_GO_KEEPALIVE,
-    // Unlike etcd, which disconnects an idle client that pings at all.
+    // Allow pings without an open stream. etcd disconnects a client that sends them.
     permitWithoutStream: true,
     ...(minTimeMs > 0 && { minTimeMs }),
     ...(timeMs > 0 &&

@@ -28,7 +28,7 @@ function causeOf(settings: PortSettings): string | undefined {
   if (!peerTls.asksForCertificate) return "it asks for no certificate";
   if (peerTls.restrictsNames) return undefined;
   if (peerTls.anchors.length === 0) return "it trusts every CA of the system";
-  // A client presents an intermediate CA itself, so one that a peer CA signed counts too.
+  // A client CA that a peer CA signed counts as shared too: clients can send it in their chain.
   const isShared = clientTls?.anchors.some((client) =>
     peerTls.anchors.some(
       ({ publicKey }) => client.publicKey.equals(publicKey) || client.verify(publicKey),

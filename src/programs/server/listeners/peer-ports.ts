@@ -15,7 +15,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { loadTls } from "./tls-files.ts";
 
-/** Peers send at once, so a silent connection is closed before it can use up a peer's slot. */
+/** Real peers send at once. Silent connections are closed, so they do not use up the limit. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
 
 export interface PeerPorts {

@@ -207,7 +207,7 @@ test("metrics: connections that were refused are counted (FR-07)", async () => {
   assert.ok((await metricsPage()).includes("\nholdfast_connections_refused_total 3\n"));
 });
 
-test("metrics: repair events are counted under their name and its alias", async () => {
+test("metrics: repair events are counted under both the current and the former metric name", async () => {
   const page = await metricsPage();
   assert.ok(page.includes('\nholdfast_repair_events_total{kind="damage"} 1\n'));
   assert.ok(page.includes('\nholdfast_care_events_total{kind="damage"} 1\n'));

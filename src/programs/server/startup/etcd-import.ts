@@ -52,7 +52,7 @@ export async function adoptEtcdData(
 /** Restarts the startup sequence because the member has adopted its cluster's etcd version. */
 export class VersionAdopted extends Error {}
 
-/** A joining member without --compat takes over the etcd version that its cluster has kept. */
+/** A joining member without --compat adopts the etcd version that its cluster runs as. */
 export async function adoptKeptVersion(config: ServerConfig, mode: StartMode): Promise<StartMode> {
   const kept = mode.kind === "join" ? mode.keptMinorVersion : undefined;
   if (kept === undefined || givenVersion(config) !== undefined) return mode;

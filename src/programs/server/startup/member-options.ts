@@ -106,7 +106,7 @@ function tokenIdOf({ clusterToken, initialClusterState }: ServerConfig): string 
   return deriveTokenId(clusterToken, systemDigests);
 }
 
-/** The settings that flags name in their declarations, and those that are computed. */
+/** The member's settings: those copied directly from flags, and the computed ones. */
 function settingsOf(config: ServerConfig): MemberSettings {
   const { flags } = config;
   return {

@@ -160,7 +160,7 @@ async function start(
   };
 }
 
-/** With --force-new-cluster the member contacts no peer, so it cannot disturb its original. */
+/** Refuses to start a clone, except with --force-new-cluster, which contacts no old peer. */
 async function refuseClone(
   { dataDirectory, flags }: ServerConfig,
   { http, urls: listening }: PeerPorts,
@@ -190,7 +190,7 @@ async function prepareDirectories(
   return lock;
 }
 
-/** Logs unsafe settings. The result checks again: certificates and authentication can change. */
+/** Logs unsafe settings. Returns a function that rechecks, as certificates and auth can change. */
 function checkSettings(
   { name, listenPeerUrls }: ServerConfig,
   logger: Logger,

@@ -67,15 +67,15 @@ export async function decideStartMode(parts: StartModeParts): Promise<StartMode>
   const { peerUrls } = discovery;
   const bootstrap = isNew ? bootstrapIds(parts) : undefined;
   let reports = await discover(discovery);
-  // A lone member would serve an empty store at once, and a joining one would give up. On loopback
-  // the start is not delayed for that: member/repair/incarnation-monitor.ts corrects it afterwards.
+  // Wait for an existing cluster to dial in, or a lone member would serve an empty store and a
+  // joining one fail. A lone member on loopback does not wait: incarnation-monitor.ts covers it.
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {
     await sleep(CALLERS_WAIT_MS);
     reports = await discover({ ...discovery, hints: parts.callers });
   }
-  // A cluster that calls a recycled address is not this member's, unless it also has its name.
+  // The address may be reused, so keep only clusters that match by ID, peer URL or member name.
   const listed = otherUrls(config);
   const related = reports.filter(
     ({ clusterId, members }) =>

@@ -1,7 +1,7 @@
 /**
  * The subnet agent. The store, the kernel, DNS and the overlay probe each have a loop, so that one
- * that hangs never delays a repair. Stopping it changes nothing in either, so traffic keeps
- * flowing.
+ * that hangs never delays a repair. Stopping the agent leaves the store and the kernel unchanged,
+ * so traffic keeps flowing.
  */
 import { errorText } from "#base";
 import {
@@ -29,7 +29,7 @@ const KERNEL_TICK_MS = 500;
 
 export interface SubnetAgentOptions extends HostOptions {
   readonly prefix: string;
-  /** Undefined in the standalone watchdog, which remembers only while it runs. */
+  /** Undefined in the standalone watchdog, which keeps its state only in memory. */
   readonly stateFile: string | undefined;
   readonly graceSeconds: number;
   readonly renewMs: number;
@@ -203,7 +203,7 @@ export class SubnetAgent {
     return this.#parts.options.manages === undefined;
   }
 
-  /** The configuration to work with. Finds the host's claim as soon as there is one. */
+  /** Returns the network configuration and, once that is known, finds this host's subnets. */
   #prepare(): NetworkConfig | undefined {
     const { host, fromSubnetFile } = this.#parts;
     const config = this.#pinnedConfig ?? this.#registry.config;
@@ -254,7 +254,7 @@ export class SubnetAgent {
 
   #probeStep(): Promise<number> {
     const { host, problems } = this.#parts;
-    // A host that uses another's subnet must not speak for that host in the store.
+    // A host whose subnet belongs to another must not write probe reports under that subnet.
     const local = problems.has("duplicate-owner") ? undefined : host.local;
     return this.#prober.round(local, new Map([...host.skipped, ...host.overlapping]));
   }

@@ -9,7 +9,7 @@ export interface Observation {
   readonly isCacheLive: boolean;
 }
 
-/** The evidence that a new epoch must begin, or undefined if the store's epoch is valid. */
+/** Describes the evidence that the store has lost data; undefined if there is none. */
 export async function findDataLoss(
   store: Store,
   cache: Cache,
@@ -23,7 +23,7 @@ export async function findDataLoss(
   }
   if (cache.epoch === undefined) return undefined;
   if (epoch.id !== cache.epoch.id) {
-    // A higher generation was started by a host that noticed the loss first.
+    // A higher generation means that another host has already noticed and handled the loss.
     const isNewer = epoch.generation > cache.epoch.generation;
     return isNewer ? undefined : "the epoch key was replaced by an older or unrelated one";
   }
@@ -42,7 +42,7 @@ async function findRewrittenHistory(
   const changed = cache.leases
     .filter(({ key, modRevision }) => table.revisionOf(key) !== modRevision)
     .toSorted((a, b) => b.modRevision - a.modRevision);
-  // If the snapshot lacks any of the changed leases, it lacks the newest.
+  // Checking the newest changed lease is enough: a snapshot that lacks any also lacks that one.
   const [newest] = changed;
   if (newest === undefined) return undefined;
   const past = await store.readAt(newest.key, cache.revision);
@@ -50,8 +50,8 @@ async function findRewrittenHistory(
     const isIntact = past?.modRevision === newest.modRevision && past.value === newest.value;
     return isIntact ? undefined : `the store's history no longer contains ${newest.key}`;
   }
-  // Without history, a deleted lease looks like a lost one. Restoring it wrongly only blocks its
-  // subnet for a day, so a running agent assumes loss. A cache from disk may be of any age.
+  // After compaction, a deleted lease looks like a lost one. Writing it back wrongly only blocks a
+  // subnet for a day, so assume loss, unless the cache came from disk and may be very old.
   const lost = changed.find(({ key, modRevision }) => {
     const now = table.revisionOf(key);
     return now < modRevision && (now > 0 || isCacheLive);

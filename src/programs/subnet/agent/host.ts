@@ -45,7 +45,7 @@ export interface HostOptions extends HostCheckOptions {
 export interface Target {
   readonly config: NetworkConfig;
   readonly subnets: Subnets;
-  /** Functions, because the answers may change while the kernel is being read. */
+  /** These two are functions because their values may change while the kernel is being read. */
   leases(): readonly Lease[];
   settledMs(): number;
 }
@@ -127,7 +127,7 @@ export class Host {
     return this.state.links.some((link) => link.addresses.some((one) => one.address === address));
   }
 
-  /** What leases and routes must stay clear of, if `own` are this host's subnets. */
+  /** The networks that no lease or route may overlap, if `own` are this host's subnets. */
   networks(config: NetworkConfig, own: Subnets | undefined): HostNetwork[] {
     const { state, storeAddresses, roles } = this;
     return hostNetworks(state, { ...roles, config, own, storeAddresses });

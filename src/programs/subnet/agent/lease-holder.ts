@@ -52,7 +52,7 @@ export class LeaseHolder {
   readonly #parts: HolderParts;
   readonly #options: HolderOptions;
   readonly #ownerCheck: OwnerCheck;
-  /** The last decision was to find out whether the claim is a twin's. */
+  /** A check is under way whether another running host, such as a clone, has this host's lease. */
   #isVerifying = false;
   #preferred: Subnets | undefined;
   #published: Owner | undefined;
@@ -70,12 +70,12 @@ export class LeaseHolder {
     this.#ownerCheck = new OwnerCheck(parts.ports, parts.registry);
   }
 
-  /** The key that this host publishes by itself after a data loss. An inherited one is restored. */
+  /** The lease key that this host republishes after a data loss. Undefined for a likely clone. */
   get ownKey(): string | undefined {
     return this.claim && !this.#isInherited ? leaseKey(this.claim) : undefined;
   }
 
-  /** Whether the host may use its claim while the store is down. A likely clone may not. */
+  /** Whether the host may use its remembered subnets while the store is down. A clone may not. */
   get isUsableOffline(): boolean {
     const { host } = this.#parts;
     const { claim } = this;
@@ -148,8 +148,8 @@ export class LeaseHolder {
         return false;
       case "verify": {
         const { publicIp, hostId } = decision.lease;
-        // Any machine may have the lease's address by now, so ping it only if no containers are at
-        // stake.
+        // An unrelated machine may have the lease's address by now, so trust a ping only if no
+        // containers would lose their subnet.
         const asksNetwork =
           !isInUse &&
           hostId !== self.hostId &&
@@ -201,7 +201,7 @@ export class LeaseHolder {
     );
   }
 
-  /** Two hosts with one address that start together each get a subnet. The later one reports it. */
+  /** Reports an older lease of a running host with this host's public address. */
   async #checkAddress(own: Lease): Promise<void> {
     const check = this.#ownerCheck;
     const twin = findAddressTwin(this.#parts.registry.table, own);
@@ -263,7 +263,7 @@ export class LeaseHolder {
         `the store has no lease for ${describeSubnets(subnets)}; publishing it again`,
       );
     }
-    // A reservation that vanished within its epoch was released on purpose.
+    // Restore a missing reservation only after a data loss; otherwise it was released on purpose.
     const isReserved = own
       ? own.leaseId === 0n
       : claim?.reservedIn !== undefined && claim.reservedIn !== registry.epochId;
@@ -271,7 +271,7 @@ export class LeaseHolder {
     const earlierMs = isUnchanged ? (own?.sinceMs ?? claim?.sinceMs) : undefined;
     const sinceMs =
       earlierMs ?? Math.max(Math.floor(ports.clock.wallMs()), (replaces?.sinceMs ?? 0) + 1);
-    // An unreadable record under the key of a claim has no owner to protect.
+    // Compare with the key's current revision, so that an unparsable record is overwritten too.
     const conditions: Condition[] = [{ key, modRevision: registry.table.revisionOf(key) }];
     if (isNew) conditions.push({ key: GRACE_KEY, modRevision: 0 });
     if (retires) conditions.push({ key: retires.key, modRevision: retires.modRevision });

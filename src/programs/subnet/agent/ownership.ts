@@ -24,13 +24,13 @@ export interface Situation {
   readonly table: Table;
   readonly self: Owner;
   readonly claim: Claim | undefined;
-  /** The subnets to ask for if there is no claim and they are free. */
+  /** The subnets to ask for, if they are free and this host has none yet. */
   readonly preferred: Subnets | undefined;
-  /** Containers have addresses from the claim. */
+  /** Containers have addresses in the claimed subnets. */
   readonly isInUse: boolean;
-  /** This process has seen its present `self` in the store. */
+  /** This process has seen a lease in the store that matches the current `self`. */
   readonly isPublished: boolean;
-  /** This process has held the claim. */
+  /** This process has held the lease on the claimed subnets at some time. */
   readonly isHeld: boolean;
   /** Whether the writer of a lease is running, as far as that has been checked. */
   readonly ownerOf: (lease: Lease) => OwnerState;
@@ -53,11 +53,9 @@ export type Decision =
       readonly replaces?: Lease | undefined;
       readonly retires?: Lease | undefined;
     }
-  /**
-   * The claim cannot stand: another host has the subnet, or the configuration or a LAN excludes it.
-   */
+  /** Give the subnet up: another host has it, or it conflicts with the configuration or a LAN. */
   | { readonly action: "yield"; readonly rival: Lease | undefined; readonly own: Lease | undefined }
-  /** The lease is either this host's or a twin's: find out whether its writer is running. */
+  /** The lease may be this host's or a clone's: find out whether its writer is still running. */
   | { readonly action: "verify"; readonly lease: Lease }
   /** A running host has a lease for this host's public address. */
   | { readonly action: "blocked"; readonly twin: Lease }
@@ -96,7 +94,7 @@ function avoided({ table, hostNetworks }: Situation, own: Subnets | undefined): 
   ];
 }
 
-/** Whether the claim was confirmed on other hardware, as that of a copied state directory was. */
+/** Whether another machine obtained the claim, as when the state directory was copied. */
 export function isInherited(claim: Claim, self: Pick<Owner, "publicIp" | "hostId">): boolean {
   if (claim.publicIp === undefined || self.hostId === undefined) return false;
   return claim.hostId === undefined
@@ -122,7 +120,7 @@ function authorOf(situation: Situation, claim: Claim, lease: Lease): "self" | "o
     return isSameHost && isOccupied ? "self" : "unsure";
   }
   const isOtherDevice = lease.mac !== undefined && lease.mac !== self.mac;
-  // flanneld would not confirm its lease, and a reservation has no writer to ask.
+  // Only another agent can confirm that it owns a lease; flanneld and reservations cannot.
   if (!isObserver && lease.sinceMs !== undefined && lease.hostId !== self.hostId) {
     return lease.hostId === undefined && isOccupied && !isOtherDevice ? "self" : "unsure";
   }
@@ -150,7 +148,7 @@ function defend(situation: Situation, claim: Claim): Decision {
     (lease) => lease !== outdated && lease.createRevision <= (own?.createRevision ?? Infinity),
   );
   if (rival !== undefined) return { action: "yield", rival, own };
-  // After a data loss, the original gets the grace period to publish before its clone may.
+  // After a data loss, a clone waits out the grace period so that the original publishes first.
   if (own === undefined && isInherited(claim, self) && !situation.mayAllocate)
     return { action: "wait" };
   const unchanged = situation.isInUse ? { v4: claim.v4, v6: claim.v6 } : undefined;

@@ -17,7 +17,7 @@ export interface Socket {
   close(): void;
 }
 
-/** UDP. */
+/** UDP sockets and reachability checks. */
 export interface Datagrams {
   bind(
     address: string,

@@ -34,7 +34,7 @@ const VERIFY_MS_PER_KEY = 30;
 const DEAF_MS = 500;
 /** Below etcd's default limit of 128 operations in a transaction. */
 const RESTORE_BATCH = 50;
-/** Hosts that did not start the epoch restore within this time whatever is still missing. */
+/** Longest random delay before restoring lost leases, if another host noticed the loss first. */
 const RESTORE_JITTER_MS = 1_000;
 /** Listings in one attempt to synchronize. If exceeded: the attempt fails and is repeated. */
 const LISTINGS_MAX = 5;
@@ -49,7 +49,7 @@ export class Registry {
   version = 0;
   /** When the store was last listed. */
   listedMs = 0;
-  /** When the store was last known to be intact, complete and out of grace. */
+  /** When the store was last known to be intact, and past the grace period after any data loss. */
   settledMs = -Infinity;
   readonly #ports: Ports;
   readonly #problems: Problems;
@@ -98,7 +98,7 @@ export class Registry {
     };
   }
 
-  /** The leases to route to: those in the store, corrected by those it has lost. */
+  /** The leases to route to: those in the store, plus cached ones that the store has lost. */
   get leases(): readonly Lease[] {
     if (this.#leases !== undefined) return this.#leases;
     const stored = [...this.table.leases.values()].filter(({ key }) => !this.#unrestored.has(key));
@@ -114,7 +114,7 @@ export class Registry {
     return this.table.isInGrace || this.#unrestored.size > 0;
   }
 
-  /** Whether the table can be decided on: it is being watched, and shows this host's writes. */
+  /** Whether the table is safe to act on: it is being watched, and shows this host's writes. */
   get isCurrent(): boolean {
     return this.#watch !== undefined && this.table.revision >= this.#writtenRevision;
   }
@@ -137,7 +137,7 @@ export class Registry {
     this.#watch = undefined;
   }
 
-  /** Writes only into the epoch that the table shows. Resolves to whether anything was applied. */
+  /** Writes unless the epoch key changed (a data loss). Resolves to whether any write applied. */
   async commit(writes: readonly Write[]): Promise<boolean> {
     const sameEpoch = { key: EPOCH_KEY, value: this.table.entries.get(EPOCH_KEY)?.value ?? "" };
     const revision = await this.#ports.store.commit(
@@ -206,7 +206,7 @@ export class Registry {
     if (!this.isRecovering) this.settledMs = startMs;
   }
 
-  /** Adopts the listing and starts watching, unless a new epoch has to begin first. */
+  /** Adopts the listing and starts watching. If it shows a data loss, starts recovery instead. */
   async #load(listing: Listing): Promise<void> {
     const table = new Table(listing);
     const seen = { table, incarnation: listing.incarnation, isCacheLive: this.#isLive };
@@ -217,7 +217,7 @@ export class Registry {
       if (!this.#problems.has("store-reset")) {
         this.#problems.set("store-reset", "the store lost data, as another host has noticed");
       }
-      // After the grace period the store is complete, and this cache would revive released leases.
+      // Restore cached leases only in the grace period; later, it would revive released ones.
       const isOwnEpoch = epoch?.id === this.#ownEpochId;
       const lost = isOwnEpoch || table.isInGrace ? this.leases : [];
       this.#unrestored = new Map(lost.map((lease) => [lease.key, lease]));

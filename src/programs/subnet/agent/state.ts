@@ -24,7 +24,7 @@ export interface Claim extends Subnets {
   readonly publicIp?: string | undefined;
   readonly hostId?: string | undefined;
   readonly sinceMs?: number | undefined;
-  /** The id of the epoch in which the store showed the subnets as a reservation. */
+  /** The store's epoch (it changes with each data loss) when the subnets were a reservation. */
   readonly reservedIn?: string | undefined;
   /** Wall time of the last renewal. */
   readonly renewedMs?: number | undefined;

@@ -40,13 +40,13 @@ function describe({ device, local, localV6, mtu }: Underlay, hasV6: boolean): st
 }
 
 export class Uplink {
-  /** The last usable choice. */
+  /** The last usable interface and addresses that were chosen. */
   underlay: Underlay;
-  /** The same across reboots, and different on a clone. New hardware changes it too. */
+  /** Identifies the machine across reboots. Differs on a clone, and after a hardware change. */
   hostId: string;
   /** Why the interface cannot carry traffic now. */
   fault: string | undefined;
-  /** IPv4 still works without it, so this is not a `fault`. */
+  /** The interface has no IPv6 address. Not a `fault`, since IPv4 still works. */
   lacksIpv6 = false;
   readonly #ports: HostPorts;
   readonly #options: UnderlayOptions;
@@ -70,7 +70,7 @@ export class Uplink {
     return new Uplink(ports, options, underlay, await readHostId(ports, state));
   }
 
-  /** Chooses again. Beside flanneld, which never moves, the choice ignores the default route. */
+  /** Chooses the interface again. Beside flanneld, it does not follow the default route. */
   async follow(state: KernelState, mode: { hasV6: boolean; isObserver: boolean }): Promise<void> {
     const before = this.underlay;
     const previous = mode.isObserver ? { ...before, followsDefaultRoute: false } : before;

@@ -1,4 +1,4 @@
-/** The flags of the agent and of the watchdog, and the options that they come to. */
+/** The flags of the agent and of the watchdog, and their conversion to options. */
 import { join } from "node:path";
 import { errorText } from "#base";
 import {
@@ -87,7 +87,7 @@ export const AGENT_FLAGS: readonly FlagSpec[] = [
   switchFlag("version", "print the version and exit"),
 ];
 
-/** The parser rejects these on the command line; a variable would otherwise be ignored. */
+/** Rejects unsupported flanneld options that the parser lets through, such as variables. */
 export function rejectUnsupported(
   flags: Flags,
   env: Readonly<Record<string, string | undefined>>,

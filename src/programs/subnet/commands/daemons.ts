@@ -40,7 +40,7 @@ type Worker = Omit<Status, "problems">;
 interface Daemon {
   readonly endpoints: readonly (readonly [Address | undefined, Routes])[];
   readonly exitsOnFatal: boolean;
-  /** `stack` ends what is put on it when the daemon stops. */
+  /** Resources added to `stack` are disposed when the daemon stops. */
   start(
     ports: HostPorts,
     problems: Problems,

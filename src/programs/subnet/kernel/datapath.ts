@@ -72,7 +72,7 @@ export class Datapath {
     return this.#installed === undefined;
   }
 
-  /** Takes `state` as the truth and repairs the devices. Resolves to what had changed unasked. */
+  /** Repairs the devices, given the kernel's `state`. Resolves to what others had changed. */
   async audit(state: KernelState, hostNetworks: readonly HostNetwork[]): Promise<string[]> {
     const local = this.#local;
     const names = (networks: readonly HostNetwork[]): string =>

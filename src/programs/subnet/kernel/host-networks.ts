@@ -16,8 +16,8 @@ export interface HostNetwork {
   /** For messages: "192.168.5.0/24 on eth0". */
   readonly name: string;
   /**
-   * It contains the whole container network, as 10.0.0.0/8 may. That prevents a new lease only:
-   * avoiding it on a host that has one would remove every route of a working network.
+   * This network contains the whole container network, as 10.0.0.0/8 may. That only blocks new
+   * leases: keeping routes out of it too would remove every route of a working network.
    */
   readonly isEnclosing: boolean;
 }

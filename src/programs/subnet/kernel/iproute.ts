@@ -59,7 +59,7 @@ interface JsonRoute {
   readonly protocol?: string;
   readonly metric?: number;
   readonly flags?: readonly string[];
-  /** Only IPv6 routes have it. */
+  /** The router preference, which only IPv6 routes have. */
   readonly pref?: string;
 }
 

@@ -45,7 +45,7 @@ const FIRST = address("192.0.2.1/24");
 const SECOND = address("198.51.100.1/24");
 const [ETH0, ETH1] = [link("eth0", 2, FIRST), link("eth1", 3, SECOND)];
 
-test("underlay: several addresses → the better of each pair, in either order", async () => {
+test("underlay: of two addresses, the preferred kind is chosen, whatever their order", async () => {
   const dynamic = { isDynamic: true };
   const pairs = [
     [address("192.0.2.1/24", dynamic), address("169.254.7.7/16")],
@@ -99,7 +99,7 @@ test("underlay: what --iface names is renamed or renumbered → the same interfa
   assert.deepEqual([renamed[1], renumbered[1]], ["lan0 192.0.2.1", "eth0 198.51.100.1"]);
 });
 
-test("underlay: flags that fit several → the route's source, no loopback, no bare interface", async () => {
+test("underlay: ambiguous flags → the route's source address; skips loopback and links without one", async () => {
   const links = [
     link("lo", 1, address("127.0.0.1/8")),
     link("eth0", 2, FIRST, SECOND),

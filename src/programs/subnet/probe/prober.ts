@@ -13,14 +13,14 @@ import { assessProbes, type Outcome, type ProbeReport, type ProbeAssessment } fr
 const ROUND_MS = 3_000;
 /** Other hosts probe this one as soon as it has a lease, so it starts to listen soon. */
 const STARTING_MS = 250;
-/** Hosts whose turn it is in one round, and the most that one host asks for their opinion. */
+/** Hosts probed per round, and the most that an isolated host asks to probe it back. */
 const SAMPLE_SIZE = 3;
-/** More hosts that ask at once get no response until others have stopped. */
+/** Most hosts whose requests to be probed are served at once. Further ones wait. */
 const REQUESTERS_MAX = 8;
 /** How long the hosts that were asked have to respond. */
 const PATIENCE_MS = 20_000;
 const ATTEMPTS = 2;
-/** IP and UDP. */
+/** The size of the IP and UDP headers, by address family. */
 const HEADER_BYTES = { 4: 28, 6: 48 } as const;
 
 export class Prober {

@@ -16,7 +16,7 @@ export class ReportBoard {
     this.#registry = registry;
   }
 
-  /** By subnet. */
+  /** All probe reports, by the reporting host's subnet. */
   read(): Map<string, ProbeReport> {
     const reports = new Map<string, ProbeReport>();
     for (const [key, { value }] of this.#registry.table.entries) {

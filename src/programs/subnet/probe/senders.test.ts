@@ -20,7 +20,7 @@ function expecting(Backend: object): [Senders, NetworkConfig] {
   return [senders, config];
 }
 
-test("probe senders: outside the network → no reply, except to its hosts over plain routes", () => {
+test("probe senders: a source outside the network gets a reply only if it is a directly routed host", () => {
   const admitted = (backend: object): boolean[] => {
     const [senders, { v4 }] = expecting(backend);
     return ["10.1.7.0", "192.0.2.2", "192.0.2.3"].map((from) => senders.admit(v4.network, from));
@@ -30,7 +30,7 @@ test("probe senders: outside the network → no reply, except to its hosts over 
   assert.deepEqual(admitted({ Type: "host-gw" }), [true, true, false]);
 });
 
-test("probe senders: probes arrive in one family only → the host is not heard", () => {
+test("probe senders: a host counts as heard only if its probes arrive over both IPv4 and IPv6", () => {
   const [senders, config] = expecting({ Type: "vxlan" });
   senders.admit(config.v4.network, "10.1.2.0");
   assert.equal(senders.hears(config, PEER), false);

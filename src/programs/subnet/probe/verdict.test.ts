@@ -41,7 +41,7 @@ test("probe verdict: a host is at fault only if it is isolated and running peers
   assert.equal(isAtFault({ b: "too-large", c: "too-large" }, {}), true);
 });
 
-test("probe verdict: packets pass one way with every witness → at fault only if one reaches a third", () => {
+test("probe verdict: one-way loss with all peers → this host's fault only if a peer reaches another", () => {
   const lost = { b: "lost", c: "lost" } as const;
   const both = { b: failsToo(), c: failsToo() };
   const hearing = { ...failsToo(), hears: ["a"] };

@@ -8,7 +8,7 @@ import { attempt, FormatError, JsonFields } from "#subnet-store";
 /** "too-large": small packets pass, and those of the containers' MTU do not. */
 export type Outcome = "ok" | "lost" | "too-large";
 
-/** Under `_meta/probe/`, while a host asks or is asked. Hosts are named by their IPv4 subnet. */
+/** Stored under `_meta/probe/` while hosts cross-check a failure. IPv4 subnets name hosts. */
 export interface ProbeReport {
   /** This host reaches nobody, and asks these hosts to probe it. */
   readonly asks: readonly string[];
@@ -16,7 +16,7 @@ export interface ProbeReport {
   readonly failed: readonly string[];
   /** Those of `failed` whose probes do arrive here. */
   readonly hears: readonly string[];
-  /** Up to two hosts that it does reach. */
+  /** Up to two hosts that the reporting host does reach. */
   readonly reaches: readonly string[];
 }
 
@@ -46,10 +46,10 @@ export interface ProbeAssessment {
 }
 
 /**
- * A host that reaches nobody is at fault if one witness reaches a third host. Between just two
- * hosts, either could be the cause. If there are more and none reaches another, a sound host still
- * exchanges packets with each of them in one direction, which two hosts with the same fault do not.
- * `heard` are the hosts whose probes arrive here.
+ * Witnesses are running peers that this host cannot reach. A host that reaches nobody is at fault
+ * if a witness reaches a third host, or if there are several witnesses, unless packets pass one way
+ * with each: then they may share a fault that this host lacks. With a single witness, either side
+ * could be the cause. `heard` are the hosts whose probes arrive here.
  */
 export function assessProbes(
   self: string,
