@@ -112,6 +112,10 @@ test("monitoring: /livez and /readyz, alone, verbose and with exclusions (HT-04,
 
 test("monitoring: a disk rollback fails the check time_travel, which requests may call disk_rollback (HT-05)", async (t) => {
   const { service, get } = await setUp();
+  assert.deepEqual(answer(await get("/readyz/disk_rollback?verbose")), [
+    200,
+    "[+]time_travel ok\nok\n",
+  ]);
   const finding = diagnose("rolled-back", { name: "default", evidence: "its log ends at 3" });
   t.mock.getter(service.member, "rollbackEvidence", () => "its log ends at 3");
   t.mock.method(service.member, "findings", () => [{ ...finding, isBlocking: true }]);

@@ -94,7 +94,7 @@ export async function runChecks(
   for (const [name, check] of checks) {
     if (excluded.has(name) || excluded.has(CHECK_ALIASES[name] ?? name)) continue;
     const failure = await check(probe);
-    if (OWN_CHECKS.has(check) && failure === undefined) continue;
+    if (OWN_CHECKS.has(check) && failure === undefined && checks.size > 1) continue;
     counts.note(type, name, failure === undefined);
     hasFailed ||= failure !== undefined;
     lines.push(failure === undefined ? `[+]${name} ok` : `[-]${name} failed: ${failure}`);

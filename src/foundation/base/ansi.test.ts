@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eraseLines, styled } from "./ansi.ts";
+import { allowsColors, eraseLines, styled } from "./ansi.ts";
 
 test("styled: combines styles in one sequence, and adds nothing without a style", () => {
   assert.equal(styled("a", "bold", "red"), "\x1b[1;31ma\x1b[0m");
@@ -10,4 +10,9 @@ test("styled: combines styles in one sequence, and adds nothing without a style"
 test("eraseLines: 0 → nothing, since terminals take a count of 0 as 1", () => {
   assert.equal(eraseLines(0), "");
   assert.equal(eraseLines(2), "\x1b[2A\x1b[J");
+});
+
+test("allowsColors: false with NO_COLOR or on a dumb terminal", () => {
+  const environments = [{}, { NO_COLOR: "" }, { NO_COLOR: "1" }, { TERM: "dumb" }];
+  assert.deepEqual(environments.map(allowsColors), [true, true, false, false]);
 });

@@ -2,7 +2,14 @@ import "./polyfills.ts";
 
 export { afterCallback } from "./after-callback.ts";
 export { alignedBuffer } from "./aligned-buffer.ts";
-export { CLEAR_SCREEN, CLEAR_TO_LINE_END, eraseLines, styled, type TextStyle } from "./ansi.ts";
+export {
+  allowsColors,
+  CLEAR_SCREEN,
+  CLEAR_TO_LINE_END,
+  eraseLines,
+  styled,
+  type TextStyle,
+} from "./ansi.ts";
 export { ByteReader } from "./byte-reader.ts";
 export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byte-writer.ts";
 export { MalformedError } from "./malformed.ts";

@@ -199,7 +199,8 @@ const ALARM_STATES = {
     error(
       "alarm NOSPACE although the quota is not used up: its disk may be nearly full",
       "writes are rejected unless a quorum of the others has space",
-      `check with \`df\` and free space, and the alarm clears; if there is enough, ${DISARM}`,
+      "check with `df` and free space, and the alarm clears; if there is enough, a write may have " +
+        `been larger than the rest of the quota: raise --quota-backend-bytes, then ${DISARM}`,
     ),
   "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
     warning(

@@ -1,5 +1,5 @@
 /** What `holdfast dev` shows: a table that is redrawn on a terminal, lines of events elsewhere. */
-import { eraseLines, styled, type TextStyle } from "#base";
+import { allowsColors, eraseLines, styled, type TextStyle } from "#base";
 import { columns } from "#cli";
 import type { ChildState } from "./child-member.ts";
 import type { MemberStatus } from "./member-status.ts";
@@ -53,7 +53,7 @@ export class Screen {
   constructor(output: Output, environment: Readonly<Record<string, string | undefined>>) {
     this.#output = output;
     this.#isLive = output.isTTY === true && environment["TERM"] !== "dumb";
-    this.#hasColours = this.#isLive && (environment["NO_COLOR"] ?? "") === "";
+    this.#hasColours = this.#isLive && allowsColors(environment);
   }
 
   /** Prints an event, which stays on the screen above the table. */

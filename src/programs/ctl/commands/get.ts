@@ -1,4 +1,5 @@
 /** `get` (CT-01). */
+import { allowsColors } from "#base";
 import type { GetRequest } from "#client";
 import { badArgs, CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
@@ -55,7 +56,8 @@ export const get: Command = {
     const printable = printRange(answer, style);
     if (context.format !== "pretty") return context.print(printable);
     const { prettyRange } = await import("#key-view");
-    const pretty = (): string => prettyRange(answer, context.io.isTerminal);
+    const pretty = (): string =>
+      prettyRange(answer, context.io.isTerminal && allowsColors(context.io.env));
     context.print({ ...printable, pretty });
   },
 };

@@ -2,7 +2,7 @@
  * `holdfast health`: the lines and exit codes of etcd's `cluster-health`, then a table of the
  * members and each problem with what to do about it.
  */
-import { CLEAR_SCREEN } from "#base";
+import { allowsColors, CLEAR_SCREEN } from "#base";
 import { CliError, CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -91,7 +91,7 @@ function printReport(context: Context, flags: Flags, poll: ClusterPoll, found: A
 
 function styledReport({ io }: Context, found: Assessment): string {
   return reportText(found, {
-    hasColours: io.isTerminal && (io.env["NO_COLOR"] ?? "") === "",
+    hasColours: io.isTerminal && allowsColors(io.env),
     // A terminal of unknown width reports 0 columns.
     columns: (io.isTerminal && io.columns) || Number.MAX_SAFE_INTEGER,
   });
