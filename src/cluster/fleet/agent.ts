@@ -42,7 +42,7 @@ export class Agent {
   readonly #warnings: HostWarnings;
   #ticket: string;
   #state: HostState = { peerUrls: [] };
-  /** True until the directory has been read, so that nobody takes this host for an empty one. */
+  /** Starts as true, so that other hosts do not take this one for empty before its disk is read. */
   #hasData = true;
   #stored: StoredMember | undefined;
   #backups: HostReport["backups"] = "none";
@@ -50,7 +50,7 @@ export class Agent {
   #note: string | undefined;
   #running: Running | undefined;
   #timer: Timer | undefined;
-  /** Whatever changes the member or the data directory. Only one such task runs at a time. */
+  /** The running task that changes the member or the data directory. At most one runs at a time. */
   #task: Promise<unknown> | undefined;
   #isClosed = false;
 
@@ -355,7 +355,7 @@ export class Agent {
     await this.#save({ usesMachineId, ownUrls: urls.slice(-OWN_URLS_MAX) });
   }
 
-  /** Stores the cluster and the peers' URLs, which outlive a --join list that has gone stale. */
+  /** Saves the cluster's identity and the peers' URLs, for when the --join list is out of date. */
   async #remember(): Promise<void> {
     const { cluster, neighbors } = this.report();
     const isNewPeer = neighbors.some((url) => !this.#state.peerUrls.includes(url));
@@ -364,7 +364,7 @@ export class Agent {
     await this.#save({ cluster, pledge: undefined });
   }
 
-  /** Other hosts hear of a change only once it is durable. */
+  /** Saves the host's state. A change appears in the host's report only once it is durable. */
   async #save(changes: Partial<HostState>): Promise<void> {
     const state = { ...this.#state, ...changes };
     await this.#storage.save(state);

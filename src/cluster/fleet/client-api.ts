@@ -1,4 +1,4 @@
-/** What an agent adds to the client and metrics URLs: pages, one gRPC method and metrics. */
+/** What a fleet agent adds to the client and metrics URLs: HTTP routes, a gRPC method, metrics. */
 import { errorText } from "#base";
 import { Code } from "#errors";
 import type { MethodTable } from "#grpc";

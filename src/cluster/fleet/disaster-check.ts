@@ -9,7 +9,7 @@ export interface DisasterCheck {
   readonly refusal?: string | undefined;
 }
 
-/** `hosts` are all that respond, this one first. */
+/** `hosts` holds the reports of all hosts that respond, this host's first. */
 export function checkDisaster(hosts: readonly [HostReport, ...HostReport[]]): DisasterCheck {
   const [self] = hosts;
   const own = self.member;

@@ -1,4 +1,4 @@
-/** Hosts that share a host id, as cloned machines do. */
+/** Finds hosts that share a host id, as cloned machines do. */
 
 interface Identified {
   readonly id: string;
@@ -13,7 +13,7 @@ export function duplicatesAmong<Host extends Identified>(hosts: readonly Host[])
   return groups.filter((group) => group.length > 1);
 }
 
-/** Clones often have the same name too, so each is given with its address. */
+/** The warning about hosts with one id. It gives their URLs, as clones often share a name too. */
 export function duplicateText(group: readonly Identified[]): string {
   const hosts = group.map(({ name, peerUrls }) => `${name} (${peerUrls[0]})`).sort();
   return `${hosts.join(" and ")} have the same host id; restart each clone with a --host-id of its own`;

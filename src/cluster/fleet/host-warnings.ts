@@ -9,7 +9,7 @@ import type { HostReport } from "./report.ts";
 /** Logs each problem once, and again if it comes back. */
 export class HostWarnings {
   readonly #logger: Logger;
-  /** A host that has moved is reported at both addresses for up to this long. */
+  /** Delay before a warning: a host that has moved is reported at both addresses for this long. */
   readonly #delayMs: number;
   #problems = new Map<string, { readonly sinceMs: number; isLogged: boolean }>();
 

@@ -103,7 +103,7 @@ export class LocalMember {
     return this.#member.members().map((row) => ({ ...row, id: formatId(row.id) }));
   }
 
-  /** Dials members where their agents are, so that a leader is elected even if all have moved. */
+  /** Dials members at their agents' current URLs, so that Raft works even if all hosts moved. */
   followAddresses(others: readonly HostReport[]): void {
     const rows = this.#rows();
     const own = others.filter(({ cluster }) => isSameCluster(cluster, this.cluster));
@@ -111,7 +111,7 @@ export class LocalMember {
       const { member, peerUrls } = host;
       if (member === undefined || member.id === this.id) continue;
       const row = rows.find(({ id }) => id === member.id);
-      // A joining member has no list yet, and the URLs that it was given may be out of date.
+      // Skip unlisted members, except while joining: the URLs given at the join may be out of date.
       if (row === undefined && this.#isPublished) continue;
       if (host !== hostRunning(row ?? { id: member.id, peerUrls: [] }, own)) continue;
       const isMoved = !hasSameUrls(peerUrls, row?.peerUrls ?? []);

@@ -1,4 +1,4 @@
-/** Carries out the plan while this host's member leads, one step at a time. */
+/** Carries out the fleet planner's steps, one at a time, while this host's member is the leader. */
 import { assert, AssertionError, errorText } from "#base";
 import { errors } from "#errors";
 import type { Clock, Logger } from "#io";
@@ -26,7 +26,7 @@ export interface ManagerOptions {
 
 export class Manager {
   readonly #options: ManagerOptions;
-  /** Steps and commands each rewrite the whole record, so they take turns. */
+  /** Serializes plan steps and operator commands, because each rewrites the whole fleet record. */
   #queue: Promise<unknown> = Promise.resolve();
   #isConverging = false;
   /** The term in which the member led at the last tick. */
@@ -53,7 +53,7 @@ export class Manager {
       });
   }
 
-  /** Resolves with the decision once it is committed. Rejects with FleetRefusal or an EtcdError. */
+  /** Commits an operator command and returns its event text. Rejects: FleetRefusal or EtcdError. */
   command(command: FleetCommand): Promise<string> {
     return this.#inTurn(async () => {
       const view = this.#viewIn(this.#readyTerm);
@@ -89,7 +89,7 @@ export class Manager {
       if (next.action !== undefined) assertSafe(next.action, view);
       await this.#record(next, view);
       if (next.action === undefined) continue;
-      // Replan: an earlier membership change that timed out may have committed with the record.
+      // Plan again: a membership change that timed out may have committed with this record write.
       const after = this.#viewIn(term);
       const again = after && plan(after, initialSize);
       if (JSON.stringify(again) !== JSON.stringify(next)) continue;

@@ -8,7 +8,7 @@ import { type FleetView, type Progress, viewOf } from "./plan/view.ts";
 import { isSameCluster, readRecord } from "./record.ts";
 import { type HostReport, leaderAmong, type MemberReport, sharesUrl } from "./report.ts";
 
-/** After this many election timeouts without a leader, all members' down times start again. */
+/** After this many election timeouts without a leader, every member's downtime count is reset. */
 const LEADERLESS_TIMEOUTS = 5;
 /** A member is caught up if it has applied what was committed this many election timeouts ago. */
 const LAG_TIMEOUTS = 1;
@@ -32,7 +32,7 @@ export interface ObserverInput {
 
 export class Observer {
   readonly #options: ObserverOptions;
-  /** When each member was last active, and from when on it counts as down. */
+  /** By member: when it was last active, and the time from which its downtime is counted. */
   readonly #seen = new Map<string, { readonly activeMs: number; readonly downFromMs: number }>();
   /** The commit index at recent ticks, oldest first. */
   #samples: { readonly atMs: number; readonly committed: number }[] = [];
@@ -70,9 +70,7 @@ export class Observer {
     if (isFresh || boot !== this.#restart?.boot) this.#restart = { boot, sinceMs: nowMs };
   }
 
-  /**
-   * The view of this host's member, or else of the best informed one. Undefined if none responds.
-   */
+  /** The fleet as this host's member sees it, else the leader, else any member that responds. */
   view({ local, hosts }: ObserverInput): FleetView | undefined {
     const [self] = hosts;
     const own = hosts.filter((host) => isSameCluster(host.cluster, self.cluster));
@@ -95,7 +93,7 @@ export class Observer {
     });
   }
 
-  /** How many entries the host's member was behind when it reported. */
+  /** How many committed entries the host's member had not applied when the host reported. */
   lag(agent: HostReport): number | undefined {
     const committed = this.#committedAt(this.#options.askedMs(agent));
     if (agent.member === undefined || committed === undefined) return undefined;

@@ -35,7 +35,7 @@ export class NothingToResume extends Error {
   }
 }
 
-/** All that the agent may use of its member. */
+/** The subset of RaftMember that the fleet agent may use. */
 export type ManagedMember = Pick<
   RaftMember,
   | "id"
@@ -91,7 +91,7 @@ export interface FleetTransport {
 /** A URL or a name that --join lists, directly or through SRV records. */
 export interface Listing {
   readonly name: string;
-  /** Empty if the name has not resolved yet. */
+  /** The peer URLs that this --join entry resolves to; empty until it has resolved. */
   readonly urls: readonly string[];
   /** The number of hosts behind `urls`, as a host may have several. Undefined if unknown. */
   readonly hosts: number | undefined;

@@ -56,7 +56,7 @@ export const FLEET_RECORD = object({
   placements: array(PLACEMENT),
   /** Ids of hosts that get no member. */
   drained: array(string),
-  /** The host that may start the newest learner, while it reports this single-use ticket. */
+  /** The host invited to run the newest learner. Valid while it reports this single-use token. */
   invited: object({ host: string, ticket: string }).optional(),
   /** The host whose learner failed last. Other standbys are tried first. */
   failedHost: string.optional(),
@@ -81,8 +81,8 @@ export function isSameCluster(a: ClusterRef | undefined, b: ClusterRef | undefin
 }
 
 /**
- * The record in a store's row. A restored snapshot carries the record of another incarnation; of
- * that only the size still applies.
+ * Parses the stored fleet record. After a snapshot restore it has the old cluster's incarnation ID,
+ * and only its size and revision are kept.
  */
 export function readRecord(row: string | undefined, incarnation: string): FleetRecord {
   const stored = row === undefined ? undefined : parseAs(FLEET_RECORD, row);
@@ -103,7 +103,7 @@ export function amend(
   return { ...record, ...changes, revision: record.revision + 1, events };
 }
 
-/** The row that a disaster recovery writes. It lets hosts of `lost` join the new cluster. */
+/** The fleet record that disaster recovery writes, so that hosts of `lost` join the new cluster. */
 export function recordAfterDisaster(
   row: string | undefined,
   lost: ClusterRef,

@@ -22,14 +22,14 @@ const MEMBER_REPORT = object({
   lastTerm: count,
   lastIndex: count,
   revision: count,
-  /** Undefined until the cluster has decided its version, and from releases up to 0.2.0. */
+  /** Undefined until the cluster version is decided, and in reports of releases up to 0.2.0. */
   clusterVersion: string.optional(),
   /** The member serves clients, and is not quarantined. */
   isServing: boolean,
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),
-  /** Undefined until the cluster has an incarnation. */
+  /** The member's copy of the fleet record. Undefined until the cluster has an incarnation ID. */
   record: FLEET_RECORD.optional(),
 });
 
@@ -48,7 +48,7 @@ export const HOST_REPORT = object({
   zone: string,
   version: string,
   peerUrls: array(string).assert((urls) => urls.length > 0),
-  /** Where earlier runs with this data directory were. It tells a moved host from a clone. */
+  /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */
   formerUrls: array(string).optional(),
   /** Random for each run of the agent. */
   boot: string,
@@ -57,28 +57,28 @@ export const HOST_REPORT = object({
    * lost its data cannot start under its former member id.
    */
   ticket: string,
-  /** The cluster that it belongs to, as a member or as a standby. */
+  /** The cluster that the host belongs to, as a member or as a standby. */
   cluster: CLUSTER_REF.optional(),
   hasData: boolean,
-  /** Only while its member is not running. */
+  /** The member whose data is on the host's disk. Set only while that member is not running. */
   stored: STORED_MEMBER.optional(),
-  /** Undefined unless its member is running. */
+  /** The state of the host's member. Undefined unless that member is running. */
   member: MEMBER_REPORT.optional(),
   /** The host's --bootstrap-expect; 0 if it takes no part in a bootstrap. */
   bootstrapExpect: count,
   /** This host's bootstrap vote: the ticket of the candidate that may create the cluster. */
   pledge: string.optional(),
-  /** "restorable": --initial-restore-from has backups. "found": only --backup-location does. */
+  /** Where backups exist. "restorable": --initial-restore-from. "found": only --backup-location. */
   backups: oneOf("none", "found", "restorable"),
-  /** A peer URL of each host that it reaches. */
+  /** One peer URL of each host that this host reaches. */
   neighbors: array(string),
-  /** Peer URLs at which it found a member without an agent. */
+  /** Peer URLs at which this host found a member that runs without an agent. */
   servers: array(string),
-  /** Before it has a cluster: the hosts of its --join that do not respond. Absent up to 0.2.0. */
+  /** Until the host has a cluster: its --join hosts that do not respond. Absent up to 0.2.0. */
   silent: array(string).optional(),
-  /** Before it has a cluster: entries of its --join with an unknown number of hosts. */
+  /** Until the host has a cluster: its --join entries whose number of hosts is unknown. */
   unresolved: array(string).optional(),
-  /** Directories with data that it has moved aside. */
+  /** Directories with former member data that the host has moved aside. */
   setAside: array(string),
   /** What the host is waiting for, if it is neither a member nor a standby. */
   note: string.optional(),

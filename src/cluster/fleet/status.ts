@@ -13,14 +13,14 @@ import {
 import { compareText, type HostReport, sharesUrl } from "./report.ts";
 
 export interface HostStatus {
-  /** Empty for a member that has no agent. */
+  /** The host id. Empty for a member that has no agent. */
   readonly id: string;
   readonly name: string;
   readonly zone: string;
-  /** Empty if its agent does not respond. */
+  /** The version that the host's agent runs. Empty if the agent does not respond. */
   readonly version: string;
   readonly peerUrls: readonly string[];
-  /** "waiting": it belongs to no cluster yet. "foreign": it belongs to another one. */
+  /** "waiting": the host is in no cluster yet. "foreign": it belongs to another cluster. */
   readonly role: "leader" | "voter" | "learner" | "standby" | "waiting" | "foreign";
   readonly health: "healthy" | "catching-up" | "down";
   readonly memberId?: string | undefined;
@@ -51,7 +51,7 @@ export const NO_LEADER = blocked(
   'the cluster has no leader; start its hosts or, if a majority is lost for good, run "holdfast disaster" on a surviving member',
 );
 
-/** `hosts` are all that respond, of whatever cluster. */
+/** `hosts` holds the reports of all responding hosts, including those of other clusters. */
 export function statusOf(
   view: FleetView,
   plan: Plan,
@@ -102,7 +102,7 @@ export function statusWithoutMembers(self: HostReport, hosts: readonly HostRepor
   };
 }
 
-/** Sorts the rows, and notes on each host which others have its id. */
+/** Sorts the host rows, and adds a note to each host that shares its id with another. */
 function finish(rows: readonly HostStatus[]): HostStatus[] {
   const groups = duplicatesAmong(rows);
   const noted = rows.map((row) => {

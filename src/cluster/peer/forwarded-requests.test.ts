@@ -91,7 +91,7 @@ test("ForwardedRequests: 1,000 simultaneous renewals all succeed, with limited c
   assert.ok(late.every(({ status }) => status === "rejected"));
 });
 
-test("ForwardedRequests: a failed request to a member that responds leaves queued renewals alone", async (t) => {
+test("ForwardedRequests: one failed request does not fail queued lease renewals if the member responds", async (t) => {
   const [a, b] = await startPair(t);
   const { network } = a.peers;
   const renewed = Promise.withResolvers<number>();
@@ -144,7 +144,7 @@ test("ForwardedRequests: promote returns the members or the leader's error (PE-0
   assert.equal(await status("/members/promote/9"), 412);
 });
 
-test("ForwardedRequests: replace carries the lost member and its learner flags", async (t) => {
+test("ForwardedRequests: replace sends the member to be replaced, and returns the members with their learner flags", async (t) => {
   const [a, b] = await startPair(t);
   const lost = { id: 2n ** 64n - 3n, peerUrls: ["http://lost"], isLearner: true };
   const [first, ...others] = b.handler.members() as [PeerMember, ...PeerMember[]];

@@ -60,7 +60,7 @@ export class ForwardedRequests {
   readonly #context: Context;
   readonly #picker: UrlPicker;
   #inFlight = 0;
-  /** Responses that have begun to arrive. */
+  /** Counts the responses from this member, as soon as each begins to arrive. */
   #responses = 0;
   readonly #waiting: Waiter[] = [];
 
@@ -159,7 +159,7 @@ export class ForwardedRequests {
     });
     const text = answer.body.toString("utf8");
     if (answer.status === 200) return decodeMembers(text);
-    // etcd, and Holdfast up to 0.2, lack this route, so they report no blockers.
+    // etcd, and Holdfast up to 0.2, lack this route, so assume that nothing blocks the removal.
     if (answer.status === 404) return [];
     throw known(text) ?? unexpected(answer);
   }

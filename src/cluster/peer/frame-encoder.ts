@@ -35,7 +35,7 @@ const MESSAGE_ENCODER: FrameEncoder = {
   encodeLinkHeartbeat: (writer) => encodeSized(writer, LINK_HEARTBEAT),
 };
 
-/** msgappv2: an append that continues the previous one is only entries and commit (PE-32). */
+/** msgappv2: an append that follows on the previous one sends only entries and commit (PE-32). */
 class AppendEncoder implements FrameEncoder {
   #term = 0;
   #index = 0;
@@ -61,7 +61,7 @@ class AppendEncoder implements FrameEncoder {
       message.logTerm === this.#term &&
       message.term === this.#term &&
       message.type === MessageType.APP &&
-      // The compact form has no context field.
+      // A compact msgappv2 frame cannot carry the message's context field.
       message.context.length === 0
     );
   }

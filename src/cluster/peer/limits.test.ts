@@ -205,7 +205,7 @@ test("Peer: a full stream queue is reported as unreachable and does not delay ot
   assert.deepEqual(new Set(a.handler.unreachables.all), new Set([stalled.id]));
 });
 
-test("Peer: a full POST queue drops messages and reports unreachable once per iteration (PE-36)", async (t) => {
+test("Peer: a full POST queue drops messages and reports the peer unreachable once per event-loop iteration (PE-36)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const mute = await startTestMember(t, 0xcn);
   mute.route = () => undefined;

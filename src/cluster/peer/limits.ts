@@ -21,7 +21,7 @@ export const PIPELINE_BYTES_MAX = STREAM_QUEUE_BYTES_MAX;
 
 /** One message, or all entries of one append frame (PE-31). If exceeded: the stream is closed. */
 export const FRAME_BYTES_MAX = 512 * 1024 * 1024;
-/** Entries of one append frame, more than 1 MiB can hold. If exceeded: the stream is closed. */
+/** Most entries in one append frame (over 1 MiB's worth). If exceeded: the stream is closed. */
 export const FRAME_ENTRIES_MAX = 1024 * 1024;
 /** Memory allocated up front for an untrusted length prefix; the rest grows as bytes arrive. */
 export const TRUSTED_BYTES = 1024 * 1024;

@@ -22,7 +22,7 @@ import { StreamWriter } from "./stream-writer.ts";
 import { UrlPicker } from "./url-picker.ts";
 import { takesStores } from "./versions.ts";
 
-/** What peers of one transport share. */
+/** The callbacks that the transport gives to each of its peers. */
 export interface PeerEvents {
   readonly schedule: (writer: StreamWriter) => void;
   readonly onMessage: (from: Peer, message: Message) => void;
@@ -42,7 +42,7 @@ export class Peer {
   activeSinceMs: number | undefined;
   /** Undefined until a stream has been established. */
   release: PeerRelease | undefined;
-  /** Whether the peer accepts snapshots in the native store format. */
+  /** Whether the peer accepts snapshots as Holdfast store files, and not only as bbolt files. */
   takesStores = false;
   readonly #context: Context;
   readonly #events: PeerEvents;
@@ -57,7 +57,7 @@ export class Peer {
   #isReporting = false;
   #isStopped = false;
 
-  /** A remote is not in the local membership (see X-PeerURLs) and is reached only by POST. */
+  /** With `isRemote`, the peer is not in the local membership and is reached only by POST. */
   constructor(
     context: Context,
     events: PeerEvents,
@@ -127,8 +127,8 @@ export class Peer {
   }
 
   /**
-   * Takes the headers of an established stream. Those of a refusal say nothing about the member:
-   * it may be starting, or a proxy or another program may have responded.
+   * Records the peer's release from the headers of an established stream. Do not pass those of a
+   * refused one: the member may be starting, or a proxy or another program may have responded.
    */
   know(headers: HttpHeaders): void {
     this.release = releaseOf(headers);
@@ -143,7 +143,7 @@ export class Peer {
     };
   }
 
-  /** Reports the process gone after a refused dial, unless a stream is still up (shutting down). */
+  /** After a refused dial, reports that the peer's process has exited, unless a stream is up. */
   #onRefused(): void {
     if (!this.#wasUp || this.#readers.some((reader) => reader.isUp)) return;
     this.#wasUp = false;
@@ -202,7 +202,7 @@ export class Peer {
     if (this.isHoldfast) return this.#send(message);
     const entries = message.entries.map(entryForEtcd);
     if (entries.every((entry, at) => entry === message.entries[at])) return this.#send(message);
-    // etcd needs the converted entries, old Holdfast the originals. Drop until the peer is known.
+    // etcd needs these entries converted, older Holdfast does not. Drop them until we know which.
     if (this.release === undefined) return this.#reportUnreachable();
     this.#send({ ...message, entries });
   }

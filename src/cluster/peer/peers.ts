@@ -148,7 +148,7 @@ class Network implements PeerNetwork {
     this.#context.handler.removedByPeers();
   }
 
-  /** This process is a clone. Closes for good, or peers would admit it when the original stops. */
+  /** Closes the transport of a cloned member for good, so it cannot take over from the original. */
   #onDuplicate(): void {
     if (this.#isClosed) return;
     void this.close();

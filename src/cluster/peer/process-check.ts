@@ -3,7 +3,7 @@
  *
  * Every process sends a random id in its requests and responses. The member is the process that
  * responds at its peer URL. A clone must be refused before its first message, because its higher
- * boot epoch would make the original look rolled back.
+ * boot epoch (start counter) would make the original's disk look rolled back.
  */
 import { formatId } from "#datadir";
 import type { HttpHeaders } from "#io";
@@ -19,7 +19,7 @@ export type ProcessVerdict = "member" | "duplicate" | "unsure";
 export interface ProcessCheckOptions {
   readonly id: bigint;
   readonly urls: () => readonly string[];
-  /** Whether a stream that was dialed at one of the URLs is open. */
+  /** Whether a stream that this process dialed to one of the member's URLs is open. */
   readonly isActive: () => boolean;
 }
 
@@ -36,7 +36,7 @@ export class ProcessCheck {
     this.#options = options;
   }
 
-  /** A stream that was dialed at the member's URL was accepted with these headers. */
+  /** Records the process id with which the member accepted a stream dialed to its URL. */
   responded(headers: HttpHeaders): void {
     this.#admitted = headers[HEADER.process];
   }
@@ -72,7 +72,7 @@ export class ProcessCheck {
   }
 }
 
-/** A member without data has no incarnation yet. */
+/** Compares cluster and incarnation IDs. A member without data has no incarnation ID to compare. */
 function isSameCluster(one: HttpHeaders, other: HttpHeaders): boolean {
   const [ours, theirs] = [one[HEADER.incarnation], other[HEADER.incarnation]];
   const isSameIncarnation = ours === undefined || theirs === undefined || ours === theirs;

@@ -66,7 +66,7 @@ test("StreamReader: rejects excessive version skew even if the peer does not", a
   assert.equal(a.peers.network.releaseOf(b.id), undefined);
 });
 
-test("Peer: an alarm entry unsafe for etcd is sent, unchanged, only once the peer is known as Holdfast", async (t) => {
+test("Peer: an alarm entry that etcd cannot take is dropped until the peer is known to be Holdfast, then sent unchanged", async (t) => {
   const [a, b] = await startPair(t, { holdfastVersion: "0.3.0" });
   const data = Buffer.from("5209080110071801887d01", "hex");
   const append = (index: number) => {

@@ -5,11 +5,11 @@ import { HEADER, parseVersion } from "./versions.ts";
 /** Members of one cluster may be this many minor releases apart. */
 const MINOR_SKEW_MAX = 2;
 
-/** From the headers of a request for a Raft stream, or of the response that accepted one. */
+/** Reads a peer's release from the headers of its stream request, or of its accepting response. */
 export function releaseOf(headers: HttpHeaders): PeerRelease {
   const features = headers[HEADER.features]?.split(",") ?? [];
   const version = headers[HEADER.holdfastVersion] ?? "";
-  // 0.2.0 reports itself as 0.1.0, which announced no features.
+  // 0.2.0 reports its version as 0.1.0, but unlike 0.1.0 it announces features.
   return { version: version === "0.1.0" && features.length > 0 ? "0.2.0" : version, features };
 }
 

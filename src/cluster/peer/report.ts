@@ -29,7 +29,7 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
   const { clusterId, members, headers } = await fetchCluster(options, [url]);
   const id = parseId(headers[HEADER.memberId]);
   const leaderHeader = headers[HEADER.leader];
-  // etcd does not respond to this request while it has no leader.
+  // etcd does not answer the leader check while it has no leader, so a failure means false.
   const isLeader =
     leaderHeader === undefined
       ? await fetchIsLeader(options, url).catch(() => false)
@@ -68,7 +68,7 @@ function originOf(headers: HttpHeaders): Pick<PeerCaller, "origin"> {
   return origin === undefined ? {} : { origin };
 }
 
-/** Undefined if the request does not come from a member. */
+/** The member that sent a request, from its headers. Undefined if the sender is not a member. */
 export function callerOf(headers: HttpHeaders): PeerCaller | undefined {
   const id = parseId(headers[HEADER.from]);
   if (id === 0n) return undefined;

@@ -122,7 +122,7 @@ export class Router {
     this.#checkCluster(headers[HEADER.clusterId] ?? "");
   }
 
-  /** Runs first: a member of another incarnation must not even be told that it was removed. */
+  /** Rejects members from before a restore or recovery, before they can be told of a removal. */
   #checkIncarnation({ headers }: HttpStreamRequest): void {
     const { handler } = this.#context;
     const caller = callerOf(headers);
@@ -151,7 +151,7 @@ export class Router {
     if (from !== 0n && urls.length > 0) this.#options.addRemote(from, urls);
   }
 
-  /** PE-01, PE-02, PE-38. Checks in order: removed sender, unknown sender, wrong recipient. */
+  /** Serves a stream (PE-01, PE-02, PE-38). Checks: removed sender, unknown sender, recipient. */
   #stream(request: HttpStreamRequest, response: HttpStreamResponse): void {
     allow(request, "GET");
     this.#checkSender(request);

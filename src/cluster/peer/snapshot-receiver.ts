@@ -122,9 +122,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /**
-   * Serves `?from=&index=&term=&format=`: the bytes kept of an interrupted transfer, in decimal.
-   */
+  /** Serves `?from=&index=&term=&format=`: how many bytes of an interrupted transfer were kept. */
   async offset(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
     const { query } = request;
     const from = parseId(query.get("from") ?? undefined);

@@ -137,8 +137,8 @@ export class SnapshotSender {
     const kept = asked <= source.sizeBytes ? asked : 0;
     const checksum = transfer.checksum.rewound(kept);
     transfer.checksum = checksum;
-    // A native store file may change between reads, so resend everything after the checksum's
-    // offset.
+    // A Holdfast store file may change between reads, so resume where the running checksum ends,
+    // even if the peer has kept more.
     const offset = source.format === "store" ? checksum.offset : kept;
     const headers: HttpHeaders = {
       ...requestHeaders(this.#context),

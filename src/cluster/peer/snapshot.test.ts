@@ -99,7 +99,7 @@ test("SnapshotSender: delivers the file and its checksum, and reports success (P
   assert.equal(b.peers.metrics()[0]?.snapshotsReceived.value, 1);
 });
 
-test("SnapshotSender: tells the receiver that the store is not in the page cache", async (t) => {
+test("SnapshotSender: tells the receiver when the sender's store file is not in the OS page cache", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const source = Object.assign(new TestSnapshot(100), { isCold: true });
   b.handler.onSnapshot = async (arrival) => {
@@ -140,7 +140,7 @@ test("SnapshotSender: resumes after two interruptions; the checksum covers the w
   assert.equal(arrival.checksum()?.toString("hex"), source.checksum());
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
   assert.equal(source.openMax, 1);
-  // What was hashed is not read again.
+  // A resumed transfer does not reread the file from the start to compute its checksum.
   assert.ok(source.readBytes < source.sizeBytes * 2.5, `${source.readBytes} bytes read`);
 });
 

@@ -164,7 +164,7 @@ export class StreamWriter {
     this.#options.onGone(this, reason);
   }
 
-  /** Drops what is queued. */
+  /** Closes the stream at once, and drops the queued messages. */
   close(): void {
     this.#isClosed = true;
     this.#queue = [];
@@ -173,7 +173,7 @@ export class StreamWriter {
     this.#options.response.destroy();
   }
 
-  /** Sends what is queued, then ends. */
+  /** Sends the queued messages, then ends the stream. */
   end(): void {
     this.flush();
     this.#isClosed = true;

@@ -28,7 +28,7 @@ export const HEADER = {
   process: "x-holdfast-process",
   /** Set when a request is refused because it comes from a clone of a running member. */
   duplicate: "x-holdfast-duplicate",
-  /** The sender's incarnation, in requests and responses; missing while it has none. */
+  /** The ID that changes with each restore of the sender's cluster; missing while it has none. */
   incarnation: "x-holdfast-incarnation",
   /** Whether the sender's cluster began empty or from a snapshot (`ClusterOrigin`). */
   origin: "x-holdfast-origin",

@@ -177,7 +177,7 @@ export interface Calls {
     { entries: readonly { path: Key; isDirectory: boolean }[]; next: Key | undefined },
   ];
   count: [{ prefixes: readonly Key[]; revision: number }, { counts: number[]; revision: number }];
-  /** Responds once a key under the prefix has changed after `after`, or after a while. */
+  /** Long poll: waits until a key under the prefix changes after revision `after`, or a timeout. */
   changes: [{ prefix: Key; after: number }, { revision: number; hasChanged: boolean }];
   key: [{ key: Key; revision: number; format: string; reveal: boolean }, KeyView];
   usage: [

@@ -17,7 +17,7 @@ const FILES: ReadonlyMap<string, string> = new Map([
   ["/icon.svg", "image/svg+xml"],
 ]);
 
-/** Any other path is a view, which the page itself finds from its URL. */
+/** The file for a URL path. Unknown paths get index.html, whose script does the routing. */
 export async function assetAt(path: string): Promise<{ type: string; body: Buffer }> {
   const type = FILES.get(path);
   const file = join(DIRECTORY, type === undefined ? "index.html" : path);

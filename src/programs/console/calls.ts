@@ -36,7 +36,7 @@ const HANDLERS: Handlers = {
     return Promise.resolve({});
   },
   session: async ({ auth, allowsWrites, monitor }) => {
-    // Not awaited: a member that does not respond must not delay the page.
+    // The refresh is not awaited: a member that does not respond must not delay the page.
     void monitor.refresh(10_000);
     return { auth: auth.mode, allowsWrites, hasFleet: monitor.fleet !== undefined };
   },

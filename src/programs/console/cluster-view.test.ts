@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MetricsPage } from "#health-report";
 import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 
-/** One member for each metrics page. */
+/** A fake cluster observation with one member for each /metrics text in `pages`. */
 function observation(atMs: number, ...pages: string[]): Observation {
   const members = pages.map((page, id) => ({ member: { id }, metrics: new MetricsPage(page) }));
   const rows = pages.map((_, id) => ({ id: String(id) }));

@@ -88,7 +88,7 @@ export function sampleOf(now: Observation, before: Observation): Sample {
   };
   return {
     atMs: now.atMs,
-    // One member serves a read; every member applies a write.
+    // Reads are summed over the members. Every member applies each write, so take the maximum.
     readsPerSecond: pairs.length === 0 ? null : total(rates("etcd_mvcc_range_total")),
     writesPerSecond: largest(rates("etcd_mvcc_put_total", "etcd_mvcc_delete_total")) ?? null,
     fsyncMs: p99("etcd_disk_wal_fsync_duration_seconds"),

@@ -1,4 +1,4 @@
-/** Observes the cluster in the background, so that charts and events have a past. */
+/** Polls the cluster in the background, so that the console's charts and events have a history. */
 import { type Client, isRefusal, type TlsOptions } from "#client";
 import { httpGet } from "#cli/http-get";
 import {
@@ -91,7 +91,7 @@ export class Monitor {
     this.#state = clusterStateOf(now, this.fleet);
   }
 
-  /** Any agent responds with the leader's view. Without agents the page does not exist. */
+  /** Fetches the leader's /fleet/status through any agent. Members without an agent lack it. */
   async #readFleet({ poll }: Observation): Promise<void> {
     const running = poll.members.filter(({ status, report }) => (status ?? report) !== undefined);
     const pages = running.map(async ({ member }) => {

@@ -18,7 +18,7 @@ export interface ConsoleOptions extends SessionOptions {
   /** 0 picks a free port. */
   readonly port: number;
   readonly allowsWrites: boolean;
-  /** Host names that it is served under, besides localhost and IP addresses. */
+  /** Host names under which the console is served, besides localhost and IP addresses. */
   readonly allowedHosts?: readonly string[];
   readonly tls?: { readonly cert: Buffer; readonly key: Buffer } | undefined;
 }

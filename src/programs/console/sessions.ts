@@ -29,7 +29,7 @@ export interface Connection {
 export class Sessions {
   readonly #options: SessionOptions;
   readonly #client: Client;
-  /** Undefined if every user has a connection of their own. */
+  /** The cluster connection that all sessions share. Undefined if each user has their own. */
   readonly #shared: Connection | undefined;
   readonly #sessions = new Map<string, { connection: Connection; expiry: NodeJS.Timeout }>();
   #pendingLogins = 0;
@@ -80,7 +80,7 @@ export class Sessions {
     this.#client.close();
   }
 
-  /** A client accepts any password while auth is disabled, so the check is a call of its own. */
+  /** Checks the password explicitly: connecting accepts any password while auth is disabled. */
   async #connectAs(name: string, password: string): Promise<Connection> {
     if (this.#pendingLogins >= PENDING_LOGINS_MAX) {
       throw new Refusal("unavailable", "Too many logins are in progress. Try again.");

@@ -69,7 +69,7 @@ export async function readGuards(client: Client, fields: Fields): Promise<Guards
     };
   });
   if (switchover === undefined) return { guards: rows, switchover };
-  // Count all guards that the switchover affects: each is behind an infinite revision.
+  // To count all guards that the switchover affects, ask which are behind revision Infinity.
   const unreachable = { ...switchover, revision: Number.POSITIVE_INFINITY };
   const total = guards.filter((guard) => isBehind(guard, unreachable)).length;
   const confirmed = total - rows.filter((row) => row.isBehind).length;

@@ -4,7 +4,7 @@ export interface LoadOptions {
   readonly workers: number;
   /** Infinity = no rate limit. */
   readonly perSecondMax: number;
-  /** The run ends at this count or after `durationMsMax`, whichever comes first. */
+  /** The run ends after this many puts or after `durationMsMax`, whichever comes first. */
   readonly countMax: number;
   readonly durationMsMax: number;
   readonly signal: AbortSignal;

@@ -31,7 +31,7 @@ export class Progress {
     this.#beganMs = options.now();
   }
 
-  /** `done` in the unit of `total`, which may have become known meanwhile. */
+  /** Redraws the line with `done` out of `total`. Pass `total` if it was unknown at the start. */
   show(done: number, total = this.#options.total): void {
     const now = this.#options.now();
     if (!this.#io.isTerminal || now - this.#drawnMs < DRAW_MS) return;
@@ -40,7 +40,7 @@ export class Progress {
     this.#io.stdout(`\r${text.slice(0, this.#io.columns - 1)}${CLEAR_TO_LINE_END}`);
   }
 
-  /** Wipes the line. */
+  /** Erases the progress line. */
   end(): void {
     if (this.#drawnMs === Number.NEGATIVE_INFINITY) return;
     this.#io.stdout(`\r${CLEAR_TO_LINE_END}`);

@@ -5,7 +5,7 @@ import type { PlannedMember } from "./plan.ts";
 
 export type ChildState = "running" | "frozen" | "down";
 
-/** From SIGTERM to SIGKILL; a member promises to end within 5 s. */
+/** The wait between SIGTERM and SIGKILL. A member's graceful shutdown takes at most 5 s. */
 const STOP_MS_MAX = 7_000;
 const LOG_TAIL_BYTES = 8 * 1024;
 

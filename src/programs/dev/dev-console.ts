@@ -1,4 +1,4 @@
-/** The console of `holdfast dev`, which runs in its process. */
+/** Starts the web console inside the `holdfast dev` process. */
 import { connect } from "#client";
 import { type RunningConsole, startConsole } from "#console";
 import type { Plan } from "./plan.ts";

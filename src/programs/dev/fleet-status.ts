@@ -3,7 +3,7 @@ import type { FleetStatus } from "#fleet";
 
 const ANSWER_MS_MAX = 800;
 
-/** From the first of the client ports whose agent knows a leader; undefined if none does. */
+/** The fleet status from the first port whose agent knows a leader; undefined if none does. */
 export async function askFleet(ports: readonly number[]): Promise<FleetStatus | undefined> {
   const ask = async (port: number): Promise<FleetStatus> => {
     const signal = AbortSignal.timeout(ANSWER_MS_MAX);
@@ -20,7 +20,7 @@ export function isSettled(fleet: FleetStatus | undefined): boolean {
   return fleet?.plan.state === "converged" || fleet?.plan.rule === "no-standby";
 }
 
-/** The decisions since `before`. Empty on the first poll. */
+/** The texts of the fleet events that are new since `before`. Empty on the first poll. */
 export function newDecisions(before: FleetStatus | undefined, now: FleetStatus): string[] {
   const known = new Set((before ?? now).events.map(({ at, text }) => at + text));
   return now.events.filter(({ at, text }) => !known.has(at + text)).map(({ text }) => text);

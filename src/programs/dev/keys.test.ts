@@ -10,7 +10,7 @@ function pressed(keys: string): unknown[] {
     .filter((command) => command !== undefined);
 }
 
-test("dev keys: a letter and a number make a command; Ctrl-C, Ctrl-D and q stop", () => {
+test("dev keyboard: a letter and a member number form a command; Ctrl-C, Ctrl-D and q stop the cluster", () => {
   assert.deepEqual(pressed("k2"), [{ kind: "member", verb: "kill", member: 2 }]);
   assert.deepEqual(pressed("f1s1"), [
     { kind: "member", verb: "freeze", member: 1 },
@@ -20,7 +20,7 @@ test("dev keys: a letter and a number make a command; Ctrl-C, Ctrl-D and q stop"
   for (const key of ["\x03", "\x04", "q"]) assert.deepEqual(pressed(key), [{ kind: "stop" }]);
 });
 
-test("dev keys: a number alone, or after anything else, does nothing", () => {
+test("dev keyboard: a member number is ignored unless it directly follows a command letter", () => {
   assert.deepEqual(pressed("3"), []);
   assert.deepEqual(pressed("kx3"), []);
   assert.deepEqual(pressed("k0"), []);

@@ -1,4 +1,4 @@
-/** Keys on the terminal: one letter, then the number of a member. */
+/** Keyboard commands of `holdfast dev`: one letter, then the number of a member. */
 
 export type Command =
   | { readonly kind: "member"; readonly verb: Verb; readonly member: number }

@@ -6,7 +6,7 @@ function read(...parts: string[]) {
   return readDevOptions(parts, { stdout: assert.fail, stderr: assert.fail });
 }
 
-/** Exit code and text of a command line that runs nothing. */
+/** The exit code and output of a command line that only prints help or an error. */
 async function outputOf(...parts: string[]): Promise<[unknown, string]> {
   let text = "";
   const print = (more: string): void => void (text += more);

@@ -109,7 +109,7 @@ function readInteger(flags: Flags, name: string, max: number): number | undefine
   throw invalid(name, text, `an integer from 1 to ${max}`);
 }
 
-/** 0 when the flag is not given. */
+/** Reads a flag as seconds, at least 1. Returns 0 if the flag is not given. */
 function readSeconds(flags: Flags, name: string): number {
   if (!flags.isGiven(name)) return 0;
   const text = flags.text(name);

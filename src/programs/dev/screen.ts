@@ -83,7 +83,7 @@ export class Screen {
     const [head, ...body] = columns([HEAD, ...cells])
       .trimEnd()
       .split("\n");
-    // A line that wrapped would make the table longer than what is erased.
+    // Truncate lines: a wrapped one would leave rows behind when the table is erased for a redraw.
     const fit = (text: string): string => text.slice(0, this.#output.columns ?? text.length);
     const lines = [
       "",

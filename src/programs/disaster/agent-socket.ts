@@ -16,7 +16,7 @@ const SOCKET = "agent.sock";
 
 export interface AgentHandlers {
   check(): DisasterCheck;
-  /** Resolves with the report when the recovered member serves. */
+  /** Runs the recovery. Resolves with the summary text once the recovered member serves. */
   recover(): Promise<string>;
 }
 

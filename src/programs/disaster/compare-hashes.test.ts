@@ -24,7 +24,7 @@ async function survivorOf(
   return readSurvivor({ directory, walDirectory: undefined });
 }
 
-/** Regression: such stores were not compared, so the corrupt one could be recovered. */
+/** Regression: stores compacted at different revisions were not compared, hiding corruption. */
 test("compareHashes: compares stores with different compaction revisions", async (t) => {
   const root = temporary(t);
   const first = await survivorOf(`${root}/1`, [put("right")]);

@@ -1,7 +1,7 @@
 /**
- * The marker that a recovery writes to the new store's `local` table: the previous cluster, and
- * where its data is kept. It is valid until the next entry is applied, so that running the recovery
- * twice performs it only once.
+ * The marker that a recovery writes to the new store's `local` table. It names the previous cluster
+ * and where its data is kept. Until the next entry is applied, it shows that recovery is done, so
+ * that running the command again does not recover a second time.
  */
 import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "#apply";
 import type { Backend } from "#backend";
@@ -22,7 +22,7 @@ export interface RecoveryMark {
   readonly keptWalDirectory: string | undefined;
 }
 
-/** The marker becomes durable with the caller's next commit. */
+/** Writes the recovery marker. It becomes durable with the caller's next commit. */
 export function putMark(backend: Backend, mark: RecoveryMark): void {
   const { before } = mark;
   const row = {

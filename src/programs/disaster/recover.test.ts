@@ -119,7 +119,7 @@ test("recover: after an interrupted snapshot install, uses the store that matche
   await checkRecovered(early);
 });
 
-test("recover: a pending rejoin note is moved aside, so it cannot displace the recovered data", async (t) => {
+test("recover: the file that records an unfinished rejoin is moved aside, so the next start keeps the recovered data", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS });
   await writeRejoin(hostDisk, place.directory, {
@@ -162,7 +162,7 @@ test("recover: run as root, gives the new files to the owner of the member's dat
   }
 });
 
-test("recover: a disk error while building the draft changes nothing and leaves nothing behind", async (t) => {
+test("recover: a disk error while building the new member directory changes nothing and leaves no files", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS });
   const found = await intact(place);

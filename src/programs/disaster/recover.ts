@@ -92,7 +92,7 @@ export async function finishRecovery(disk: Disk, directory: string): Promise<boo
   const ready = `${directory}/${RECOVERY_READY}`;
   const path = `${ready}/plan.json`;
   if (!(await disk.exists(ready))) return false;
-  // The plan is removed only after all renames, so without it there is nothing left to move.
+  // plan.json is removed only after all renames, so without it there is nothing left to move.
   if (await disk.exists(path)) await swap(disk, directory, JSON.parse(readFileSync(path, "utf8")));
   await disk.remove(ready);
   await disk.syncDirectory(directory);
@@ -242,7 +242,7 @@ async function makeSingleMemberCluster(
   // Record the recovery as if it were one more entry, in a new term.
   const point = { index: backend.applied.index + 1, term: log.term + 1 };
   backend.setApplied(point);
-  // All future members get their state from this store, so any initial digest is valid.
+  // All future members copy this store, so the state digest may start from any value.
   const lanes = systemEntropy.bytes(8);
   const digest = { index: point.index, a: lanes.readInt32LE(0), b: lanes.readInt32LE(4) };
   backend.put("meta", META_DIGEST, encodeStateDigest(digest));
@@ -287,7 +287,7 @@ async function swap(disk: Disk, directory: string, plan: Plan): Promise<void> {
   const made = `${directory}/${RECOVERY_READY}/member`;
   const member = `${directory}/member`;
   await disk.makeDirectory(keptDirectory);
-  // Move the rejoin note first, or the next start would act on it and move the new data aside.
+  // First move the file that records an unfinished rejoin, or a start would discard the new data.
   await renameOnce(disk, `${directory}/${REJOIN_NOTE}`, `${keptDirectory}/${REJOIN_NOTE}`);
   if (log !== undefined && (await disk.exists(log.made))) await swapWal(disk, log);
   if (await disk.exists(made)) {

@@ -68,7 +68,7 @@ function joinLines(
   ];
 }
 
-/** `known` is the --initial-cluster of a joining member. */
+/** The shell lines that start a member. `known` is its --initial-cluster if it is joining. */
 function startLines(
   member: MemberRecord,
   directory: string | undefined,

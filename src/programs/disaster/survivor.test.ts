@@ -143,7 +143,7 @@ test("inspectSurvivor: reports a missing or empty directory, a missing WAL and a
   assert.match((await inspect(`${directory}/m`, walDirectory)).faults.join(), /there is no store/);
 });
 
-test("inspectSurvivor: reports the committed index from peer watermarks, and the quarantine reason", async (t) => {
+test("inspectSurvivor: reports the committed index that peers were recorded to have acknowledged, and why the member was quarantined", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   assert.deepEqual((await inspect(directory)).repair, {

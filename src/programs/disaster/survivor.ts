@@ -35,7 +35,7 @@ import { readMark, type RecoveryMark } from "./mark.ts";
 
 export interface Place {
   readonly directory: string;
-  /** Undefined = within the data directory. */
+  /** Undefined if the WAL is inside the data directory. */
   readonly walDirectory: string | undefined;
 }
 
@@ -289,7 +289,7 @@ class Inspection {
     );
   }
 
-  /** A corrupt watermark file is ignored: it only refines the estimate of lost entries. */
+  /** Ignores a corrupt file of peers' acknowledged indexes: it only refines the loss estimate. */
   async #readRepairFacts(): Promise<void> {
     const { bootEpoch, watermarks } = bootEpochPaths(this.#paths);
     const known = (await readWatermarks(hostDisk, watermarks)) ?? [];

@@ -1,4 +1,4 @@
-/** `holdfast disaster` on a host whose agent is running: the command's side and the agent's. */
+/** Both sides of `holdfast disaster` when a fleet agent is running: the command and the agent. */
 import { hostDisk } from "#host";
 import { askAgent } from "./agent-socket.ts";
 import { recover } from "./recover.ts";
@@ -36,7 +36,7 @@ export async function recoverThroughAgent(
   return true;
 }
 
-/** The agent holds the lock and has stopped its member. Returns the report. */
+/** Recovers the member, which its agent has stopped and locked. Returns the summary text. */
 export async function recoverStopped(place: Place): Promise<string> {
   const survivor = await readSurvivor(place);
   const { chosen, refusals } = assessSurvivors([survivor], undefined);

@@ -8,12 +8,12 @@ const PREFIX = "HOLDFAST_GUARD_";
 /** Linux limits one variable to 128 KiB, and all of them to a quarter of the stack. */
 const VARIABLE_BYTES_MAX = 64 * 1024;
 const VARIABLES_BYTES_MAX = 512 * 1024;
-/** Not passed to the command: its own systemd notifications would hide stale configuration. */
+/** Variables withheld from the command, whose systemd pings would mask stale configuration. */
 const WITHHELD = /^(NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|HOLDFAST_GUARD_[^=]*)=/;
 
 /**
- * `inherited` and `env` are `NAME=value` entries with one byte per character. `omitted` lists the
- * keys whose values cannot be variables, and are only in the file.
+ * Builds the command's environment. `inherited` and `env` are `NAME=value` entries in latin1.
+ * `omitted` lists the keys whose values cannot be variables, and are only in the JSON file.
  */
 export function environmentOf(
   inherited: readonly string[],

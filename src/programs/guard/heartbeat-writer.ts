@@ -13,7 +13,7 @@ import {
 import { ClientError, compare, op, type TxnParts } from "#client";
 import { sleepUntil } from "./sleep.ts";
 
-/** A standby takes over after this many periods without a beat. */
+/** A standby heartbeat writer takes over after this many periods without a heartbeat. */
 const TAKEOVER_PERIODS = 2;
 /** Timeouts of successive attempts: short to fail over quickly, then longer for slow networks. */
 const REQUEST_TIMEOUTS_MS = [500, 1_000, 2_000] as const;
@@ -35,7 +35,7 @@ interface Seen {
   readonly atMs: number;
 }
 
-/** Resolves when `signal` is aborted. Failed requests are logged and tried again. */
+/** Writes heartbeats until `signal` is aborted. Failed requests are logged and retried. */
 export async function writeHeartbeats(
   runtime: GuardRuntime,
   options: HeartbeatOptions,
@@ -70,7 +70,7 @@ export async function writeHeartbeats(
   }
 }
 
-/** When to write the next beat: at least one period after the last was seen. Guards rely on it. */
+/** When the next heartbeat is due. Guards rely on heartbeats being at least one period apart. */
 function writeAtMs({ name }: HeartbeatOptions, { beat, atMs }: Seen): number {
   if (beat === undefined) return atMs;
   return atMs + beat.periodMs * (beat.writer === name ? 1 : TAKEOVER_PERIODS);

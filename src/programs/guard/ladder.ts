@@ -3,11 +3,11 @@ import type { Clock, Timer, Timers } from "#io";
 
 export interface LadderStep {
   readonly signal: NodeJS.Signals;
-  /** Counted from the beginning of the stop. */
+  /** When to send the signal, counted from when stopping the command began. */
   readonly atMs: number;
 }
 
-/** In order of time; the last step is SIGKILL. */
+/** The stop signals in the order in which they are sent. The last is SIGKILL. */
 export type Ladder = readonly LadderStep[];
 
 export function ladderMs(ladder: Ladder): number {
@@ -65,7 +65,7 @@ export class StopTimer {
     this.#tick();
   }
 
-  /** Call when no process is left. */
+  /** Sends no further signals. Call when none of the command's processes is left. */
   cancel(): void {
     this.#isCancelled = true;
     this.#timer?.cancel();

@@ -3,7 +3,7 @@ import { GuardExit } from "./supervisor.ts";
 
 const NAME = "holdfast guard";
 
-/** `words` follow the verb. Resolves with the exit code. */
+/** Runs `holdfast guard` with the arguments that follow it. Resolves with the exit code. */
 export function runGuard(words: readonly string[], io: CliIo): Promise<number> {
   const commands = [
     {

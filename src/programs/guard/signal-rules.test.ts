@@ -5,7 +5,7 @@ import { decideOnStop, effectOf, isKeyboardInterrupt } from "./signal-rules.ts";
 
 const { SIGHUP, SIGINT, SIGSTOP, SIGTERM, SIGTSTP, SIGTTIN, SIGTTOU, SIGUSR1 } = constants.signals;
 
-test("effectOf: TERM prevents restarts, HUP ends a guard with no command, ignored signals end nothing", () => {
+test("effectOf: SIGTERM prevents restarts, SIGHUP ends a guard whose command is not running, and ignored signals do neither", () => {
   assert.deepEqual(effectOf(SIGTERM, false), { isFinal: true, endsIdleGuard: true });
   assert.deepEqual(effectOf(SIGHUP, false), { isFinal: false, endsIdleGuard: true });
   for (const effect of [effectOf(SIGUSR1, false), effectOf(SIGHUP, true), effectOf(SIGINT, true)]) {

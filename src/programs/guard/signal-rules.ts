@@ -16,7 +16,7 @@ const OWN = [
   S.SIGFPE,
   S.SIGILL,
 ];
-/** After one of these, the command is not started again. */
+/** After the guard receives one of these signals, it does not restart the command. */
 const FINAL = [S.SIGTERM, S.SIGINT, S.SIGQUIT];
 /** A terminal sends these to a whole process group. */
 const TO_GROUP = [S.SIGINT, S.SIGQUIT, S.SIGWINCH, S.SIGTSTP, S.SIGCONT];

@@ -39,10 +39,10 @@ export interface SupervisorOptions extends Omit<MonitorOptions, "ignoresChanges"
   readonly startTimeoutMs?: number | undefined;
 }
 
-/** Runs the command, and stops it unprompted when the permit (its fresh configuration) expires. */
+/** Runs the command, and stops it by itself when the configuration that it was given goes stale. */
 export interface Runner {
   start(permit: Permit): void;
-  /** Delivers the newest values and moves the expiry; then sends `signal`, if given. */
+  /** Gives the command newer configuration and a later deadline; then sends `signal`, if any. */
   extend(permit: Permit, signal?: NodeJS.Signals): void;
   stop(): void;
   forward(signal: number): void;
@@ -186,7 +186,7 @@ export class Supervisor {
     this.#waitingFor = stop.reason;
   }
 
-  /** A guard that was frozen or suspended must not blame the cluster for its stale data. */
+  /** Whether the command may run. A frozen guard reports its own stall, not "unreachable". */
   #verdict(nowMs: number): GuardDecision | typeof STALLED {
     const verdict = this.monitor.verdict();
     const wasPaused = nowMs - this.#updatedAtMs > this.#options.maxStaleMs / 2;

@@ -35,14 +35,14 @@ export interface SwitchProgress {
   readonly pending: readonly PendingGuard[];
   /** Guards that did not respond, but whose staleness bound has passed, so they have stopped. */
   readonly waitedOut: readonly RegisteredGuard[];
-  /** Time left to wait for guards that a wipe or restore may have erased from the registry. */
+  /** Time left to wait for guards whose registration a wipe or restore may have erased. */
   readonly forgottenMs: number;
   readonly hasIncarnation: boolean;
 }
 
 export interface SwitchOptions {
   readonly registryPrefix: string;
-  /** Default: the longest bound of the registered guards, and at least 30 s. */
+  /** Wait for guards erased by a restore. Default: the longest staleness bound, at least 30 s. */
   readonly forgottenBoundMs?: number | undefined;
   readonly timeoutMs?: number | undefined;
   readonly onProgress: (progress: SwitchProgress) => void;
@@ -90,7 +90,7 @@ export class Switcher {
     }
   }
 
-  /** Resolves with the final progress, in which nothing is pending. */
+  /** Waits until no guard can be running on older values. Resolves with the final progress. */
   async wait(switchover: Switchover): Promise<SwitchProgress> {
     const { clock } = this.#runtime;
     let registry = await this.#read(switchover);
@@ -179,7 +179,7 @@ function resetError(cause: string): SwitchError {
   return new SwitchError(`${cause}; check the value and run the switchover again`);
 }
 
-/** The longest staleness bound of any registered guard: an estimate for those that were erased. */
+/** The longest time any registered guard may run on stale values. Assumed for erased guards too. */
 function longestBoundMs({ guards }: Registry): number {
   return guards.reduce(
     (longest, { registration }) => Math.max(longest, registration ? boundMsOf(registration) : 0),
@@ -197,7 +197,7 @@ function progressOf(
   const waitedOut: RegisteredGuard[] = [];
   for (const guard of registry.guards.filter((one) => isBehind(one, switchover))) {
     const { registration } = guard;
-    // A guard that says "stopping" may be facing a process that SIGKILL does not end.
+    // A guard in state "stopping" has no time bound: its process may be surviving SIGKILL.
     const isBounded =
       registration?.ignoresChanges === false && ["running", "waiting"].includes(registration.state);
     const remainingMs = isBounded ? boundMsOf(registration) - elapsedMs : undefined;

@@ -121,7 +121,7 @@ async function failing(program: Program): Promise<[number | NodeJS.Signals | nul
   return [code, reason ?? last];
 }
 
-test("program: --version → the compatible version first, by --compat", async (t) => {
+test("program: the first line of --version shows the etcd version that --compat selects", async (t) => {
   const wanted = { "3.4": "3.4.23", "3.5": "3.5.26", "3.6": "3.6.11", "3.7": "3.7.1" };
   for (const [compat, version] of Object.entries(wanted)) {
     const program = new Program(t, ["--compat", compat, "--version"]);
@@ -150,7 +150,7 @@ test("program: mistakes on the command line → exit 2 with usage; bad values �
   assert.match(absent.output, /^holdfast: --proxy is not supported.*\n$/);
 });
 
-test("program: the unit's environment → an invalid option exits with 2, a transient error with 1", async (t) => {
+test("program: with the systemd unit's environment, an invalid option exits with 2, a transient error with 1", async (t) => {
   const unit = new URL("../../../deploy/systemd/holdfast.service", import.meta.url);
   const [, name = "", value = ""] =
     /^Environment=(\w+)=(.*)$/m.exec(readFileSync(unit, "utf8")) ?? [];
@@ -362,7 +362,7 @@ test("program: a newer data format or a data directory that cannot be created �
 });
 
 test("program: a full disk → one line that says so, exit 1", async (t) => {
-  // 32k cannot hold an empty store. 136k can, but not the files that are created next.
+  // A 32k tmpfs cannot hold an empty store. 136k can, but not the files that are created next.
   for (const size of ["32k", "136k"]) {
     const directory = temporary(t);
     const mount = `mount -t tmpfs -o size=${size} tmpfs ${directory}`;
@@ -377,7 +377,7 @@ test("program: a full disk → one line that says so, exit 1", async (t) => {
   }
 });
 
-test("program: auto-tls, http and https on several URLs, the certificate kept (TL-05 FR-11)", async (t) => {
+test("program: --auto-tls serves https beside http URLs, with a certificate stored in the data directory (TL-05 FR-11)", async (t) => {
   const directory = temporary(t);
   const data = join(directory, "data");
   const parts = ["--data-dir", data, ...ADVERTISED, ...ANY_PEER_PORT, "--auto-tls"];

@@ -31,7 +31,7 @@ const LAST_EXIT_SECONDS = 0.4;
 interface Plan {
   readonly config: ServerConfig;
   readonly warnings: readonly string[];
-  /** The agent has chosen the address that it advertises. */
+  /** No flag gave the advertised address, so the agent derived it from the route to --join. */
   readonly isAddressDerived: boolean;
 }
 
@@ -98,7 +98,7 @@ function logStart(config: ServerConfig, logger: Logger): void {
 async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger): Promise<void> {
   const { execInstalled, startAgent } = await import("./agent/start-agent.ts");
   enableWorkerHeapLimits();
-  // After a restart in place the watchdog is already running.
+  // Ping first: after a restart by exec, systemd's watchdog timer is already running.
   startWatchdogPings(process.env, process.pid, systemTimers);
   const agent = await startAgent(config, logger, isAddressDerived);
   let isStopping = false;
@@ -135,7 +135,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     tuneRuntime();
     notifySystemd(process.env, "READY=1");
     startWatchdogPings(process.env, process.pid, systemTimers);
-    // Tools that parse JSON logs run the server under a pseudo-terminal too.
+    // Print hints only with console logs: tools that parse JSON logs may use a pseudo-terminal.
     if (config.log.format === "console" && process.stdout.isTTY)
       print(STDOUT, firstSteps(config, member));
   });

@@ -15,7 +15,7 @@ export interface BackupTarget {
   readonly target: RestoreTarget;
 }
 
-/** Undefined without `--from`. Throws CliError or FlagError. */
+/** Reads which backup to restore. Undefined without `--from`. Throws CliError or FlagError. */
 export function readTarget(flags: Flags): BackupTarget | undefined {
   const hasRevision = flags.isGiven("to-revision");
   const hasTime = flags.isGiven("to-time");

@@ -173,7 +173,7 @@ test("utl snapshot restore: creates a store and WAL at the bootstrap index, with
   assert.equal(ids.length, 2);
   assert.deepEqual([snapshot?.index, snapshot?.term], [2, 1]);
   assert.deepEqual(reader.hardState, { term: 1, vote: ids[0], commit: 2 });
-  // No follower may be caught up from the log alone.
+  // The log starts after index 2, so a new follower must get a snapshot, not just entries.
   assert.equal(reader.terms.baseIndex, 2);
   const backend = await openLmdbBackend({ directory: join(out, "member", "store") });
   try {
@@ -266,7 +266,7 @@ test("utl snapshot restore: a gzip or zstd file restores the same member as the 
     frames: Buffer.concat(
       [plain.subarray(0, 100), plain.subarray(100, 5_000), plain.subarray(5_000)].flatMap(
         (part, index) => [
-          // As pzstd writes them: a skippable frame before each.
+          // pzstd writes a skippable frame like this before each data frame.
           Buffer.from("502a4d180400000000000000", "hex"),
           zstdCompressSync(part, { params: { [constants.ZSTD_c_checksumFlag]: index % 2 } }),
         ],

@@ -36,7 +36,7 @@ export const hashKv: UtlCommand = {
 };
 
 interface HashKvOptions {
-  /** 0 = the latest revision. */
+  /** The revision to hash at; 0 for the latest. */
   readonly revision: number;
   readonly format: string;
   readonly timeoutMs: number;

@@ -70,7 +70,7 @@ const COMMANDS: readonly UtlEntry[] = [
   ...completionCommands("etcdutl"),
 ];
 
-/** `words` follow the program's name. Resolves with the exit code. */
+/** Runs `holdfast utl` with the arguments that follow it. Resolves with the exit code. */
 export function runUtl(words: readonly string[], io: CliOutput): Promise<number> {
   return runProgram(
     {

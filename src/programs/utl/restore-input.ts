@@ -21,7 +21,7 @@ export function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }
 
-/** Throws CliError if `path` is a directory, and says what kind it is. */
+/** Throws CliError if `path` is a directory, with advice that depends on what it contains. */
 export async function refuseDirectory(path: string): Promise<void> {
   if (!isDirectory(path)) return;
   const refusal = (text: string): CliError => new CliError(`${path} is not a snapshot: ${text}`);

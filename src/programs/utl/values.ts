@@ -11,7 +11,7 @@ export function decimalFlag(name: string, help: string): FlagSpec {
   return { ...textFlag(name, "", help), valueName: "number" };
 }
 
-/** 0 when the flag is not given. */
+/** Reads a flag as a non-negative integer. Returns 0 if the flag is not given. */
 export function readDecimal(flags: Flags, name: string): number {
   const text = flags.isGiven(name) ? flags.text(name) : "0";
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;

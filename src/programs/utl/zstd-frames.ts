@@ -9,7 +9,7 @@ const FRAME_MAGIC = 0xfd2fb528;
 const SKIPPABLE_MAGIC = 0x184d2a5;
 const RLE_BLOCK = 1;
 
-/** Byte offsets; both are included, as in `createReadStream`. */
+/** The byte range of a zstd frame. Both ends are inclusive, as in `createReadStream`. */
 export interface Span {
   readonly start: number;
   readonly end: number;

@@ -22,7 +22,7 @@ function memberIdOf({ member, stored }: HostReport): string | undefined {
   return member?.id ?? stored?.memberId;
 }
 
-/** Undefined if nothing keeps this host from running its member. */
+/** Decides what a host with copied member data does. Undefined if it may run the member. */
 export function decideCopy(
   self: HostReport,
   others: readonly HostReport[],

@@ -20,7 +20,7 @@ export interface NeighborsOptions {
   /** This agent's boot id, to recognize its own report. */
   readonly boot: string;
   readonly peerUrls: readonly string[];
-  /** A report is valid for this long after it was requested. */
+  /** Another host's report is valid for this long after it was requested. */
   readonly validMs: number;
   readonly fetch: (url: string) => Promise<HostReport>;
   readonly clock: Clock;
@@ -93,12 +93,12 @@ export class Neighbors {
     return [...this.#failures].flatMap(([url, error]) => (error instanceof NotAnAgent ? url : []));
   }
 
-  /** When the report was requested, on the monotonic clock. Undefined for this host's own. */
+  /** When a host's report was requested (monotonic clock). Undefined for this host's own report. */
   askedMs({ peerUrls: [key = ""] }: HostReport): number | undefined {
     return this.#reports.get(key)?.askedMs;
   }
 
-  /** With peer TLS, a host cannot get in by offering a plain URL. */
+  /** Whether `url` may be polled: not our own URLs, nor a non-TLS URL if all of ours use TLS. */
   #mayAsk(url: string): boolean {
     const { peerUrls } = this.#options;
     return !peerUrls.includes(url) && (isTls(url) || !peerUrls.every(isTls));
@@ -130,7 +130,7 @@ export class Neighbors {
     const [key = url] = report.peerUrls;
     if (this.#learned.has(url)) this.#learned.set(url, askedMs);
     for (const other of [key, ...report.neighbors]) this.learn(other);
-    // A host that cannot be reached at the URL it advertises could not take part in Raft.
+    // Ignore a host that is unreachable at its advertised URL: it could not take part in Raft.
     if (!report.peerUrls.includes(url) && this.#failures.has(key)) return;
     if (askedMs >= (this.#reports.get(key)?.askedMs ?? askedMs))
       this.#reports.set(key, { report, askedMs });

@@ -110,7 +110,7 @@ export class HostStorage {
     return `${this.#root}/member${suffix}`;
   }
 
-  /** Oldest first within each kind. */
+  /** The paths of quarantined and pre-recovery data directories, oldest first within each kind. */
   async listAside(): Promise<string[]> {
     const names = await this.#disk.list(this.#root);
     const isAside = (name: string): boolean =>

@@ -23,7 +23,7 @@ export class FleetRefusal extends Error {
   }
 }
 
-/** Throws FleetRefusal. */
+/** The plan step for an operator's command. Throws FleetRefusal if the command is not allowed. */
 export function planCommand(command: FleetCommand, view: FleetView): Step {
   switch (command.kind) {
     case "resize":

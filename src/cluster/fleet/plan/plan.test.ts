@@ -132,7 +132,7 @@ test("plan: returns the next step, or the rule that blocks it", () => {
     assert.equal(next(hosts, changes), expected, hosts);
 });
 
-test("plan: a restart goes standbys, followers, leader, and stops if a host does not come back", () => {
+test("plan: a fleet restart takes standbys, then followers, then the leader, and stops if a host stays down", () => {
   const { restart } =
     planCommand({ kind: "restart", cancel: false }, view("a b c d::standby")).changes ?? {};
   assert.ok(restart !== undefined);
@@ -203,7 +203,7 @@ test("publicStatus: hides confidential host ids, and drain accepts the id shown 
   }
 });
 
-test("clones: are named in the status, and neither can be drained", () => {
+test("cloned hosts: the fleet status names hosts that share an id, and neither can be drained", () => {
   const named = /b \(http:..b:2380\) and c \(http:..c:2380\) have the same host id/;
   for (const hosts of ["a b c::clone", "a b c::clone,down", "a b c::clone,standby"]) {
     const fleet = view(hosts);
@@ -228,7 +228,7 @@ test("clones: a restarting host does not count as back because its clone respond
   assert.equal(stopObjection(status, "b"), "c is restarting");
 });
 
-test("clones: a bootstrap vote for an unreachable host is not released by its clone", () => {
+test("cloned hosts: a host keeps its bootstrap vote for an unreachable candidate when only the candidate's clone responds", () => {
   const pledge = { host: "a", name: "a", ticket: "ticket-a", peerUrl: "http://a:2380" };
   const kindBeside = (formerUrls: string[]): string =>
     decideHost(host("b", { bootstrapExpect: 2 }), [host("c", { id: "a", formerUrls })], pledge)
@@ -275,7 +275,7 @@ test("clones: of two hosts with one member's data, the one at the listed address
   );
 });
 
-test("bootstrap: needs enough pledges, and no sign of a cluster", () => {
+test("bootstrap: a host creates the cluster only with enough hosts' votes and no sign of an existing cluster", () => {
   const empty = (name: string, more: Partial<HostReport> = {}) =>
     host(name, { bootstrapExpect: 3, ...more });
   const pledged = [empty("b", { pledge: "ticket-a" }), empty("c", { pledge: "ticket-a" })];
@@ -321,7 +321,7 @@ test("bootstrap: waits while the listed hosts that do not respond could have a c
   assert.equal(decide(["x", "y", "z"], "a", 1).kind, "bootstrap");
 });
 
-test("decide: a host moves to another cluster only if a disaster recovery replaced its own with it", () => {
+test("decideHost: a host switches to another cluster only if disaster recovery created it to replace the host's cluster", () => {
   const self = host("a", { cluster: CLUSTER, hasData: true, member: member("a") });
   const kindBeside = (row: string | undefined, incarnation: string): string => {
     const leading = member("b", { leader: "b", record: readRecord(row, incarnation) });

@@ -32,7 +32,7 @@ interface Voters {
   readonly staying: readonly MemberView[];
 }
 
-/** `initialSize` is this host's --size, or 0. It counts only until the record has a size. */
+/** `initialSize` is this host's --size, or 0. It applies only until the fleet record has a size. */
 export function plan(view: FleetView, initialSize: number): Plan {
   const all = votersOf(view);
   const dead = all.filter((voter) => isDead(voter, view));
@@ -55,7 +55,7 @@ export function plan(view: FleetView, initialSize: number): Plan {
   );
 }
 
-/** A cluster that is being adopted is left alone until every running member has an agent. */
+/** Blocks all steps while any running member has no agent, as when converting a plain cluster. */
 function requireAgents({ members }: FleetView): Plan | undefined {
   const unmanaged = members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
   if (unmanaged.length === 0) return undefined;

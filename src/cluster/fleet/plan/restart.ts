@@ -29,7 +29,7 @@ function stop({ pending }: Restart, reason: string): Plan {
   });
 }
 
-/** Undefined if no restart is running. */
+/** The next step of a `fleet restart`. Undefined if none is in progress. */
 export function nextRestart(view: FleetView): Plan | undefined {
   const { restart } = view.record;
   if (restart?.state !== "running") return undefined;

@@ -6,7 +6,7 @@ export type Action =
   | { readonly kind: "update"; readonly id: string; readonly peerUrls: readonly string[] }
   | { readonly kind: "promote" | "remove" | "transfer" | "clear-alarm"; readonly id: string };
 
-/** The leader commits `changes` and `text` to the record first, and then takes the action. */
+/** One plan step. The leader commits `changes` and `text` to the fleet record, then acts. */
 export interface Step {
   readonly state: "acting";
   readonly text: string;

@@ -16,7 +16,7 @@ export interface MemberView extends MemberRow, Progress {
   /** Undefined if no agent has ever reported this member. */
   readonly hostId: string | undefined;
   readonly zone: string;
-  /** The report of the agent that runs it now. */
+  /** The report of the agent that currently runs this member. */
   readonly agent: HostReport | undefined;
   /** The member's host is up but no longer has its data, so the member cannot come back. */
   readonly isLost: boolean;

@@ -1,4 +1,4 @@
-/** Which standby gets a member and which voter goes, so that voters spread over zones. Pure. */
+/** Picks the standby to add and the voter to remove, so that voters spread over zones. Pure. */
 import { compareText, type HostReport } from "../report.ts";
 import { isHealthy, type MemberView } from "./view.ts";
 
@@ -11,7 +11,7 @@ export function improvesSpread(zone: string, voters: readonly MemberView[]): boo
   return voters.some((voter) => countIn(voter.zone, voters) >= countIn(zone, voters) + 2);
 }
 
-/** Picks a standby from the zone with the fewest staying voters; on a tie, a leaving voter's. */
+/** Picks a standby in the zone with the fewest staying voters; on a tie, a leaving voter's zone. */
 export function bestStandby(
   standbys: readonly HostReport[],
   voters: { readonly staying: readonly MemberView[]; readonly leaving: readonly MemberView[] },
@@ -26,7 +26,7 @@ export function bestStandby(
   )[0];
 }
 
-/** An unhealthy voter before a healthy one, then from the fullest zone, and the leader last. */
+/** The voter to remove: unhealthy ones first, then from the fullest zone, and the leader last. */
 export function surplusVoter(voters: readonly MemberView[]): MemberView | undefined {
   return voters.toSorted(
     (a, b) =>

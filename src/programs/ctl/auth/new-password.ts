@@ -1,4 +1,4 @@
-/** Reads the password for `user add` and `user passwd`. It is never silently cut or empty. */
+/** Reads the password for `user add` and `user passwd`. Never truncates silently; rejects "". */
 import { userText } from "#base";
 import { badArgs, type CliError, type CliIo } from "#cli";
 

@@ -185,7 +185,7 @@ export class Browser {
     }
   }
 
-  /** Jumps to the first name at or after `search`. `r` brings back the earlier names. */
+  /** Jumps to the first name at or after `search`. Earlier names are hidden until `r` reloads. */
   async #find(search: string): Promise<void> {
     const { path } = this.#current;
     const from = Buffer.concat([path, Buffer.from(search)]);

@@ -153,7 +153,7 @@ async function withErrorPrefix<T>(what: string, answer: Promise<T>): Promise<T> 
   }
 }
 
-/** Turns any failure into the bad-connection exit code, as etcdctl does for these calls. */
+/** Gives any failure of a lease call the bad-connection exit code, as etcdctl does. */
 async function withConnectionExit<T>(answer: Promise<T>): Promise<T> {
   try {
     return await answer;

@@ -17,7 +17,7 @@ import { quote } from "#base";
 const PAGE_MS_MAX = 5_000;
 
 export const repairEvents = logCommand(eventKindName);
-/** `care log`, the command's name in 0.2.0, prints the kinds as they are stored. */
+/** `care log`, the name of `repair log` in 0.2.0, prints event kinds under their stored names. */
 export const storedRepairEvents = logCommand((kind) => kind);
 
 function logCommand(kindName: (kind: string) => string): Command {

@@ -121,7 +121,7 @@ function revokedLine(role: string, key: string, rangeEnd: Buffer): string {
   return `Permission of range ${range} is revoked from role ${role}\n`;
 }
 
-/** An empty key with a flag means all keys. */
+/** The key range of a permission. An empty key with --prefix or --from-key means all keys. */
 function keyRange(args: readonly string[], flags: Flags): Omit<KeyRange, "role"> {
   const [key = "", end] = args;
   const isPrefix = flags.on("prefix");

@@ -147,7 +147,7 @@ async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** etcdctl ends with this code when a snapshot could not be saved. */
+/** An error with the exit code that etcdctl uses when a snapshot could not be saved. */
 function failed(message: string): CliError {
   return new CliError(message, Exit.INTERRUPTED);
 }

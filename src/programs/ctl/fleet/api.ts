@@ -39,7 +39,7 @@ export async function sendCommand(context: Context, command: FleetCommand): Prom
   }
 }
 
-/** From the first endpoint that knows a leader, or else from any that responds. */
+/** The fleet status from the first endpoint that knows a leader, else from any that responds. */
 export async function readStatus(context: Context): Promise<FleetStatus> {
   context.settle();
   const endpoints = await endpointsOf(context.flags, context.io);

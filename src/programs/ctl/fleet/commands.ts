@@ -116,7 +116,7 @@ async function follow(context: Context, isDone: (now: FleetStatus) => boolean): 
   let printed: Set<string> | undefined;
   let last = "";
   while (performance.now() < endMs) {
-    // The endpoint may be the host that is restarting.
+    // Tolerate a failed status request: the endpoint may be the host that is restarting.
     const now = await readStatus(context).catch((error: unknown) => errorText(error));
     last = typeof now === "string" ? now : planLine(now).trim();
     if (typeof now !== "string" && now.leader !== undefined) {
@@ -133,5 +133,5 @@ async function follow(context: Context, isDone: (now: FleetStatus) => boolean): 
   throw new CliError(`not finished within --timeout; the fleet continues. ${last}`);
 }
 
-/** The decisions that record an operator's command. */
+/** Matches the fleet events that record an operator's command. */
 const COMMAND_EVENT = /^(set the size|drain |stop draining|restart all)/;

@@ -10,7 +10,7 @@ interface Fake {
   readonly name: string;
   readonly state?: "up" | "down" | "unstarted" | "alone";
   readonly isLeader?: boolean;
-  /** The cluster ID of the server that responds at its address. */
+  /** The cluster ID reported by the server at this member's address. */
   readonly clusterId?: bigint;
   readonly isLearner?: boolean;
   readonly applied?: number;
@@ -381,7 +381,7 @@ test("healthJson: lists the members, and replaces Infinity with a finite number"
   assert.equal(members[1]?.fsyncSeconds, Number.MAX_VALUE);
 });
 
-test("healthJson: spare and troubles are aliases of failureTolerance and problems", async () => {
+test("healthJson: the old fields `spare` and `troubles` repeat `failureTolerance` and `problems`", async () => {
   const json = JSON.parse(healthJson(await found(but("b", { state: "down" }))));
   assert.deepEqual([json.failureTolerance, json.spare], [0, 0]);
   assert.match(json.problems[0], /^no further voter may fail/);
@@ -411,7 +411,7 @@ test("tlsHintOf: names the scheme or flag that fixes a TLS connection error", ()
   assert.equal(hintAfter("cannot connect to http://a:1: ECONNREFUSED"), "");
 });
 
-test("health: the endpoint is a standby → ask a voter, instead of starting members", async () => {
+test("health: if the endpoint is a standby host, the advice is to add the voters to --endpoints", async () => {
   const page = '{"health":"false","reason":"this host is a standby and has no member"}';
   const get = (url: string): Promise<string> =>
     url.endsWith("/health") ? Promise.resolve(page) : Promise.reject(new Error("503"));
@@ -492,6 +492,6 @@ test("health: endpoints of different clusters → not healthy, and each cluster 
   const [isHealthy, problem] = await check([{ ...twin, clusterId: 7n }], {});
   assert.equal(isHealthy, false);
   assert.match(String(problem), /\(cluster 9\); http:..d:2379 \(cluster 7\)$/);
-  // Not another cluster: a proxy or etcd member without an incarnation, or a server that is down.
+  // A server that is down, or has no incarnation ID (a proxy, etcd), is not another cluster.
   assert.deepEqual(await check([twin, { id: 5n, name: "e", state: "down" }], { a: "aa" }), [true]);
 });

@@ -71,14 +71,14 @@ function summaryOf(found: Assessment): string {
   return `${answer}, ${tolerance}; ${lead}; ${toDo}`;
 }
 
-/** One object, one line. Numbers that are not known are left out. */
+/** The assessment as one line of JSON. Unknown numbers are left out. */
 export function healthJson(found: Assessment): string {
   const finite = (value: number | undefined): number | undefined => {
     return value === undefined || Number.isFinite(value) ? value : Number.MAX_VALUE;
   };
   const members = found.rows.map((row) => ({ ...row, fsyncSeconds: finite(row.fsyncSeconds) }));
   const { rows: _, ...rest } = found;
-  // The names of these fields up to 0.2.0.
+  // The names that `failureTolerance` and `problems` had up to 0.2.0.
   const aliases = { spare: found.failureTolerance, troubles: found.problems };
   return `${JSON.stringify({ ...rest, members, ...aliases })}\n`;
 }

@@ -4,7 +4,7 @@ import { tree } from "../commands/tree.ts";
 import { endOf, type KeyReader, Level, shown } from "#key-view";
 import { writeTree } from "./tree.ts";
 
-/** Keys in memory, and how many pages were read of them. */
+/** A KeyReader over in-memory keys that counts the pages read. */
 function readerOf(keys: readonly string[]): KeyReader & { pages: number } {
   const all = keys.map((key) => Buffer.from(key, "latin1")).sort((a, b) => a.compare(b));
   const within = (from: Buffer, to: Buffer): Buffer[] =>

@@ -44,7 +44,7 @@ class TreeWriter {
     if (depth === 0) return true;
     const level = new Level(this.#reader, this.#options.separator, path);
     let held: LevelEntry | undefined;
-    // Hold one entry back, because the last one is drawn differently.
+    // Print each entry one step late, because a directory's last entry is drawn differently.
     while (!level.isOver) {
       for (const entry of await level.more()) {
         if (held !== undefined && !(await this.#entry(held, indent, depth, false))) return false;

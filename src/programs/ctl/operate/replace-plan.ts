@@ -5,7 +5,7 @@ import { CliError } from "#cli";
 import { array, boolean, type Infer, object, string } from "#schema";
 import { type ClusterView, isServing, type MemberView, votersOf } from "./view.ts";
 
-/** What the cluster no longer reports once the old member is removed. */
+/** The state file's contents: facts that the cluster forgets once the old member is removed. */
 export type ReplaceNotes = Infer<typeof REPLACE_NOTES>;
 export const REPLACE_NOTES = object({
   name: string,

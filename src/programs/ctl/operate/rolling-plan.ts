@@ -52,7 +52,7 @@ export function inOrder({ leader }: ClusterView, members: readonly MemberView[])
   return [...members].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
-/** Throws CliError with advice if a member other than `turn` is unhealthy. */
+/** Throws CliError with advice if a member is unhealthy, except `turn`, the one to restart. */
 export function checkOthers(view: ClusterView, turn: MemberView | undefined): void {
   const problem = problemOfOthers(view, turn);
   if (problem === undefined) return;
@@ -72,7 +72,7 @@ export function problemOfOthers(
   return problems.length === 0 ? undefined : problems.join("; ");
 }
 
-/** Throws CliError if the voters other than `turn` are not a quorum. */
+/** Throws CliError if the cluster would lose its quorum while the member `turn` restarts. */
 export function checkMajority(view: ClusterView, turn: MemberView): void {
   const voters = votersOf(view).length;
   if (turn.member.isLearner || voters - 1 >= quorumSize(voters)) return;

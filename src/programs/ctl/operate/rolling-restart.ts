@@ -148,8 +148,8 @@ export class RollingRestart {
   }
 
   /**
-   * With an expected version, only the version counts, since a member may have restarted with the
-   * old one. Rejects if a member responds to Status but its /version page cannot be fetched.
+   * Whether a member needs no more restart. With an expected version, only its version counts, not
+   * its start time. Rejects if it responds to Status but its /version cannot be fetched.
    */
   async #isDone(notes: RollingNotes, one: MemberView): Promise<boolean> {
     const { expectVersion, actions } = this.#options;

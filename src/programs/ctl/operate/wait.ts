@@ -13,13 +13,13 @@ export type Found<T> =
       readonly is: "waiting";
       /** The reason, for the timeout error: `m2 does not respond`. */
       readonly why: string;
-      /** With `total`, the position of the progress bar. */
+      /** The progress so far, out of `total`, for the progress bar. */
       readonly done?: number;
       readonly total?: number;
     };
 
 export interface WaitOptions {
-  /** Shown on a terminal while it lasts: `waiting for m2`. */
+  /** The progress text shown on a terminal during the wait, such as `waiting for m2`. */
   readonly what: string;
   readonly timeoutMs: number;
   /** Advice that ends the timeout error. */

@@ -7,7 +7,7 @@ import { type GoJson, goJson, omitEmpty } from "./json.ts";
 import type { MemberStyle } from "./members.ts";
 import { table } from "#cli";
 
-/** An endpoint as it was given, and its answer. */
+/** An endpoint as the user typed it, and its response. */
 export interface At<T> {
   readonly endpoint: string;
   readonly answer: T;

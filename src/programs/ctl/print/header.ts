@@ -50,7 +50,7 @@ export function keyValueJson(kv: KeyValue): Record<string, GoJson> {
   });
 }
 
-/** `prefix` is "Prev" or "". */
+/** Formats a key-value pair for `-w fields`. `prefix`, "Prev" or "", starts each field name. */
 export function keyValueFields(
   prefix: string,
   kv: KeyValue,

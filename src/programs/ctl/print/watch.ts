@@ -1,4 +1,4 @@
-/** Batches of a watch in every format. */
+/** Formats watch responses in every output format. */
 import { ByteWriter } from "#base";
 import type { KeyValue, ResponseHeader, WatchEvent } from "#client";
 import { encodeWatchResponse } from "#wire";

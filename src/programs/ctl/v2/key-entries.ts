@@ -1,4 +1,4 @@
-/** The key commands of `ETCDCTL_API=2` in the command list. Their code loads when one is run. */
+/** The command table entries for the v2 key commands. A command's code loads when it is run. */
 import type { Entry } from "../command.ts";
 
 const SUMMARIES = [

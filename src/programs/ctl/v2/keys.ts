@@ -95,7 +95,7 @@ async function watch(run: Run, onEvent: (event: KeyResponse) => boolean): Promis
 async function execWatch(run: Run): Promise<void> {
   const { context, args } = run;
   if (args.length < 2) throw badArguments(context, "key and command to exec required");
-  // "key -- command", or the older "-- command key".
+  // The arguments are "key -- command", or in the older syntax "-- command key".
   const isKeyFirst = context.dashAt === 1;
   const words = isKeyFirst ? args.slice(1) : args.slice(0, -1);
   const key = args.at(isKeyFirst ? 0 : -1) as string;

@@ -128,7 +128,7 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
   }
 }
 
-/** Printed before the first line about the command, so that a refusal to start is one line. */
+/** The startup banner. It is held back until the command is first logged, to keep errors short. */
 function bannerOf(options: RunOptions, limits: string): string[] {
   const bound = formatDuration(options.maxStaleMs + options.stopMs);
   const lines = [
@@ -209,7 +209,7 @@ function forwardSignals(
   maskSignals("block", signalSet(osConstants.signals.SIGTTOU));
 }
 
-/** A standby must not find out at the switchover that its command is missing. */
+/** Checks up front that the command exists, so that a standby does not find out at a switchover. */
 function checkExecutable(program: string, searchPath: string): void {
   const directories = program.includes("/") ? ["."] : searchPath.split(":");
   const candidates = directories.map((directory) => resolve(directory, program));

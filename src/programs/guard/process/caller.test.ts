@@ -4,7 +4,7 @@ import { callerOf, exactWords } from "./caller.ts";
 
 const joined = (...entries: string[]) => entries.map((entry) => `${entry}\0`).join("");
 
-test("callerOf: takes the launcher's record, with the environment from all its chunks", () => {
+test("callerOf: reads the HOLDFAST_CALLER_* variables, and reassembles the environment from its chunks", () => {
   const encoded = Buffer.from(joined("a.b=\xff", "X="), "latin1").toString("base64");
   const record = {
     ENV_1: encoded.slice(4),
@@ -25,12 +25,12 @@ test("callerOf: takes the launcher's record, with the environment from all its c
   });
 });
 
-test("callerOf: without a record, the guard's own environment and standard descriptors", () => {
+test("callerOf: without HOLDFAST_CALLER_* variables, returns the guard's own environment and descriptors 0 to 2", () => {
   const { state, env } = callerOf(joined("A=1"));
   assert.deepEqual([env, state.descriptors, state.openFilesLimit], [["A=1"], [0, 1, 2], undefined]);
 });
 
-test("exactWords: restores bytes that are not UTF-8, and never substitutes another word", () => {
+test("exactWords: restores non-UTF-8 bytes of arguments from /proc's cmdline, but only where the argument matches", () => {
   assert.deepEqual(exactWords(["rm", "a\ufffd"], joined("node", "--", "rm", "a\xff")), [
     "rm",
     "a\xff",

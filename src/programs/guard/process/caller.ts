@@ -4,7 +4,7 @@
  * as under plain `node`, the command gets the guard's own environment and limits.
  */
 
-/** Sent to other processes as JSON. */
+/** Process state of the guard's caller that the command must inherit. Passed on as JSON. */
 export interface CallerState {
   /** Signal sets in hex, as in /proc/PID/status. */
   readonly blockedSignals: string;
@@ -46,8 +46,8 @@ export function callerOf(environ: string): { state: CallerState; env: string[] }
 }
 
 /**
- * The command's words with one byte per character. Node has replaced bytes that are not UTF-8 in
- * `words`, so they are taken from the end of `cmdline`, as /proc has it, where they match.
+ * The command's arguments as latin1 byte strings. Node has replaced bytes that are not UTF-8 in
+ * `words`, so each is taken from the end of `cmdline` (from /proc) if it matches there.
  */
 export function exactWords(words: readonly string[], cmdline: string): string[] {
   const given = splitAtNul(cmdline).slice(-words.length);

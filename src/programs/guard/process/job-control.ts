@@ -13,7 +13,7 @@ export class JobControl {
   readonly #group = ownProcessGroup();
   #hasLentTerminal = false;
 
-  /** Call before each start. Returns whether the command is to take the terminal. */
+  /** Call before each start of the command. Returns whether it is to get the terminal. */
   lendTerminal(): boolean {
     this.#hasLentTerminal = this.#isAloneInForeground();
     return this.#hasLentTerminal;

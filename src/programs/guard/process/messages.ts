@@ -2,7 +2,7 @@
 import type { Ladder } from "../ladder.ts";
 import type { CallerState } from "./caller.ts";
 
-/** What exec.ts runs. Words and `NAME=value` entries have one byte per character. */
+/** The command that exec.ts runs. Arguments and `NAME=value` entries are latin1 byte strings. */
 export interface ExecRequest {
   readonly command: readonly string[];
   readonly env: readonly string[];
@@ -34,7 +34,7 @@ export type FromWatchdog =
   | { readonly kind: "signalled" }
   /** The command exited with 0 and left processes, as a daemon does. They are being stopped. */
   | { readonly kind: "daemonized" }
-  /** `code` is that of the system call, such as ENOENT. "exited" follows. */
+  /** The command could not start; `code` is the errno name. An "exited" message follows. */
   | { readonly kind: "failed"; readonly code: string | undefined; readonly message: string }
   | { readonly kind: "stopped"; readonly pid: number; readonly signal: number }
   /** `status` is the exit code, or minus the number of the signal that killed the command. */

@@ -14,7 +14,7 @@ const DAEMONIZED =
   "the command has exited, so the processes that it left are stopped; run a daemon in the foreground";
 
 export interface RunnerOptions {
-  /** With one byte per character, like `env`. */
+  /** The program and its arguments, as latin1 byte strings. */
   readonly command: readonly string[];
   readonly key: string;
   readonly file: string;
@@ -29,14 +29,14 @@ export interface RunnerOptions {
 type Listener = Pick<Supervisor, "exited" | "signalled" | "fail" | "endAfterThisRun">;
 
 export class ProcessRunner implements Runner {
-  /** Resolves when the watchdog is up. Await it first, or the configuration ages meanwhile. */
+  /** Resolves when the watchdog is up. Await it before reading configuration, which goes stale. */
   readonly ready: Promise<void>;
   readonly #options: RunnerOptions;
   readonly #listener: () => Listener;
   readonly #watchdog: WatchdogClient;
   readonly #job = new JobControl();
   #isStopping = false;
-  /** The permit whose values are in the configuration file, until that is marked as expired. */
+  /** The configuration last written to the command's file, until the file is marked as expired. */
   #written: Permit | undefined = undefined;
 
   constructor(options: RunnerOptions, listener: () => Listener) {

@@ -29,7 +29,7 @@ export function send(pid: number, signal: NodeJS.Signals | number): void {
   }
 }
 
-/** Parents come before their children, so none sees a child die and starts another. */
+/** Lists parents first, so that when signalled in order, none can respawn a killed child. */
 function descendantsOf(root: number, unrelated?: ReadonlySet<number>): number[] {
   const pids = allPids().filter((pid) => !unrelated?.has(pid));
   const children = Map.groupBy(pids, (pid) => statOf(pid)?.parent);

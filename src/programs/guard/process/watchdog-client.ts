@@ -28,7 +28,7 @@ export class WatchdogClient {
   readonly #child: ChildProcess;
   readonly #cgroup: string | undefined;
   readonly #gone = Promise.withResolvers<void>();
-  /** Children from before the caller's exec, such as the logger of `> >(logger)` in bash. */
+  /** Children inherited from the caller, not the command's, such as bash's `> >(logger)`. */
   readonly #unrelated = new Set(ownChildren());
   #backstop: StopTimer | undefined = undefined;
   #isClosing = false;

@@ -59,7 +59,7 @@ class Run {
     this.#main = { pid, errors };
     closeSync(requestEnd);
     closeSync(errorEnd);
-    // Set up the group kill before the exec request, so that the command never runs without it.
+    // Arm the kernel's kill of the group at our exit first, so the command never runs without it.
     this.#killGroup = killGroupOnExit(pid);
     const pipe = new Socket({ fd: requests, readable: false });
     // The write fails only if the process has died, which `reap` reports.

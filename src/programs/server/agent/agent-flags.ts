@@ -1,4 +1,4 @@
-/** Fills in the flags that differ from host to host, so that all can run the same command. */
+/** Fills in the host-specific flags, so that every host can run the same command line. */
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname } from "node:os";
@@ -64,12 +64,12 @@ export async function withAgentDefaults(
   return settings;
 }
 
-/** No flag gives this host's address, so it is the one that leads to --join. */
+/** Whether no flag gives this host's address, so that it is taken from the route to --join. */
 export function derivesAddress(given: Settings): boolean {
   return !given.get("advertise-address") && !given.get("initial-advertise-peer-urls");
 }
 
-/** --join, and the other members of --initial-cluster if the flags are an adopted member's. */
+/** The --join entries, plus the other --initial-cluster members of a member that had no agent. */
 export function joinEntriesOf({
   flags,
   advertisePeerUrls,
@@ -81,7 +81,7 @@ export function joinEntriesOf({
   return texts.map((text) => parseJoinEntry(text, { scheme, port: Number(port) }));
 }
 
-/** `usedMachineId`: see `HostIdSources`. Throws ConfigError. */
+/** `usedMachineId`: the data directory's host id is the raw machine ID. Throws ConfigError. */
 export function agentSettingsOf(config: ServerConfig, usedMachineId = false): AgentSettings {
   const { flags, name, dataDirectory, walDirectory, advertisePeerUrls: peerUrls } = config;
   if (flags.size > SIZE_MAX) throw new ConfigError(`--size must be at most ${SIZE_MAX}`);
@@ -117,7 +117,7 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
   };
 }
 
-/** 0 on a host that --bootstrap-hosts leaves out. Throws ConfigError. */
+/** The --bootstrap-expect value, or 0 if --bootstrap-hosts omits this host. Throws ConfigError. */
 function bootstrapExpectOf({ flags, name }: ServerConfig): number {
   const { "bootstrap-expect": expected, "bootstrap-hosts": hosts } = flags;
   if (hosts.length === 0) return expected;

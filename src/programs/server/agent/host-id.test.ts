@@ -24,7 +24,7 @@ test("hostIdentityOf: the default is a fixed hash of the machine ID", () => {
   }
 });
 
-test("hostIdentityOf: a host of an earlier release keeps its id, unless --host-id is set", () => {
+test("hostIdentityOf: a host set up by 0.2.0 keeps the machine ID as its host id, unless --host-id is set", () => {
   assert.deepEqual(identity({ usedMachineId: true }), { hostId: MACHINE_ID, usesMachineId: true });
   assert.deepEqual(identity({ usedMachineId: true, flag: "a" }), {
     hostId: "a",
@@ -37,7 +37,7 @@ test("publicHostId: hides a machine ID, and changes no other id", () => {
   assert.deepEqual([MACHINE_ID, hostId, "a", ""].map(publicHostId), [hostId, hostId, "a", ""]);
 });
 
-test("usedMachineId: holds for an agent.json of 0.2.0, and not for a new directory", async (t) => {
+test("usedMachineId: is true for an agent.json written by 0.2.0, and false for a new directory", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-host-id-"));
   t.after(() => rmSync(directory, { recursive: true }));
   assert.equal(await usedMachineId(hostDisk, directory), false);

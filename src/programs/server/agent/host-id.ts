@@ -12,16 +12,16 @@ export type HostIdentity = Pick<AgentSettings, "hostId" | "usesMachineId">;
 
 export interface HostIdSources {
   readonly flag: string;
-  /** The data directory comes from a release whose default was the machine ID itself. */
+  /** The data directory is from a release whose default host id was the unhashed machine ID. */
   readonly usedMachineId: boolean;
   readonly machineId: string;
 }
 
 export function hostIdentityOf({ flag, usedMachineId, machineId }: HostIdSources): HostIdentity {
   if (flag !== "") return { hostId: flag, usesMachineId: false };
-  // The fleet record knows the host by this id, for example if it is drained.
+  // Keep the old host id: the fleet record refers to the host by it, for example if drained.
   if (usedMachineId && machineId !== "") return { hostId: machineId, usesMachineId: true };
-  // Images ship the file empty, or with the word "uninitialized".
+  // OS images ship /etc/machine-id empty, or with the word "uninitialized".
   const hostId = MACHINE_ID.test(machineId) ? publicHostId(machineId) : hostname();
   return { hostId, usesMachineId: false };
 }
@@ -35,7 +35,7 @@ export function publicHostId(id: string): string {
   return createHmac("sha256", id).update(APPLICATION).digest("hex").slice(0, 24);
 }
 
-/** Empty if the host has none. */
+/** The contents of /etc/machine-id; empty if the file does not exist. */
 export function readMachineId(): string {
   const path = "/etc/machine-id";
   return existsSync(path) ? readFileSync(path, "latin1").trim() : "";

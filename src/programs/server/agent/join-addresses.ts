@@ -29,7 +29,7 @@ export type JoinEntry =
 
 const ENTRY = /^(srv\+)?(?:(https?):\/\/)?(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?\/?$/i;
 
-/** What an entry leaves out is taken from `own`. Throws ConfigError. */
+/** Parses a --join entry. A missing scheme or port is taken from `own`. Throws ConfigError. */
 export function parseJoinEntry(text: string, own: { scheme: string; port: number }): JoinEntry {
   if (/^unixs?:\/\/./.test(text)) return { kind: "socket", url: text };
   const [, srv, scheme = own.scheme, host, port] =
@@ -73,7 +73,7 @@ export interface JoinOptions {
   readonly logger: Logger;
 }
 
-/** A name with one address is dialed by name, so that its certificate is checked against that. */
+/** A host name with one address is dialed by name, so that TLS verifies the name, not the IP. */
 async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<Listing[]> {
   const { dns, isLocalFleet } = options;
   const name = nameOf(entry);

@@ -6,7 +6,7 @@ import { addressToward, type Network, nextAddress } from "./own-address.ts";
 
 const NAMES: Record<string, string[]> = { self: ["127.0.1.1"], other: ["192.0.2.2"] };
 
-/** A host with this address, or with none besides loopback. The name "late" does not resolve. */
+/** A fake network where the host has the address `own`, or only loopback. "late" never resolves. */
 function hostAt(own: string | undefined): Network {
   return {
     dns: {

@@ -1,4 +1,4 @@
-/** The address that this host advertises if no flag gives one: the one that leads to --join. */
+/** The address that this host advertises by default: its source address on the route to --join. */
 import { createSocket } from "node:dgram";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";

@@ -33,8 +33,8 @@ export interface RunningAgent {
 }
 
 /**
- * With `isAddressDerived`, the agent restarts when the host gets another address. If it rejects,
- * the process has to end.
+ * Starts the agent. With `isAddressDerived`, it restarts when the host's address changes. If the
+ * start fails, the process must exit.
  */
 export async function startAgent(
   config: ServerConfig,
@@ -135,8 +135,8 @@ function watchAddress(config: ServerConfig, logger: Logger, restart: () => void)
 }
 
 /**
- * Replaces this process with the installed program, under the same process id. bin/holdfast names
- * itself as it was called, so a link that now leads to another version is followed.
+ * Replaces this process with the installed program, under the same process id. It runs the launcher
+ * by the path that started it, so a symlink that now points to a new version is followed.
  */
 export function execInstalled(): never {
   const launcher = process.env["HOLDFAST_LAUNCHER"];

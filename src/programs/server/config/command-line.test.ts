@@ -125,7 +125,7 @@ test("flag values: durations, bools, integers and lists as Go reads them", () =>
   assert.deepEqual(readList("b, a,,b"), ["b", "a"]);
 });
 
-test("readInteger: a leading zero means octal, as in Go, unless the digits rule that out", () => {
+test("readInteger: a leading zero means octal, as in Go, but 09 is read as decimal", () => {
   const texts = ["010", "-010", "0_10", "0o10", "0", "00", "09"];
   assert.deepEqual(texts.map(readInteger), [8, -8, 8, 8, 0, 0, 9]);
 });

@@ -162,7 +162,7 @@ test("config file: nested too deeply → an error that says so", () => {
   }
 });
 
-test("config file: listen-client-urls alone → the default is advertised, as in etcd, with a warning", () => {
+test("config file: listen-client-urls without advertise-client-urls advertises the default URL, as in etcd, with a warning", () => {
   const given = new Map([["listen-client-urls", "http://127.0.0.1:1"]]);
   const told: string[] = [];
   applyFileRules(given, (_, key) => void told.push(key));
@@ -195,7 +195,7 @@ test("config file: unknown keys are reported with their name and position", () =
   ]);
 });
 
-test("config file: a small duration without a unit → rejected, or a warning for etcd's keys", () => {
+test("config file: a small duration without a unit is an error for Holdfast's keys, and a warning for etcd's", () => {
   for (const line of ["backup-retention: 86400", "backup-period: 900000", "dead-after: 60"]) {
     assert.throws(() => read(line), /x\.yml:1:1: "[a-z-]+" is too short: .* nanoseconds/, line);
   }

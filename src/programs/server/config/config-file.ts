@@ -74,7 +74,7 @@ const NESTED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** Flags that etcd does not read from a file, although its sample file has one of them. */
+/** Flags that etcd does not read from a file, though its sample file has discovery-fallback. */
 const NOT_IN_FILES = new Set(["config-file", "version", "discovery-fallback"]);
 
 /** Reads the settings of `text`. Throws ConfigError with path, line and column. */

@@ -5,7 +5,7 @@ import type { Flags } from "./flag-table.ts";
 
 /** The TLS settings of the client listeners, or of the peer listeners and connections. */
 export interface TlsSide {
-  /** Undefined if no certificate was given. Then https URLs need `isAuto`. */
+  /** The certificate files. If there are none, https URLs need auto TLS (`isAuto`). */
   readonly files: TlsOptions | undefined;
   /** For outgoing peer connections, which may present another certificate than the listeners. */
   readonly dialling: TlsOptions | undefined;
@@ -13,13 +13,13 @@ export interface TlsSide {
   readonly isAuto: boolean;
   /** The name that a dialed member's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
-  /** Also applies to a generated certificate. */
+  /** Cipher suites and TLS versions. They apply with a generated certificate too. */
   readonly protocol: Pick<TlsOptions, "cipherSuites" | "minVersion" | "maxVersion">;
 }
 
 /**
- * A member's validated configuration. Read a flag from `flags`. The other fields say who and where
- * the member is, or are computed from several flags; use them instead of those flags.
+ * A member's validated configuration. `flags` has every flag's value. The other fields hold the
+ * member's name, paths and URLs, or combine several flags; prefer them to the raw flags.
  */
 export interface ServerConfig {
   readonly flags: Flags;
@@ -29,15 +29,15 @@ export interface ServerConfig {
   readonly walDirectory: string | undefined;
 
   readonly listenClientUrls: readonly string[];
-  /** If there are any, the client URLs serve only gRPC. */
+  /** If any of these HTTP listen URLs is set, the client URLs serve only gRPC. */
   readonly listenClientHttpUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
-  /** Undefined means the listen URLs, with the ports that were bound. */
+  /** If undefined, the listen URLs are advertised, with the ports that were actually bound. */
   readonly advertiseClientUrls: readonly string[] | undefined;
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
 
-  /** Only used by a member that has no WAL yet. */
+  /** The --initial-cluster members. Only used by a member that has no WAL yet. */
   readonly initialCluster: readonly BootstrapMember[];
   readonly initialClusterState: "new" | "existing";
   readonly clusterToken: string;
@@ -56,6 +56,6 @@ export interface ServerConfig {
   readonly log: LogOptions;
   /** The etcd minor version to behave as: 4 to 7. */
   readonly minorVersion: number;
-  /** The etcd minor version stored in the data directory, if any. Read once that is locked. */
+  /** The etcd minor version stored in the data directory, if any. Read after locking it. */
   readonly keptMinorVersion?: number;
 }

@@ -15,7 +15,7 @@ export function applyFileRules(settings: Settings, warn: Warn): void {
     settings.delete(name);
     warn(`ignoring a configuration file key that etcd 3.${minorVersion} no longer has`, name);
   }
-  // The listen flag requires the advertise flag. In a file, etcd advertises the default instead.
+  // As a flag, listen-client-urls requires this one. In a file, etcd uses its default instead.
   const advertised = "advertise-client-urls";
   if (settings.has("listen-client-urls") && !settings.has(advertised)) {
     const url = CLUSTERING_FLAGS[advertised].default;

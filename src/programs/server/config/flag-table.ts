@@ -54,9 +54,9 @@ export type Flags = { readonly [Name in FlagName]: ValueOf<Specs[Name]> };
 export interface Flag extends FlagSpec {
   readonly name: string;
   readonly default: string;
-  /** Heading in the help. Old spellings have none and are not listed there. */
+  /** The flag's heading in --help. Deprecated flag names have none and are not listed. */
   readonly section?: string;
-  /** For an old spelling: the flag that gets its value. */
+  /** For a deprecated flag name: the current flag that gets its value. */
   readonly replacedBy?: string;
 }
 

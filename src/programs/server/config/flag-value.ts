@@ -10,7 +10,7 @@ export function readBool(text: string): boolean | undefined {
   return ifValid(parseBool, text);
 }
 
-/** The caller reports an invalid value, with the name of its flag. */
+/** Returns undefined if `parse` throws. The caller reports the error with the flag's name. */
 function ifValid<T>(parse: (text: string) => T, text: string): T | undefined {
   try {
     return parse(text);
@@ -20,9 +20,9 @@ function ifValid<T>(parse: (text: string) => T, text: string): T | undefined {
 }
 
 /**
- * Decimal, or with the prefix 0x, 0o, 0b or, for octal, 0; underscores may separate digits. Go
- * rejects "09", but earlier releases read it as 9. A 64-bit value that a number cannot hold, which
- * operators use for "unlimited", becomes the largest one that it can.
+ * Reads an integer: decimal, or with the prefix 0x, 0o, 0b or 0 (octal); underscores may separate
+ * digits. Go rejects "09", but earlier releases read it as 9. A 64-bit value above the largest safe
+ * integer, which operators use for "unlimited", is clamped to that integer.
  */
 export function readInteger(text: string): number | undefined {
   const match = /^([+-]?)(0[xX][0-9a-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+|\d[\d_]*)$/.exec(text);
@@ -34,7 +34,7 @@ export function readInteger(text: string): number | undefined {
   return match[1] === "-" ? -value : value;
 }
 
-/** Comma-separated, without empty parts, each once, in the given order. */
+/** Splits a comma-separated list, keeping the order and dropping empty and repeated items. */
 export function readList(text: string): string[] {
   return [...new Set(text.split(",").map((part) => part.trim()))].filter((part) => part !== "");
 }

@@ -102,7 +102,7 @@ Example:
 `;
 }
 
-/** Tools parse the first line to decide which flags to pass. */
+/** The output of --version. Tools parse its first line to decide which flags to pass. */
 export function versionText(minorVersion: number): string {
   return (
     `etcd Version: ${serverVersionOf(minorVersion)}\n` +

@@ -46,7 +46,7 @@ function rotationOf(json: string, outputs: readonly string[]): LogOptions["rotat
   if (typeof parsed !== "object" || Array.isArray(parsed)) {
     throw new ConfigError("invalid log rotation config: expected a JSON object");
   }
-  // As in Go, keys match in any case and unknown ones are ignored.
+  // As in Go's JSON decoder, keys are case-insensitive and unknown ones are ignored.
   const given = new Map(Object.entries(parsed ?? {}).map(([key, v]) => [key.toLowerCase(), v]));
   const read = <T extends number | boolean>(key: string, otherwise: T): T => {
     const value: unknown = given.get(key) ?? otherwise;

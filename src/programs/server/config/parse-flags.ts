@@ -1,4 +1,4 @@
-/** Turns the given texts into the typed value of every flag, by the rules in the flag table. */
+/** Parses the flags' string values into typed values, by the rules in the flag table. */
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag, type FlagName, FLAGS, type Flags } from "./flag-table.ts";

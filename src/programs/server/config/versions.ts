@@ -13,7 +13,7 @@ const PATCH_OF: Readonly<Record<number, number>> = { 4: 23, 5: 26, 6: 11, 7: 1 }
 export const MINOR_VERSIONS: readonly number[] = Object.keys(PATCH_OF).map(Number);
 export const MINOR_VERSION_DEFAULT = 7;
 
-/** "3.7.1". */
+/** The full etcd version for a minor version, such as "3.7.1" for 7. */
 export function serverVersionOf(minor: number): string {
   return `3.${minor}.${PATCH_OF[minor] ?? 0}`;
 }

@@ -11,8 +11,8 @@ const HELD_MAX = 10_000;
 const HELD_BYTES_MAX = 64 * 1024;
 
 /**
- * Served early, including their subpaths (/livez/serializable_read). Other paths must wait: tools
- * take any response from /version to mean that the member is ready.
+ * HTTP paths served before the member is ready, with their subpaths (/livez/serializable_read).
+ * Other paths must wait: tools take any response from /version to mean that the member is ready.
  */
 const EARLY_PAGES: ReadonlySet<string> = new Set([
   "health",
@@ -55,7 +55,7 @@ export class ClientListener {
     };
   };
 
-  /** For `listen`: plain HTTP requests, which wait until the member exists. */
+  /** The listeners' handler for plain HTTP requests, which wait until the member exists. */
   readonly http: HttpHandler = async (request) => {
     const handler = await this.#handler.promise;
     const [, page = ""] = request.path.split("/", 2);
@@ -63,7 +63,7 @@ export class ClientListener {
     return handler(request);
   };
 
-  /** Starts to serve `EARLY_PAGES`. */
+  /** Starts to serve the paths that need no leader, such as /health and /metrics. */
   answer(handler: HttpHandler): void {
     this.#handler.resolve(handler);
   }

@@ -20,7 +20,7 @@ export interface ClientPorts {
   readonly clientListener: ClientListener;
   readonly metricsListener: ClientListener;
   readonly gate: ConnectionGate;
-  /** With port 0 replaced by the bound port. */
+  /** The client listen URLs, with port 0 replaced by the bound port. */
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
   readonly tls: TlsMaterial | undefined;

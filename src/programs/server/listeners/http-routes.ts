@@ -12,7 +12,7 @@ export interface HttpRoutes {
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly isAuthEnabled: () => boolean;
   readonly v2: Pick<V2Api, "handle">;
-  /** Health, version and metrics; it responds with 404 to everything else. */
+  /** Serves the health, version and metrics paths, and responds with 404 to all others. */
   readonly monitoring: HttpHandler;
 }
 

@@ -1,4 +1,4 @@
-/** Whether a client can use the peer port, where no user is checked and everything is allowed. */
+/** Detects whether clients can connect to the peer port, which bypasses authentication. */
 import { diagnose, type Finding } from "#runbook";
 import type { TlsMaterial } from "#host";
 
@@ -13,7 +13,7 @@ export interface PortSettings {
 const IS_TLS = /^(https|unixs):/;
 const IS_LOCAL = /^unix:|^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):\d+\/?$/;
 
-/** Reports nothing if the client port is unrestricted too. */
+/** Reports a peer port that is open to clients, unless the client port is unrestricted too. */
 export function peerExposure(settings: PortSettings): Finding[] {
   const cause = causeOf(settings);
   return cause === undefined ? [] : [diagnose("peer-port-open", { name: settings.name, cause })];

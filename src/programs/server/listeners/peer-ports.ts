@@ -15,14 +15,14 @@ import type { ServerConfig } from "../config/config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { loadTls } from "./tls-files.ts";
 
-/** Real peers send at once. Silent connections are closed, so they do not use up the limit. */
+/** A connection that sends nothing for this long is closed, to free its slot for real peers. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
 
 export interface PeerPorts {
   /** With port 0 replaced by the bound port. */
   readonly urls: readonly string[];
   readonly http: HttpClient;
-  /** Another client with the same certificates, which its caller closes. */
+  /** Opens another HTTP client with the peer certificates. The caller must close it. */
   openClient(): HttpClient;
   readonly tls: TlsMaterial | undefined;
   /** Starts to serve peer requests with `handle`. */

@@ -8,7 +8,7 @@ import { CallObserver } from "./call-observer.ts";
 
 const time = new ManualTime();
 
-test("apply observer: many slow applies → all counted, ten logged", () => {
+test("ApplyObserver: counts every slow apply, but logs only ten of a burst", () => {
   const warnings: string[] = [];
   const logger = { warn: (message: string) => void warnings.push(message) } as Logger;
   const observer = new ApplyObserver(100, time, logger);

@@ -36,7 +36,7 @@ function observe(metrics: string): { counts: string[]; warnings: unknown[] } {
   return { counts, warnings };
 }
 
-test("call observer: calls → counted by type and success; only a slow unary one is logged", () => {
+test("call observer: counts gRPC calls by type and success, and logs only slow unary calls", () => {
   assert.deepEqual(observe("basic"), {
     counts: [
       "etcd_server_request_duration_seconds true 2",
@@ -47,7 +47,7 @@ test("call observer: calls → counted by type and success; only a slow unary on
   });
 });
 
-test("call observer: --metrics=extensive → also a histogram for each method", () => {
+test("call observer: --metrics=extensive adds a latency histogram for each gRPC method", () => {
   assert.deepEqual(observe("extensive").counts.slice(0, 2), [
     "grpc_server_handling_seconds Put 3",
     "grpc_server_handling_seconds Snapshot 1",

@@ -5,7 +5,7 @@
 import { spawn } from "node:child_process";
 import { IS_LINUX } from "#host/supervision";
 
-/** An exit takes milliseconds. This is generous so that an overloaded host keeps the exit code. */
+/** Time for the exit before SIGKILL. Generous, so that an overloaded host keeps the exit code. */
 const EXIT_SECONDS_MAX = 3;
 
 /** Container images often lack ps. */
@@ -13,7 +13,7 @@ const FIND_PARENT = IS_LINUX
   ? "read -r pid name state parent rest < /proc/$$/stat"
   : "parent=$(ps -o ppid= -p $$ | tr -d ' ')";
 
-/** Kills its parent, if that is still the process that started it. */
+/** A shell script that sleeps, then kills its parent if that is still the process that ran it. */
 const HELPER = `sleep "$2"
 ${FIND_PARENT}
 [ "$parent" = "$1" ] && kill -9 "$1"`;

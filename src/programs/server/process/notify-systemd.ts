@@ -3,7 +3,7 @@ import { SystemdNotifier } from "#host/supervision";
 import type { Timer, Timers } from "#io";
 import { print, STDERR } from "#host/print";
 
-/** systemd recommends at least two per period. */
+/** systemd recommends at least two watchdog pings per watchdog period. */
 const PINGS_PER_PERIOD = 3;
 
 function warn(message: string): void {

@@ -14,7 +14,7 @@ const COMPILE_LESS = [
 ];
 
 const EXTERNAL_IN_LIMIT = "external-memory-accounted-in-global-limit";
-/** As a fraction of the heap limit, young generation included. See `watchExternalMemory`. */
+/** Above this fraction of V8's heap limit, external memory stops counting toward that limit. */
 const EXTERNAL_SHARE_MAX = 0.75;
 const EXTERNAL_CHECK_MS = 1_000;
 
@@ -44,8 +44,8 @@ export function tuneRuntime(): void {
 }
 
 /**
- * V8 caps its global limit at twice the old generation's. The key index is external memory, and
- * once it nears that cap, every collection is a major one. So the accounting is switched off first.
+ * V8 limits heap plus external memory to twice the old generation's limit. The key index is
+ * external, and near that limit every GC is a major one. So stop counting external memory earlier.
  */
 function watchExternalMemory(): void {
   const isOutgrown = (): boolean => {

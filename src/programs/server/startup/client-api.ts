@@ -42,7 +42,7 @@ export interface ApiExtension {
 }
 
 export interface ClientApi {
-  /** Starts to accept gRPC connections, which wait until then. */
+  /** Starts to serve gRPC connections, which are held until this is called. */
   open(): void;
   /** Ends open calls, after at most `DRAIN_MS`. */
   close(): Promise<void>;
@@ -55,7 +55,7 @@ interface ServedParts {
   readonly extension: ApiExtension | undefined;
 }
 
-/** The health and metrics routes respond from here on. */
+/** Sets up the client API. The health and metrics routes respond as soon as this is called. */
 export function serveClientApi(
   config: ServerConfig,
   logger: Logger,

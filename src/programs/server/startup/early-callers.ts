@@ -1,5 +1,5 @@
 /**
- * Remembers which members call this one while it starts. Their cluster lists this address, so a
+ * Records which members dial this one while it starts. Their cluster lists this address, so a
  * member with an empty data directory can find that cluster even if its flags name none of them.
  */
 import { callerOf } from "#peer";
@@ -8,7 +8,7 @@ import type { PeerPorts } from "../listeners/peer-ports.ts";
 /** Further callers are not recorded. */
 const CALLERS_MAX = 32;
 
-/** Returns a function that lists the callers' peer URLs. Lasts until the next `ports.open`. */
+/** Records callers until the next `ports.open`. Returns a function that lists their peer URLs. */
 export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): () => readonly string[] {
   const callers = new Set<string>();
   ports.open((request, response) => {

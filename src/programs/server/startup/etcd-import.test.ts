@@ -23,7 +23,7 @@ function directoryWith(t: TestContext, name: string) {
   return { root, adopt };
 }
 
-test("adoptEtcdData: a damaged stored version is refused until --compat is given, which is then stored", async (t) => {
+test("adoptEtcdData: a corrupt stored compatibility version fails the start until --compat supplies a new one", async (t) => {
   const { adopt } = directoryWith(t, "compat");
   await assert.rejects(adopt(), /compat is damaged; start once with --compat/);
   assert.equal(await adopt("--compat", "3.5"), 5);

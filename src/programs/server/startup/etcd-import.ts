@@ -1,4 +1,4 @@
-/** Lets a member start on etcd's data directory, and as the version of etcd's cluster. */
+/** Imports an etcd data directory at startup, and adopts the etcd version that its cluster runs. */
 import { openLmdbBackend } from "#backend";
 import {
   type ConversionPlace,

@@ -74,7 +74,7 @@ async function idsOf(dataDirectory: string) {
  * When an old member came back, it was accepted, and the restored member was marked as divergent
  * and responded `corrupt cluster` from then on.
  */
-test("restoreInitially: generates new IDs from the same flags, and keeps them at later starts", async (t) => {
+test("restoreInitially: each restore gets new cluster and member IDs despite identical flags, and restarts keep them", async (t) => {
   const root = temporary(t);
   await backUp(`${root}/backups`);
   const [first, second] = [`${root}/first`, `${root}/second`];

@@ -99,7 +99,7 @@ export function memberOptions(
   return { options, network };
 }
 
-/** A joining member needs no token, so the default token says nothing about its cluster. */
+/** The ID of --initial-cluster-token. Undefined if a joining member left it at the default. */
 function tokenIdOf({ clusterToken, initialClusterState }: ServerConfig): string | undefined {
   const isDefault = clusterToken === FLAG_BY_NAME.get("initial-cluster-token")?.default;
   if (isDefault && initialClusterState === "existing") return undefined;

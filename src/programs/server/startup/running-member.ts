@@ -7,13 +7,13 @@ import type { ServerConfig } from "../config/config.ts";
 import { withDiscoveredCluster } from "./srv-discovery.ts";
 import { MemberReplaced, type RunningMember, startOnce } from "./start-member.ts";
 
-/** Settles when the member runs, with or without the rest of its cluster. */
+/** Resolves once the member has started, whether or not its cluster has a quorum. */
 export async function startMember(given: ServerConfig, logger: Logger): Promise<RunningMember> {
   const config = await withDiscoveredCluster(given, logger);
   const serving = Promise.withResolvers<void>();
   const failed = Promise.withResolvers<Error>();
   let current = await startOnce(config, logger);
-  // Ports that the system chose are kept.
+  // A restart reuses the bound client ports, even those that the OS chose for port 0.
   const same = { ...config, listenClientUrls: current.clientUrls };
   let restarting: Promise<void> = Promise.resolve();
   let isClosing = false;

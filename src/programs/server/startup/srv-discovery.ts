@@ -33,7 +33,7 @@ export async function withDiscoveredCluster(
   }
   const own = (await Promise.all(config.advertisePeerUrls.map(resolved))).flat();
   const entries: string[] = [];
-  // The records carry no names. Other members get numbers until they publish their own.
+  // SRV records carry no member names, so other members are numbered until they publish theirs.
   for (const [position, url] of urls.entries()) {
     const isOwn = (await resolved(url)).some((address) => own.includes(address));
     entries.push(`${isOwn ? name : `discovered-${position}`}=${url}`);
@@ -69,8 +69,8 @@ async function peerUrlsIn(domain: string, suffix: string, failures: string[]): P
 }
 
 /**
- * The URL itself, and with each address of its host. A host that does not resolve yet stays a
- * member: dropping it would give this member another cluster ID than the others.
+ * Returns `url`, and a copy for each IP address of its host. A host that does not resolve yet stays
+ * a member: dropping it would give this member another cluster ID than the others.
  */
 async function resolved(url: string): Promise<string[]> {
   const [, scheme, host = "", port] = /^(\w+):\/\/\[?(.*?)\]?:(\d+)\/?$/.exec(url) ?? [];

@@ -72,15 +72,15 @@ export interface RunningMember {
 /** What an agent gives the member that it runs. The agent holds the directories' locks. */
 export interface SupervisingAgent extends ApiExtension {
   readonly peerPorts: PeerPorts;
-  /** Takes the place of the bootstrap flags. */
+  /** Decides whether the member bootstraps or joins, in place of the --initial-cluster flags. */
   readonly startMode: () => Promise<StartMode>;
 }
 
 type StartedMember = RunningMember & { readonly member: RaftMember };
 
 /**
- * Settles when the member runs, with or without the rest of its cluster. `failed` may settle with
- * MemberReplaced: running-member.ts starts it again then.
+ * Resolves once the member has started, whether or not its cluster has a quorum. If `failed`
+ * resolves with MemberReplaced, running-member.ts starts the member again.
  */
 export async function startOnce(
   config: ServerConfig,

@@ -21,7 +21,7 @@ import { differenceOf, type Resolve } from "./same-urls.ts";
 
 /** A peer that does not respond delays a start by this much. */
 const SURVEY_MS_MAX = 500;
-/** Members redial a peer every 100 ms, so a cluster that lists this address calls within this. */
+/** The wait for peers to dial in. They redial every 100 ms if their cluster lists this address. */
 const CALLERS_WAIT_MS = 300;
 const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
 const MEMBERS_MS_MAX = 5_000;
@@ -114,7 +114,7 @@ export async function decideStartMode(parts: StartModeParts): Promise<StartMode>
   }
 }
 
-/** Adds what the cluster's members report and a joining member must know from its first start. */
+/** Adds the facts from the members' reports that a joining member needs at its first start. */
 function withClusterFacts(mode: JoinMode, all: readonly PeerReport[]): JoinMode {
   const reports = all.filter(({ clusterId }) => clusterId === mode.clusterId);
   const origin = mode.origin ?? bestReport(reports)?.origin;

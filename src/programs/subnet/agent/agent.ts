@@ -61,7 +61,7 @@ export class SubnetAgent {
   readonly #probeLoop: Loop;
   readonly #dnsLoop: Loop;
   readonly #prober: Prober;
-  /** What the host is configured for. */
+  /** The network configuration and subnets that the host is currently set up for. */
   #active: { readonly config: NetworkConfig; readonly subnets: Subnets } | undefined;
   /** Like flanneld, a running agent keeps the configuration with which it got its lease. */
   #pinnedConfig: NetworkConfig | undefined;
@@ -104,7 +104,7 @@ export class SubnetAgent {
     host.macs[6] = state?.macV6;
   }
 
-  /** Resolves once the agent runs; it needs no store for that. */
+  /** Resolves once the agent runs, even if the store is unreachable. */
   static async start(
     ports: Ports,
     problems: Problems,
@@ -148,11 +148,11 @@ export class SubnetAgent {
     return this.#prober.counts;
   }
 
-  /** Waits for calls in progress; close the store as well to cut them short. */
+  /** Stops the agent and waits for calls in progress. Close the store too, to abort them. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#registry.disconnect();
-    // A lookup cannot be cancelled, and its result no longer matters.
+    // Do not wait for a DNS lookup: it cannot be cancelled, and its result no longer matters.
     void this.#dnsLoop.stop();
     this.#prober.stop();
     await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop(), this.#probeLoop.stop()]);
@@ -189,7 +189,7 @@ export class SubnetAgent {
       if (!problems.has("store-unavailable") && !this.#isStopped) {
         problems.set("store-unavailable", `${errorText(error)}; keeping the routes and retrying`);
       }
-      // Without the store, the host carries on with what it remembers.
+      // While the store is unreachable, the host keeps using the subnets in its saved state.
       isUsable = holder.isUsableOffline;
     }
     const config = this.#prepare();

@@ -5,7 +5,7 @@ import type { Cache } from "./state.ts";
 export interface Observation {
   readonly table: Table;
   readonly incarnation: string | undefined;
-  /** The cache was kept current by this process, as opposed to read from disk. */
+  /** The cached copy of the store was kept current by this process, and not loaded from disk. */
   readonly isCacheLive: boolean;
 }
 
@@ -23,7 +23,7 @@ export async function findDataLoss(
   }
   if (cache.epoch === undefined) return undefined;
   if (epoch.id !== cache.epoch.id) {
-    // A higher generation means that another host has already noticed and handled the loss.
+    // An epoch key with a higher generation means that another host already handled the data loss.
     const isNewer = epoch.generation > cache.epoch.generation;
     return isNewer ? undefined : "the epoch key was replaced by an older or unrelated one";
   }
@@ -42,7 +42,7 @@ async function findRewrittenHistory(
   const changed = cache.leases
     .filter(({ key, modRevision }) => table.revisionOf(key) !== modRevision)
     .toSorted((a, b) => b.modRevision - a.modRevision);
-  // Checking the newest changed lease is enough: a snapshot that lacks any also lacks that one.
+  // Check only the lease changed last: a restored snapshot that lacks any change lacks that one.
   const [newest] = changed;
   if (newest === undefined) return undefined;
   const past = await store.readAt(newest.key, cache.revision);

@@ -3,8 +3,8 @@ import type { KernelState } from "../kernel/kernel.ts";
 import type { Files } from "./ports.ts";
 
 /**
- * What is wrong and what to do, or undefined. A host without containers is never at fault, because
- * the CNI plugin turns forwarding on for the first one, as it gives the bridge its address.
+ * Describes disabled IP forwarding and its fix, or returns undefined. A host without containers
+ * always passes, because the CNI plugin enables forwarding when it sets up the first container.
  */
 export async function forwardingFault(
   files: Files,

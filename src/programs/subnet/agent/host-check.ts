@@ -36,7 +36,7 @@ function parseContainers(text: string): Cidr[] {
 }
 
 export class HostCheck {
-  /** What subnet.env named at the last check. */
+  /** The subnets that subnet.env listed at the last check. */
   subnets: Subnets | undefined;
   readonly #files: Files;
   readonly #problems: Problems;

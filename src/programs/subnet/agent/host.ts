@@ -30,7 +30,7 @@ export interface HostOptions extends HostCheckOptions {
   readonly underlay: UnderlayOptions;
   /** How often the kernel is read and compared with the leases. */
   readonly auditMs: number;
-  /** Undefined in the standalone watchdog: devices, firewall and subnet.env belong to flanneld. */
+  /** What the agent sets up besides routes. Undefined in the watchdog, where flanneld does it. */
   readonly manages:
     | (Pick<FirewallRules, "masquerade" | "acceptForwarding"> & {
         readonly hasBlackhole: boolean;
@@ -41,11 +41,11 @@ export interface HostOptions extends HostCheckOptions {
     | undefined;
 }
 
-/** What the host should be configured for. */
+/** The network configuration, subnets and leases that the host should be set up for. */
 export interface Target {
   readonly config: NetworkConfig;
   readonly subnets: Subnets;
-  /** These two are functions because their values may change while the kernel is being read. */
+  /** `leases` and `settledMs` are functions, as they may change while the kernel is being read. */
   leases(): readonly Lease[];
   settledMs(): number;
 }
@@ -63,7 +63,7 @@ export class Host {
   readonly #problems: Problems;
   readonly #options: HostOptions;
   #current: { readonly id: string; readonly local: Local; readonly datapath: Datapath } | undefined;
-  /** Addresses that the VXLAN devices must give up, because another host has them. */
+  /** MAC addresses that the VXLAN devices must give up, because another host has them. */
   readonly #takenMacs = new Set<string | undefined>();
   #auditDueMs = 0;
   #firewallDueMs = 0;
@@ -101,7 +101,7 @@ export class Host {
     return this.#current?.datapath.skipped ?? new Map();
   }
 
-  /** Leases that have no route because they overlap a network of this host, with its name. */
+  /** Leases left without a route because they overlap a network of this host, with its name. */
   get overlapping(): ReadonlyMap<string, string> {
     return this.#current?.datapath.overlapping ?? new Map();
   }
@@ -114,7 +114,7 @@ export class Host {
     return { bridge: this.#options.bridge, underlay: this.underlay.device };
   }
 
-  /** What the host is set up for, once it is. */
+  /** The host's applied network settings. Undefined until containers can be started. */
   get local(): Local | undefined {
     return this.isReady ? this.#current?.local : undefined;
   }
@@ -185,7 +185,7 @@ export class Host {
     return (this.macs[family] = present ?? this.macs[family] ?? fresh());
   }
 
-  /** Removes subnet.env unless containers use the subnets. Resolves to whether they are free. */
+  /** Removes subnet.env unless containers use the subnets. Resolves to true if none does. */
   async vacate(subnets: Subnets): Promise<boolean> {
     const isInUse = async (): Promise<boolean> => {
       await this.check.readContainers();
@@ -199,7 +199,7 @@ export class Host {
     return !(await isInUse());
   }
 
-  /** Applies what has changed, and audits the kernel when that is due. */
+  /** Applies changes of the target, and periodically rereads the kernel to repair any drift. */
   async reconcile(target: Target | undefined): Promise<void> {
     const { clock, kernel } = this.#ports;
     const nowMs = clock.monotonicMs();
@@ -302,7 +302,7 @@ export class Host {
     );
   }
 
-  /** The firewall rules first, and then subnet.env, which lets containers start. */
+  /** Installs the firewall rules, and only then writes subnet.env, which lets containers start. */
   async #publish(isAudit: boolean, manages: NonNullable<HostOptions["manages"]>): Promise<void> {
     const local = this.#current?.local;
     if (local === undefined) return;

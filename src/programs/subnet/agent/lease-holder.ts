@@ -22,15 +22,15 @@ import type { Registry } from "./registry.ts";
 import type { Claim } from "./state.ts";
 
 /**
- * A new host waits this long after reaching the store. A store restored from a snapshot can look
- * intact to it, and running hosts need this time to notice and start the grace period.
+ * A new host waits this long before it allocates a subnet. If the store was restored from a
+ * snapshot, the running hosts need this time to notice and to suspend new allocations.
  */
 const SETTLE_MS = 2_000;
 
 export interface HolderOptions {
   readonly renewMs: number;
   readonly graceSeconds: number;
-  /** Another program owns the lease. It is only put back when it is missing. */
+  /** flanneld owns the lease, so this process only writes it back when it is missing. */
   readonly isObserver: boolean;
 }
 
@@ -41,7 +41,7 @@ export interface HolderParts {
   readonly host: Host;
   /** Whether the store's addresses are known, so that a new subnet can avoid them. */
   readonly knowsStore: () => boolean;
-  /** Stops configuring the host for the claim; resolves when nothing writes subnet.env anymore. */
+  /** Stops setting the host up for its subnets. Resolves when nothing writes subnet.env anymore. */
   readonly withdraw: () => Promise<void>;
 }
 
@@ -89,7 +89,7 @@ export class LeaseHolder {
     return !this.#options.isObserver && this.claim !== undefined && isInherited(this.claim, self);
   }
 
-  /** Settles which subnets to claim: those that containers use, else the remembered ones. */
+  /** Picks the subnets to ask for: those that containers use, else those in the saved state. */
   discover(config: NetworkConfig, fromSubnetFile: Subnets | undefined): void {
     const { host, ports } = this.#parts;
     const saved = this.claim;
@@ -107,7 +107,7 @@ export class LeaseHolder {
     } else this.claim = inUse ?? saved ?? subnetsOfDevices(host.state, config) ?? fromSubnetFile;
   }
 
-  /** Resolves to whether the host should be configured for the claim. */
+  /** Acquires or renews the lease. Resolves to whether to set the host up for its subnets. */
   async step(config: NetworkConfig): Promise<boolean> {
     const { ports, problems, registry, host } = this.#parts;
     const { claim } = this;
@@ -174,7 +174,7 @@ export class LeaseHolder {
     }
   }
 
-  /** What to publish, with MAC addresses that no other host has. */
+  /** This host's fields for its lease record, with MAC addresses that no other host has. */
   #identify(config: NetworkConfig): Owner {
     const { ports, registry, host } = this.#parts;
     const self = host.identify(config);

@@ -18,7 +18,7 @@ interface Check {
   readonly record: string;
   markedMs?: number;
   isRunning?: boolean;
-  /** The revision of the lease that nobody confirmed. */
+  /** The mod revision of a lease whose owner did not confirm it in time. */
   abandonedRevision?: number;
 }
 
@@ -48,8 +48,8 @@ export class OwnerCheck {
   }
 
   /**
-   * Takes the next step; call it until `stateOf` knows. With `asksNetwork`, any response from the
-   * lease's address counts too, which protects a host whose agent is stopped.
+   * Advances the check; call it until `stateOf` has a result. With `asksNetwork`, a ping reply from
+   * the lease's address counts as a running owner, which protects a host whose agent is stopped.
    */
   async advance(lease: Lease, asksNetwork: boolean): Promise<void> {
     const { clock, log, datagrams } = this.#ports;

@@ -27,7 +27,7 @@ const self = { publicIp: "192.168.0.1", backendType: "host-gw" };
 const other = { publicIp: "192.168.0.2", backendType: "host-gw" };
 const KEY = "subnets/10.1.3.0-24&fc00:0:0:3::-64";
 
-/** `records` are in the order in which they were written; EPOCH_KEY may be among them. */
+/** The decision for a host that wants `claimKey`. `records` are the store's keys in write order. */
 function outcome(claimKey: string, ...records: (readonly [key: string, value: string])[]): string {
   const entries = records.map(([key, value], index) => {
     return { key, value, createRevision: index + 2, modRevision: index + 2, leaseId: 1n };
@@ -50,7 +50,7 @@ function outcome(claimKey: string, ...records: (readonly [key: string, value: st
   return `publish ${leaseKey(decision.subnets)} ${decision.retires?.key ?? ""}`.trim();
 }
 
-test("ownership: another host's record is replaced only if it is an older, unconfirmed copy", () => {
+test("ownership: another host's subnet lease is overwritten only if it is older and was not rewritten since the data loss", () => {
   const epoch = [EPOCH_KEY, "{}"] as const;
   assert.equal(outcome(KEY, [KEY, formatLease(other, 400)], epoch), `publish ${KEY}`);
   assert.equal(outcome(KEY, epoch, [KEY, formatLease(other, 400)]), "yield", "confirmed");
@@ -58,22 +58,22 @@ test("ownership: another host's record is replaced only if it is an older, uncon
   assert.equal(outcome(KEY, [KEY, formatLease(other)], epoch), "yield", "of unknown age");
 });
 
-test("ownership: two keys overlap → the one created first stays", () => {
+test("ownership: of two leases with overlapping subnets, the one created first is kept", () => {
   const own = [KEY, formatLease(self, 500)] as const;
   const rival = ["subnets/10.1.4.0-24&fc00:0:0:3::-64", formatLease(other)] as const;
   assert.deepEqual([outcome(KEY, own, rival), outcome(KEY, rival, own)], ["keep", "yield"]);
 });
 
-test("ownership: IPv6 is enabled → the IPv4 subnet stays, and its old key goes in the same write", () => {
+test("ownership: enabling IPv6 keeps the IPv4 subnet, and one write replaces its old lease key", () => {
   const old = "subnets/10.1.3.0-24";
   assert.equal(outcome(old, [old, formatLease(self, 500)]), `publish ${KEY} ${old}`);
   assert.equal(outcome(old, [KEY, formatLease(self, 500)]), "keep");
 });
 
-test("allocation: repeated until the pool is empty → every free subnet once, none that overlaps", () => {
+test("allocate: repeated calls return each free subnet once, and never one that overlaps a taken subnet", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const random = new Prng(seed);
-    // These occupy five of the 15 subnets; the last two lie outside the pool.
+    // These leases occupy five of the pool's 15 subnets; the last two lie outside the pool.
     const odd = ["10.1.4.0-22&fc00::-61", "10.1.9.128-25", "10.1.0.0-24", "10.9.0.0-16"];
     const taken: Subnets[] = odd.map((key) => parseLeaseKey(`subnets/${key}`));
     for (let count = 0; count < 10; count += 1) {

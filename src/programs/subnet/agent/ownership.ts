@@ -28,13 +28,13 @@ export interface Situation {
   readonly preferred: Subnets | undefined;
   /** Containers have addresses in the claimed subnets. */
   readonly isInUse: boolean;
-  /** This process has seen a lease in the store that matches the current `self`. */
+  /** This process has seen a lease in the store with this host's current addresses (`self`). */
   readonly isPublished: boolean;
   /** This process has held the lease on the claimed subnets at some time. */
   readonly isHeld: boolean;
   /** Whether the writer of a lease is running, as far as that has been checked. */
   readonly ownerOf: (lease: Lease) => OwnerState;
-  /** The networks that the host needs for itself, if `own` are its subnets. */
+  /** The networks that the host uses and no lease may overlap, if `own` are its subnets. */
   readonly hostNetworks: (own: Subnets | undefined) => readonly HostNetwork[];
   readonly mayAllocate: boolean;
   readonly random: bigint;
@@ -43,7 +43,7 @@ export interface Situation {
 export type Decision =
   /** The store has the right record. */
   | { readonly action: "keep"; readonly lease: Lease }
-  /** Write the record, over `replaces` and in place of `retires` if given. */
+  /** Write the lease record, overwriting `replaces` and deleting `retires` if they are given. */
   | {
       readonly action: "publish";
       readonly subnets: Subnets;
@@ -57,7 +57,7 @@ export type Decision =
   | { readonly action: "yield"; readonly rival: Lease | undefined; readonly own: Lease | undefined }
   /** The lease may be this host's or a clone's: find out whether its writer is still running. */
   | { readonly action: "verify"; readonly lease: Lease }
-  /** A running host has a lease for this host's public address. */
+  /** Another running host has a lease with this host's public address. */
   | { readonly action: "blocked"; readonly twin: Lease }
   | { readonly action: "wait" }
   | { readonly action: "exhausted" };
@@ -94,7 +94,7 @@ function avoided({ table, hostNetworks }: Situation, own: Subnets | undefined): 
   ];
 }
 
-/** Whether another machine obtained the claim, as when the state directory was copied. */
+/** Whether the saved subnets were leased by another machine, as when its state was copied here. */
 export function isInherited(claim: Claim, self: Pick<Owner, "publicIp" | "hostId">): boolean {
   if (claim.publicIp === undefined || self.hostId === undefined) return false;
   return claim.hostId === undefined
@@ -103,7 +103,7 @@ export function isInherited(claim: Claim, self: Pick<Owner, "publicIp" | "hostId
 }
 
 /**
- * Whose lease it is, by its contents. "unsure": this host's, unless its writer is still running.
+ * Who wrote the lease, by its contents. "unsure": treat it as ours unless its writer still runs.
  */
 function authorOf(situation: Situation, claim: Claim, lease: Lease): "self" | "other" | "unsure" {
   const { self, table, isPublished } = situation;
@@ -164,7 +164,7 @@ function defend(situation: Situation, claim: Claim): Decision {
   return { action: "publish", subnets, isNew: false, own, replaces, retires };
 }
 
-/** The claim's IPv4 subnet, with an IPv6 subnet added or dropped as the configuration requires. */
+/** The host's IPv4 subnet, with an IPv6 subnet added or dropped as the configuration requires. */
 function fitted(situation: Situation, claim: Claim, own: Lease | undefined): Subnets | undefined {
   const { config, table, random } = situation;
   const { v4, v6 } = claim;

@@ -1,4 +1,4 @@
-/** Everything outside that the agent and the watchdog use. The simulation replaces all of it. */
+/** The I/O interfaces of the subnet agent and the watchdog. The simulation replaces them all. */
 import type { Clock, Entropy, Logger, Timers } from "#io";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Store } from "#subnet-store";

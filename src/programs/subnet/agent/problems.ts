@@ -97,7 +97,7 @@ export class Problems {
     });
   }
 
-  /** A failing problem that cannot be repaired while the host's containers stay where they are. */
+  /** A problem that makes the host unhealthy, and that only draining its containers can fix. */
   get fatal(): Problem | undefined {
     return this.failing.find(
       ({ reason }) => SEVERITIES[reason] === "fatal" || reason === "duplicate-owner",

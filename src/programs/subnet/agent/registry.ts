@@ -36,7 +36,7 @@ const DEAF_MS = 500;
 const RESTORE_BATCH = 50;
 /** Longest random delay before restoring lost leases, if another host noticed the loss first. */
 const RESTORE_JITTER_MS = 1_000;
-/** Listings in one attempt to synchronize. If exceeded: the attempt fails and is repeated. */
+/** Most full reads of the store in one sync. If exceeded: the sync fails and is repeated. */
 const LISTINGS_MAX = 5;
 
 export class Registry {
@@ -63,12 +63,12 @@ export class Registry {
   #isLive = false;
   #ownEpochId: string | undefined;
   #writtenRevision = 0;
-  /** The whole table, not just the watch's last event, is known to match this revision. */
+  /** The revision at which all cached keys were last verified to match the store. */
   #verifiedRevision = 0;
   #probeDueMs = 0;
   #verifyDueMs = 0;
   #restoreDueMs = 0;
-  /** The table was found to be behind the store. */
+  /** Set while the cached keys are known to be behind the store. */
   #behind: { readonly version: number; readonly sinceMs: number } | undefined;
 
   constructor(
@@ -114,12 +114,12 @@ export class Registry {
     return this.table.isInGrace || this.#unrestored.size > 0;
   }
 
-  /** Whether the table is safe to act on: it is being watched, and shows this host's writes. */
+  /** Whether the cached keys are safe to act on: they are watched, and include our own writes. */
   get isCurrent(): boolean {
     return this.#watch !== undefined && this.table.revision >= this.#writtenRevision;
   }
 
-  /** Brings the table up to date if it may be stale. Rejects if the store is down. */
+  /** Brings the cached keys up to date if they may be stale. Rejects if the store is down. */
   async sync(): Promise<void> {
     if (this.#watch !== undefined && this.#now >= this.#probeDueMs) await this.#probe();
     for (let count = 0; this.#watch === undefined; count += 1) {
@@ -137,7 +137,7 @@ export class Registry {
     this.#watch = undefined;
   }
 
-  /** Writes unless the epoch key changed (a data loss). Resolves to whether any write applied. */
+  /** Writes unless the store lost data since it was read. Resolves to whether any write applied. */
   async commit(writes: readonly Write[]): Promise<boolean> {
     const sameEpoch = { key: EPOCH_KEY, value: this.table.entries.get(EPOCH_KEY)?.value ?? "" };
     const revision = await this.#ports.store.commit(
@@ -217,7 +217,7 @@ export class Registry {
       if (!this.#problems.has("store-reset")) {
         this.#problems.set("store-reset", "the store lost data, as another host has noticed");
       }
-      // Restore cached leases only in the grace period; later, it would revive released ones.
+      // Write cached leases back only just after the data loss, or released ones would return.
       const isOwnEpoch = epoch?.id === this.#ownEpochId;
       const lost = isOwnEpoch || table.isInGrace ? this.leases : [];
       this.#unrestored = new Map(lost.map((lease) => [lease.key, lease]));

@@ -5,7 +5,7 @@ import type { HostPorts } from "./ports.ts";
 import type { Problems } from "./problems.ts";
 import { type Claim, formatState, parseState, type State } from "./state.ts";
 
-/** Changes to other hosts' leases are written at most this often. The claim is written at once. */
+/** Other hosts' leases are saved at most this often. This host's own subnets are saved at once. */
 const WRITE_MS_MIN = 1_000;
 
 interface Contents {
@@ -40,7 +40,7 @@ export class StateFile {
     return undefined;
   }
 
-  /** A failure is reported and retried: the kernel and the other hosts remember the subnet too. */
+  /** Saves changed state. A failed write is reported and retried; the subnet is recoverable. */
   async update(now: Contents & { readonly isFinal: boolean }, state: () => State): Promise<void> {
     const { clock, files } = this.#ports;
     const isClaimNew = now.claim !== this.#written.claim;

@@ -20,11 +20,11 @@ const STATE_VERSION = 1;
 
 /** The subnets that this host regards as its own. */
 export interface Claim extends Subnets {
-  /** This and the following fields are set once the store has confirmed the claim. */
+  /** This and the following fields are set once the store has confirmed the host's lease. */
   readonly publicIp?: string | undefined;
   readonly hostId?: string | undefined;
   readonly sinceMs?: number | undefined;
-  /** The store's epoch (it changes with each data loss) when the subnets were a reservation. */
+  /** If the subnets were reserved: the store's epoch ID then, which changes with each data loss. */
   readonly reservedIn?: string | undefined;
   /** Wall time of the last renewal. */
   readonly renewedMs?: number | undefined;

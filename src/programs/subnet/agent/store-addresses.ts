@@ -18,7 +18,7 @@ export class StoreAddresses {
     return [...this.#byName.values()].flat();
   }
 
-  /** Every name has resolved, or has been tried again since the store responded at `reachedMs`. */
+  /** Whether each endpoint name has resolved, or was retried since the store was reached. */
   isKnown(reachedMs: number): boolean {
     return this.#isComplete || this.#lookedUpMs >= reachedMs;
   }

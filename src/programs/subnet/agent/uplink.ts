@@ -1,4 +1,4 @@
-/** Follows the host's interface as it changes, and tells this machine from a copy of it. */
+/** Tracks the host's network interface, and derives an ID that tells the machine from a clone. */
 import { createHash } from "node:crypto";
 import { errorText } from "#base";
 import type { KernelState, Link } from "../kernel/kernel.ts";
@@ -12,7 +12,7 @@ import type { HostPorts } from "./ports.ts";
 
 const ID_FILES = ["/sys/class/dmi/id/product_uuid", "/etc/machine-id"];
 
-/** A network card, or what a host that is itself a container has in place of one. */
+/** Whether the link is a physical NIC, or the virtual one of a host that is itself a container. */
 function isCard({ kind, addresses }: Link): boolean {
   if (kind === undefined) return true;
   const isOnNetwork = addresses.some(
@@ -70,7 +70,7 @@ export class Uplink {
     return new Uplink(ports, options, underlay, await readHostId(ports, state));
   }
 
-  /** Chooses the interface again. Beside flanneld, it does not follow the default route. */
+  /** Chooses the interface again. As flanneld's watchdog, it ignores default route changes. */
   async follow(state: KernelState, mode: { hasV6: boolean; isObserver: boolean }): Promise<void> {
     const before = this.underlay;
     const previous = mode.isObserver ? { ...before, followsDefaultRoute: false } : before;

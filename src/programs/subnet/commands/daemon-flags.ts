@@ -18,7 +18,7 @@ import type { UnderlayOptions } from "../kernel/underlay.ts";
 import { STORE_FLAGS } from "./store-flags.ts";
 
 export const CHECK_MS = 1_000;
-/** A lease is renewed at least this often, so that a host that goes down has most of a day left. */
+/** The 24-hour lease is renewed at least this often, so it outlasts an outage of almost a day. */
 const RENEW_MINUTES_MAX = 60;
 const LEASE_MINUTES = 24 * 60;
 
@@ -87,7 +87,7 @@ export const AGENT_FLAGS: readonly FlagSpec[] = [
   switchFlag("version", "print the version and exit"),
 ];
 
-/** Rejects unsupported flanneld options that the parser lets through, such as variables. */
+/** Rejects unsupported flanneld options that the parser accepts, such as environment variables. */
 export function rejectUnsupported(
   flags: Flags,
   env: Readonly<Record<string, string | undefined>>,

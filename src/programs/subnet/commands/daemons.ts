@@ -49,7 +49,7 @@ interface Daemon {
   ): Promise<Worker>;
 }
 
-/** Runs until a signal arrives. Throws what ended it otherwise. */
+/** Runs the agent or watchdog until a signal arrives. Throws if it stops for any other reason. */
 async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promise<void> {
   if (!IS_LINUX) throw new CliError("the subnet agent and its watchdog need Linux");
   const statsdAddress = addressOf(flags, "statsd-address");

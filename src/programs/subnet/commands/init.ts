@@ -68,7 +68,7 @@ function describe({ v4, v6, backend }: NetworkConfig): string {
 }
 
 /**
- * Agents avoid their hosts' networks, but containers in such a subnet are cut off from those hosts.
+ * Warns if the container network overlaps a host's network: containers could not reach that host.
  */
 async function warnOfOverlaps({ v4, v6 }: NetworkConfig, flags: Flags, io: CliIo): Promise<void> {
   const check = (cidr: Cidr | undefined, name: string): void => {

@@ -88,7 +88,7 @@ async function commit(store: Store, write: Write): Promise<void> {
   }
 }
 
-/** The record that reserves `v4`. Throws CliError if it cannot be given to that host. */
+/** The record that reserves subnet `v4` for the host at `publicIp`. Throws CliError if invalid. */
 function planReservation(table: Table, v4: Cidr, publicIp: string): { key: string; value: string } {
   const text = table.entries.get(CONFIG_KEY)?.value;
   if (text === undefined)

@@ -62,7 +62,7 @@ export function systemDatagrams(log: Logger, timers: Timers): Datagrams {
   };
 }
 
-/** Endpoints that are Unix sockets have no host. */
+/** A DNS resolver for the hosts of the store's endpoints. Unix socket endpoints are skipped. */
 export function systemResolver(endpoints: readonly string[]): Resolver {
   const storeHosts = endpoints.flatMap((endpoint) => {
     if (/^unixs?:/.test(endpoint)) return [];

@@ -4,7 +4,7 @@ import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
 import { type ClientOptions, connect } from "#client";
 import { DEFAULT_PREFIX, EtcdStore } from "#subnet-store";
 
-/** Short, so that a store that comes back behind a dead connection is found soon. */
+/** A short timeout, so that the client soon redials a store that has come back. */
 const CONNECT_TIMEOUT_MS = 2_000;
 const CALL_TIMEOUT_MS = 5_000;
 

@@ -45,7 +45,7 @@ export function isContainerSide(link: Link, one: LinkAddress, roles: LinkRoles):
   return isGateway || link.name === roles.bridge || link.name === "docker0";
 }
 
-/** Covers a bridge, and the point-to-point links of plugins that route to each container. */
+/** Whether containers use the subnet, behind a bridge or on routed point-to-point links. */
 export function isSubnetInUse(state: KernelState, roles: LinkRoles, subnet: Cidr): boolean {
   const links = containerLinks(state, roles.bridge).filter(({ name }) => name !== roles.underlay);
   const names = new Set(links.map(({ name }) => name));
@@ -55,7 +55,7 @@ export function isSubnetInUse(state: KernelState, roles: LinkRoles, subnet: Cidr
         (one) => contains(subnet, one.network) && isContainerSide(link, one, roles),
       ),
     ) ||
-    // The kernel's own routes belong to the addresses above.
+    // Skip routes that the kernel adds for a link's addresses, which were checked above.
     routesOf(state).some(
       ({ destination, gateway, protocol, device = "" }) =>
         gateway === undefined &&

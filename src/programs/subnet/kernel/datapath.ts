@@ -20,7 +20,7 @@ import {
 } from "./plan.ts";
 
 /**
- * An entry without a lease stays until the store has been intact for this long afterwards. A
+ * A route or neighbor entry whose lease is gone stays until the store has been intact this long. A
  * running host whose lease was deleted publishes it again sooner, and loses no packet.
  */
 const LINGER_MS = 3_000;
@@ -72,13 +72,13 @@ export class Datapath {
     return this.#installed === undefined;
   }
 
-  /** Repairs the devices, given the kernel's `state`. Resolves to what others had changed. */
+  /** Repairs the devices, given the kernel's `state`. Returns what other programs had changed. */
   async audit(state: KernelState, hostNetworks: readonly HostNetwork[]): Promise<string[]> {
     const local = this.#local;
     const names = (networks: readonly HostNetwork[]): string =>
       networks.map(({ name }) => name).join();
     if (names(hostNetworks) !== names(this.#hostNetworks)) {
-      // A route that was wanted until now may share its key with one of the host's own.
+      // Forget our routes: one may now have the same destination as a route of the host's own.
       this.#wanted = new Map();
       this.#installed = undefined;
     }
@@ -110,8 +110,8 @@ export class Datapath {
   }
 
   /**
-   * Sends the kernel only what differs. `settledMs` is when the store was last known to be
-   * complete: nothing is removed on the word of a store that is down or recovering.
+   * Updates the kernel entries that differ from the leases. `settledMs` is when the store was last
+   * known to be complete, so that nothing is removed while the store is down or recovering.
    */
   async converge(leases: readonly Lease[], settledMs: number): Promise<void> {
     const installed = this.#installed;
@@ -160,7 +160,7 @@ export class Datapath {
     const wanted = new Map(localEntries(this.#local).map((entry) => [keyOf(entry), entry]));
     this.skipped.clear();
     this.overlapping.clear();
-    // Where two leases need the same entry, the older one gets it.
+    // If two leases need the same kernel entry, the older lease gets it.
     for (const lease of leases.toSorted((a, b) => b.createRevision - a.createRevision)) {
       let planned = this.#plans.get(lease);
       if (planned === undefined) {

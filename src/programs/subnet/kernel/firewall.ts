@@ -149,7 +149,7 @@ export class Firewall {
     return isRepeat;
   }
 
-  /** Writes with the preferred tool that is installed, then empties our chains in the other. */
+  /** Writes the rules with the preferred of iptables and nft; empties our chains in the other. */
   async #write(rules: FirewallRules): Promise<Tool | undefined> {
     const none: FirewallRules = { ...rules, masquerade: "off", acceptForwarding: false };
     const isWanted = rules.masquerade !== "off" || rules.acceptForwarding;

@@ -25,7 +25,7 @@ export interface HostNetwork {
 export interface HostContext extends LinkRoles {
   readonly config: NetworkConfig;
   readonly storeAddresses: readonly string[];
-  /** What containers use within these subnets does not count as the host's. */
+  /** This host's subnets. Containers' addresses and routes in them are not host networks. */
   readonly own: Subnets | undefined;
 }
 
@@ -65,7 +65,7 @@ export function hostNetworks(state: KernelState, context: HostContext): HostNetw
   return [...found.values()];
 }
 
-/** What a route to one of the subnets would cut the host off from. */
+/** The first host network that a route to one of the subnets would make unreachable, if any. */
 export function findHarmed(
   networks: readonly HostNetwork[],
   subnets: readonly Cidr[],

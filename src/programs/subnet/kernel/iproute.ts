@@ -49,7 +49,7 @@ interface JsonRoute {
   readonly type?: string;
   readonly dst: string;
   readonly gateway?: string;
-  /** In place of `gateway` if that is of the other family, as with BGP unnumbered. */
+  /** The next hop, if its address family differs from the route's, as with BGP unnumbered. */
   readonly via?: { readonly host?: string };
   readonly dev?: string;
   readonly prefsrc?: string;

@@ -34,7 +34,7 @@ export interface Link {
   readonly hasCarrier: boolean;
   /** The bridge that the link is a port of. */
   readonly master: string | undefined;
-  /** Without IPv6 link-local addresses, and those that another host turned out to have. */
+  /** The link's addresses, except IPv6 link-local ones and duplicates of another host's. */
   readonly addresses: readonly LinkAddress[];
   readonly vxlan: Vxlan | undefined;
 }
@@ -47,7 +47,7 @@ export interface Route {
   readonly device?: string | undefined;
   readonly isOnlink?: boolean;
   readonly isBlackhole?: boolean;
-  /** Undefined: the default of the address family. */
+  /** The route's metric; undefined for the address family's default. */
   readonly metric?: number | undefined;
   /** Who added it, such as "kernel" or "dhcp". Undefined: flanneld, this agent or `ip route`. */
   readonly protocol?: string | undefined;
@@ -107,7 +107,7 @@ export class KernelError extends Error {}
 /** Calls reject with KernelError. */
 export interface Kernel {
   read(): Promise<KernelState>;
-  /** In order. A change that fails does not prevent the others. */
+  /** Applies the changes in order. One that fails does not prevent the others. */
   apply(changes: readonly Change[]): Promise<void>;
   /** How `address` is reached; undefined if there is no route to it. */
   routeTowards(address: string): Promise<{ device?: string; source?: string } | undefined>;

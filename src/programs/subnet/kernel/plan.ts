@@ -42,7 +42,7 @@ export interface Local {
 }
 
 /**
- * The address in a host's subnet that the host itself has: on the VXLAN device, or on the bridge.
+ * The host's own address in its subnet, on the VXLAN device or the bridge. Probes are sent to it.
  */
 export function probeAddress({ backend }: NetworkConfig, { family, first }: Cidr): string {
   return formatAddress(family, backend.type === "vxlan" ? first : first + 1n);
@@ -88,7 +88,7 @@ function vxlanChanges(
     link = undefined;
   }
   if (link === undefined) changes.push({ action: "create-link", name, mac, vxlan });
-  // The subnet's network address alone: the source of the host's own traffic into the overlay.
+  // The device gets the subnet's first address, as the source of the host's own overlay traffic.
   const network = cidrOf(family, subnet.first, family === 4 ? 32 : 128);
   const present = link?.addresses ?? [];
   for (const address of present) {

@@ -26,7 +26,7 @@ const KERNEL: Pick<Kernel, "routeTowards"> = {
   routeTowards: () => Promise.resolve({ device: "eth0", source: "198.51.100.1" }),
 };
 
-/** The choice after each of the states in turn. */
+/** The interface and address that are chosen after each of the kernel states in turn. */
 async function follow(
   options: Partial<UnderlayOptions>,
   ...states: KernelState[]
@@ -45,7 +45,7 @@ const FIRST = address("192.0.2.1/24");
 const SECOND = address("198.51.100.1/24");
 const [ETH0, ETH1] = [link("eth0", 2, FIRST), link("eth1", 3, SECOND)];
 
-test("underlay: of two addresses, the preferred kind is chosen, whatever their order", async () => {
+test("underlay: of two addresses on an interface, the more stable one is chosen, in either order", async () => {
   const dynamic = { isDynamic: true };
   const pairs = [
     [address("192.0.2.1/24", dynamic), address("169.254.7.7/16")],
@@ -65,7 +65,7 @@ test("underlay: of two addresses, the preferred kind is chosen, whatever their o
   }
 });
 
-test("underlay: an address is added → the one in use stays, unless it is link-local", async () => {
+test("underlay: when the interface gains an address, the address in use is kept unless it is link-local", async () => {
   const [local, dhcp] = [address("169.254.7.7/16"), { ...FIRST, isDynamic: true }];
   const states = [[local], [local, dhcp], [SECOND, dhcp]].map((all) =>
     host("eth0", link("eth0", 2, ...all)),
@@ -77,14 +77,14 @@ test("underlay: an address is added → the one in use stays, unless it is link-
   ]);
 });
 
-test("underlay: the default route vanishes, then moves → followed, unless --iface is set", async () => {
+test("underlay: the chosen interface follows the default route when that moves, unless --iface is set", async () => {
   const states = ["eth0", undefined, "eth1"].map((device) => host(device, ETH0, ETH1));
   const first = "eth0 192.0.2.1";
   assert.deepEqual(await follow({}, ...states), [first, first, "eth1 198.51.100.1"]);
   assert.deepEqual(await follow({ interfaces: ["eth0"] }, ...states), [first, first, first]);
 });
 
-test("underlay: what --iface names is renamed or renumbered → the same interface", async () => {
+test("underlay: the interface selected by --iface stays in use after it is renamed or its address changes", async () => {
   const before = host(undefined, ETH0);
   const renamed = await follow(
     { interfaces: ["eth0"] },
@@ -99,7 +99,7 @@ test("underlay: what --iface names is renamed or renumbered → the same interfa
   assert.deepEqual([renamed[1], renumbered[1]], ["lan0 192.0.2.1", "eth0 198.51.100.1"]);
 });
 
-test("underlay: ambiguous flags → the route's source address; skips loopback and links without one", async () => {
+test("underlay: interface flags pick the route's source address, and skip loopback and links without an address", async () => {
   const links = [
     link("lo", 1, address("127.0.0.1/8")),
     link("eth0", 2, FIRST, SECOND),

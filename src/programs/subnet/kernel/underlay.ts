@@ -10,7 +10,7 @@ import {
 } from "./kernel.ts";
 
 export interface UnderlayOptions {
-  /** Names or addresses, tried in order; then the patterns; then `canReach`. */
+  /** Interface names or addresses, tried in order before `patterns` and then `canReach`. */
   readonly interfaces: readonly string[];
   readonly patterns: readonly RegExp[];
   readonly canReach?: string | undefined;
@@ -29,7 +29,7 @@ export interface Underlay {
   /** The addresses that other hosts send to; they differ from the local ones behind NAT. */
   readonly publicIp: string;
   readonly publicIpv6: string | undefined;
-  /** The interface has had the default route, so the choice moves with that route. */
+  /** The interface has carried the default route, so the agent switches when that route moves. */
   readonly followsDefaultRoute: boolean;
 }
 
@@ -48,9 +48,9 @@ function isLastResort({ address, isDeprecated, isTentative }: LinkAddress): bool
 }
 
 /**
- * Best first. As in flanneld: global before link-local, static before dynamic, stable before
- * temporary. In addition an address in use stays, and a /32, usually a floating address, comes
- * late.
+ * The link's addresses, best first. As in flanneld: global before link-local, static before
+ * dynamic, stable before temporary. In addition, the address in use is preferred, and a /32,
+ * usually a floating address, ranks low.
  */
 function ranked(link: Link, family: Family, inUse: readonly unknown[]): LinkAddress[] {
   const penalty = (one: LinkAddress): number =>
@@ -75,7 +75,7 @@ function named(links: readonly Link[], name: string | undefined): Choice[] {
   });
 }
 
-/** Addresses match before names do. The present choice stays for as long as it matches. */
+/** Links that match `pattern` by address, then by name. The one in use stays while it matches. */
 function matching(links: readonly Link[], pattern: RegExp, previous?: Underlay): Choice[] {
   const byAddress = links.flatMap((link) =>
     [...ranked(link, 4, [previous?.local]), ...ranked(link, 6, [previous?.localV6])]

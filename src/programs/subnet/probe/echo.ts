@@ -7,7 +7,7 @@ import type { Datagrams, HostPorts, Socket } from "../agent/ports.ts";
 
 const REQUEST = "HFP?";
 const REPLY = "HFP!";
-/** The kind, then a random token. The rest is padding. */
+/** An echo datagram is a 4-byte kind and an 8-byte random token, followed by any padding. */
 export const ECHO_BYTES_MIN = 12;
 const TIMEOUT_MS = 1_000;
 
@@ -36,7 +36,7 @@ export class Echo {
     });
   }
 
-  /** Whether a datagram of that size gets there and back. */
+  /** Sends an echo request of `bytes` bytes. Resolves to whether a reply arrives in time. */
   ask(address: string, port: number, bytes: number): Promise<boolean> {
     if (this.#socket === undefined) return Promise.resolve(false);
     const data = Buffer.alloc(Math.max(bytes, ECHO_BYTES_MIN));

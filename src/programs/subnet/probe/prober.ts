@@ -11,7 +11,7 @@ import { Senders } from "./senders.ts";
 import { assessProbes, type Outcome, type ProbeReport, type ProbeAssessment } from "./verdict.ts";
 
 const ROUND_MS = 3_000;
-/** Other hosts probe this one as soon as it has a lease, so it starts to listen soon. */
+/** The delay between rounds at startup. Short, as peers probe this host once it has a lease. */
 const STARTING_MS = 250;
 /** Hosts probed per round, and the most that an isolated host asks to probe it back. */
 const SAMPLE_SIZE = 3;
@@ -86,7 +86,7 @@ export class Prober {
     return local === undefined ? STARTING_MS : ROUND_MS;
   }
 
-  /** Brings this host's report in the store up to date. Rejects with StoreError. */
+  /** Brings this host's probe report in the store up to date. Rejects with StoreError. */
   publish(): Promise<void> {
     return this.#board.write(this.#report);
   }
@@ -160,7 +160,7 @@ export class Prober {
     };
     for (let count = 0; count < ATTEMPTS; count += 1) if (await passes(true)) return "ok";
     if (!(await passes(false))) return "lost";
-    // The host may just have come back.
+    // Retry the large probe: the first may have failed only because the host was still down.
     return (await passes(true)) ? "ok" : "too-large";
   }
 
@@ -179,7 +179,7 @@ export class Prober {
     const reaches = probed.filter((peer) => !this.#failing.has(peer)).slice(0, 2);
     this.#reached = reaches;
     this.#witnesses = witnesses.slice(0, SAMPLE_SIZE);
-    // Hosts that do not respond to a request for their opinion are down, so ask others after a
+    // Hosts that ignore a request to probe this one are presumably down, so ask other hosts after a
     // while.
     const before = this.#report?.report.asks ?? [];
     const keepsAsking = this.#now < this.#askedMs + PATIENCE_MS;

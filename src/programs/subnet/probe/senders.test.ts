@@ -30,7 +30,7 @@ test("probe senders: a source outside the network gets a reply only if it is a d
   assert.deepEqual(admitted({ Type: "host-gw" }), [true, true, false]);
 });
 
-test("probe senders: a host counts as heard only if its probes arrive over both IPv4 and IPv6", () => {
+test("probe senders: in a dual-stack network, `hears` is true only once a host's probes arrive over both IPv4 and IPv6", () => {
   const [senders, config] = expecting({ Type: "vxlan" });
   senders.admit(config.v4.network, "10.1.2.0");
   assert.equal(senders.hears(config, PEER), false);

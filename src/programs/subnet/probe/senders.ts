@@ -10,12 +10,12 @@ import {
 } from "#subnet-store";
 import { probeAddress } from "../kernel/plan.ts";
 
-/** Longer than a round in which every probe times out. */
+/** How long a received probe counts as recent. Longer than a round in which all probes time out. */
 const HEARD_MS = 10_000;
 
 /**
- * The addresses that a host's probes into `subnet`'s family can come from. Over a plain route, a
- * masquerade rule such as Docker's gives them the address of the host's interface.
+ * The possible source addresses of a host's probes, in the address family of `subnet`. Without
+ * encapsulation, a masquerade rule such as Docker's gives them the host's public address.
  */
 function sourcesOf(config: NetworkConfig, lease: Lease, subnet: Cidr): string[] {
   const { backend } = config;

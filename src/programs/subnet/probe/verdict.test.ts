@@ -22,7 +22,7 @@ const failsToo = (...reaches: string[]): ProbeReport => ({
   reaches,
 });
 
-test("probe verdict: a host is at fault only if it is isolated and running peers reach each other", () => {
+test("probe verdict: failed probes are a host's own fault only if it reaches nobody while running peers reach each other", () => {
   const lost = { b: "lost", c: "lost" } as const;
   assert.equal(isAtFault(lost, {}), false, "the others may be off");
   assert.equal(isAtFault(lost, { b: failsToo() }), false, "either of two could be the cause");
@@ -41,7 +41,7 @@ test("probe verdict: a host is at fault only if it is isolated and running peers
   assert.equal(isAtFault({ b: "too-large", c: "too-large" }, {}), true);
 });
 
-test("probe verdict: one-way loss with all peers → this host's fault only if a peer reaches another", () => {
+test("probe verdict: one-way packet loss with all peers is this host's fault only if one peer reaches another", () => {
   const lost = { b: "lost", c: "lost" } as const;
   const both = { b: failsToo(), c: failsToo() };
   const hearing = { ...failsToo(), hears: ["a"] };

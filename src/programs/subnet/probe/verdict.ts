@@ -12,9 +12,9 @@ export type Outcome = "ok" | "lost" | "too-large";
 export interface ProbeReport {
   /** This host reaches nobody, and asks these hosts to probe it. */
   readonly asks: readonly string[];
-  /** The hosts that asked and that this host cannot reach either. */
+  /** The hosts that asked this host to probe them, and that it cannot reach. */
   readonly failed: readonly string[];
-  /** Those of `failed` whose probes do arrive here. */
+  /** The hosts in `failed` whose own probes do arrive at this host. */
   readonly hears: readonly string[];
   /** Up to two hosts that the reporting host does reach. */
   readonly reaches: readonly string[];

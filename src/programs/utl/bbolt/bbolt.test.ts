@@ -26,7 +26,7 @@ async function bbolt(...args: string[]) {
   return { code, stdout, stderr };
 }
 
-/** Writes 400 rows on several levels (one overflows), binary keys and empty buckets. */
+/** Writes a multi-level tree of 400 rows (one on overflow pages), binary keys and empty buckets. */
 async function writeSnapshotFile(path: string): Promise<void> {
   const backend = new MemoryBackend();
   for (let row = 0; row < 400; row += 1) {

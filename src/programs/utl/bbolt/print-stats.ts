@@ -1,4 +1,4 @@
-/** Sums over the buckets of a bbolt file, as bbolt's own tool prints them. */
+/** Prints statistics summed over the buckets of a bbolt file, as `bbolt stats` does. */
 import type { BboltSurvey } from "#snapshot";
 
 type Bucket = BboltSurvey["buckets"][number];

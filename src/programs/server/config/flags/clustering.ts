@@ -3,7 +3,7 @@ import type { FlagSpecs } from "./spec.ts";
 
 const NO_DISCOVERY_SERVICE =
   "discovery services are not supported; bootstrap with --initial-cluster or --discovery-srv";
-/** See bootstrap-checks.ts. */
+/** Why discovery service flags are ignored. bootstrap-checks.ts refuses them at a first start. */
 const REFUSED_AT_FIRST_START = `${NO_DISCOVERY_SERVICE}. A first start with this flag is refused`;
 
 export const CLUSTERING_FLAGS = {

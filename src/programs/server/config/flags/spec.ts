@@ -39,7 +39,7 @@ export interface FlagSpec {
   readonly unsupported?: string;
   /**
    * The last etcd 3.x that has the flag. Under a newer --compat it is dropped from the environment
-   * and the configuration file, as that etcd would do. On the command line it always counts.
+   * and the configuration file, as that etcd would do. The command line always accepts it.
    */
   readonly untilMinor?: number;
 }
