@@ -85,7 +85,7 @@ test("deploy: every --flag and ETCD_ variable in deploy/ exists, and does someth
   for (const [path, name] of named) assert.ok(working.has(name), `${path}: ${name}`);
 });
 
-/** Access to health and metrics is left to the network. */
+/** An expected warning: health and metrics have no TLS, and rely on network access control. */
 const PLAIN_METRICS = /^the scheme of http:\/\/[\d.]+:2381 is http: it is served without TLS/;
 
 function checkWarnings(warnings: readonly string[]): void {

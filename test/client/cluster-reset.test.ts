@@ -49,7 +49,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
   });
 }
 
-test("holdfast: the incarnation reveals a wipe that the revision does not", async (t) => {
+test("holdfast: a wipe changes the cluster's incarnation ID, which ends a watch even if the revision does not reveal the wipe", async (t) => {
   const { client, url, restart } = await setUp(t, "holdfast");
   const watch = client.watch("key");
   const first = await incarnationOf(client);

@@ -1,4 +1,4 @@
-/** The client library's locks and elections on an in-process member, with late requests. */
+/** The client library's locks and elections on an in-process member, when requests arrive late. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Client } from "../../src/clients/client/client.ts";
@@ -105,7 +105,7 @@ for (const [kind, acquire] of Object.entries(KINDS)) {
     assert.equal(await queued(), 0);
   });
 
-  test(`${kind}: another call with the holder's lease is aborted → the key stays`, async (t) => {
+  test(`${kind}: a second acquire call with the holder's lease is aborted → the holder's lock key stays`, async (t) => {
     const { client, end, queued } = await open(t);
     const session = await end(client.session());
     await end(acquire(client, session));
@@ -128,7 +128,7 @@ for (const [kind, acquire] of Object.entries(KINDS)) {
     await end(Promise.all([client.lease.revoke(two.lease), told]));
   });
 
-  test(`${kind}: two sessions wait with one lease, the later gives up → the other is granted`, async (t) => {
+  test(`${kind}: two sessions wait with the same lease, and the second gives up → the first gets the lock`, async (t) => {
     const { client, end, settle } = await open(t);
     const [one, two] = await end(Promise.all([client.session(), client.session()]));
     const release = await end(acquire(client, one));

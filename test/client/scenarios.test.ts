@@ -17,7 +17,7 @@ import {
 import { Cluster } from "../harness/cluster.ts";
 import { Background, hasEtcd, type Kind, poll } from "../harness/process.ts";
 
-/** Generous: two clusters elect on a machine that is busy with other tests. */
+/** A generous timeout: two clusters elect leaders on a machine that is busy with other tests. */
 const PATIENCE_MS = 30_000;
 const WRITES = 200;
 const CONTENDERS = 4;
@@ -158,7 +158,7 @@ function scenarios(kind: Kind): void {
     }
   });
 
-  test(`${kind}: status, hash, health, snapshot, alarms, members at each endpoint`, async () => {
+  test(`${kind}: status, hash, health, snapshot, alarm and member list calls work at each endpoint`, async () => {
     const { members } = await client.cluster.memberList();
     assert.deepEqual(members.map(({ name }) => name).sort(), ["m1", "m2", "m3"]);
     const leaders = new Set<bigint>();
@@ -328,7 +328,7 @@ function scenarios(kind: Kind): void {
     await one.close();
   });
 
-  test(`${kind}: an election is won in turn and observed (HE-02)`, async () => {
+  test(`${kind}: two candidates win an election one after the other, and an observer sees it (HE-02)`, async () => {
     const election = client.election("chair");
     await assert.rejects(election.leader(), (error) => isRefusal(error, "ElectionNoLeader"));
     const one = await client.session({ ttlSeconds: 10 });

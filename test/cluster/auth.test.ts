@@ -29,7 +29,7 @@ class Run {
     this.#cluster = cluster;
   }
 
-  /** A retry may find its own earlier attempt applied. */
+  /** Makes an auth change as root. A retry may find that an earlier attempt was already applied. */
   async change(request: AuthRequest): Promise<void> {
     const attempt = async (node: ClusterNode): Promise<void> => {
       const { auth } = node.running;
@@ -57,7 +57,7 @@ class Run {
     });
   }
 
-  /** Like the gRPC services: a write carries its caller, and a read is checked after ReadIndex. */
+  /** As in the gRPC services, a write carries its user, and a read is checked after ReadIndex. */
   send(node: ClusterNode, key: string, isWrite: boolean): void {
     const member = node.running;
     const ann = (): Caller => ({ username: "ann", authRevision: member.auth.store.revision });

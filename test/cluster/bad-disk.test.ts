@@ -5,7 +5,7 @@ import { errors } from "#errors";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** Regression: the leader needed disk space to save the follower's boot epoch before replying. */
+/** Regression: the leader had to save the follower's restart counter on disk before it replied. */
 test("full disk: a follower restarts while the leader's disk is full → it follows the leader", async () => {
   const cluster = await Cluster.start({ seed: 960, size: 3 });
   const leader = await cluster.untilLeader();

@@ -15,14 +15,14 @@ const RESTARTS_MAX = 4;
 const WELL_MS = 30_000;
 const STEP_MS = 50;
 const ROOT = "/data/member.etcd";
-/** Several segments, of several records each. */
+/** Settings that make the WAL span several segments, of several records each. */
 const SETTINGS = {
   logSegmentBytes: 800,
   snapshotCount: 8,
   snapshotCatchUpEntries: 3,
   walsMax: 3,
 };
-/** Delay before background verification. For a running member it leaves time for the flip. */
+/** Delay before a member verifies its files. If it is running, the bit is flipped in this time. */
 const VERIFY_AFTER_MS: Readonly<Record<When, number>> = { down: 50, running: 500 };
 
 /** Key -> all values that it has had, the current one last. */
@@ -94,8 +94,8 @@ async function oneOfEach(cluster: Cluster): Promise<void> {
 }
 
 /**
- * The victim is killed, so it leaves a preallocated segment and a store that lags its log. The
- * other members shut down gracefully.
+ * The member to be corrupted is killed, so it leaves a preallocated WAL segment and a store that
+ * lags its log. The other members shut down gracefully.
  */
 async function atRest(): Promise<Place> {
   const { cluster, written } = await lived();
@@ -110,7 +110,7 @@ async function atRest(): Promise<Place> {
   return { images: cluster.nodes.map((node) => node.image()), victim: victim.host, written };
 }
 
-/** The victim lost its log and is partway through rejoining under a new ID; the rest are intact. */
+/** The member to be corrupted lost its log and is partway through rejoining under a new ID. */
 async function onItsWay(): Promise<Place> {
   const { cluster, written } = await lived();
   const victim = cluster.followers()[0] as ClusterNode;
@@ -234,7 +234,7 @@ export async function flipped(place: Place, flip: ByteOf, when: When): Promise<O
     }
     await put(cluster, written, "k1", "while it was down");
     let starts = 0;
-    // Also wait for a verification pass, unless damage was found, which delays the next pass.
+    // Also wait until the member has verified its files, unless it found damage, which delays that.
     const isOver = (ms: number): boolean =>
       isWell(cluster, node) &&
       (isVerified(node) || (ms >= VERIFIED_MS && node.counts.repairEvents > 0));

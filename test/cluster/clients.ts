@@ -42,7 +42,7 @@ export class Workload {
     }
   }
 
-  /** No new operations; waits for those that are under way. Advances simulated time. */
+  /** Stops new operations and waits for those in flight. Advances simulated time. */
   async finish(): Promise<void> {
     this.isOver = true;
     await this.cluster.settled(Promise.all(this.#running));
@@ -69,7 +69,7 @@ export class Workload {
     return new Promise((resolve) => void this.cluster.time.after(ms, resolve));
   }
 
-  /** One attempt; never rejects. Each value may be written only once. */
+  /** Tries a put once and records the outcome; never rejects. Each `value` must be unique. */
   async write(node: ClusterNode, key: string, value: string): Promise<void> {
     const operation = this.history.call("write", key, value);
     try {
@@ -205,7 +205,7 @@ export class Follower {
   }
 
   #take(event: RecordedEvent, host: string): void {
-    // Keys of one transaction share a revision; these clients write one key at a time.
+    // Revisions must strictly increase, because these clients write only one key per revision.
     if (event.modRevision <= this.#revision) {
       this.faults.push(`${host}: revision ${event.modRevision} after ${this.#revision}`);
     }

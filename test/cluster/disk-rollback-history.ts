@@ -4,7 +4,7 @@ import { Prng } from "#base";
 import { Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 
-/** Small segments: preallocating megabytes would cost as much as the rest of the run. */
+/** Small WAL segments: preallocating megabytes would cost as much as the rest of the run. */
 const LOG_SEGMENT_BYTES = 65_536;
 
 /** Injects crashes, kills, partitions and disk rollbacks. Returns the number of rollbacks. */
@@ -32,7 +32,7 @@ export async function history(seed: number): Promise<number> {
       cluster.network.partition([[other.host], rest]);
     } else if (fault === "crash" && other.isRunning) other.crash();
     else if (fault === "kill" && other.isRunning) other.kill();
-    // Wait for the witness file to be updated: a rollback of newer state may be undetectable.
+    // Let the witness file, which is not rolled back, record later progress to reveal the rollback.
     await cluster.run(2_200 + prng.below(1_000));
     node.putBack(image);
     putBack += 1;

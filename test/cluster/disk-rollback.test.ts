@@ -97,7 +97,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     const [old, third] = cluster.followers() as [ClusterNode, ClusterNode];
     await writes(cluster, workload, 10);
     const image = old.image();
-    // The third member learns what was acknowledged, but does not receive all the entries.
+    // The third member learns how far the others' logs reach, but does not get all the entries.
     cluster.network.setConditions(leader.host, third.host, { lossRate: 0.7 });
     await writes(cluster, workload, 20);
     await cluster.run(300);
@@ -108,7 +108,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     cluster.network.heal();
     await cluster.settled(old.start());
     await cluster.run(5_000);
-    // These two must not form a quorum: one of them has lost entries that it acknowledged.
+    // The two followers must not elect a leader: one has lost entries that it acknowledged.
     assert.match(old.running.rollbackEvidence ?? "", /its/);
     assert.equal(cluster.leader(), undefined);
     await cluster.settled(leader.start());
@@ -223,7 +223,7 @@ test("disk rollback: a voter's disk predates its promotion, and the leader dies 
   old.putBack(image);
   await cluster.settled(old.start());
   const leader = cluster.leader() as ClusterNode;
-  // This leader never proposes the member's new ID, so it must ask again after its restart.
+  // This leader never proposes adding the member's new ID, so the member must ask again later.
   leader.running.parts.cluster.changes.add = () => undefined;
   await cluster.until(() => leader.running.members().length === 3, "its removal");
   for (const node of [leader, old]) node.crash();
@@ -233,7 +233,7 @@ test("disk rollback: a voter's disk predates its promotion, and the leader dies 
   await cluster.close();
 });
 
-/** Two members write while the third is down; then the leader dies and the other rolls back. */
+/** Two members write while the third is down; then the leader dies and its follower rolls back. */
 async function forgetful(
   seed: number,
   options: { readonly strict?: boolean; readonly witness?: boolean },
@@ -264,7 +264,7 @@ async function forgetful(
   return { cluster, workload, leader, old, third };
 }
 
-test("disk rollback: only the dead leader could detect it, but there is a witness file → detected, no leader until the old one returns, nothing lost", async () => {
+test("disk rollback: no live peer can detect it, but a witness file on another volume does → no leader until the old one returns, and nothing is lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(300, { witness: true });
   await cluster.run(5_000);
   assert.match(old.running.rollbackEvidence ?? "", /its/);
@@ -278,7 +278,7 @@ test("disk rollback: only the dead leader could detect it, but there is a witnes
   await cluster.close();
 });
 
-test("disk rollback: strict mode, only the dead leader could detect it → no leader until it returns, the log says why, nothing lost", async () => {
+test("disk rollback: strict mode, and no live peer can detect the rollback → no leader until the old one returns, the log says why, and nothing is lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(301, { strict: true });
   await cluster.run(15_000);
   assert.equal(cluster.leader(), undefined);
@@ -337,8 +337,8 @@ test("disk rollback: strict mode, a member is removed while two are down, then a
 });
 
 /**
- * Regression: the restarted member did not tick while it could not check with every peer. So its
- * leader lease never expired, and it withheld forever the vote that the others needed.
+ * Regression: the restarted member's Raft timers stood still until all peers had ruled out a disk
+ * rollback. So its leader lease never expired, and it withheld the vote that the others needed.
  */
 test("disk rollback: strict mode, one of five is down, one has restarted, and the leader crashes → another member leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
@@ -428,7 +428,7 @@ test("disk rollback: the operator accepts the loss, then the old leader returns 
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.rollbackEvidence !== undefined, "the finding");
   const id = cluster.bootstrapId(leader);
-  // From here on there are two histories, because the operator chose so.
+  // The operator accepts the data loss, so from here on the members' histories may differ.
   cluster.invariants.applied.clear();
   cluster.invariants.chronicle.clear();
   cluster.invariants.excused.add(leader.host);

@@ -8,7 +8,7 @@ const WATERMARKS = "/data/member.etcd/member/floors";
 
 async function diverged() {
   const cluster = await Cluster.start({ seed: 2, size: 3, settings: { logSegmentBytes: 65_536 } });
-  // This test creates two histories on purpose.
+  // Disable the safety checks: this test makes the members' histories diverge on purpose.
   cluster.invariants.check = () => undefined;
   const [intact, ...others] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const restart = (node: ClusterNode, options: StartOptions = {}) => {

@@ -1,4 +1,4 @@
-/** Feature negotiation in simulated clusters. test/release/ has the same with earlier releases. */
+/** Feature negotiation in simulated clusters. test/release/ tests it against earlier releases. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "./harness.ts";
@@ -16,7 +16,7 @@ function writeRecord(cluster: Cluster, node: ClusterNode, features: string) {
   });
 }
 
-test("features: the leader records every member once, and repairs an invalid record", async (t) => {
+test("features: the leader records each member's supported features once, and rewrites an invalid record", async (t) => {
   const cluster = await Cluster.start({ seed: 1, size: 3 });
   t.after(() => cluster.close());
   await cluster.run(2_000);

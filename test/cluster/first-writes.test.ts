@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { AlarmAction, AlarmType } from "#wire";
 import { Cluster } from "./harness.ts";
 
-test("new cluster: an immediate write while an initial member is missing → applied after the incarnation is set", async () => {
+test("new cluster: a write arrives at once while an initial member is down → applied only after the cluster has its incarnation ID", async () => {
   const cluster = new Cluster({ seed: 5, size: 3 });
   const nodes = cluster.nodes.slice(0, 2);
   await cluster.settled(Promise.all(nodes.map((node) => node.start())));

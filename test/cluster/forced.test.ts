@@ -60,7 +60,7 @@ test("--force-new-cluster: repeated after adding a voter that never started → 
   await cluster.close();
 });
 
-test("--force-new-cluster: a running survivor is ahead → refused, but accepted on that survivor", async () => {
+test("--force-new-cluster: another running member has a longer log → refused, but accepted on that member", async () => {
   const cluster = await Cluster.start({ seed: 65, size: 3 });
   await cluster.run(1_000);
   const [behind, ahead, lost] = cluster.nodes;

@@ -36,7 +36,7 @@ test("full log: the store is lost, and the log since the last snapshot exceeds m
   await cluster.close();
 });
 
-test("full log: the leader sending a store transfers leadership and crashes → the other two recover", async () => {
+test("full log: the leader transfers leadership and crashes while it sends a snapshot → the other two members recover", async () => {
   const cluster = await Cluster.start({ seed: 951, size: 3, settings: SMALL });
   const leader = await cluster.untilLeader();
   const [wrong, third] = cluster.followers() as [ClusterNode, ClusterNode];

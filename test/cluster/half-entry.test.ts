@@ -37,7 +37,7 @@ test("apply: a transaction hits a corrupt record midway → no partial effects a
   await cluster.settled(node.start());
   await cluster.untilApplied();
   for (const { running } of cluster.live) {
-    // One revision for the transaction, and one for the put of `untilApplied`.
+    // One revision for the transaction, and one for the key that `untilApplied` writes.
     assert.equal(running.currentRevision, currentRevision + 2);
   }
   await cluster.sameHash();

@@ -189,7 +189,7 @@ export class Cluster {
     return leaders[0];
   }
 
-  /** Waits for a leader that a majority follows, other than `but`. */
+  /** Waits for a leader that a majority follows. The node `but` does not count as that leader. */
   async untilLeader(but?: ClusterNode): Promise<ClusterNode> {
     await this.until(() => {
       const leader = this.leader();
@@ -334,7 +334,7 @@ export class Cluster {
     return readKey(node.running, key);
   }
 
-  /** Retries on one member after another until it is acknowledged. Advances simulated time. */
+  /** Retries a put on one member after another until it succeeds. Advances simulated time. */
   put(key: string, value: string, lease = 0n): Promise<number> {
     return this.retried((node) => this.putOn(node, key, value, lease));
   }
@@ -481,7 +481,7 @@ export class Cluster {
   }
 }
 
-/** From the member's own store; undefined = the key is not there. */
+/** Reads a key from the member's local store; undefined if the key does not exist. */
 export function readKey(member: ClusterMember, key: string, revision = 0): string | undefined {
   const found = member.kv.range({ ...emptyRangeRequest(), key, revision });
   if (found instanceof EtcdError) throw found;
@@ -489,7 +489,7 @@ export function readKey(member: ClusterMember, key: string, revision = 0): strin
   return kv === undefined ? undefined : decodeKeyValue(kv).value.toString();
 }
 
-/** Awaits the attempt immediately, so that its rejection is never unhandled. */
+/** Returns the EtcdError that `attempt` rejects with. Throws if `attempt` succeeds. */
 export async function refusalOf(attempt: Promise<unknown>): Promise<EtcdError> {
   try {
     await attempt;

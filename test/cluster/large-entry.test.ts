@@ -1,4 +1,4 @@
-/** An entry that is applied in slices is whole or absent on disk, whatever happens between them. */
+/** A large entry that is applied over several event loop turns is never only partly on disk. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RaftOperation } from "#wire";
@@ -12,7 +12,7 @@ const OPERATIONS: RaftOperation[] = [
 ];
 
 for (const operation of OPERATIONS) {
-  test(`${operation.kind} in slices: a commit half way, then a crash → applied exactly once`, async () => {
+  test(`${operation.kind} applied over several event loop turns: the store commits halfway, then the member crashes → applied exactly once`, async () => {
     const cluster = await Cluster.start({ seed: 32, size: 3, settings: { applySliceUnits: 2 } });
     const leader = await cluster.untilLeader();
     const grant = { kind: "leaseGrant", leaseGrant: { id: 7n, ttlSeconds: 600 } } as const;
@@ -42,7 +42,7 @@ for (const operation of OPERATIONS) {
     await cluster.settled(node.start());
     await cluster.untilApplied();
     for (const each of cluster.live) {
-      // One revision for the entry, and one for the put of `untilApplied`.
+      // One revision for the entry, and one for the key that `untilApplied` writes.
       assert.equal(each.running.parts.state.current.store.currentRevision, currentRevision + 2);
       assert.equal(cluster.read(each, "k0"), undefined);
     }
@@ -51,7 +51,7 @@ for (const operation of OPERATIONS) {
   });
 }
 
-/** Probes and reads on a sole member, early in a sliced delete. Returns the events in order. */
+/** Sends a readiness probe and a read while a long delete is applied. Returns results in order. */
 async function probedDuringDelete(cluster: Cluster, node: ClusterNode): Promise<string[]> {
   const events: string[] = [];
   const noting = (name: string) => ({
@@ -72,7 +72,7 @@ async function probedDuringDelete(cluster: Cluster, node: ClusterNode): Promise<
   return events;
 }
 
-test("a readiness probe during a sliced delete → passes before the delete ends, unless the member is replaying", async () => {
+test("readiness probe: sent while a long range delete is applied → passes before the delete ends, unless the member is replaying its WAL", async () => {
   const cluster = await Cluster.start({ seed: 33, size: 1, settings: { applySliceUnits: 2 } });
   const node = await cluster.untilLeader();
   for (let at = 0; at < KEYS; at += 1) await cluster.put(`k${at}`, "v");

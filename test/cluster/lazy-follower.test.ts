@@ -6,7 +6,7 @@ import type { ClusterNode } from "./node.ts";
 
 /** The largest lag of any follower, in entries, while one client writes to the leader nonstop. */
 async function entriesBehindMax(cluster: Cluster, leader: ClusterNode): Promise<number> {
-  // Followers report in their heartbeat responses whether they have readers.
+  // Wait for heartbeat responses, in which followers report whether clients read from them.
   await cluster.run(300);
   let behindMax = 0;
   for (let count = 0; count < 100; count += 1) {
@@ -17,7 +17,7 @@ async function entriesBehindMax(cluster: Cluster, leader: ClusterNode): Promise<
   return behindMax;
 }
 
-test("lazy replication: a follower lags further only while no client reads or watches on it (RA-03)", async () => {
+test("lazy replication: the leader delays entries to a follower only while no client reads or watches on that follower (RA-03)", async () => {
   const cluster = await Cluster.start({ seed: 91, size: 3, diskDelayMaxMs: 0 });
   const leader = await cluster.untilLeader();
   const unread = await entriesBehindMax(cluster, leader);

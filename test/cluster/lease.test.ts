@@ -67,7 +67,7 @@ test("lease: keep-alive and time-to-live on any member → answered by the leade
   await cluster.close();
 });
 
-test("lease: the leader is lost → never expires early, and at most its TTL plus an election later (LE-09)", async () => {
+test("lease: the leader crashes → the lease never expires early, and expires within its TTL plus an election timeout of the next election (LE-09)", async () => {
   for (const [seed, afterMs] of [
     [93, 100],
     [94, 2_500],

@@ -78,7 +78,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
   });
 }
 
-/** Regression: the remaining segments needed the store, which was moved first, so starts failed. */
+/** Regression: the store was moved before the WAL segments that needed it, so starts failed. */
 test("lost log: the process is killed after any segment while the log is set aside → the next start completes the recovery", async () => {
   const settings = { logSegmentBytes: 3_000 };
   for (let killedAt = 1, isOver = false; !isOver; killedAt += 1) {
@@ -161,8 +161,8 @@ for (const { what, seed, options } of FORCED) {
   }
 }
 
-// Regression: the list was written only once per change. If the disk was full at that moment, a
-// member that later lost its log did not know which peers to contact.
+// Regression: peers.json was written only once per membership change. If the disk was full at that
+// moment, a member that later lost its log did not know which peers to contact.
 test("lost log: saving peers.json fails on a full disk → it is retried later", async () => {
   const cluster = await Cluster.start({ seed: 914, size: 3 });
   const leader = await cluster.untilLeader();

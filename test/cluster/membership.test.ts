@@ -55,7 +55,7 @@ test("member add: one member grows to three under load → no acknowledged write
   await allWell(cluster, workload);
 });
 
-test("member add: before the new member starts → only the leader refreshes its key index checkpoint", async (t) => {
+test("member add: before the new member starts → only the leader saves a checkpoint of its in-memory key index", async (t) => {
   const cluster = await Cluster.start({ seed: 2, size: 3, settings: { strictReconfig: false } });
   const leader = await cluster.untilLeader();
   const refresh = t.mock.method(IndexCheckpointer.prototype, "refresh");
@@ -70,7 +70,7 @@ test("member add: before the new member starts → only the leader refreshes its
   await cluster.close();
 });
 
-test("learner: does not vote, is promoted once it has caught up, then counts (CL-03, CL-08)", async () => {
+test("learner: does not vote, is promoted once it has caught up, then counts toward the quorum (CL-03, CL-08)", async () => {
   const { cluster, workload } = await busy({
     seed: 103,
     settings: { snapshotCount: 20, snapshotCatchUpEntries: 5 },
@@ -180,7 +180,7 @@ test("member: all three replaced, one by one, under load → nothing lost", asyn
   await allWell(cluster, workload, rest);
 });
 
-/** Regression: the old leader forwarded the request to its sender, which mistook it for local. */
+/** Regression: the old leader forwarded the request back to its sender, which took it for local. */
 test("member add: queued at a leader that transfers leadership to the requester → completes promptly (CL-01)", async () => {
   const settings = { strictReconfig: false, learnersMax: 2 };
   const cluster = await Cluster.start({ seed: 2, size: 3, settings });
@@ -200,7 +200,7 @@ test("member add: queued at a leader that transfers leadership to the requester 
   await cluster.close();
 });
 
-test("member update: other peer URLs → the member is reached there (CL-06)", async () => {
+test("member update: a member gets new peer URLs → its peers reach it there (CL-06)", async () => {
   const { cluster, workload } = await busy({ seed: 109 });
   const node = cluster.node(3);
   const { id } = node;

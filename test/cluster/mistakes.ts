@@ -47,7 +47,7 @@ export const MISTAKES = {
   },
   twice: ({ backend }, apply, index, term, request) => {
     const { setApplied } = backend;
-    // Both applications belong to one index, so advance the applied index only once.
+    // The entry is applied twice at the same index, so advance the applied index only once.
     backend.setApplied = () => undefined;
     const outcome = apply(index, term, request, true);
     backend.setApplied = setApplied;
@@ -58,7 +58,7 @@ export const MISTAKES = {
 
 export type Mistake = keyof typeof MISTAKES;
 
-/** Requests that may change keys. Whether one did shows when another member applies it. */
+/** Requests that may change keys. Another member's apply shows whether a request really did. */
 const CHANGING = new Set(["put", "deleteRange", "txn"]);
 
 export function canGoWrong({ operation }: RaftRequest): boolean {

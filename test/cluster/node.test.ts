@@ -9,7 +9,7 @@ for (const [what, left] of [
   ["empty", ""],
   ["of the right size and unwritten", "\0"],
 ] as const) {
-  test(`ClusterNode: a crash leaves the file of a new store ${what} → the host opens a new store, not its first one`, async () => {
+  test(`ClusterNode: a crash leaves a new store's file ${what} → the simulated host opens an empty store instead of its original one`, async () => {
     const cluster = await Cluster.start({ seed: 910, size: 3 });
     await cluster.put("key", "value");
     const node = cluster.followers()[0]!;

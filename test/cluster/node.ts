@@ -102,11 +102,11 @@ export class ClusterNode {
   wasRolledBack = false;
   /** An entry was misapplied on purpose; stays set until the member is repaired. */
   wasMisled = false;
-  /** The member once misapplied an entry, so as leader it may have logged a wrong digest. */
+  /** The member once misapplied an entry, so as leader it may have proposed a wrong state hash. */
   hasMisled = false;
   /** The member will misapply the next entry that changes keys. */
   isArmed = false;
-  /** A directory on a separate volume, which is not rolled back with the rest. */
+  /** Where the member records its progress, on a separate volume, to detect disk rollbacks. */
   witnessDirectory: string | undefined;
   /** The skew of this host's wall clock. */
   wallOffsetMs = 0;
@@ -252,13 +252,13 @@ export class ClusterNode {
       if (!this.mayBeDamaged) this.#wronglyReported(message);
     }
     if (message.startsWith("integrity: rejoined as ")) counts.comebacks += 1;
-    // Act as an operator who knows that the missing members were removed: drop strict mode.
+    // As an operator would, turn strict rollback protection off if it waits for removed members.
     if (state === "rollback-check-pending" && this.#context.areGone(fields?.["missing"])) {
       const process = this.process;
       process.after(1, () => void this.#reopen(process, { detects: true }));
     }
     if (!message.startsWith("integrity: ")) return;
-    // Ignore findings that were caused by the simulated crash itself.
+    // Ignore integrity errors that the simulated crash itself caused.
     if (fields?.["found"] === CRASHED) return;
     const kind = fields?.["kind"];
     counts.repairEvents += 1;
@@ -324,7 +324,7 @@ export class ClusterNode {
     return this.isAstray && !this.#isKnownWrong;
   }
 
-  /** Notes a quarantine only at the end of a step, since that step's responses may predate it. */
+  /** Ends a simulation step. A quarantine counts only now: the step's replies may predate it. */
   momentOver(): void {
     this.#isKnownWrong = this.member?.isQuarantined === true;
   }
@@ -395,7 +395,7 @@ export class ClusterNode {
     });
   }
 
-  /** A file in the store directory names the in-memory storage, so it follows directory renames. */
+  /** Opens the in-memory storage whose number is in a file in `directory`, so renames move it. */
   async #openBackend(disk: Disk, directory: string, process: SimulatedProcess): Promise<Backend> {
     const path = `${directory}/${STORAGE_FILE}`;
     const number = (await storageIn(disk, path)) ?? (await this.#newStorage(disk, directory));

@@ -22,7 +22,7 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   Object.defineProperty(local.backend, "overlayBytes", {
     get: () => (driver.applied >= heldFrom ? 2 ** 30 : 0),
   });
-  // One batch, which is being written to the log when the store falls behind.
+  // These puts form one batch, which is being written to the log when the store falls behind.
   for (let number = 0; number < 1_000; number += 1) void cluster.putOn(leader, `k${number}`, "v");
   await cluster.quiesce();
   assert.equal(driver.applied, base);

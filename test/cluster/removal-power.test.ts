@@ -70,7 +70,7 @@ async function removal({ removed, fails, moment }: Removal): Promise<string> {
 
 for (const removed of ["follower", "leader"] as const) {
   for (const fails of ["leader", "follower", "both"] as const) {
-    test(`member remove: the ${removed} of two, the power of ${fails} fails at any moment → writes go on (CL-05, RA-04)`, async () => {
+    test(`member remove: the ${removed} of two voters is removed, with a power failure (on: ${fails}) at each step in turn → writes still succeed (CL-05, RA-04)`, async () => {
       let outcome = "alive";
       const dead: number[] = [];
       let moment = 0;

@@ -125,7 +125,7 @@ test("state repair: a member diverges repeatedly → it stays quarantined and re
   await cluster.close();
 });
 
-// Regression: the member mistook an earlier snapshot for its repair, and kept clearing its alarm.
+// Regression: the member took an old snapshot for its replacement store and kept disarming CORRUPT.
 test("state repair: a member that caught up from a snapshot diverges later → it is repaired", async () => {
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
   const cluster = await Cluster.start({ seed: 903, size: 3, settings });
@@ -164,7 +164,7 @@ test("state repair: a member restarts after its store was replaced, with its ala
   await writes(cluster, workload, { count: 3, prefix: "mark", but: wrong });
   await cluster.until(() => wrong.counts.storesReplaced === 1, "another store");
   for (const node of others) node.kill();
-  // The alarm stays without a quorum, but the replacement is recorded on disk immediately.
+  // Without a quorum the alarm cannot be cleared, but the store's replacement is already on disk.
   await cluster.run(500);
   assert.equal(wrong.running.isQuarantined, true);
   wrong.crash();
@@ -179,8 +179,8 @@ test("state repair: a member restarts after its store was replaced, with its ala
 });
 
 /**
- * A diverged leader whose digest is contradicted by just enough followers for a quorum. The rest
- * are down and need a snapshot. The leader's state and its unresolved mismatches are on disk.
+ * Builds a cluster with a diverged leader. Just enough followers for a quorum are up, and report
+ * another state hash; the rest need a snapshot. The leader has saved its state and the mismatches.
  */
 async function contradicted(seed: number, size: 3 | 5 = 3) {
   const settings = {
@@ -238,7 +238,7 @@ async function operatorRemoves(cluster: Cluster, nodes: readonly ClusterNode[]):
 // although it had the leader's whole log. The leader had unresolved mismatches and sent neither, so
 // nothing could commit and the operator's removal timed out.
 for (const removed of ["wrong", "right"] as const) {
-  test(`state repair: two of three disagree, the third needs a snapshot, all restart → the cluster recovers once the operator removes the ${removed} one`, async () => {
+  test(`state repair: two of three disagree, the third needs a snapshot, all restart → the cluster recovers once the operator removes the member with the ${removed} state`, async () => {
     const made = await contradicted(905);
     const { cluster, wrong, right, behind } = made;
     await started(cluster, behind);
@@ -267,7 +267,7 @@ test("state repair: after the diverged member is removed, the quorum depends on 
   await goesOn(cluster, workload);
 });
 
-test("state repair: the operator trusts one of five, and removes first the two that need a snapshot, then the rest → the survivor works and can add a member", async () => {
+test("state repair: the operator keeps one member of five, removing first the two that need a snapshot, then the rest → the survivor works and can add a member", async () => {
   const { cluster, wrong, behind } = await contradicted(908, 5);
   await started(cluster, behind);
   await cluster.until(() => isStopped(wrong), "writes to stop");
@@ -359,7 +359,7 @@ test("state repair: corruption is reported from the store that was just replaced
   await goesOn(cluster, workload);
 });
 
-/** Until its next restart, the member sends, compares and keeps no digest, like an etcd member. */
+/** Makes the member, like etcd, neither send, compare nor keep state hashes until it restarts. */
 function actAsEtcd({ running }: ClusterNode): void {
   const { consistency } = running.parts.stateRepair;
   consistency.report = () => undefined;

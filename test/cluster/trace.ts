@@ -36,7 +36,7 @@ export class Trace {
     this.#keep({ atMs, what: line });
   }
 
-  /** Every field that `describe` prints goes into the digest. */
+  /** Records a network event. Every field that `describe` prints goes into the trace's hash. */
   event(atMs: number, event: NetworkEvent): void {
     const { message } = event;
     const mixer = this.#mixer;
@@ -72,7 +72,7 @@ export class Trace {
     return this.#file !== undefined;
   }
 
-  /** Writes to the trace file only, not to the digest. */
+  /** Writes a line to the trace file only, without changing the trace's hash. */
   detail(atMs: number, line: string): void {
     if (this.#file !== undefined) this.#write(textOf({ atMs, what: line }));
   }

@@ -11,7 +11,7 @@ const TIMEOUTS: readonly unknown[] = [
   errors.TimeoutDueToConnectionLost,
 ];
 
-test("put: on a follower → forwarded to the leader, answered where it was asked (RA-11)", async () => {
+test("put: sent to a follower → forwarded to the leader, and answered by the follower (RA-11)", async () => {
   const cluster = await Cluster.start({ seed: 21, size: 3 });
   await cluster.untilLeader();
   for (const node of cluster.followers()) {
@@ -24,7 +24,7 @@ test("put: on a follower → forwarded to the leader, answered where it was aske
   await cluster.close();
 });
 
-test("put: many at once on all members → each revision once, same everywhere", async () => {
+test("put: many at once on all members → each gets its own revision, and all members have the same hash", async () => {
   const cluster = await Cluster.start({ seed: 22, size: 3 });
   await cluster.untilLeader();
   const puts = Array.from({ length: 300 }, (_, number) =>
@@ -85,8 +85,8 @@ test("put: on a minority → writes and linearizable reads fail without effect (
 });
 
 test("put: no leader until the deadline → DeadlineExceeded, and it is never applied (FR-08)", async () => {
-  // etcd's Go client retries a write on this code, so against etcd its writes survived a 12 s loss
-  // of quorum. Regression: Holdfast returned "request timed out", and they failed.
+  // etcd's Go client retries a write on DeadlineExceeded, so with etcd its writes survived a 12 s
+  // loss of quorum. Regression: Holdfast returned "request timed out", and the writes failed.
   const cluster = await Cluster.start({ seed: 46, size: 3 });
   const last = await cluster.untilLeader();
   const rest = cluster.followers();

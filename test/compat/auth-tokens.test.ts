@@ -1,4 +1,4 @@
-/** JSON Web Tokens beside real etcd: each is valid for the same requests on both. */
+/** Real etcd and Holdfast must accept each JSON Web Token for the same requests. */
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -68,7 +68,7 @@ const REQUESTS = [
   authRequest({ type: "userList" }),
 ];
 
-test("auth: JWTs around restores and permission changes → the same status as etcd, and a logged cause (AR-02)", {
+test("auth: valid, invalid and outdated JWTs, such as from before a restore or permission change → the same status as etcd, and rejections are logged with their cause (AR-02)", {
   skip,
 }, async (t) => {
   const file = join(temporaryDirectory("jwt"), "secret");

@@ -1,4 +1,4 @@
-/** Authentication beside real etcd: the same results, one mixed cluster, and etcd's snapshots. */
+/** Authentication compared with real etcd: results, a mixed cluster, and etcd's snapshots. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -55,7 +55,7 @@ class Side {
     return reply.status;
   }
 
-  /** Whether `sent` grants to a role that etcd would no longer sort stably (docs/limits.md). */
+  /** Whether the request gives a role more permissions than etcd sorts stably (docs/limits.md). */
   async overfills({ path, bytes }: Request, user: string): Promise<boolean> {
     if (!path.endsWith("/RoleGrantPermission")) return false;
     // Both requests have the role's name in field 1.
@@ -76,7 +76,7 @@ function shown({ path }: Request, { status, bytes }: Reply): string {
   return isCompared ? `${status} ${bytes.toString("hex", 2 + (bytes[1] ?? 0))}` : status;
 }
 
-/** Runs one random step on every side, and returns what each of them said. */
+/** Sends one random request to each server. Returns its description and the servers' replies. */
 async function step(prng: Prng, sides: readonly Side[]): Promise<[string, string[]]> {
   const choice = prng.below(100);
   const user = prng.pick([...USERS, ...USERS, "nobody", "forged"]);
@@ -195,7 +195,7 @@ test("auth: Holdfast joins an etcd cluster with auth enabled → enforces it, an
   assert.deepEqual(await stateOf(ours), await stateOf(etcd));
 });
 
-test("auth: a snapshot of etcd with users → restored with them, or open with --without-auth", {
+test("auth: an etcd snapshot with users → restored with its users, or with auth disabled by --without-auth", {
   skip,
 }, async (t) => {
   const server = await start("etcd", { flags });

@@ -21,7 +21,7 @@ function sortValue(kv: m.KeyValue, target: number): string {
   }
 }
 
-/** Runs of equal sort value, in the order of the answer. */
+/** Groups consecutive key-values that have the same sort value, in response order. */
 function groups(
   kvs: readonly m.KeyValue[],
   target: number,

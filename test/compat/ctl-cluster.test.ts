@@ -38,7 +38,7 @@ function mask({ code, stdout, stderr }: Printed): Printed {
       .replaceAll("─", "-")
       .replaceAll("│", "|")
       .replace(/^(memberID:\d+) +(alarm:\w+) *$/gm, "$1 $2")
-      // It also omits the last rule of an empty table, and the second "RaftTerm" of a status.
+      // etcdctl 3.7 omits an empty table's bottom border, and the second "RaftTerm" of a status.
       .replace(/^(\+[-+]+\n)\1/gm, "$1")
       .replace(/^("RaftIndex" : \d+\n)"RaftTerm" : \d+\n/gm, "$1")
       // The store file may grow between the two commands.
@@ -48,7 +48,7 @@ function mask({ code, stdout, stderr }: Printed): Printed {
   return { code, stdout: plain(stdout), stderr: plain(stderr) };
 }
 
-/** Only 3.4 is compared in the v2 API. */
+/** The etcd release to compare with: always 3.4 for the v2 API. */
 function seriesOf(api: string): EtcdSeries {
   return api === "2" ? "3.4" : COMPARED_SERIES;
 }
@@ -79,7 +79,7 @@ async function same(
       theirs(endpoints, args, api),
       ours(endpoints, args, api),
     ]);
-    // A commit of the store or an entry between the two answers changes sizes and indexes.
+    // Retry on a difference: sizes and indexes may have changed between the two responses.
     const isSame = isDeepStrictEqual(view(our), view(their));
     if (!isSame && attempt < SAME_ATTEMPTS_MAX) continue;
     assert.deepEqual(view(our), view(their), args.join(" "));
@@ -91,7 +91,7 @@ async function sameInAllFormats(endpoints: string, args: readonly string[]): Pro
   await Promise.all(FORMATS.map((format) => same(endpoints, [...args, "-w", format])));
 }
 
-/** Like `same`, but sequential: the cluster may reject one of two concurrent changes (CL-10). */
+/** Asserts that both tools fail alike. Runs them in turn: concurrent changes conflict (CL-10). */
 async function sameRefusal(endpoints: string, args: readonly string[], api = "3"): Promise<void> {
   const their = await theirs(endpoints, args, api);
   const our = await ours(endpoints, args, api);
@@ -409,7 +409,7 @@ describe("ctl v2 commands: the same output as etcdctl", {
     });
   });
 
-  test("cluster-health: one down, two down, all down → degraded, unavailable, not listed", async () => {
+  test("cluster-health: one, two or all members are down → degraded, unavailable, or cannot list members", async () => {
     await cluster.member(2).kill();
     await same(one, ["cluster-health"], v2);
     await cluster.member(1).kill();

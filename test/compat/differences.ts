@@ -8,7 +8,7 @@ export interface KnownDifference {
   /** The ID of the item in the API checklist, tools/surface-table.txt. */
   readonly id: string;
   readonly what: string;
-  /** Whether an observed difference is this one. Absent if the generator avoids the case. */
+  /** Whether an observed difference matches this entry. Absent if no test request triggers it. */
   readonly explains?: (difference: Difference) => boolean;
 }
 
@@ -84,7 +84,7 @@ export function explainFor34(difference: Difference): string | undefined {
 /** Like `explainFor34`, for the newest etcd. */
 export function explainForNewest(difference: Difference): string | undefined {
   const { operation, left, right, compacted } = difference;
-  // etcd hashes nothing for a negative revision. Holdfast 0.1 took it for the current one.
+  // For a negative revision etcd hashes no keys; Holdfast, since 0.1, hashes the current revision.
   if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) < 0n) {
     return isCurrentHash(right) && left.includes('"hashRevision":"-') ? "MA-06" : undefined;
   }

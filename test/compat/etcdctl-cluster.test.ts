@@ -49,7 +49,7 @@ class Teller {
     this.#names.length = 0;
   }
 
-  /** The key for a command's output: its masked arguments, which have no padded IDs. */
+  /** The map key under which a command's output is recorded: a number and the masked arguments. */
   #commandOf(args: readonly string[]): string {
     const hidden = (word: string): string =>
       this.#names.reduce((out, [found, name]) => out.replaceAll(found, name), word);
@@ -163,7 +163,7 @@ function sortLines(text: string): string {
 async function tellStatus(teller: Teller, leader: ClusterMember): Promise<void> {
   await teller.tell(["member", "list"]);
   await teller.tell(["member", "list", "-w", "table"]);
-  // IDs and addresses are the same on both sides, but the header's member and term are not.
+  // Mask the header's member ID and term, which differ between the two clusters.
   for (const format of ["json", "fields"]) {
     const text = await teller.run(["member", "list", "-w", format], leader);
     const shown = text.replace(
@@ -175,7 +175,7 @@ async function tellStatus(teller: Teller, leader: ClusterMember): Promise<void> 
   const status = await teller.run(["endpoint", "status", "--cluster"], leader);
   const rows = status.split("\n").filter((line) => line.startsWith("http"));
   const columns = rows.map((row) => row.split(", "));
-  // 3.6 added four columns before "is leader".
+  // etcdctl 3.6 added four columns before "is leader".
   const leaderAt = COMPARED_SERIES >= "3.6" ? 8 : 4;
   assert.equal(columns.filter((row) => row[leaderAt] === "true").length, 1, "one leader");
   const shown = columns.map((row) => {

@@ -126,7 +126,7 @@ async function must(where: Place, args: readonly string[]): Promise<string> {
 
 describe("etcdctl", { skip }, () => {
   before(async () => {
-    // Start them one at a time, so that the first can be cleaned up if the second fails.
+    // Start the servers one at a time, so that the first can be cleaned up if the second fails.
     for (const begin of [() => start("etcd"), startUnderTest])
       places.push(await place(await begin()));
   });
@@ -211,7 +211,7 @@ describe("etcdctl", { skip }, () => {
       );
       await command.until((text) => text.includes('"DELETE" "w/1"'));
       const codes = [await history.end(), await command.end()];
-      // Events and what the command prints come through two pipes.
+      // Keep only the exec command's lines: their order relative to the watch's own output varies.
       const printed = command.stdout.split("\n").filter((line) => line.startsWith('"'));
       return { codes, history: history.stdout, printed };
     });

@@ -100,7 +100,7 @@ class Requests {
   next(): [string, Json] {
     const prng = this.#prng;
     const ID = prng.pick(LEASES);
-    // One name for each lease, so that no request blocks.
+    // Each lease uses its own lock and election name, so that no request blocks.
     const name = base64(`name${ID}`);
     const value = base64(prng.pick(["x", "y"]));
     const leader = prng.chance(0.9) ? this.leader : undefined;

@@ -95,7 +95,7 @@ async function compact(etcd: Server, store: Store, prng: Prng): Promise<void> {
   const wasCompacting = store.isCompacting;
   const outcome = store.compact(revision);
   assert.equal(outcome === "ok", answer["header"] !== undefined, JSON.stringify(answer));
-  // Sometimes the hash is taken while superseded records are still there.
+  // Half the time, leave the compaction unfinished, so that hashing meets superseded records.
   if (prng.chance(0.5)) return;
   while (store.compactStep(3));
   if (outcome !== "ok" || wasCompacting || revision === 0 || COMPARED_SERIES === "3.4") return;

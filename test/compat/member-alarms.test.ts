@@ -12,7 +12,7 @@ import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 import { SWAPPED_SERIES, swapTo } from "../harness/swap.ts";
 
 const PATIENCE_MS = 120_000;
-/** No such member exists, so nobody repairs it and its alarms stay. */
+/** The ID of a nonexistent member, so that no repair ever clears the alarms raised for it. */
 const memberId = 0xbadn;
 const action = AlarmAction.ACTIVATE;
 const flags = ["--strict-reconfig-check=false"];
@@ -67,7 +67,7 @@ for (const series of SWAPPED_SERIES) {
     await cluster.addLearner();
     await assertReplicated(cluster, ours, "snapshot");
 
-    // As etcd's own corruption check would: now both programs must reject writes.
+    // Raise CORRUPT through etcd, as its corruption check would: Holdfast must reject writes too.
     const corrupt = { memberId, alarm: AlarmType.CORRUPT };
     await theirs.client.must(METHODS.alarm, { action, ...corrupt });
     const put = await ours.client.call(METHODS.put, { key: Buffer.from("rejected") });

@@ -175,8 +175,8 @@ async function strictChecks(side: Side, asked: ClusterMember[]): Promise<void> {
   const id = added.member?.id ?? 0n;
   side.note("remove voter that never started", await client.call(METHODS.memberRemove, { id }));
   await down.kill();
-  // Probe with a learner. A voter that is admitted before the leader notices would leave two live
-  // voters of four, and then no member could be removed.
+  // Try adding a learner until the leader notices the dead member. A voter added too early would
+  // leave two live voters of four, and then no member could be removed.
   await poll("the leader notices", async () => {
     const asLearner = { peerUrls: [await freshUrl()], isLearner: true };
     const answer = await client.call(METHODS.memberAdd, asLearner);

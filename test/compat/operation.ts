@@ -209,7 +209,7 @@ export class Generator {
     const random = this.#random;
     const key = this.#key();
     const target = random.chance(0.02) ? 8 : random.below(5);
-    // Mostly the operand that belongs to the target, at times another one or none (TX-08).
+    // Usually set the value field that matches the compare target, else another or none (TX-08).
     const operand = random.chance(0.05) ? random.below(6) : target;
     const near = (): bigint => (random.chance(0.5) ? this.#past(known) : BigInt(random.below(4)));
     return {
@@ -252,7 +252,7 @@ export class Generator {
     const random = this.#random;
     const physical = random.chance(0.5);
     if (random.chance(0.3)) {
-      // A boundary revision, usually rejected. Avoid deletions, where etcd versions differ.
+      // Compact at an edge-case revision, but not at a deletion, where etcd versions differ.
       const revision = this.#revision(known);
       const isPlain = !known.isTombstone(revision);
       return { kind: "compact", request: { revision: isPlain ? revision : -1n, physical } };

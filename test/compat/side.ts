@@ -1,4 +1,4 @@
-/** One server of a comparison: performs operations and keeps what its watches saw. */
+/** One of two compared servers: performs operations on it and records its watch events. */
 import { type Answer, type Duplex, METHODS, TestClient } from "../harness/client.ts";
 import type * as m from "../harness/messages.ts";
 import type { Part } from "../harness/proto.ts";
@@ -159,7 +159,7 @@ export class Side {
     const answer = await this.client.call(METHODS.leaseLeases, {});
     return lineOf(answer, (value) => ({
       ...value,
-      // The server lists them in order of expiry, which differs by milliseconds here.
+      // Sort by ID: servers list leases in order of expiry, which depends on timing.
       leases: value.leases.map((lease) => lease.id.toString()).sort(),
     }));
   }
@@ -308,7 +308,7 @@ export class Side {
   async #watchCancel(watchId: bigint): Promise<string> {
     const settled = await this.settle();
     const watch = this.#watches.get(watchId);
-    // etcd answers once more for a watch that compaction ended (WA-08).
+    // Do not cancel a watch that a compaction ended: etcd would send an extra response (WA-08).
     if (this.#ended.has(watchId)) return settled;
     const send = (): void => this.#stream.send({ cancel: { watchId } });
     if (watch === undefined || watch.isCancelled) send();

@@ -23,14 +23,14 @@ const HERE = "subjectAltName=IP:127.0.0.1";
 const EC_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"];
 
 interface Certificate {
-  /** Default: "root". A certificate that names itself is self-signed. */
+  /** The name of the issuing certificate, "root" by default. Its own name makes it self-signed. */
   readonly issuer?: string;
   /** Default: the certificate's name as the common name. */
   readonly subject?: string;
   readonly extensions?: string;
   readonly key?: readonly string[];
   readonly days?: number;
-  /** Certificates that the client sends along. */
+  /** Intermediate certificates that the client presents together with this one. */
   readonly chain?: readonly string[];
 }
 

@@ -88,7 +88,7 @@ test("v2: random requests get etcd's status, headers and JSON (V2-01 to V2-17)",
   let written: Json;
   for (let count = 0; count < REQUESTS; count += 1) {
     const request = randomRequest(prng, index);
-    // Conditions on random keys hardly ever hold, so sometimes use a key that was just written.
+    // prevIndex and prevValue rarely match a random key, so sometimes use a key just written.
     if (written !== undefined && prng.chance(0.3)) {
       request[1] = encodeURI(written.key);
       request[2][prng.pick(["prevIndex", "prevValue"])] ??= String(written.modifiedIndex);

@@ -50,7 +50,7 @@ export function consoleOf(endpoints: readonly string[], more: Partial<ConsoleOpt
   });
 }
 
-/** Fails on serious findings of axe. With SCREENSHOTS=<directory> it also saves four pictures. */
+/** Fails on serious accessibility violations. SCREENSHOTS=<directory> also saves screenshots. */
 export async function inspect(page: Page, name: string): Promise<void> {
   if ((await page.evaluate("typeof axe")) === "undefined") await page.evaluate(axe.source);
   const { violations } = await page.evaluate<axe.AxeResults>(

@@ -56,7 +56,7 @@ test("console: refuses other hosts and origins, writes, and malformed requests",
   assert.match((await post(url, "cluster", {})).message, /no endpoint responds.*--endpoints/);
 });
 
-test("console: does not start without a login where others can reach it", async () => {
+test("console: refuses to start with --auth none if other hosts could reach it", async () => {
   await assert.rejects(consoleOf(NOBODY, { host: "0.0.0.0" }), /--auth none needs a loopback/);
   await assert.rejects(consoleOf(NOBODY, { allowedHosts: ["a.example"] }), /--auth none needs/);
 });

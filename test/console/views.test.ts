@@ -135,7 +135,7 @@ describe("console", { skip: SKIP }, () => {
     await see(/Kubernetes v1 Pod\s+1: "web"/, ".value");
   });
 
-  test("console: deleting a prefix shows the key count, and never deletes keys written after it", async () => {
+  test("console: deleting a prefix shows the key count, and never deletes keys written after they were counted", async () => {
     await press("Delete prefix");
     await see("This deletes 3 keys");
     await client.kv.put("odd/late", "");
@@ -194,7 +194,7 @@ describe("console", { skip: SKIP }, () => {
     await inspect(page, "leases");
   });
 
-  test("console: the guards view shows a switchover's progress", async () => {
+  test("console: the guards view shows how many guards have confirmed a configuration switchover", async () => {
     const register = (name: string, revision: number) => {
       const guard = { name, key: "app/config", isPrefix: false, method: "watch", state: "running" };
       const timing = { maxStaleMs: 5_000, stopMs: 1_000, ignoresChanges: false, revision };

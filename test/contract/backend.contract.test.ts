@@ -107,7 +107,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("get with a borrowed buffer: returns pending and committed values of every size unchanged", async () => {
+    test("get without copying the value: returns pending and committed values of every size unchanged", async () => {
       const subject = await open();
       const sizes = [0, 1, 384, 385, 5_000, 70_000, 1_200_000, 3];
       const valueOf = (size: number) => Buffer.alloc(size, `value of ${size} bytes`);
@@ -122,7 +122,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("scan: overlay, sealed batches and stored rows merge in key order", async () => {
+    test("scan: merges pending writes, batches being committed and stored rows in key order", async () => {
       const subject = await open();
       const { backend } = subject;
       for (const key of ["b", "d", "f", "h"]) backend.put("members", bytes(key), bytes("old"));
@@ -143,7 +143,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("scan: limit and bytesMax bound a slice, one row always fits", async () => {
+    test("scan: returns at most limit rows and bytesMax bytes, but always at least one row", async () => {
       const subject = await open();
       for (let at = 0; at < 10; at += 1) {
         subject.backend.put("key", bytes(`k${at}`), Buffer.alloc(100, at));
@@ -330,7 +330,7 @@ for (const { name, open } of implementations) {
       let next = 0;
       for (let round = 0; round < 60; round += 1) {
         for (let step = 0; step < 30; step += 1) {
-          // Mostly the next key. Otherwise an earlier key, or one slightly ahead.
+          // Usually pick the next key in ascending order, else an earlier or slightly later one.
           const key = keyOf(prng.chance(0.6) ? next++ : prng.below(next + 5));
           if (prng.chance(0.2)) {
             subject.backend.delete("key", bytes(key));

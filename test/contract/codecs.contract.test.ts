@@ -245,7 +245,7 @@ for (const row of [...ROWS, ...COLD_ROWS]) {
     }
   });
 
-  test(`${row.name}: cut off at every byte → refused unless a field ends there`, () => {
+  test(`${row.name}: a message truncated at any byte → rejected unless a field ends there`, () => {
     const prng = new Prng(SEED + 2);
     for (let run = 0; run < 8; run += 1) {
       const bytes = row.encode(row.make(prng));

@@ -1,6 +1,6 @@
 /**
- * Contract rows for the table-driven schemas of wire/, each paired with its generated schema. They
- * are held to the same contract as the hand-written codecs.
+ * Pairs each table-driven schema of wire/ with its generated protobuf schema, so that the codec
+ * contract tests check it in the same way as the hand-written codecs.
  */
 import type { DescMessage, Registry } from "@bufbuild/protobuf";
 import { createRegistry } from "@bufbuild/protobuf";
@@ -76,7 +76,7 @@ function scalarOf(kind: string, prng: Prng): unknown {
   }
 }
 
-/** A message of this table, some fields left out. */
+/** Generates a random message for a table-driven schema, with some fields left out. */
 export function valuesOf(table: Schema<Fields>, prng: Prng): Values {
   const values: Values = {};
   for (const [name, [, kind, many]] of Object.entries(table.fields)) {

@@ -13,7 +13,7 @@ export interface Row {
   readonly decode: (bytes: Buffer) => unknown;
   /** Converts a value from `make` to the form that `decode` returns. */
   readonly view: (value: unknown) => unknown;
-  /** Converts a message from the generated or the reference decoder to that form. */
+  /** Converts a message from the generated or reference decoder to the form `decode` returns. */
   readonly from: (message: unknown) => unknown;
   /** Fields that the hand-written codec skips without parsing their content. */
   readonly omits: Omits;

@@ -242,7 +242,7 @@ const kvRows: Row[] = [
     make: (prng) => {
       const header = make.bool(prng) ? make.header(prng) : undefined;
       const response = make.rangeResponse(prng, header?.revision ?? 0);
-      // Only the last message has more and count (RS-04).
+      // Only the last message of a range stream sets `more` and `count` (RS-04).
       return header === undefined
         ? { header, response: { ...response, more: false, count: 0 } }
         : { header, response };

@@ -67,7 +67,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     await server?.dispose();
   });
 
-  test("nested transactions, untaken branches and compares → checked like the rest (TX-14)", async () => {
+  test("permissions are also checked in nested transactions, untaken branches and compares (TX-14)", async () => {
     const key = bytes("secret");
     const nested = (op: object) => ({
       success: [{ txn: { success: [{ txn: { failure: [op] } }] } }],
@@ -113,7 +113,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     assert.equal((await renewal.untilEnd()).code, 7);
   });
 
-  test("maintenance and membership → root only; nothing without a user (CL-09, MA-10, CP-06, KV-11, RS-08, FR-20)", async () => {
+  test("maintenance and membership → only root may make changes, and anonymous calls are refused (CL-09, MA-10, CP-06, KV-11, RS-08, FR-20)", async () => {
     const rootOnly = [
       request(METHODS.compact, { revision: 1n }),
       request(METHODS.defragment, {}),
@@ -141,7 +141,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     assert.equal((await streams.rangeStream({ key: bytes("secret") })).status.code, 3);
   });
 
-  test("a watch beyond the permission, also from one permitted key on → refused (WA-07)", async () => {
+  test("a watch on keys that the user may not read, even if its range begins at a readable key → refused (WA-07)", async () => {
     const watch = streams.watch({ token: ann });
     watch.send({ create: { key: bytes("secret") } });
     watch.send({ create: { key: bytes("news/a"), rangeEnd: bytes("\0") } });
@@ -312,7 +312,7 @@ test("auth: with --client-cert-auth → the certificate's name is the user (AR-0
   assert.match(await as("stranger", "a"), /permission denied/);
 });
 
-test("auth: one CA on both ports → a warning at the start and in health; a nameless certificate lists members", async (t) => {
+test("auth: the client and peer ports trust the same CA → a warning at startup and in health, which also works with a certificate without a name", async (t) => {
   const pki = new Pki();
   const own = pki.issue("server");
   const [secure, peer] = [await freePort(), await freePort()].map(
@@ -341,12 +341,12 @@ test("auth: one CA on both ports → a warning at the start and in health; a nam
   assert.match(read.stderr, /permission denied/);
 });
 
-test("auth: a store that 0.1.0 restored --without-auth → stays open, with a warning, until auth enable", async (t) => {
+test("auth: a store that 0.1.0 restored --without-auth → auth stays disabled, with a warning, until auth enable", async (t) => {
   const dataDirectory = temporaryDirectory("auth-upgrade");
   const first = await serve(t, { dataDirectory, flags: CHEAP });
   await first.client.addUser("root");
   await first.server.stop();
-  // The state that 0.1.0 left: etcd's authEnabled row is set, in a store with Holdfast's digest.
+  // Recreate what Holdfast 0.1.0 left: a Holdfast store in which etcd's authEnabled row is set.
   const backend = await openLmdbBackend({ directory: join(dataDirectory, "member", "store") });
   backend.put("auth", bytes("authEnabled"), Buffer.of(1));
   await backend.commit();

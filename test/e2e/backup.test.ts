@@ -305,7 +305,7 @@ describe("backups", () => {
     assert.ok(longestMs < 2_000, `a write took ${longestMs} ms`);
   });
 
-  test("snapshot restore: from backups, with the default revision bump → a new incarnation, and no revision is reused", async () => {
+  test("snapshot restore: from backups, with the default revision bump → the cluster gets a new incarnation ID, and no revision is reused", async () => {
     const location = join(root, "incarnation");
     const server = await begin("holdfast", { flags: flags(location) });
     const loaded = load(server.address);

@@ -6,7 +6,7 @@ import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { poll } from "../harness/process.ts";
 
 const KEYS = 900;
-/** Release the log soon after the store has committed it, well before another member starts. */
+/** Flags that compact the Raft log early, so that a member that starts later needs a snapshot. */
 const FLAGS = [
   "--snapshot-count=200",
   "--snapshot-catchup-entries=50",
@@ -27,7 +27,7 @@ async function rewrite(member: ClusterMember): Promise<void> {
   const success = Array.from({ length: 100 }, (_, at) => ({
     put: { key: Buffer.from(`often ${at}`), value: Buffer.from("v") },
   }));
-  // A few at a time: on a busy machine the last of 1 000 would time out.
+  // Send 50 transactions at a time: on a busy machine the last of 1 000 would time out.
   for (let round = 0; round < 20; round += 1) {
     const some = Array.from({ length: 50 }, () => member.client.must(METHODS.txn, { success }));
     await Promise.all(some);

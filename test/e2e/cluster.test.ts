@@ -91,7 +91,7 @@ describe("cluster of processes", () => {
     }
   });
 
-  test("start: one of three alone → not healthy, /version held back; with a second one both serve (PV-02)", async () => {
+  test("start: only one of three members runs → it is unhealthy and /version blocks; once a second starts, both serve (PV-02)", async () => {
     const all = await places("a", "b", "c");
     const [a, b] = all as [Wanted, Wanted, Wanted];
     const alone = await begin(a, { flags: flagsOf(a, all), isReadyAwaited: false });
@@ -287,7 +287,7 @@ describe("cluster of processes", () => {
     })();
     assert.deepEqual(await leader.stop(), { code: 0, signal: null });
     isOver = true;
-    // No put may fail, although one in flight on a leader that just exits would.
+    // No put may fail, as one would if the leader exited without transferring leadership.
     await writing;
     const last = server.tail(100);
     const stop = last.slice(last.indexOf("received signal"));

@@ -1,4 +1,4 @@
-/** Tokens keep clusters apart, and empty members never outvote a restored one. */
+/** --initial-cluster-token keeps clusters apart, and empty members never outvote a restored one. */
 import assert from "node:assert/strict";
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -132,7 +132,7 @@ for (const token of [TOKEN, "restored"]) {
     await untilAllHave(three, ["old"]);
   });
 
-  test(`snapshot restore with ${ids}: the empty members took writes → following the advice keeps the restored data`, {
+  test(`snapshot restore with ${ids}: the empty members took writes → running the suggested commands keeps the restored data`, {
     skip,
   }, async (t) => {
     const three = await cluster(t);
@@ -163,7 +163,7 @@ test("compat version: a wiped member adopts the imported etcd version from its p
 }, async (t) => {
   const three = await cluster(t);
   const m3 = three.member(2);
-  // Write the compat file that an import leaves. It is independent of the cluster version.
+  // Save the emulated etcd version, as an import does. It is independent of the cluster version.
   for (const member of three.members) {
     await member.stop();
     await writeCompat(hostDisk, member.dataDirectory, 5);

@@ -29,7 +29,7 @@ const LINES: Readonly<Record<string, readonly (readonly [string, string])[]>> = 
     ["etcdutl hashkv snap.db --re", "etcdutl hashkv snap.db --rev "],
   ],
 };
-/** In bash and zsh either script replaces the packaged one, so it completes all of `holdfast`. */
+/** In bash and zsh, the ctl or utl script replaces the packaged one, so it must complete these. */
 const HOLDFAST_LINES = [
   ["holdfast ag", "holdfast agent "],
   ["holdfast ctl lease k", "holdfast ctl lease keep-alive "],

@@ -45,7 +45,7 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
   const put = (key: string, value: string): Promise<unknown> =>
     client.must(METHODS.put, { key: Buffer.from(key), value: Buffer.from(value) });
 
-  test("CT-15 endpoint status → the columns of 3.7", async () => {
+  test("CT-15 endpoint status → prints the same columns as etcdctl 3.7", async () => {
     assert.match(
       await printed("endpoint", "status"),
       new RegExp(

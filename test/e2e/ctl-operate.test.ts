@@ -175,7 +175,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     await process.end("SIGKILL");
   }
 
-  test("rolling-restart: 500 writes/s → nothing lost, no error, two caught-up voters", async (t) => {
+  test("rolling-restart: under 500 writes/s → no write fails or is lost, and two voters stay caught up throughout", async (t) => {
     const exec = hosts.command("");
     const plan = await run("rolling-restart", "--exec", exec, "--dry-run");
     assert.equal(plan.code, 0, plan.stderr);

@@ -162,7 +162,7 @@ describe("holdfast dev", () => {
     );
   });
 
-  // Regression: it showed the last line of the member's usage text, "Show all flags."
+  // Regression: `dev` printed only the last line of the member's usage text, "Show all flags."
   test("dev: an unknown member flag → shows the error, not the usage text after it", async () => {
     const { program, args } = holdfastCommand();
     const port = String(await basePort(6));

@@ -53,12 +53,12 @@ test("health: clock skew, a starved leader, few file descriptors, or a foreign m
   await m3.stop();
   const stranger = await start("holdfast", { ports: m3.server.ports });
   t.after(() => stranger.dispose());
-  // Its member ID is known only once it responds to gRPC.
+  // The foreign member's ID appears in the message only once that member responds to gRPC.
   const taken = await health.shows(m3, "address-taken");
   assert.match(taken, /member (\w+ )?of cluster \w+ responds at/);
 });
 
-test("health: partitions → isolated, lagging, disconnected, and then no leader", {
+test("health: network partitions → reported as isolated, lagging or disconnected members, and then as no leader", {
   skip: IS_LONG ? namespacesMissing() : "in the long suite",
 }, async (t) => {
   const network = new NamespaceNetwork();
@@ -80,7 +80,7 @@ test("health: partitions → isolated, lagging, disconnected, and then no leader
   await health.clears("isolated", "lagging", "peer-disconnected", "no-leader");
 });
 
-test("health: a follower's disk hangs → its probes fail, and afterwards the disk is slow", {
+test("health: a follower's disk hangs → its /health and /readyz fail, and afterwards its disk is reported as slow", {
   skip: IS_LONG ? FrozenDisk.missing() : "in the long suite",
 }, async (t) => {
   const disk = FrozenDisk.make();

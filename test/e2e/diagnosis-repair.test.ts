@@ -118,7 +118,7 @@ test("diagnosis: a replaced member that cannot be promoted yet → rejoining, an
   assert.deepEqual(await keysOf(m3), ["old"]);
 });
 
-test("diagnosis: a wiped member that took writes without an incarnation ID finds its old cluster → reported as stranded, and the suggested command works", {
+test("diagnosis: a wiped member took writes in a new cluster that has no incarnation ID, then meets its old cluster → reported as stranded, and the suggested command rejoins it", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -132,7 +132,7 @@ test("diagnosis: a wiped member that took writes without an incarnation ID finds
   renameSync(m2.dataDirectory, `${m2.dataDirectory}.copy`);
   m3.wipe();
 
-  // A cluster gets no incarnation while any member is etcd, so a fake etcd keeps it in that state.
+  // A fake etcd peer keeps the new cluster from getting an incarnation ID (its unique identity).
   const etcd = createServer((request, response) => {
     response.statusCode = request.url === "/version" ? 200 : 404;
     response.end(JSON.stringify({ etcdserver: "3.7.0", etcdcluster: "not_decided" }));
@@ -172,7 +172,7 @@ test("diagnosis: two rolled-back members wrote without the third → diverged-no
   await Promise.all(three.members.map((member) => member.kill()));
   for (const member of [m2, m3]) putBack(member);
   await Promise.all([m2.start(), m3.start()]);
-  // A later term makes their log win an election against m1's.
+  // Raise the term of m2 and m3, so that their logs win an election against m1's.
   while ((await termOf(m2)) <= lastTerm + 1n) {
     for (const member of [m3, m2]) await three.moveLeader(member);
   }

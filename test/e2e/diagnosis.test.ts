@@ -65,7 +65,7 @@ test("diagnosis: two members are rolled back → reported as recovering, and the
   assert.match(m3.server.log, /"level":"info"[^\n]*integrity: rejoined as voter/);
 });
 
-test("diagnosis: each alarm has its own state, and CORRUPT clears when all members agree", {
+test("diagnosis: each kind of alarm is reported under its own name, and CORRUPT clears when all members agree", {
   skip,
 }, async (t) => {
   const three = await cluster(t, 3);

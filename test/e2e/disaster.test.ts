@@ -14,7 +14,7 @@ import { Shell } from "../harness/shell.ts";
 
 const SEED = numberFromEnv("SEED", 1);
 const IS_LONG = process.env["LONG_SUITE"] === "1";
-/** Number of recovery runs in which each step is killed once; run n has seed SEED + n. */
+/** Number of recovery runs in which each command is killed once and rerun. Run n uses SEED + n. */
 const KILLED = numberFromEnv("DISASTER_RUNS", IS_LONG ? 50 : 1);
 const STORY_MS_MAX = 180_000;
 const WRITERS = 8;

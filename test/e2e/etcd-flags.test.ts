@@ -84,7 +84,7 @@ test("metrics and log: requests and maintenance → etcd's histograms and log li
     assert.doesNotThrow(() => JSON.parse(line));
 });
 
-test("ctl: a command's flag before the command, a zero dial timeout, a sorted stream → as etcdctl", async () => {
+test("ctl: accepts a command's flag before the command, --dial-timeout=0s, and get --stream with --sort-by, as etcdctl does", async () => {
   for (const key of ["s/b", "s/a"]) await must("put", key, "1");
   const sorted = ["get", "s/", "--prefix", "--stream", "--sort-by=CREATE"];
   assert.equal(await must(...sorted), "s/b\n1\ns/a\n1\n");

@@ -14,7 +14,7 @@ describe("http", () => {
   });
   after(async () => await server.dispose());
 
-  test("http: /health → true, other methods refused (HT-01 HT-02)", async () => {
+  test("http: GET /health reports healthy, and other methods are refused (HT-01 HT-02)", async () => {
     const health = await http(`${server.url}/health`);
     assert.deepEqual([health.status, health.body.trim()], [200, '{"health":"true","reason":""}']);
     assert.equal((await http(`${server.url}/health?serializable=true`)).status, 200);
@@ -22,7 +22,7 @@ describe("http", () => {
     assert.deepEqual([posted.status, posted.headers.allow], [405, "GET"]);
   });
 
-  test("http: /livez and /readyz → ok, each check by name, all with verbose (HT-04 HT-05)", async () => {
+  test("http: /livez and /readyz return ok, serve each check at its own path, and list all checks with ?verbose (HT-04 HT-05)", async () => {
     for (const path of [
       "/livez",
       "/readyz",

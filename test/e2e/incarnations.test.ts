@@ -150,7 +150,7 @@ test("a wiped member: rejoins twice with its original flags, but not after it wa
   assert.match(removed.log, /m3 was removed from cluster .* holdfast ctl member add m3/);
 });
 
-test("members whose flags list an outdated cluster rejoin, the first one too", async (t) => {
+test("wiped members with an outdated --initial-cluster rejoin, even the one that lists only itself", async (t) => {
   const grown = await cluster(t, 1);
   await grown.add();
   await grown.add();

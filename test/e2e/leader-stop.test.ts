@@ -18,7 +18,7 @@ const START_MS_MAX = 60_000;
 const STOPPED_MS_MAX = IS_LONG ? 35 : 700;
 const KILLED_MS_MAX = IS_LONG ? 1_700 : 5_000;
 
-/** The longest time between two acknowledged puts while `end` ends the leader. */
+/** The longest time between two acknowledged puts while `end` stops or kills the leader. */
 async function longestGapMs(cluster: Cluster, end: () => Promise<unknown>): Promise<number> {
   const others = await cluster.followers();
   using client = connect({ endpoints: others.map(({ clientUrl }) => clientUrl) });

@@ -141,7 +141,7 @@ test("open routes with authentication enabled", async (t) => {
   });
 
   for (const route of ["/health/details", "/care"]) {
-    await t.test(`${route}: users see members; root also digest and events`, async () => {
+    await t.test(`${route}: users get members; only root gets state hash and events`, async () => {
       const fields = async (init: RequestInit): Promise<string> => {
         const page = JSON.parse((await ask(host.url + route, init)).body) as object;
         return ["members", "warnings", "digest", "log"].filter((name) => name in page).join();

@@ -18,7 +18,7 @@ test("cluster: a copy of a running member is started elsewhere → it exits, and
     assert.ok(follower);
     const id = await follower.id();
     const copied = `${follower.dataDirectory}-copy`;
-    // Frozen, as for a volume snapshot: a running member renames files under the copy.
+    // Freeze the member, as a volume snapshot does, so that it renames no file during the copy.
     follower.pause();
     const stateOf = () => readFileSync(`/proc/${follower.server.pid}/status`, "utf8");
     await poll("the member to freeze", () => /^State:\s+T/m.test(stateOf()));
@@ -43,7 +43,7 @@ test("cluster: a copy of a running member is started elsewhere → it exits, and
   }
 });
 
-test("cluster: a copy of a running member starts without the original's URL → the peers refuse the copy, and keep the original", {
+test("cluster: a copy of a running member starts without knowing the original's peer URL → the peers refuse the copy, and keep the original", {
   skip: process.env["LONG_SUITE"] !== "1" && "in the long suite",
 }, async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 3 });
@@ -55,7 +55,7 @@ test("cluster: a copy of a running member starts without the original's URL → 
   cpSync(original.dataDirectory, copied, { recursive: true });
   await original.start();
   const id = await original.id();
-  // The copy's boot epoch is the highest, and it lacks the file with the original's URL.
+  // Give the copy a higher restart counter, and delete the file that has the original's URL.
   const at = `${copied}/member`;
   const epoch = (await readBootEpoch(hostDisk, `${at}/epoch`)) ?? assert.fail("no boot epoch");
   await writeBootEpoch(hostDisk, `${at}/epoch`, { ...epoch, epoch: epoch.epoch + 5 });

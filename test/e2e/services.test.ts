@@ -49,7 +49,7 @@ describe("services", () => {
     }
   });
 
-  test("sizes: just below the request limit is accepted, above refused, far above by gRPC (FR-01 FR-03)", async () => {
+  test("request size: just below the limit → accepted; above it → refused; far above it → refused by the gRPC layer (FR-01 FR-03)", async () => {
     const put = (length: number) =>
       client.call(METHODS.put, { key: bytes("large"), value: Buffer.alloc(length) });
     assert.equal((await put(1_572_864 - 200)).ok, true);
@@ -74,7 +74,7 @@ describe("services", () => {
     assert.equal((await client.call(METHODS.range, { key: bytes("h") })).ok, true);
   });
 
-  test("metadata: hasleader is served while there is a leader (FR-21)", async () => {
+  test("metadata: a request with hasleader=true is served while there is a leader (FR-21)", async () => {
     const metadata = { hasleader: "true", "client-api-version": "3.7.1" };
     const answer = await client.call(METHODS.range, { key: bytes("h") }, { metadata });
     assert.equal(answer.ok, true);

@@ -24,7 +24,7 @@ const SEED = Number(process.env["SEED"] ?? 1);
 /** How many stores are damaged, one after the other. */
 const ROUNDS = Number(process.env["REPAIR_RUNS"] ?? 3);
 const HEALED_MS_MAX = 60_000;
-/** Rounds per cluster: a member that needs a fourth new store in a day stays quarantined. */
+/** Corruptions per cluster, limited because a member replaces its store at most 3 times a day. */
 const CLUSTER_ROUNDS = 6;
 
 const keyOf = (number: number): Buffer => Buffer.from(`key-${number}`);

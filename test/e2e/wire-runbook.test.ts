@@ -194,7 +194,7 @@ cluster is healthy
     );
   });
 
-  test("health over TLS → the same lines, and the summary table", async () => {
+  test("health over TLS → prints that the cluster is healthy, and a summary table of the members", async () => {
     const text = await book.print(0, "etcdctl3.sh health");
     assert.ok(text.includes("\ncluster is healthy\n\nMEMBER "), text);
     for (const name of ["etcd_0", "etcd_1", "etcd_2"]) {
@@ -266,7 +266,7 @@ cluster is healthy
     );
   });
 
-  test("member add, member list → the variables and the unstarted member", async () => {
+  test("member add, member list → print the ETCD_ variables for the new member, and list it as unstarted", async () => {
     const add = "etcdctl3.sh member add etcd_2 --peer-urls https://10.10.1.12:2380";
     const text = await book.print(0, add);
     const id = /^Member +([0-9a-f]+) added/.exec(text)?.[1] ?? "";
@@ -302,7 +302,7 @@ ETCD_INITIAL_CLUSTER_STATE="existing"
     assert.equal(await book.refusal(`member remove ${book.idOf("<etcd_1>")}`), `Error: ${few}\n`);
   });
 
-  test("wipe, start → three healthy members again", async () => {
+  test("the re-added member is wiped and started → three healthy members again", async () => {
     const { code } = await book.node(2).type("mv /var/lib/etcd /var/lib/etcd.bak");
     assert.equal(code, 0);
     book.node(2).start(book.cluster, "existing");

@@ -29,7 +29,7 @@ function say(line: string): void {
   process.stderr.write(`holdfast: ${line}\n`);
 }
 
-/** Builds what is missing of one series. Returns why it failed, or undefined. */
+/** Builds the missing programs of one etcd release series. Returns why it failed, or undefined. */
 function build(series: BuiltSeries): string | undefined {
   const directory = binaryDirectory(series);
   const packages = series === NEWEST_SERIES ? { ...PACKAGES, ...BENCHMARK } : PACKAGES;

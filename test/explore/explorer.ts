@@ -141,7 +141,7 @@ class Explorer {
     const { left, locals } = state;
     for (const [at, { view }] of locals.entries()) {
       if (this.#breach !== undefined) return;
-      // With empty disks the members are symmetric, so only the first needs to campaign first.
+      // With empty disks all members are alike, so only member 0 needs to start the first election.
       const isAlike = this.#options.disks.length === 0;
       const mayCampaign = state.parent !== undefined || at === 0 || !isAlike;
       if (view.role !== "leader" && view.term < this.#options.termMax && mayCampaign) {

@@ -30,7 +30,7 @@ const LEAVING = {
 };
 
 export const SCOPES: readonly Scope[] = [
-  /** Votes: crashes, concurrent candidates and duplicated messages. */
+  /** Explores elections with crashes, concurrent candidates and duplicated messages. */
   { name: "votes", options: { ...NOTHING, termMax: 3, crashesMax: 2, duplicatesMax: 1 } },
   /** Logs: two former leaders each hold an entry that no other member has (thesis 3.6.2). */
   {

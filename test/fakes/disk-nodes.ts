@@ -137,7 +137,7 @@ export class FileNode {
     return count;
   }
 
-  /** Copies what a sector has of [offset, offset + count). */
+  /** Copies the part of one sector that lies in the file's byte range [offset, offset + count). */
   #readSector(number: number, into: Uint8Array, offset: number, count: number): void {
     const sector = this.dirty.get(number) ?? this.durable.get(number);
     if (sector === undefined) return;

@@ -136,7 +136,7 @@ export class SimulatedDisk implements Disk {
   readonly delay: () => Promise<void>;
   /** May be changed at any time. */
   capacityBytes: number;
-  /** The number of crashes so far. Files opened in an earlier epoch are unusable. */
+  /** The number of crashes so far. Files opened before the latest crash are unusable. */
   epoch = 0;
   /** Operations by kind, to choose moments for faults. */
   readonly counts = new Map<DiskOperation, number>();

@@ -123,7 +123,7 @@ export class StableStorage {
 export interface MemoryBackendOptions {
   /** Shared with the backend that is opened after a crash. Defaults to an empty one. */
   readonly storage?: StableStorage;
-  /** "auto": a commit is durable in the next microtask. "manual": by `settleOldest`. */
+  /** When a commit is durable: in the next microtask ("auto"), or on `settleOldest` ("manual"). */
   readonly settle?: "auto" | "manual";
 }
 
@@ -220,7 +220,7 @@ export class MemoryBackend implements Backend {
     this.#isAbandoned = true;
   }
 
-  /** Makes the oldest sealed batch durable; false when there is none. */
+  /** Makes the oldest pending commit durable. Returns false if there is none. */
   settleOldest(): boolean {
     const batch = this.#sealed.shift();
     if (batch === undefined || this.failure !== undefined) return false;

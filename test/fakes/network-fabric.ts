@@ -1,4 +1,4 @@
-/** Links and endpoints of the simulated network, and what requests and snapshots need of it. */
+/** The simulated network's links and endpoints, and its interface for requests and snapshots. */
 import type { Digests, PeerHandler } from "#io";
 import type { Message } from "#wire";
 import type { ManualTime } from "./manual-time.ts";

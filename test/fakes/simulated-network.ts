@@ -305,7 +305,7 @@ export class SimulatedNetwork implements NetworkFabric {
   #deliver(from: Endpoint, target: Endpoint, what: NumberedMessage): void {
     const { message } = what;
     if (!target.isListening) return this.tell("lost", from.host, target.host, what);
-    // Only an unknown sender goes through the admission check. A peer's stream is already open.
+    // Ask the receiver to admit the sender only if it is not a known peer, whose stream is open.
     const isRefused = !target.peers.has(from.handler.id) && !target.handler.admits(callerOf(from));
     const isOther = isRefused || target.handler.clusterId !== from.handler.clusterId;
     if (!isOther) target.remotes.set(from.handler.id, from.urls);

@@ -38,7 +38,7 @@ test("fleet: works with authentication and peer TLS, and keeps an untrusted host
     ["h1", "h2"],
   );
 
-  // Through the follower, which forwards the command to the leader.
+  // Send the command to the follower, which forwards it to the leader.
   const endpoint = `--endpoints=${fleet.host(status.leader === "h1" ? 2 : 1).url}`;
   const anonymous = await ctl([endpoint, "fleet", "resize", "5"]);
   assert.notEqual(anonymous.code, 0);
@@ -50,7 +50,7 @@ test("fleet: works with authentication and peer TLS, and keeps an untrusted host
   assert.match(keys.stdout, /"revision":1,/, "the fleet wrote no key");
 });
 
-test("fleet: new hosts do not create a cluster while enough listed hosts are down", async (t) => {
+test("fleet: new hosts do not bootstrap while enough --join hosts are down that those might already form a cluster", async (t) => {
   const fleet = await Fleet.create(t, 4, ["--bootstrap-expect=2"]);
   for (const number of [3, 4]) fleet.host(number).start();
   const down = [1, 2].map((number) => fleet.host(number).peerUrl).sort();

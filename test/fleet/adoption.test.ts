@@ -46,7 +46,7 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   assert.deepEqual(await ids(), before);
   assert.deepEqual(withRole(status, "standby"), ["h4"]);
 
-  // One member reverts to a plain server, and still applies entries that carry the fleet record.
+  // Run one member as a plain server again: it must still apply entries that hold fleet settings.
   const follower = fleet.host(withRole(status, "voter")[0]);
   await follower.server?.stop();
   await ready(follower.start(asServer));
@@ -68,7 +68,7 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
 
 test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(t, undefined));
 
-test("fleet: upgrades and adopts a cluster of the released version", { skip: skipRelease() }, (t) =>
+test("fleet: upgrades and adopts a cluster running Holdfast 0.1.0", { skip: skipRelease() }, (t) =>
   adopt(t, checkOutRelease("0.1.0")),
 );
 

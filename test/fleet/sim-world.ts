@@ -37,7 +37,7 @@ export class SimulatedFleet implements World {
   readonly #data = new Map<SimulatedHost, string>();
   readonly #clusters = new Set<string>();
   readonly #acknowledged: string[] = [];
-  /** Hosts that the leader may remove as drained: drained hosts and clones with their host ID. */
+  /** Hosts whose member the leader may remove: drained hosts, and clones that share their ID. */
   readonly #drainable = new Set<string>();
   readonly #drainedIds = new Set<string>();
   /** A DNS fault: until `untilMs`, lookups return these outdated records, or fail. */
@@ -331,7 +331,7 @@ export class SimulatedFleet implements World {
     return clone;
   }
 
-  /** The original keeps running, or is switched off for the copy and starts with its clone. */
+  /** Clones a host with its disk. The original keeps running, or restarts along with its clone. */
   async #cloneWithDisk(original: SimulatedHost): Promise<void> {
     const id = this.#data.get(original);
     if (this.cluster.prng.below(2) === 0) original.crash();

@@ -25,7 +25,7 @@ test("fleet: hosts without a member", async (t) => {
   voter.start({ flags: ["--bootstrap-expect=1"] });
   await fleet.settled(1, 1);
 
-  await t.test("a standby responds as a member does, or closes the connection", async () => {
+  await t.test("a standby serves /version and /livez, but disconnects key requests", async () => {
     await poll("it knows the version", async () => (await standby.page("/version")).status === 200);
     const [own, members] = await Promise.all(
       [standby, voter].map(async ({ url }) => JSON.parse((await http(`${url}/version`)).body)),

@@ -36,7 +36,7 @@ function world(hasIncarnation = true) {
 }
 
 for (const method of ["quorum", "heartbeat"] as const) {
-  test(`guard, ${method}: a partition stops the command within the bound, and it restarts afterwards`, async () => {
+  test(`guard, ${method}: a partition stops the command within max-stale plus the stop time, and the command restarts afterwards`, async () => {
     const { time, host, guard } = world();
     startBeater(host(), "beat", 200);
     const one = guard({ method });
@@ -71,7 +71,7 @@ for (const method of ["quorum", "heartbeat"] as const) {
   });
 }
 
-test("guard, quorum: the configuration's age counts from when the read was sent", async () => {
+test("guard, quorum method: the configuration's age counts from when the read was sent", async () => {
   const { time, guard } = world();
   const one = guard();
   await time.run(1_000);
@@ -86,7 +86,7 @@ test("guard, quorum: the configuration's age counts from when the read was sent"
   assert.ok(youngestMs > 50, `the age fell to ${youngestMs} ms on a slow link`);
 });
 
-test("guard, heartbeat: a member that steadily lags by 30 s counts as stale, even at startup", async () => {
+test("guard, heartbeat method: a member that steadily lags by 30 s counts as stale, even at startup", async () => {
   const { time, host, guard } = world();
   startBeater(host(), "beat", 200);
   const running = guard({ method: "heartbeat" });
@@ -107,7 +107,7 @@ test("guard, heartbeat: a member that steadily lags by 30 s counts as stale, eve
   assert.deepEqual([late.supervisor.starts, late.outcome?.exitCode], [0, 75]);
 });
 
-test("guard, heartbeat: needs far fewer quorum round trips than the quorum method", async () => {
+test("guard, heartbeat method: needs far fewer quorum round trips than the quorum method", async () => {
   const { time, host, guard } = world();
   startBeater(host(), "beat", 200);
   const [quorum, heartbeat] = [guard(), guard({ method: "heartbeat" })];
@@ -115,7 +115,7 @@ test("guard, heartbeat: needs far fewer quorum round trips than the quorum metho
   assert.ok(heartbeat.host.quorumRequests * 4 < quorum.host.quorumRequests);
 });
 
-test("guard, heartbeat: a standby writer takes over, and a missing writer is reported as the cause", async () => {
+test("guard, heartbeat method: a standby takes over writing the heartbeat key, and if nobody writes it, the guard reports that as the cause", async () => {
   const { time, host, guard } = world();
   const first = startBeater(host(), "first", 200);
   await time.run(1_000);
@@ -131,7 +131,7 @@ test("guard, heartbeat: a standby writer takes over, and a missing writer is rep
   assert.deepEqual([one.value, one.stops], [undefined, ["heartbeat-stalled"]]);
 });
 
-test("restart always: the command's own exits are followed by a growing backoff", async () => {
+test("guard, restart always: a command that keeps exiting is restarted with a growing backoff", async () => {
   const { time, guard } = world();
   const one = guard({ restart: "always" });
   for (let count = 0; count < 7; count += 1) {
@@ -159,7 +159,7 @@ test("lock: a guard whose condition is false does not keep the lock from the oth
   assert.ok((two?.token as number) > token);
 });
 
-test("guard switch: the first switch on a new store waits for guards that a wipe may have erased, unless guards have run for 30 s", async () => {
+test("guard switch: the first switch on a new store waits 30 s in case a wipe erased guards' registrations, unless guards have run that long", async () => {
   const fresh = world();
   assert.ok((await fresh.switchTo("dc2")) >= 30_000);
   assert.ok((await fresh.switchTo("dc1")) < 500);
@@ -169,13 +169,13 @@ test("guard switch: the first switch on a new store waits for guards that a wipe
   assert.ok((await switchTo("dc2")) < 500);
 });
 
-test("guard switch: if the server reports no incarnation, always waits for guards that a wipe may have erased", async () => {
+test("guard switch: if the server has no incarnation ID to reveal wipes, every switch waits 30 s for guards whose registrations may be lost", async () => {
   const { switchTo } = world(false);
   await switchTo("dc2");
   assert.ok((await switchTo("dc1")) >= 30_000);
 });
 
-test("guard switch: waits until a partitioned guard, whose registration was wiped, must have stopped", async () => {
+test("guard switch: a wipe erases the registration of a partitioned guard → the switch still waits until that guard must have stopped its command", async () => {
   const { time, store, guard, switchTo } = world();
   const one = guard({ maxStaleMs: 10_000, stopMs: 15_000 });
   await time.run(40_000);
@@ -200,7 +200,7 @@ test("guard switch: is not delayed by guards of other keys, but is by a guard th
   assert.ok((await switchTo("dc3", { forgottenBoundMs: 0 })) < 500);
 });
 
-test("switch: a wipe during the wait is an error", async () => {
+test("guard switch: the store is wiped while the switch waits for the guards → an error", async () => {
   const { time, store, switchTo } = world();
   time.after(5_000, () => store.restore(0));
   await assert.rejects(switchTo("dc2"), /wiped or restored.*run the switchover again/);

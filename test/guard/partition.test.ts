@@ -56,7 +56,7 @@ function storage(): string {
   return directory;
 }
 
-test("partition: only the minority stops, and a switchover loses no file", {
+test("partition: only the guards on the minority side stop their commands, and a switchover of the file sync loses no file", {
   skip: namespacesMissing(),
 }, async (t) => {
   const network = new NamespaceNetwork();
@@ -139,8 +139,8 @@ test("partition: only the minority stops, and a switchover loses no file", {
   t.diagnostic(`quorum and heartbeat: gone ${shown(stopMs)} ms after the cut`);
   t.diagnostic(`quorum and heartbeat: restarted ${shown(restartMs)} ms after the heal`);
   t.diagnostic(`the member served reads ${shown([await rejoining])} ms after the heal`);
-  // The bound holds only on a machine that is not overloaded. The restart time is reported, not
-  // asserted: it depends on how soon the member reconnects to its peers.
+  // The stop time limit holds only on a machine that is not overloaded. The restart time is
+  // reported, not asserted: it depends on how soon the member reconnects to its peers.
   if (IS_LONG_SUITE) assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
 });
 

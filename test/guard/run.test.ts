@@ -153,7 +153,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     assert.doesNotMatch((await inProcess("list")).stdout, /^job /m);
   });
 
-  test("run: --on-change signal rewrites the file first; other signals pass through", async (t) => {
+  test("guard run: --on-change signal rewrites the configuration file before it signals the command; other signals are forwarded", async (t) => {
     await client.kv.put("/reload", "one");
     const file = join(temporaryDirectory("guard"), "config.json");
     const script = `trap 'cat "$HOLDFAST_GUARD_FILE"' HUP; trap 'echo usr1' USR1; trap 'exit 9' TERM
@@ -169,7 +169,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     assert.ok(Date.parse(JSON.parse(readFileSync(file, "utf8")).expiresAt) <= Date.now());
   });
 
-  test("run: revoking the lock's lease stops the holder; the next has a higher token", async (t) => {
+  test("guard run: revoking the lock's lease stops the holder's command, and the next holder gets a higher fencing token", async (t) => {
     await client.kv.put("/locked", "x");
     const words = ["run", "--key", "/locked", "--lock", "/lock", "--", "sh", "-c", SHOW_AND_STAY];
     const first = startGuard(t, where, ...words);
@@ -224,7 +224,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     }
   }
 
-  test("stop: if guard and watchdog are killed as the command starts, the kernel ends the group", async (t) => {
+  test("guard stop: the guard and its watchdog are killed as the command starts → the kernel ends the command's process group", async (t) => {
     await client.kv.put("/both", "x");
     // The command freezes the guard and its watchdog, so that neither can set anything up later.
     const script = `trap '' INT TERM HUP; read -r _ _ _ guard _ </proc/$PPID/stat

@@ -26,7 +26,7 @@ test("guard: notifies systemd and monit only while its reads are fresh", { skip 
   const files = ["pidfile", "idfile", "statefile"].map(
     (kind) => `set ${kind} ${join(directory, kind)}\n`,
   );
-  /** One cycle; returns what monit says. */
+  /** Runs monit's checks once, and returns its output. */
   const monit = async (limit: string): Promise<string> => {
     writeFileSync(control, files.join("") + stanza.replace("> 10 seconds", `> ${limit}`), {
       mode: 0o600,

@@ -233,7 +233,7 @@ export class SimulatedHost implements GuardRuntime {
     };
   }
 
-  /** Loses events freely: guards must not depend on them. */
+  /** A watch that may drop events, since guards must be safe without them. */
   async *#batches(
     key: string,
     isPrefix: boolean,

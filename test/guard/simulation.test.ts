@@ -90,7 +90,7 @@ class Scenario {
     host.isCut = true;
     this.#time.after(8_000, () => (host.isCut = false));
     this.#store.restore(this.#random.pick([0, this.#time.monotonicMs() - 5_000]));
-    // The operator has brought old values back.
+    // The wipe or restore undid earlier switchovers, so commands may run on old values again.
     this.#floor = 0;
     this.#hasBeenReset = true;
     this.counts.resets += 1;

@@ -1,4 +1,4 @@
-/** Runs one probe with and without the guard, through bin/holdfast, and compares what happens. */
+/** Runs probe.py with and without `bin/holdfast guard`, and checks that it behaves the same. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { join } from "node:path";
@@ -36,7 +36,7 @@ describe("a guarded command behaves as if it had been started directly", { concu
     return direct;
   }
 
-  test("arguments, environment, descriptors, limits and signal settings are the caller's", async () => {
+  test("the command inherits the caller's arguments, environment, file descriptors, limits and signal settings", async () => {
     const output = await sameOutput("unusual", ...PROBE, "describe");
     assert.match(output, /^Max open files +512 /m);
     assert.match(output, /\(300, True\)/);

@@ -30,7 +30,7 @@ export interface ClusterOptions {
   readonly series?: EtcdSeries;
   readonly network?: Network;
   readonly token?: string;
-  /** The same for etcd and Holdfast. The defaults are etcd's, 100 and 1000. */
+  /** Raft timing, passed to etcd and Holdfast alike. The defaults are etcd's: 100 and 1000 ms. */
   readonly heartbeatMs?: number;
   readonly electionMs?: number;
   /** Extra flags, appended to the harness's own. */

@@ -14,7 +14,7 @@ interface HealthCheck {
   readonly findings: readonly Finding[];
 }
 
-/** Status 0 when the member does not respond. */
+/** Fetches an HTTP page from the member. The status is 0 if the member does not respond. */
 export async function page(
   { clientUrl }: ClusterMember,
   path: string,

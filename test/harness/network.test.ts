@@ -5,7 +5,7 @@ import { NamespaceNetwork, namespacesMissing } from "./network.ts";
 const skip = namespacesMissing();
 
 // Regression: the clients of one test wrote to the cluster of another.
-test("NamespaceNetwork: two networks start from the same number → their addresses differ", {
+test("NamespaceNetwork: two networks ask for the same address range → their addresses differ", {
   skip,
 }, async (t) => {
   const hosts = new Set<string>();

@@ -101,7 +101,7 @@ export class NamespaceNetwork implements Network {
   #count = 0;
   #isDisposed = false;
 
-  /** `start` is random, so that late clients of an earlier network rarely reach the next one. */
+  /** The address range is random, so that an earlier network's clients rarely reach this one. */
   constructor(start = randomInt(NETS.count)) {
     this.#net = claimNet(start);
     this.#switch = switchOf(this.#net);
@@ -164,7 +164,7 @@ export class NamespaceNetwork implements Network {
   }
 }
 
-/** One letter, because interface names are limited in length. */
+/** Encodes an index as one letter, because interface names are limited in length. */
 function letter(index: number): string {
   return String.fromCharCode(97 + (index % 26));
 }

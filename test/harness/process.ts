@@ -28,7 +28,7 @@ export const UNDER_TEST: Kind = process.env.UNDER_TEST === "etcd" ? "etcd" : "ho
 export interface StartOptions {
   /** Which release of etcd to start. Ignored for Holdfast. */
   readonly series?: EtcdSeries | undefined;
-  /** If given, it is kept afterwards. Otherwise a new one is created, and `dispose` removes it. */
+  /** A given directory is kept afterwards. The default is a new one, which `dispose` removes. */
   readonly dataDirectory?: string;
   /** Extra flags, appended to the harness's own. */
   readonly flags?: readonly string[];
@@ -267,7 +267,7 @@ export function holdfastCommand(root?: string): { program: string; args: string[
   return { program: process.execPath, args: [main] };
 }
 
-/** Releases up to 0.2.0 have it in src/server/. */
+/** The path of main.ts in a copy of the sources. Releases up to 0.2.0 have it in src/server/. */
 function mainIn(root: string): string {
   const main = join(root, "src", "main.ts");
   return existsSync(main) ? main : join(root, "src", "server", "main.ts");

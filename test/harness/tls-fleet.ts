@@ -1,4 +1,4 @@
-/** The fleet that the pages on kubeadm and Patroni start from: 10.0.0.1 to 10.0.0.3, with TLS. */
+/** The three-host TLS fleet, 10.0.0.1 to 10.0.0.3, that the kubeadm and Patroni guides assume. */
 import { dirname } from "node:path";
 import type { Host } from "./hosts.ts";
 import { Pki } from "./pki.ts";

@@ -72,7 +72,7 @@ test("node:http2 client: gRPC by hand with 300 calls at once and odd header fiel
   }
 });
 
-test("node:http2 client: no header table and a window of 1 000 bytes → all is answered", async (context) => {
+test("node:http2 client: an HPACK table of size 0 and a flow-control window of 1 000 bytes → every call is answered", async (context) => {
   const { url } = await startServer(context);
   const client = session(context, url, { headerTableSize: 0, initialWindowSize: 1_000 });
   for (let round = 0; round < 3; round += 1) {

@@ -67,7 +67,7 @@ test("chart: its version and alert rules are current (else run `npm run chart`)"
   for (const [path, text] of chartFiles()) assert.equal(read(path), text);
 });
 
-test("chart: the plain manifest is rendered from it (else run `npm run chart`)", { skip }, () => {
+test("chart: it renders to the checked-in manifest (else run `npm run chart`)", { skip }, () => {
   assert.equal(read(MANIFEST), renderManifest());
 });
 
@@ -90,7 +90,7 @@ test("chart: helm lint has no complaint", { skip }, async () => {
   assert.equal(code, 0, stdout + stderr);
 });
 
-test("chart: any number of replicas → at most the first three bootstrap, all together", {
+test("chart: any number of replicas → only the first three pods, at most, bootstrap the cluster, and they wait for each other", {
   skip,
 }, async () => {
   for (const [replicas, ordinals] of [

@@ -59,7 +59,7 @@ async function setValues(node: Host, replicas: number): Promise<void> {
   await node.sh("cat >values.yaml", JSON.stringify(values));
 }
 
-/** Waits for so many healthy voters, and checks that they have the key that was written first. */
+/** Waits for `voters` healthy voters, and checks that they have the key that was written first. */
 async function settled(node: Host, voters: number): Promise<void> {
   const counts = `'"voters":${voters},.*"healthyVoters":${voters},'`;
   await node.until(withCtl(`ctl fleet status -w json | tee /dev/stderr | grep -q ${counts}`));

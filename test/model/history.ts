@@ -102,7 +102,7 @@ export interface Call {
   outcome: Outcome;
 }
 
-/** A change of one key. A deletion's pair has the key and the revision only. */
+/** A change of one key. For a deletion, `pair` has only the key and the revision. */
 export interface HistoryEvent {
   readonly type: "put" | "delete";
   readonly pair: Pair;

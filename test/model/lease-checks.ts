@@ -17,7 +17,7 @@ export interface LeaseTruth {
 }
 
 interface Promised {
-  /** The grant or renewal that made the promise. */
+  /** The grant or renewal that guarantees that the lease exists during this interval. */
   readonly by: Call;
   readonly fromMs: number;
   readonly untilMs: number;

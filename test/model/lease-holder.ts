@@ -34,7 +34,7 @@ export class LeaseHolder {
       const renewed = await side.ask(this.#name, { kind: "keepAlive", lease });
       if (renewed?.kind === "ok" && renewed.response.ttlSeconds === 0) return;
     }
-    // Otherwise the lease is left to expire.
+    // Sometimes revoke the lease; otherwise let it expire.
     if (prng.chance(0.3)) await side.ask(this.#name, { kind: "revoke", lease });
   }
 

@@ -2,9 +2,9 @@
  * Checks strict serializability of a store with revisions.
  *
  * Every write has its own revision, so the responses fix most of the order. What remains is to find
- * which calls of unknown outcome made the revisions that no response claims. The chronicle says
+ * which calls of unknown outcome made the revisions that no response claims. Recorded events say
  * what each revision changed, and only calls that would change exactly that are tried. Where the
- * chronicle has a gap, every such call is tried. The search backtracks on a contradiction.
+ * events have a gap, every such call is tried. The search backtracks on a contradiction.
  *
  * Once each revision has its call, the state at each revision is known. Every response must match
  * that state, and its revision must be neither older than one known when the call began nor caused
@@ -31,7 +31,7 @@ export interface Explained {
   /** The state at every revision. Complete only if there are no problems. */
   readonly replay: Replay;
   readonly causes: ReadonlyMap<number, Cause>;
-  /** What each revision changed, gaps filled. */
+  /** What each revision changed, including revisions that no watch or member reported. */
   readonly events: ReadonlyMap<number, readonly HistoryEvent[]>;
 }
 

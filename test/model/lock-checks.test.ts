@@ -11,7 +11,7 @@ test("lock checks: holders in turn, or of different locks → accepted", () => {
   assert.deepEqual(lockProblems(holds), []);
 });
 
-test("lock checks: grants during a long hold → each is reported", () => {
+test("lock checks: two clients are granted a lock while a third still holds it → both grants are reported", () => {
   const problems = lockProblems([hold("a", 0, 10), hold("b", 2, 3), hold("c", 4, 5)]);
   assert.deepEqual(
     problems.map(({ text }) => text),

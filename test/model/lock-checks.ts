@@ -13,7 +13,7 @@ export interface Hold {
 
 export function lockProblems(holds: readonly Hold[]): Problem[] {
   const problems: Problem[] = [];
-  /** By name: of the holds seen so far, the one that ends last. */
+  /** Lock name -> the holding period that ends last, of those checked so far. */
   const latest = new Map<string, Hold>();
   for (const hold of holds.toSorted((a, b) => a.fromMs - b.fromMs || a.untilMs - b.untilMs)) {
     const other = latest.get(hold.name);

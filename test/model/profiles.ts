@@ -26,7 +26,7 @@ export interface Profile {
   readonly leaseClients: number;
   /** Clients that keep a list of objects by watching, and change them by compare-and-put. */
   readonly controllers: number;
-  /** Controllers only create and delete. */
+  /** The Kubernetes-style clients only create and delete objects, and never update them. */
   readonly isCreateDelete: boolean;
   /** A client raises the NOSPACE alarm and disarms it soon after. */
   readonly hasAlarms: boolean;

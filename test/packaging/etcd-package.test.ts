@@ -51,7 +51,7 @@ describe("beside Debian's etcd-server", { skip }, () => {
   });
   after(() => host?.dispose());
 
-  test("migration.md: to Holdfast and back → each serves the data from its own unit", async () => {
+  test("migration.md: migrating from etcd to Holdfast and back → each program serves the data from its own systemd unit", async () => {
     await migrate();
     await assertServedBy("holdfast");
     await host.sh(commandsOf("Go back to etcd", PAGE).join(""));

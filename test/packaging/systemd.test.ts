@@ -33,7 +33,7 @@ function waitFor(host: Machine, name: string, value: string, unit = "holdfast"):
   return host.eventually(`[ "$(systemctl show --value --property=${name} ${unit})" = ${value} ]`);
 }
 
-/** Reads the key that the manual wrote from this host's own member. */
+/** Asserts that this host's own member serves the key that the manual's commands wrote. */
 async function assertServes(host: Machine): Promise<void> {
   await host.eventually(IS_READY);
   const read = `ETCDCTL_ENDPOINTS=https://${host.address}:2379 holdfast ctl get greeting`;

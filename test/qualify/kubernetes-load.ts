@@ -170,7 +170,7 @@ export class KubernetesLoad {
     this.counts.lists += 1;
   }
 
-  /** The new connections also show whether a member forgets the old ones. */
+  /** Compacts and reconnects. Reconnecting shows whether members leak closed connections. */
   async #compactAndReconnect(): Promise<void> {
     const previous = this.#client;
     this.#client = this.#connect();

@@ -41,7 +41,7 @@ test("feature gating: v2 writes and auth changes depend on the third member's re
     await poll(`a new role ${when}`, async () => (await addRole()).status === 200);
   };
   const isRefused = async () => /cannot apply v2 writes/.test((await write()).body.cause ?? "");
-  /** Afterwards `a` knows about `c` only from the feature record. */
+  /** After its restart, `a` knows the third member's release only from the replicated record. */
   const stopThirdAndRestartFirst = async (third: ClusterMember): Promise<void> => {
     await Promise.all([third.stop(), a.stop()]);
     await a.start();
@@ -66,7 +66,7 @@ test("feature gating: v2 writes and auth changes depend on the third member's re
   await poll("the new record", async () => {
     if ([a, b].some(({ server }) => /recorded the members' releases.*=0\.1\.0/.test(server.log)))
       return true;
-    // Only a leader of the current release writes the feature record, so move leadership.
+    // Holdfast 0.1.0 does not record the members' releases, so move leadership away from it.
     const status = await old.status();
     if (status?.leader === status?.header?.memberId)
       await old.client.call(METHODS.moveLeader, { targetId: await a.id() });

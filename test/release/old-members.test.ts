@@ -1,4 +1,4 @@
-/** Today's tools against members of each earlier release, which serve only /care. */
+/** Runs the current ctl against earlier releases, whose only repair status page is /care. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ctl } from "../harness/ctl.ts";

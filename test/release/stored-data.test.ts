@@ -36,7 +36,7 @@ async function assertWritable(servers: readonly Server[], revision: number): Pro
   }
 }
 
-test("stored data: the first release has fixtures", () => {
+test("stored data: fixtures exist for Holdfast 0.1.0", () => {
   assert.ok(RELEASES.includes("6ad8924"));
 });
 
@@ -47,7 +47,7 @@ for (const release of RELEASES) {
     const servers = await start(t, unpack(release), NAMES);
     for (const server of servers) assert.deepEqual(await readContents(server), expected);
     await assertWritable(servers, expected.state.revision);
-    // A store that had been discarded and fetched from a peer would show the same contents.
+    // Check that no store was replaced by a peer's copy, which would show the same contents.
     for (const { dataDirectory } of servers) {
       const files = readdirSync(dataDirectory, { recursive: true, encoding: "utf8" });
       assert.doesNotMatch(files.join("\n"), /damaged|quarantine|diverge/);

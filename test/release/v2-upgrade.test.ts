@@ -10,7 +10,7 @@ import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 
 const skip = skipWithoutRelease("0.1.0");
 
-test("v2: writes are refused while a member runs the previous release, before and after its upgrade", {
+test("v2: writes are refused while a member runs Holdfast 0.1.0, both before its upgrade and after a downgrade", {
   skip,
 }, async (t) => {
   const release = checkOutRelease("0.1.0");

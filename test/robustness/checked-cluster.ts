@@ -63,7 +63,7 @@ export class CheckedCluster {
     const { members } = this.cluster;
     const revisions = await Promise.all(members.map((member) => revisionOf(member)));
     const stores = await Promise.all(members.map((member) => storeOf(member)));
-    // A lease may have expired since the revisions were read.
+    // The stores may be newer than `revisions`, if a lease expired between the two reads.
     const read = stores.flatMap(({ states }) => [...states.keys()]);
     const endRevision = Math.max(...revisions, ...read);
     const leasesLeft = options.haveLeasesEnded ? await leasesOf(members) : [];

@@ -6,7 +6,7 @@ type ByRevision = ReadonlyMap<number, readonly HistoryEvent[]>;
 
 /** The largest revision offset between two histories that is searched for. */
 const SHIFT_MAX = 2_000;
-/** This many matching revisions in a row are taken as proof of an offset. */
+/** This many matching revisions in a row prove that one history is a shifted copy of another. */
 const ALIKE_MIN = 10;
 
 /** A member continues counting from an older revision than the others. */

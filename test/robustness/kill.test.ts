@@ -49,7 +49,7 @@ test(`stop: SIGTERM of the leader, ${times} → every write succeeds`, async (t)
 test(`freeze: SIGSTOP of a member for 5 s, ${times} → writes go on, no stale read after it`, async (t) => {
   await runScenario(t, {}, async ({ cluster, load, random }, run) => {
     const leader = await cluster.leader();
-    // The leader first, since it resumes believing that it is still the leader.
+    // Freeze the leader in even runs: it resumes believing that it is still the leader.
     const member = run % 2 === 0 ? leader : random.pick(await cluster.followers());
     member.pause();
     const isOver = new Promise((resolve) => setTimeout(resolve, FREEZE_MS));

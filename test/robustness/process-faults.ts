@@ -20,9 +20,9 @@ export interface FaultSite {
   readonly cluster: Cluster;
   /** Undefined if the cluster runs on loopback, where network faults cannot be injected. */
   readonly network: NamespaceNetwork | undefined;
-  /** The disk of m1; undefined when none can be made. */
+  /** A small disk for member m1, which a fault can fill; undefined if it cannot be mounted. */
   readonly smallDisk: SmallDisk | undefined;
-  /** Undefined when members do not run from a copy of the sources. */
+  /** Crash points patched into members; undefined unless they run from a copy of the sources. */
   readonly failpoints: Failpoints | undefined;
   readonly prng: Prng;
   readonly lengthMaxMs: number;
@@ -51,7 +51,7 @@ function network({ network: there }: FaultSite): string | false {
   return there === undefined ? "no network namespaces" : false;
 }
 
-/** More entries than a member retains for lagging followers, or writes between two snapshots. */
+/** Writes while a follower is down: more than the log retains, and than lie between snapshots. */
 const ENTRIES_AWAY = 800;
 
 /** Actions that make a member reach a failpoint, if traffic alone does not. */

@@ -70,7 +70,7 @@ test("chronicleOf: equal histories are merged, and a member that differs is repo
 });
 
 // etcd 17780: after a crash a member continues from an older revision, so all later ones differ.
-test("chronicleOf: a member whose revision went back → reported as that, not as different content", () => {
+test("chronicleOf: a member whose revision went back → reported as a revision that went back, not as different content", () => {
   const values = Array.from({ length: 30 }, (_, index) => String(index));
   const back = [...values.slice(0, 10), ...values.slice(12)];
   const { problems } = chronicleOf(recorded(values, back));
@@ -80,7 +80,7 @@ test("chronicleOf: a member whose revision went back → reported as that, not a
 });
 
 // etcd 18667: one member rejects a txn that reads a compacted revision, and the others apply it.
-test("chronicleOf: a member lacks a transaction that read an old revision → reported as that", () => {
+test("chronicleOf: a member lacks a transaction that read an old revision → reported as a missing transaction", () => {
   const values = Array.from({ length: 30 }, (_, index) => String(index));
   const recorder = recorded(values, values.toSpliced(10, 1));
   const put = { kind: "put", key: "a", value: "10", lease: "0" } as const;

@@ -15,7 +15,7 @@ const PAUSE_MS = 100;
 
 test(`slow disk: a member's disk hangs ${STALLS} times for ${STALL_MS} ms, ${times} → ` +
   "writes go on, nothing acknowledged is lost", { skip }, async (t) => {
-  // The first member's disk. That member leads in even runs and follows in odd ones.
+  // The disk that hangs belongs to m1, which leads in even runs and follows in odd ones.
   const disk = FrozenDisk.make();
   const directoryOf = (name: string): string => `${disk.path}/${name}`;
   const options = { directoryOf: (name: string) => (name === "m1" ? directoryOf(name) : "") };

@@ -114,7 +114,7 @@ for (const [kind, contend] of [
   ["campaign", (service: Service, lease: bigint) => campaign(service, lease, "v")],
 ] as const) {
   for (const leaver of [0, 1]) {
-    test(`${kind}: call ${leaver + 1} of two with one lease gives up → the other is granted`, async () => {
+    test(`${kind}: two calls wait with the same lease, and call ${leaver + 1} is canceled → the other call succeeds`, async () => {
       const service = await withLeases(1n, 2n);
       await contend(service, 1n);
       const calls = [await contend(service, 2n), await contend(service, 2n)];
@@ -125,7 +125,7 @@ for (const [kind, contend] of [
       assert.deepEqual(await calls[1 - leaver]?.ended(), { code: Code.OK, message: "" });
     });
 
-    test(`${kind}: both calls with one lease give up, call ${leaver + 1} first → no key stays`, async () => {
+    test(`${kind}: two calls wait with the same lease and both are canceled, call ${leaver + 1} first → their key is deleted`, async () => {
       const service = await withLeases(1n, 2n);
       await contend(service, 1n);
       const calls = [await contend(service, 2n), await contend(service, 2n)];
@@ -138,7 +138,7 @@ for (const [kind, contend] of [
   }
 }
 
-test("lock: a call is canceled at any step → it leaves no key, and takes none from a holder", async () => {
+test("lock: a call is canceled at any step → it leaves no key behind, and never deletes the holder's key", async () => {
   const service = await withLeases(1n);
   const outcomes = new Set<string>();
   for (const isHeld of [false, true]) {

@@ -171,7 +171,7 @@ test("service: a range of many megabytes is one message, equal to what was store
   assert.deepEqual([limited.kvs.length, limited.more, limited.count], [50, true, 60]);
 });
 
-// Some responses are buffered whole, some in part, and the last find the shared budget used up.
+// These responses share a memory budget: some are buffered whole, some in part, some not at all.
 test("service: many large ranges at once, of any limit and order → each is exact", async () => {
   const service = await withKeys(1_300, 5_000);
   const all = Array.from({ length: 1_300 }, (_, at) => `k${String(at).padStart(5, "0")}`);
@@ -312,7 +312,7 @@ test("range stream: the chunks merged equal the unary answer (RS-01, RS-03, RS-0
   assert.equal(chunks.at(-1)?.revision, unary.revision);
 });
 
-test("range stream: with a limit, the last chunk has more and the total count (RS-05)", async () => {
+test("range stream: with a limit, the last chunk sets more=true and the total count (RS-05)", async () => {
   const service = await withKeys(50);
   const { chunks } = await streamed(service, { key: "k", rangeEnd: "l", limit: 25 });
   assert.equal(chunks.flatMap((chunk) => chunk.kvs).length, 25);

@@ -122,7 +122,7 @@ test("maintenance service: defragment answers without a header (MA-04, FR-28)", 
   assert.equal(decodeMessage(DefragmentResponseSchema, bytes).header, undefined);
 });
 
-test("maintenance service: a snapshot counts down and ends with its checksum (MA-07)", async () => {
+test("maintenance service: a snapshot stream counts down the remaining bytes and ends with its checksum (MA-07)", async () => {
   const service = await Service.open();
   for (let at = 0; at < 20; at += 1) {
     await service.put({ key: `k${at}`, value: Buffer.alloc(10_000, at) });

@@ -55,7 +55,7 @@ async function setUp(minorVersion = 7) {
 
 const answer = ({ status, body }: HttpResponse) => [status, String(body)];
 
-test("monitoring: /health says true, with a reason from 3.5 on (HT-01)", async () => {
+test("monitoring: /health reports healthy, with a reason field only when emulating etcd 3.5 or later (HT-01)", async () => {
   const { get } = await setUp();
   assert.deepEqual(answer(await get("/health")), [200, '{"health":"true","reason":""}']);
   const older = await setUp(4);
@@ -110,7 +110,7 @@ test("monitoring: /livez and /readyz, alone, verbose and with exclusions (HT-04,
   assert.equal((await get("/livez")).status, 200);
 });
 
-test("monitoring: a disk rollback fails the check time_travel, which requests may call disk_rollback (HT-05)", async (t) => {
+test("monitoring: a disk rollback fails the /readyz check time_travel, which is also served under the name disk_rollback (HT-05)", async (t) => {
   const { service, get } = await setUp();
   assert.deepEqual(answer(await get("/readyz/disk_rollback?verbose")), [
     200,

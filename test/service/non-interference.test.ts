@@ -63,7 +63,7 @@ async function observe(
   sent: Request,
   token: string | undefined,
 ): Promise<{ status: string | undefined; messages: string[] }> {
-  // The caller's own writes would otherwise soon make this key the same on both sides.
+  // Reset the write-only key, or the caller's writes would soon make it equal in both stores.
   if (token === store.ann && sent.bytes.includes("drop/")) {
     await store.send(put("drop/a", VALUES[side] as string), store.root);
   }

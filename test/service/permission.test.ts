@@ -38,7 +38,7 @@ test("permission: unauthorized writes → no log entry, and no quota alarm", asy
   assert.deepEqual([member.status().raftIndex, member.alarms()], [before, []]);
 });
 
-test("permission: the member applies a grant while it catches up → the write is allowed", async (t) => {
+test("permission: a write is permitted only by a grant that the member has yet to apply → the member catches up and allows it", async (t) => {
   const store = await GuardedStore.open();
   const { member } = store.service;
   const held = t.mock.method(member, "readIndex", () => undefined);

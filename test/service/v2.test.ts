@@ -63,7 +63,7 @@ test("v2: keys survive a crash, and expire on a member without --enable-v2 too (
   assert.equal(service.member.v2.kindOf("/brief"), undefined);
   const after = apiOf(service);
   assert.equal(bodyOf(await ask(service, after, "GET", "/kept")).node.value, "1");
-  // The history starts again, so a client that is behind is told to read the keys again.
+  // A restart clears the v2 event history, so a wait from an old index gets error 401.
   const old = bodyOf(await ask(service, after, "GET", "/kept?wait=true&waitIndex=1"));
   assert.deepEqual([old.errorCode, old.index], [401, 3]);
 });

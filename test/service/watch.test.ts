@@ -99,7 +99,7 @@ test("watch service: ids, cancels and refusals (WA-03, WA-04, WA-08)", async () 
  * Clients may choose any int64 as an ID, for example at random. Regression: IDs beyond 2^53 came
  * back rounded, so the client recognized none, and the second of two adjacent IDs was a duplicate.
  */
-test("watch service: ids beyond 2^53 → each comes back as it was chosen, and is cancelled by it (WA-04)", async () => {
+test("watch service: ids beyond 2^53 → each is returned unchanged, and can be used to cancel its watch (WA-04)", async () => {
   const service = await Service.open();
   const stream = service.stream(PATH);
   const ids = [2n ** 62n + 1n, 2n ** 62n + 2n, -(2n ** 63n)];

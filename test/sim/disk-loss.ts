@@ -55,7 +55,7 @@ class DiskLossRun {
   readonly story: string[];
   readonly #cluster: Cluster;
   readonly #prng: Prng;
-  /** The incarnation whose keys each host's disk holds. */
+  /** Host -> the incarnation ID (unique to each bootstrap) of the cluster whose keys it holds. */
   readonly #held = new Map<ClusterNode, string>();
   #writes = 0;
 
@@ -143,7 +143,7 @@ class DiskLossRun {
     }
   }
 
-  /** Follows the findings' advice until the cluster is healthy. Returns the number of commands. */
+  /** Runs the commands that members suggest until the cluster is healthy. Returns their number. */
   async #operate(): Promise<number> {
     const cluster = this.#cluster;
     let commands = 0;
@@ -158,7 +158,7 @@ class DiskLossRun {
       }
       kept ??= held.length > 1 ? this.#prng.pick(held) : undefined;
       for (const [node, options] of this.#commands(kept)) {
-        // Strict protection asks for an operator whenever members restart while one is missing.
+        // Do not count leaving strict rollback protection, which any restart may require.
         if (options.detects !== true) commands += 1;
         cluster.note(`an operator restarts ${node.host} with ${JSON.stringify(options)}`);
         if (options.joinIncarnation !== undefined) this.#held.delete(node);
@@ -225,7 +225,7 @@ class DiskLossRun {
     }
   }
 
-  /** Advances time, optionally with writes. Each key is named after the incarnation it goes to. */
+  /** Advances time, optionally with writes. Each key contains its cluster's incarnation ID. */
   async #pass(ms: number, isWritten: boolean): Promise<void> {
     const cluster = this.#cluster;
     const stepMs = isWritten ? CHECK_MS : 5 * CHECK_MS;
@@ -292,7 +292,7 @@ function isWhole({ member }: ClusterNode, { nodes }: Cluster): boolean {
   return voters.length === nodes.length && member.alarms().length === 0;
 }
 
-/** Read from the member's store; none while it is quarantined. */
+/** The keys in the member's local store; none while the member is quarantined. */
 function keysOf({ running }: ClusterNode, key = "\0", rangeEnd = "\0"): string[] {
   const found = running.kv.range({ ...emptyRangeRequest(), key, rangeEnd });
   return found instanceof EtcdError ? [] : found.kvs.map((kv) => decodeKeyValue(kv).key);

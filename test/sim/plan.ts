@@ -67,7 +67,7 @@ export function makePlan(options: PlanOptions): Plan {
         intervalMs: store.pick([100, 500, 5_000]),
         operations: store.pick([10, 1_000, 10_000]),
       },
-      // With 1, nearly every delete and transaction is applied over several event loop turns.
+      // A value of 1 spreads nearly every delete and transaction over several event loop turns.
       applySliceUnits: store.pick([1, 1_024]),
     },
     diskDelayMaxMs: shape.pick([0, 0.5, 5]),
@@ -128,7 +128,7 @@ function planKinds(prng: Prng, members: number): readonly FaultKind[] {
   return some.length === 0 ? [prng.pick(all)] : some;
 }
 
-/** Fault kinds for lock runs. Always includes pauses, which delay a call past its own retry. */
+/** Fault kinds for lock runs. Always includes pauses, which let a retry overtake its first call. */
 function lockKinds(prng: Prng, members: number): readonly FaultKind[] {
   const kinds = planKinds(prng, members).filter((kind) => !NOT_WITH_LOCKS.includes(kind));
   return [...kinds, ...Array.from({ length: 1 + (kinds.length >> 1) }, () => "pause" as const)];

@@ -83,7 +83,7 @@ test("agent: a lease released while the agent was stopped → not taken for a da
   }
 });
 
-test("agent: the whole prefix is deleted → all leases are restored, and reservations stay reservations", async () => {
+test("agent: all keys of the network are deleted → all subnet leases are restored, and reservations still have no TTL", async () => {
   const [world, a] = await network();
   world.store.put(keyOf(a), a.lease?.value ?? "");
   world.store.put("subnets/10.1.200.0-24", '{"PublicIP":"192.168.9.9"}');
@@ -188,7 +188,7 @@ test("agent: IPv6 is enabled on a host without an IPv6 address → an error that
   assert.match(String(a.failure), /eth0 has no IPv6 address/);
 });
 
-test("agent: an unsupported backend → a new agent ends, a running one carries on", async () => {
+test("agent: an unsupported backend → a starting agent fails, and a running one keeps running", async () => {
   const [world, a] = await network();
   world.store.put("config", JSON.stringify({ ...CONFIG, Backend: { Type: "ipsec" } }));
   const fresh = world.addHost().start();
@@ -291,7 +291,7 @@ test("watchdog: containers outside the subnet, seen on the bridge or in the cont
   assert.match(b.problems.fatal?.detail ?? "", /out of sync with the local bridge.*10.1.200.0/);
 });
 
-test("standalone watchdog: flanneld does nothing after a wipe → the lease and routes are kept", async () => {
+test("standalone watchdog: the store is wiped and flanneld does not react → the watchdog restores the subnet lease and keeps the routes", async () => {
   const [world, a, b] = await network();
   // The watchdog publishes no host id and answers no probes.
   const value = a.lease?.value.replace(/,"Host":"\w+","ProbePort":\d+/, "");

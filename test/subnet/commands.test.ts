@@ -32,7 +32,7 @@ async function subnet(prefix: string, ...words: string[]): Promise<string> {
   const env = { FLANNELD_ETCD_ENDPOINTS: server.address, FLANNELD_ETCD_PREFIX: prefix };
   const io = { ...processIo(), stdout: print, stderr: print, env };
   const code = await runSubnet(words, { ...io, version: "test", notifyReady: () => undefined });
-  // The machine that runs the tests may be on any network.
+  // Drop warnings about overlapping networks, since the test machine may be on any network.
   return `${code} ${output.replace(/^Warning: .* on this host's .*\n/gm, "")}`;
 }
 
@@ -65,7 +65,7 @@ test("subnet init: writes once, repeats harmlessly, and replaces only with --for
   );
 });
 
-test("subnet init --file: UTF-8 with a BOM, or UTF-16 → the same; a misspelled field → a warning", async () => {
+test("subnet init --file: UTF-8 with a BOM, or UTF-16 → both are accepted; a misspelled field → a warning", async () => {
   const path = join(temporaryDirectory("subnet"), "net-conf.json");
   const text =
     '\uFEFF{"Network": "10.1.0.0/16",\r\n "SubnetLength": 26, "Backend": {"Type": "host-gw"}}';

@@ -111,7 +111,7 @@ test("host networks: a lease for this host's LAN or for the store's address → 
   await world.until("the route is back", 6_000, () => a.reaches(b));
 });
 
-test("host networks: the operator's route to the store looks like a stale one → it stays", async () => {
+test("host networks: a manually added route to the store looks like a stale subnet route → the agent keeps it", async () => {
   const [world, a] = await network(1, HOST_GW);
   world.storeAddress = "10.1.200.9";
   const destination = cidr("10.1.200.0/24");
@@ -199,7 +199,7 @@ test("duplicate address: a host takes another's public IP → the host that chan
   assert.equal(failing(twin), "");
 });
 
-test("cloned disk: it starts on other hardware while the old machine is off → the same subnet", async () => {
+test("cloned disk: it starts on other hardware while the old machine is off → the clone takes over the old machine's subnet", async () => {
   for (const keepsAddress of [true, false]) {
     const [world, a, b] = await network(2);
     const { subnet } = a;
@@ -273,7 +273,7 @@ for (const [name, [apply, advice]] of Object.entries(FAULTS)) {
   });
 }
 
-test("probe: the overlay is blocked everywhere → every host is unhealthy, and the store is quiet", async () => {
+test("probe: the overlay is blocked everywhere → every host is unhealthy, and they do not keep writing to the store", async () => {
   const [world] = await network(6);
   for (const host of world.hosts) host.drops = "in";
   await world.until("all are unhealthy", 40_000, () => world.hosts.every(failing));

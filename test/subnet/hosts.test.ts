@@ -96,7 +96,7 @@ describe("subnet hosts", { skip }, () => {
     await lab.until("packets flow", () => from.space.reaches(to.address));
   });
 
-  test("a clone starts while the original's agent is stopped → its own subnet, no lost packet", async (t) => {
+  test("a cloned host starts while the original's agent is stopped → the clone gets its own subnet, and no packet is lost", async (t) => {
     const [lab, a, b] = await network(t, VXLAN, 2);
     await lab.connect(a, b);
     await a.agent?.end("SIGTERM");

@@ -22,7 +22,7 @@ class Run {
   readonly #subnets = new Map<SimulatedHost, string | undefined>();
 
   constructor(seed: number) {
-    // Five subnets for up to five hosts: a careless newcomer would take one that is in use.
+    // Only five subnets for up to five hosts, so that a new host easily picks one that is in use.
     const Type = seed % 5 === 0 ? "host-gw" : "vxlan";
     this.#config = { Network: "10.255.0.0/16", SubnetMax: "10.255.5.0", Backend: { Type } };
     this.world = new World(seed, this.#config);
@@ -119,7 +119,7 @@ class Run {
     const { world } = this;
     const hosts = [...this.#subnets.keys()];
     await world.until("the grace period ends", 30_000, () => !world.table.isInGrace);
-    // Long enough for any route that is going to be removed.
+    // Wait long enough for the agents to remove any routes that they consider stale.
     await world.run(4_500);
     await world.join(hosts, 0);
     // A snapshot may bring back the lease of a retired host, which rightly fails its probes.
@@ -214,7 +214,7 @@ const SCENARIOS: Record<string, (run: Run, world: World) => Promise<void>> = {
     await run.loseData(snapshot);
     const newcomer = world.random.chance(0.5) ? world.addHost().start() : undefined;
     run.startStore();
-    // As `etcdutl snapshot restore --bump-revision --mark-compacted` leaves it.
+    // Sometimes compact all history, as `snapshot restore --bump-revision --mark-compacted` does.
     if (world.random.chance(0.3)) world.store.data.compactedRevision = world.store.data.revision;
     await run.expectPublished();
     await world.pause(8_000);

@@ -8,7 +8,7 @@ import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import type { Kind } from "../harness/process.ts";
 import { Lab, type LabHost, labMissing } from "./lab.ts";
 
-// Exactly as many subnets as there will be hosts, so that a careless newcomer takes one in use.
+// Only as many subnets as hosts, so that after a data loss a new host easily picks one in use.
 const CONFIG = {
   Network: "10.255.0.0/16",
   SubnetMax: "10.255.5.0",

@@ -110,7 +110,7 @@ export class Hosts {
     if (!this.areWhole || node.counts.storesReplaced >= REPLACED_MAX) return false;
     const members = this.#cluster.leader()?.running.members() ?? [];
     const voters = members.filter(({ isLearner }) => !isLearner);
-    // A single-host cluster may be damaged, but not one of two voters: quorum needs both.
+    // Never damage one of two voters, since the quorum needs both. A sole host may be damaged.
     if (voters.length < VOTERS_MIN && this.#cluster.nodes.length > 1) return false;
     const isLearner = members.some((row) => row.id === node.member?.id && row.isLearner);
     this.#damaged.set(node, { startsMin, isLearner, rightSinceMs: undefined });
@@ -118,8 +118,8 @@ export class Hosts {
   }
 
   /**
-   * Blocks damage while a member is being removed, since two of three members would be lost. If the
-   * response is lost, the removal may still be applied later.
+   * Holds back data-destroying faults during a member removal, or two of three members could be
+   * lost. If the response is lost, the removal may still be applied later.
    */
   beginRemoval(): void {
     this.#removedUntilMs = this.#cluster.nowMs + REMOVAL_MS;
@@ -261,7 +261,7 @@ export class Hosts {
     if (wrong !== undefined) {
       const id = wrong.member?.id;
       const row = leader.running.members().find((member) => member.id === id);
-      // If there is no row, an earlier attempt removed the member after all.
+      // If the member is no longer listed, an earlier attempt removed it after all.
       if (row !== undefined) {
         await cluster.ask<unknown>(leader, (member, waiter) =>
           member.cluster.remove(row.id, waiter),

@@ -4,7 +4,7 @@ import { anyNode, type FaultRun, leaderOrAny } from "./run.ts";
 
 /** Longest downtime of a `blink`, which is a very short power failure. */
 const BLINK_MAX_MS = 30;
-/** The crash interrupts one of this many upcoming disk calls. */
+/** A crash during disk I/O interrupts a random call among this many upcoming disk calls. */
 const CALLS_MAX = 24;
 
 function down(

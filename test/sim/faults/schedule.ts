@@ -29,7 +29,7 @@ const INJECT: Readonly<Record<FaultKind, Inject>> = {
 
 /** A fault's effects are counted until this many election timeouts after its end. */
 const AFTERMATH_TIMEOUTS = 3;
-/** Shorter delays are ignored: one that is lost in rounding would never elapse. */
+/** A fault is not postponed by less than this: a delay lost in rounding would never elapse. */
 const HELD_MS_MIN = 0.001;
 /** Interval between calls of `Hosts.look`. */
 const LOOK_MS = 100;
@@ -64,7 +64,7 @@ export class Schedule {
     for (const fault of this.#faults) {
       cluster.time.after(fault.atMs, () => this.#begin(fault));
     }
-    // Runs to the end: a membership change may be applied long after it was requested.
+    // This timer is never stopped: a membership change may be applied long after its request.
     cluster.time.every(LOOK_MS, () => this.#hosts.look());
     await cluster.run(ms);
     await cluster.until(() => this.#pending === 0, "the faults to end");

@@ -44,7 +44,7 @@ function empty(): Data {
 export class SimulatedStore {
   data = empty();
   isUp = true;
-  /** True as in Holdfast; false as in etcd, whose watches go silent after a data loss. */
+  /** Whether watches report a data loss, as Holdfast's do. etcd's go silent instead. */
   readonly #reportsIncarnation: boolean;
   readonly #time: ManualTime;
   readonly #watchers = new Set<Watcher>();

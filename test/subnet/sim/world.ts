@@ -36,7 +36,7 @@ export class SimulatedHost {
   dnsReadyMs = 0;
   problems!: Problems;
   process: Process | undefined;
-  /** What ended the agent. */
+  /** The error with which the agent exited, if any. */
   failure: unknown;
   /** The subnet that this host's containers have their addresses from. */
   inUse: Cidr | undefined;
