@@ -1,4 +1,4 @@
-/** datadir/cold-store.test.ts tests these buffers with a real disk. */
+/** Direct I/O with aligned buffers on a real disk is tested in datadir/cold-store.test.ts. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";

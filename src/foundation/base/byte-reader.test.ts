@@ -58,7 +58,7 @@ test("ByteReader: a nested message is bounded by its length, and the outer one r
 });
 
 test("ByteReader: skips values of every wire type", () => {
-  // varint, fixed64, bytes, group of (varint, group), fixed32, then field 15 = 7
+  // Skipped: varint, fixed64, bytes, nested groups and fixed32. Then field 15 has the value 7.
   const from = reader(
     "08ff01" + "110102030405060708" + "1a03616263" + "2308052b2c24" + "3501020304" + "7807",
   );

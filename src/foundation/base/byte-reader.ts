@@ -156,7 +156,7 @@ export class ByteReader {
     return this.buffer.subarray(start, start + length);
   }
 
-  /** Length-delimited bytes as a one-byte string (base/latin1). */
+  /** Reads length-delimited bytes as a latin1 string, one character per byte. */
   latin1(): string {
     const length = this.length();
     if (length === 0) return "";

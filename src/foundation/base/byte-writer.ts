@@ -12,7 +12,7 @@ import { writeUint64Be, writeUint64Le } from "./uint64.ts";
 const TWO_32 = 0x1_0000_0000;
 const TWO_63 = 2 ** 63;
 const TWO_64 = 2 ** 64;
-/** gRPC's own limit for one message (surface FR-02). */
+/** gRPC's own size limit for one message (FR-02). */
 const WRITER_BYTES_MAX = 0x7fff_ffff;
 /** A writer whose buffer has grown beyond this shrinks to its initial size on `reset`. */
 const RETAIN_BYTES_MAX = 1024 * 1024;
@@ -134,7 +134,7 @@ export class ByteWriter {
     this.length = at;
   }
 
-  /** Bytes as they are, without a length. */
+  /** Writes the bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     const count = bytes.length;
     if (this.length + count > this.buffer.length) this.#grow(count);
@@ -142,7 +142,7 @@ export class ByteWriter {
     this.length += count;
   }
 
-  /** A length and the bytes. */
+  /** Writes a length prefix, then the bytes. */
   bytes(bytes: Uint8Array): void {
     const count = bytes.length;
     this.ensure(count + 5);
@@ -151,7 +151,7 @@ export class ByteWriter {
     this.length += count;
   }
 
-  /** A length and the bytes of a one-byte string (base/latin1). */
+  /** Writes a length prefix, then the string as latin1, one byte per character. */
   latin1(text: string): void {
     const count = text.length;
     this.ensure(count + 5);
@@ -160,7 +160,7 @@ export class ByteWriter {
     this.length += count;
   }
 
-  /** A length and the UTF-8 bytes of a text. */
+  /** Writes a length prefix, then the string as UTF-8. */
   utf8(text: string): void {
     const count = Buffer.byteLength(text, "utf8");
     this.ensure(count + 5);
@@ -225,7 +225,7 @@ export class ByteWriter {
 
 /** Bytes that `ByteWriter.uint` writes. */
 export function sizeOfUint(value: number): number {
-  // Branch-free: V8 would deoptimize the write path when a growing index first took a new branch.
+  // No branches below 2^32: V8 would deoptimize when a growing log index first took a new one.
   if (value < TWO_32) return ((38 - Math.clz32(value | 1)) / 7) | 0;
   if (value < 0x8_0000_0000) return 5;
   if (value < 0x400_0000_0000) return 6;

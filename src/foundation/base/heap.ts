@@ -10,7 +10,7 @@ import { assert } from "./assert.ts";
 export interface HeapOrder<T> {
   /** Whether `a` is to come out before `b`. */
   before(a: T, b: T): boolean;
-  /** Position of `item` in the heap; -1 when it is in none. */
+  /** Position of `item` in the heap; -1 if it is not in a heap. */
   positionOf(item: T): number;
   /** Stores the heap position in `item`; -1 when the item is removed. */
   place(item: T, position: number): void;

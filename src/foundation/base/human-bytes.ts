@@ -2,7 +2,7 @@
 
 const UNITS = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
 
-/** Powers of 1000; one decimal below ten. */
+/** Formats a size in powers of 1000, with one decimal for numbers below ten: "1.5 kB". */
 export function humanBytes(count: number): string {
   if (count < 10) return `${count} B`;
   const exponent = Math.min(Math.floor(Math.log10(count) / 3), UNITS.length - 1);

@@ -1,5 +1,5 @@
 /**
- * Half-open intervals of keys, and which of them hold a given key: an AVL tree ordered by
+ * Finds the half-open key intervals that contain a given key. It is an AVL tree ordered by
  * (lo, hi), each node knowing the greatest `hi` below it.
  *
  * Insert, remove and find take O(log n), a stabbing query O(log n + hits). Each interval is stored
@@ -7,7 +7,7 @@
  */
 import type { Key } from "./latin1.ts";
 
-/** An end beyond every key, since keys are one-byte strings: [lo, OPEN_END) has no upper bound. */
+/** Sorts after every key, since keys are latin1 strings. [lo, OPEN_END) has no upper bound. */
 export const OPEN_END: Key = "\u0100";
 
 interface Node<T> {
@@ -109,7 +109,7 @@ function stabNode<T>(node: Node<T>, key: Key, out: T[]): void {
   if (node.right !== undefined) stabNode(node.right, key, out);
 }
 
-/** The subtree without its first node. */
+/** Removes the subtree's leftmost node, and returns the subtree's new root. */
 function takeFirst<T>(node: Node<T>): Node<T> | undefined {
   if (node.left === undefined) return node.right;
   node.left = takeFirst(node.left);
@@ -120,7 +120,7 @@ function heightOf<T>(node: Node<T> | undefined): number {
   return node === undefined ? 0 : node.height;
 }
 
-/** Recomputes what a node knows about its subtree. */
+/** Recomputes a node's height and the greatest `hi` in its subtree. */
 function refresh<T>(node: Node<T>): void {
   node.height = Math.max(heightOf(node.left), heightOf(node.right)) + 1;
   let maxHi = node.hi;

@@ -5,7 +5,7 @@
 
 /** Largest request, before it is proposed (surface FR-03). If exceeded: `request is too large`. */
 export const REQUEST_BYTES_MAX = 1_572_864;
-/** What gRPC messages may exceed REQUEST_BYTES_MAX by (FR-01). If exceeded: ResourceExhausted. */
+/** Bytes allowed in a gRPC message beyond REQUEST_BYTES_MAX (FR-01). More: ResourceExhausted. */
 export const GRPC_OVERHEAD_BYTES = 512 * 1024;
 /** Operations in one level of a transaction (FR-09). If exceeded: `too many operations`. */
 export const TXN_OPS_MAX = 128;
@@ -13,5 +13,5 @@ export const TXN_OPS_MAX = 128;
 export const RESPONSE_BYTES_MAX = 0x7fff_ffff;
 /** Seconds a lease may live (LE-01). If exceeded: `too large lease TTL`. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
-/** Bytes that the store may hold unless told otherwise (QU-01). If exceeded: NOSPACE. */
+/** Default quota for the store's size in bytes (QU-01). If exceeded: the NOSPACE alarm. */
 export const QUOTA_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024;

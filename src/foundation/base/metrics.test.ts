@@ -9,7 +9,7 @@ test("metrics: a counter adds, by one unless told otherwise", () => {
   assert.equal(counter.value, 42);
 });
 
-test("metrics: a histogram puts a value into the first bucket that holds it", () => {
+test("metrics: a histogram counts a value in the lowest bucket whose bound it does not exceed", () => {
   const histogram = new Histogram(exponentialBounds(1, 2, 3));
   assert.deepEqual(histogram.bounds, [1, 2, 4]);
   for (const value of [0.5, 1, 1.5, 4, 5]) histogram.observe(value);

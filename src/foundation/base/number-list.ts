@@ -25,7 +25,7 @@ export class NumberList {
   pop(): number | undefined {
     if (this.length === 0) return undefined;
     this.length -= 1;
-    // One empty chunk stays, so that pushing and popping at a boundary allocates nothing.
+    // Keep one empty chunk, so that pushes and pops at a chunk boundary allocate nothing.
     if (this.#chunks.length > (this.length >>> CHUNK_BITS) + 2) this.#chunks.pop();
     return this.at(this.length);
   }

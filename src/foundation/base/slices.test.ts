@@ -11,11 +11,11 @@ function* count(to: number, budget: WorkBudget, log: string[]): Sliced<{ to: num
   }
 }
 
-test("SlicedTask: start returns the result if the work fits in one slice", () => {
+test("SlicedTask: start returns the result if the work finishes without yielding", () => {
   assert.deepEqual(SlicedTask.start(count(9, new WorkBudget(10), [])), { to: 9 });
 });
 
-test("SlicedTask: each step runs one slice", () => {
+test("SlicedTask: each step works until its budget is used up, then yields", () => {
   const budget = new WorkBudget(10);
   const task = SlicedTask.start(count(25, budget, []));
   assert.ok(task instanceof SlicedTask);

@@ -5,13 +5,13 @@
  * Slices are measured in units of work and never in time, so they are the same on every run.
  */
 
-/** A computation that yields at the end of each slice. */
+/** A computation that yields to the event loop after each slice (a bounded amount of work). */
 export type Sliced<T> = Generator<void, T, void>;
 
 export class WorkBudget {
-  /** Units in one slice. One unit is about the cost of deleting one key. */
+  /** Units of work between two yields. One unit is about the cost of deleting one key. */
   readonly sliceUnits: number;
-  /** Units spent since the last `reset`. */
+  /** Units of work done since the last `reset`. */
   spent = 0;
   #sliceEnd: number;
 
@@ -20,7 +20,7 @@ export class WorkBudget {
     this.#sliceEnd = sliceUnits;
   }
 
-  /** Units left in the current slice; at least 1. */
+  /** Units of work left before the next yield; at least 1. */
   get left(): number {
     return Math.max(1, Math.floor(this.#sliceEnd - this.spent));
   }
@@ -30,7 +30,7 @@ export class WorkBudget {
     this.#sliceEnd = this.sliceUnits;
   }
 
-  /** Records work that was done. True: the slice is full, and the caller must yield. */
+  /** Records work that was done. Returns true if the caller must now yield to the event loop. */
   spend(units: number): boolean {
     this.spent += units;
     if (this.spent < this.#sliceEnd) return false;
@@ -39,17 +39,17 @@ export class WorkBudget {
   }
 }
 
-/** A computation that did not finish in its first slice. Its owner must finish or cancel it. */
+/** A computation that has yielded and is unfinished. Its owner must finish or cancel it. */
 export class SlicedTask<T extends object> {
   readonly #work: Generator<void, T | undefined, void>;
 
-  /** Runs the first slice. Returns the result if the work finished, or else a task to continue. */
+  /** Runs `work` to its first yield. Returns its result if it finished, else a task to resume. */
   static start<T extends object>(work: Sliced<T>): T | SlicedTask<T> {
     const first = work.next();
     return first.done === true ? first.value : new SlicedTask(work);
   }
 
-  /** Runs all remaining slices at once, for callers that may block the event loop. */
+  /** Runs the computation to its end without yielding, which blocks the event loop. */
   static finish<T extends object>(started: T | SlicedTask<T>): T {
     if (!(started instanceof SlicedTask)) return started;
     for (;;) {
@@ -62,7 +62,7 @@ export class SlicedTask<T extends object> {
     this.#work = work;
   }
 
-  /** Runs one more slice; undefined while there is more to do. */
+  /** Runs the computation to its next yield. Returns undefined until it has finished. */
   step(): T | undefined {
     const next = this.#work.next();
     return next.done === true ? next.value : undefined;

@@ -15,7 +15,7 @@ function checksumOf(...chunks: Buffer[]): string {
 test("TransferChecksum: matches fixed test vectors, which other versions rely on", () => {
   // Test case 1 of McGrew and Viega, The Galois/Counter Mode of Operation, appendix B.
   assert.equal(checksumOf(), "58e2fccefa7e3061367f1d57a4e7455a");
-  // Chained by hand with `openssl mac GMAC`.
+  // The expected value was computed with `openssl mac GMAC`, one MiB at a time.
   assert.equal(checksumOf(Buffer.alloc(MiB + 3, "a")), "4a75cb5821e59b21f8466596ef8f44cd");
 });
 
@@ -53,7 +53,7 @@ test("TransferChecksum: after repeated rewinds it equals the checksum of the byt
   }
 });
 
-test("TransferChecksum: rewinding further than the retained hash chain restarts at offset 0", () => {
+test("TransferChecksum: rewinding by more than 256 MiB restarts at offset 0", () => {
   const checksum = new TransferChecksum(systemDigests);
   const chunk = Buffer.alloc(MiB);
   for (let count = 0; count < 257; count += 1) checksum.update(chunk);

@@ -8,7 +8,7 @@
  */
 
 const LINK_BYTES = 1024 * 1024;
-/** Chain links kept, one per MiB: more than can be in flight. Older offsets rewind to 0. */
+/** How many MiB a checksum can rewind: more than can be in flight. Older offsets rewind to 0. */
 const LINKS_MAX = 256;
 
 /** The part of io/Digests that the checksum needs. */
@@ -17,7 +17,7 @@ interface Digests {
 }
 
 interface Link {
-  /** Bytes of the file that this link covers. */
+  /** The file offset up to which `digest` covers the data. */
   readonly offset: number;
   readonly digest: Buffer;
 }

@@ -34,7 +34,7 @@ export class UserTextDecoder {
     this.#isStrict = options.replacesInvalid !== true;
   }
 
-  /** The text that `chunk` completes. */
+  /** Decodes the next chunk. An incomplete last character is kept for the next call. */
   push(chunk: Uint8Array): string {
     return this.#decode(chunk, true);
   }
@@ -47,7 +47,7 @@ export class UserTextDecoder {
     let bytes = chunk;
     if (this.#decoder === undefined) {
       this.#head = Buffer.concat([this.#head, chunk]);
-      // A short line that someone typed must not wait for the next.
+      // Wait for enough bytes to detect the encoding, but never hold back a complete typed line.
       if (stream && this.#head.length < HEAD_BYTES && !this.#head.includes(LINE_FEED)) return "";
       this.#decoder = new TextDecoder(this.#encoding(), { fatal: this.#isStrict });
       bytes = this.#head;
@@ -114,6 +114,6 @@ export async function* userLines(
  */
 export function userPem(bytes: Buffer, source: string): Buffer {
   const text = userText(bytes, source, { replacesInvalid: true });
-  // Files joined with `cat` keep their byte order marks, and OpenSSL skips the block after each.
+  // PEM files joined with `cat` keep their byte order marks. OpenSSL skips a block after a mark.
   return text.includes("-----BEGIN ") ? Buffer.from(text.replaceAll("\ufeff", "")) : bytes;
 }

@@ -21,7 +21,7 @@ test("errors: docs/reference/errors.md has each row of the table, and no other",
   for (const cells of documented) assert.match(cells[3] ?? "", /^[A-Z`].*\. \|$/);
 });
 
-test("errors: the page also names each error that is defined outside the table", () => {
+test("errors: docs/reference/errors.md also lists each error that is defined outside table.ts", () => {
   // These errors are internal and never reach a client, so the page omits them.
   const internal = new Set(["AlreadyApplied", "MemberRunsElsewhere"]);
   const sources = globSync(`${import.meta.dirname}/../../**/*.ts`).filter(
@@ -48,12 +48,12 @@ test("errors: each ID equals its key in the table, and messages are unique", () 
   assert.equal(texts.size, Object.keys(errors).length);
 });
 
-test("errors: those that etcd returns as Unknown by mistake carry their declared code (FR-31, DV-03)", () => {
+test("errors: where etcd declares a gRPC code but sends Unknown, the declared code is used (FR-31, DV-03)", () => {
   assert.equal(errors.TooManyRequests.code, Code.RESOURCE_EXHAUSTED);
   assert.equal(errors.MemberNotEnoughStarted.code, Code.FAILED_PRECONDITION);
 });
 
-test("errors: those without a code in etcd are Unknown with their raw text (FR-32)", () => {
+test("errors: an error that etcd gives no gRPC code is Unknown, with etcd's text (FR-32)", () => {
   assert.equal(errors.NotPrimaryLessor.code, Code.UNKNOWN);
   assert.equal(errors.NotPrimaryLessor.message, "not a primary lessor");
   assert.equal(errors.TimeoutLeaderTransfer.code, Code.UNKNOWN);

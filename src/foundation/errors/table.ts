@@ -28,7 +28,7 @@ const rows = {
   RangeStreamSort: [Code.UNIMPLEMENTED, "RangeStream does not support custom sort orders"],
   RangeStreamFilter: [Code.UNIMPLEMENTED, "RangeStream does not support revision filters"],
 
-  // Any request
+  // Errors that any kind of request can get
   RequestTooLarge: [Code.INVALID_ARGUMENT, "etcdserver: request is too large"],
   TooManyRequests: [Code.RESOURCE_EXHAUSTED, "etcdserver: too many requests"],
   Canceled: [Code.CANCELLED, "etcdserver: request canceled"],

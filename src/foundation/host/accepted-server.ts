@@ -15,7 +15,7 @@ export interface AcceptedServerOptions {
   readonly onWebSocket?: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 }
 
-/** A server of node:http for connections that a listener of ours has accepted and sniffed. */
+/** A node:http server for connections that listen.ts has accepted and identified as HTTP/1.1. */
 export class AcceptedServer {
   readonly #server: Server;
 
@@ -36,11 +36,11 @@ export class AcceptedServer {
     // This property is missing from Node's type declarations.
     Object.assign(this.#server, { httpAllowHalfOpen: allowsHalfOpen });
     this.#server.on("request", onRequest);
-    // The server never listens itself, and starts its header timeouts only at this event.
+    // node:http starts its header timeouts only on "listening", and this server never listens.
     this.#server.emit("listening");
   }
 
-  /** Takes over a paused socket whose first bytes were put back. */
+  /** Takes over a paused socket. Bytes read to detect its protocol must have been put back. */
   accept(socket: Socket): void {
     this.#server.emit("connection", socket);
     socket.resume();

@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import type { Logger } from "#io";
 
 const WARNING_PERIOD_MS_MAX = 30 * 24 * 3_600_000;
-/** Short-lived certificates are renewed late by design, so warn only in their last tenth. */
+/** Short-lived certificates are renewed late, so warn only in the last 10% of their validity. */
 const WARNING_SHARE = 0.1;
 
 /** Logs a warning if the certificate in `file` is not valid now, or soon will not be. */

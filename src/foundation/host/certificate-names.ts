@@ -31,7 +31,7 @@ export function isValidForHost(certificate: X509Certificate, host: string): bool
     .some((name) => name === wanted || name === asWildcard);
 }
 
-/** Both reject if the lookup fails. */
+/** Forward and reverse DNS lookups. Both methods reject if the lookup fails. */
 export interface NameResolver {
   addressesOf(name: string): Promise<readonly string[]>;
   namesOf(address: string): Promise<readonly string[]>;

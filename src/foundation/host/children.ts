@@ -37,8 +37,8 @@ export function becomeSubreaper(): void {
 }
 
 /**
- * Reports what has happened to this process's children, and returns whether any is left. None of
- * them may be one that Node still waits for.
+ * Reports state changes of child processes, and returns whether any child is left. Do not call it
+ * while a child started by node:child_process is running: Node must reap those itself.
  */
 export function reapChildren(report?: (event: ChildEvent) => void): boolean {
   for (;;) {
@@ -72,9 +72,9 @@ export function setInherited(descriptor: number, isInherited: boolean): void {
 }
 
 /**
- * Node sets O_NONBLOCK on a pipe when it first uses it as `process.stdout` or `process.stderr`,
- * which closing any socket does. Other processes share that flag, and their writes would fail with
- * EAGAIN. So the first use happens here, and the flag is cleared.
+ * Keeps stdout and stderr blocking. Node sets O_NONBLOCK on such a pipe at its first use, which
+ * even closing a socket triggers. Other processes share that flag, and their writes would fail with
+ * EAGAIN. So this triggers the first use, and then clears the flag.
  */
 export function keepOutputBlocking(): void {
   for (const { fd } of [process.stdout, process.stderr]) {
@@ -126,8 +126,8 @@ export function prepareExec(words: readonly string[], env: readonly string[]): (
 }
 
 /**
- * Has the kernel send SIGKILL to a process group when this process ends, however it ends, or when
- * the returned function is called. Closing either end of a pipe signals the owner of the other.
+ * Has the kernel send SIGKILL to a process group when this process ends in any way, or when the
+ * returned function is called. It uses an O_ASYNC pipe, which signals the group on close.
  */
 export function killGroupOnExit(groupId: number): () => void {
   const ends = openPipe();

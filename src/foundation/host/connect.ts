@@ -18,7 +18,7 @@ export interface ConnectOptions {
 
 const CONNECT_TIMEOUT_MS = 5_000;
 
-/** Shared, because the system resolver runs only a few lookups at a time for the whole process. */
+/** One DNS cache for all connections: the system resolver runs only a few lookups at a time. */
 const names = new NameLookup();
 
 /** Building a context parses every trusted certificate, so it is done once per set of options. */
@@ -26,7 +26,7 @@ const contexts = new WeakMap<ConnectionOptions, SecureContext>();
 const NO_OPTIONS: ConnectionOptions = {};
 
 function connectTls(where: ConnectionOptions, options: ConnectionOptions = NO_OPTIONS): Socket {
-  // Loaded on demand: it would be a third of the time of a short command over plain TCP.
+  // Load node:tls on demand: it would take a third of the run time of a short non-TLS command.
   const tls = process.getBuiltinModule("node:tls");
   let secureContext = contexts.get(options);
   if (secureContext === undefined) {

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { Logger } from "#io";
 import { IS_LINUX } from "./platform.ts";
 
-/** Descriptors for files, threads, listeners and connections to other members. */
+/** File descriptors reserved for files, threads, listeners and connections to other members. */
 const DESCRIPTORS_RESERVED = 80;
 /** Connections kept waiting, unread, at the connection limit. Further ones are closed at once. */
 const WAITING_MAX = 64;

@@ -44,7 +44,7 @@ test("readRevokedSerials: returns exactly the listed serials, from DER and from 
   assert.throws(() => readRevokedSerials(Buffer.from("nothing")), DerError);
 });
 
-test("der fuzz: lists with bytes changed, cut or added → serials or a DerError", () => {
+test("readRevokedSerials: a corrupt or truncated revocation list → serial numbers or a DerError", () => {
   const prng = new Prng(5);
   const list = revocationList(Array.from({ length: 20 }, () => Buffer.of(prng.below(256), 1)));
   for (let run = 0; run < RUNS; run += 1) {

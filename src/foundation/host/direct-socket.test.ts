@@ -44,7 +44,7 @@ function chunksOf(socket: Socket): Buffer[] {
   return chunks;
 }
 
-test("direct socket: on this Node version, a small message bypasses the stream at both ends", async (t) => {
+test("direct socket: on this Node version, a small message is sent and received without Node's streams", async (t) => {
   const { near, far } = await pair(t);
   const streamed = [t.mock.method(far, "write"), t.mock.method(near, "push")];
   const chunks = chunksOf(near);

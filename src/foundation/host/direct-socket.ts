@@ -30,13 +30,13 @@ function handleOf(socket: Socket): Handle | undefined {
 
 /* Writing */
 
-/** Larger writes use the stream: its overhead is small there, and its back-pressure is fair. */
+/** Larger writes go through Node's stream, which adds little to them and applies back-pressure. */
 const DIRECT_WRITE_BYTES_MAX = 16 * 1024;
 
 /** Writes to a connected socket. May be mixed with ordinary `socket.write` calls. */
 export class DirectWriter {
   readonly #socket: Socket;
-  /** Valid only while the socket is writable. -1 if direct writes are not possible. */
+  /** The socket's file descriptor, valid while it is writable. -1 if it cannot be used directly. */
   readonly #descriptor: number;
 
   constructor(socket: Socket) {
@@ -65,9 +65,7 @@ export class DirectWriter {
 
 /** The read buffer shared by all sockets of this thread. It has the size of Node's own reads. */
 const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
-/**
- * Small chunks share a slab. A retained chunk pins its slab, so this is less than Node's 64 KiB.
- */
+/** Size of a buffer that small reads share. One retained read pins all of it, so it is small. */
 const SLAB_BYTES = 8 * 1024;
 let slab = new ArrayBuffer(SLAB_BYTES);
 let slabUsedBytes = 0;
@@ -100,7 +98,7 @@ export function readDirectly(socket: Socket, onData: (chunk: Buffer) => void): v
     onData(chunk);
     return true;
   };
-  // With `onread`, Socket's versions of these keep reading however much the stream has buffered.
+  // With `onread`, Socket's pause, resume and read ignore back-pressure, so use Readable's.
   const { pause, resume, read } = Readable.prototype;
   Object.assign(socket, { [buffer]: readBuffer, [callback]: onRead, pause, resume, read });
   handle.useUserBuffer(readBuffer);

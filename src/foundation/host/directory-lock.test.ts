@@ -123,7 +123,7 @@ test("lockDirectory: a locked directory can be copied, and the copy is not locke
   await lock.release();
 });
 
-test("lockDirectory: Holdfast 0.1's socket blocks the lock while it listens, and is removed once stale", async (t) => {
+test("lockDirectory: is refused while Holdfast 0.1 listens on its lock socket, and removes a stale one", async (t) => {
   const directory = temporary(t);
   const place = join(directory, "lock");
   mkdirSync(place);

@@ -33,7 +33,7 @@ export interface DirectoryLock {
 
 export class DirectoryInUse extends HostError {}
 
-/** Each kind of directory, with the flag that selects it. */
+/** The command-line flag that sets each kind of directory. */
 const FLAGS = { data: "--data-dir", WAL: "--wal-dir", backup: "--backup-location" } as const;
 
 export interface LockOptions {
@@ -80,7 +80,7 @@ export function tryLockFile(descriptor: number): boolean {
   return (tryLock as (descriptor: number) => boolean)(descriptor);
 }
 
-/** Undefined when the lock is ours; otherwise a description of who has the directory. */
+/** Takes the lock. Returns undefined on success, or else a description of its holder. */
 async function acquire(
   descriptor: number,
   directory: string,
@@ -101,7 +101,7 @@ function recordHolder(descriptor: number): void {
   try {
     ftruncateSync(descriptor, writeSync(descriptor, `${process.pid} ${hostname()}\n`, 0));
   } catch (error) {
-    // The lock is valid without the record, and a member must be able to start on a full disk.
+    // The lock works without the holder's PID in the file, and a full disk must not block a start.
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "ENOSPC" && code !== "EDQUOT") throw error;
   }

@@ -176,7 +176,7 @@ async function makeDirectories(path: string, mode: number): Promise<void> {
     const parent = dirname(path);
     if (code !== "ENOENT" || parent === path) throw error;
     await makeDirectories(parent, mode);
-    // Another process may have made it meanwhile.
+    // Another process may have created the directory meanwhile.
     await fs.promises.mkdir(path, mode).catch((failure: NodeJS.ErrnoException) => {
       if (failure.code !== "EEXIST") throw failure;
     });
@@ -236,7 +236,7 @@ export const hostDisk: Disk = {
     const { bavail, blocks, bsize } = await fs.promises.statfs(path);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   },
-  // In blocks of 512 bytes: ru_inblock of getrusage(2).
+  // `fsRead` is ru_inblock of getrusage(2), which counts blocks of 512 bytes.
   fetchedBytes: () => 512 * process.resourceUsage().fsRead,
 };
 

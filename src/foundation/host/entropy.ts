@@ -2,6 +2,6 @@ import type { Entropy } from "#io";
 
 /** Random bytes from the kernel, through OpenSSL. */
 export const systemEntropy: Entropy = {
-  // Loaded on demand, since most short commands do not need it.
+  // node:crypto is loaded on demand, since most short commands do not need it.
   bytes: (count) => process.getBuiltinModule("node:crypto").randomBytes(count),
 };

@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { DirectoryInUse, type DirectoryLock, tryLockFile } from "./directory-lock.ts";
 
-/** Keeps etcd from starting on the WAL until released. Throws DirectoryInUse if one runs on it. */
+/** Locks etcd's WAL so that etcd cannot start on it. Throws DirectoryInUse if etcd is running. */
 export function lockEtcdWal(directory: string): DirectoryLock {
   const names = existsSync(directory) ? readdirSync(directory) : [];
   const newest = names

@@ -99,7 +99,7 @@ function isFullyAccessible(path: string): boolean {
     accessSync(path, R_OK | W_OK | (statSync(path).isDirectory() ? X_OK : 0));
     return true;
   } catch (error) {
-    // Any other error, such as a read-only mount, is not about this path's permissions.
+    // Only EACCES is about this path's permissions; a read-only mount, for example, is not.
     return (error as NodeJS.ErrnoException).code !== "EACCES";
   }
 }

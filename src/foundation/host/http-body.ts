@@ -54,9 +54,9 @@ export class IncomingBody implements HttpBody {
   }
 
   /**
-   * Raft messages arrive this way, and node:http's parser would double the time spent on each. Once
-   * the parser has emitted what it buffered, the socket's bytes go to `onData` directly. node:http
-   * still reports the end of the body.
+   * Passes the socket's bytes directly to `onData`, once node:http's parser has emitted what it
+   * buffered. The parser would double the time spent on each Raft message. node:http still reports
+   * the end of the body.
    */
   #bypassParser(onData: (chunk: Buffer) => void): void {
     const message = this.#message;
@@ -95,7 +95,7 @@ export function failed(message: string, code: string): Error {
   return Object.assign(new Error(message), { code });
 }
 
-/** By lower-case name; repeated ones joined with ", ". */
+/** Returns the headers by lower-case name, with repeated ones joined by ", ". */
 export function joinHeaders(headers: IncomingHttpHeaders): Record<string, string> {
   const joined: Record<string, string> = Object.create(null) as Record<string, string>;
   for (const [name, value] of Object.entries(headers)) {

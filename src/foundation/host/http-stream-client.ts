@@ -32,7 +32,7 @@ const IDLE_CONNECTIONS_MAX = 64;
 /** Bytes of a streamed body that are sent before yielding to the event loop. */
 const YIELD_BYTES = 256 * 1024;
 
-/** Node hands these through to `createConnection`. */
+/** Request options that node:http passes on to the agent's `createConnection`. */
 interface ConnectArgs extends ClientRequestArgs {
   readonly address: ListenAddress;
   readonly connectTimeoutMs: number;

@@ -17,14 +17,14 @@ export interface HttpStreamServerOptions {
   readonly headersTimeoutMs: number;
   readonly logger: Logger;
   /**
-   * While true, connections are closed after each response. etcd opens one per concurrent request
-   * and keeps up to 1 024 idle, which would use up the connection limit and lock out Raft streams.
+   * While true, connections are closed after each response. An etcd peer keeps up to 1 024 idle
+   * connections, which would use up the connection limit and lock out Raft streams.
    */
   readonly isCrowded: () => boolean;
 }
 
 export class HttpStreamServer {
-  /** The listener passes connections to it and closes it. */
+  /** The HTTP server. The listener passes accepted connections to it, and closes it. */
   readonly server: AcceptedServer;
   readonly #handler: HttpStreamHandler;
   readonly #logger: Logger;
@@ -74,7 +74,7 @@ function neutral(message: IncomingMessage, target: URL): HttpStreamRequest {
   };
 }
 
-/** Whether the request has a body, by its headers: `complete` is still false even without one. */
+/** Whether the headers announce a body. Node's `complete` is false at first even without a body. */
 function hasBody({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }

@@ -16,19 +16,19 @@ import { joinHeaders } from "./http-body.ts";
 import { peerOf } from "./socket-connection.ts";
 import type { Upgrade } from "./websocket.ts";
 
-/** The JSON form of the largest request (base64, names) is about 4/3 of it. */
+/** Leaves space for the largest request as JSON, which base64 makes about 4/3 as large. */
 const BODY_BYTES_DEFAULT = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
 const EMPTY = Buffer.alloc(0);
 
 export interface Http1Options {
   readonly headersTimeoutMs: number;
-  /** Also limits WebSocket messages. A larger body gets 413 and a closed connection. */
+  /** Largest request body or WebSocket message. A larger body gets 413 and is disconnected. */
   readonly bodyBytesMax?: number | undefined;
   readonly logger: Logger;
 }
 
 export class Http1Server {
-  /** The listener passes connections to it and closes it. */
+  /** The HTTP server. The listener passes accepted connections to it, and closes it. */
   readonly server: AcceptedServer;
   readonly #handler: HttpHandler;
   readonly #logger: Logger;
@@ -84,7 +84,7 @@ export class Http1Server {
         const { acceptWebSocket } = await import("./websocket.ts");
         return acceptWebSocket(upgrade, this.#bodyBytesMax, answer.stream);
       }
-      // node:http has let go of the connection, so the refusal is written by hand.
+      // node:http gives up the socket of an upgrade request, so write the error response directly.
       const { status, body } = answer.status >= 400 ? answer : NO_WEBSOCKET;
       const head = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}`;
       socket.write(`HTTP/1.1 ${status} \r\n${head}\r\n\r\n`);
@@ -121,7 +121,7 @@ export class Http1Server {
     };
   }
 
-  /** Without the query, which may hold a value. */
+  /** Logs a failed request. Omits the URL's query, which may contain a stored value. */
   #logFailure(message: IncomingMessage, error: unknown): void {
     this.#logger.error("HTTP request failed", { url: message.url?.split("?")[0], error });
   }
@@ -222,6 +222,6 @@ function send(response: ServerResponse, answer: HttpResponse): void {
   const { socket } = response.req;
   const closed = (): void => channel.onClose?.();
   if (socket.destroyed) return closed();
-  // Not the response's own "close", which a pipelined response never emits while it is queued.
+  // Watch the socket: a pipelined response emits no "close" event while it is queued.
   if (!response.writableEnded) whenGone(socket, response, closed);
 }

@@ -81,7 +81,7 @@ function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenReject
   return { username, revision: whole, expiresAtMs };
 }
 
-/** From jose's error code. Its messages may quote the token. */
+/** Why a token was rejected, from the jose library's error code. Its messages may leak tokens. */
 function causeOf(code: string, method: string): string {
   switch (code) {
     case "ERR_JWS_SIGNATURE_VERIFICATION_FAILED":

@@ -6,7 +6,7 @@ export type ListenAddress =
       readonly kind: "tcp";
       readonly url: string;
       readonly isTls: boolean;
-      /** As given; "" stands for every interface. IPv6 without brackets. */
+      /** The URL's host; "" means every interface. An IPv6 address has no brackets. */
       readonly host: string;
       readonly port: number;
     }
@@ -36,8 +36,8 @@ export function parseListenUrl(url: string): ListenAddress {
 }
 
 /**
- * The address that a host binds, as in Go: every wildcard is "::" and covers IPv4 and IPv6, and
- * localhost is its IPv4 address.
+ * The address to bind for a URL's host, as in Go: every wildcard becomes "::", which covers IPv4
+ * and IPv6, and localhost becomes 127.0.0.1.
  */
 export function boundHost(host: string): string {
   if (host === "" || host === "0.0.0.0" || /^[0:]+:[0:]*$/.test(host)) return "::";

@@ -177,7 +177,7 @@ test("listen: a client that half-closes after its request, like `printf ... | nc
   answered.resolve();
   await once(socket, "end");
   assert.match(text, /^HTTP\/1\.1 200 OK[^]*GET \/health/);
-  // A client that half-closes without a request must not keep its slot, whatever its protocol.
+  // A client that half-closes without a request must be disconnected, whatever its protocol.
   for (const begun of ["", "PR", "PRI * HTTP/2.0"]) {
     const idle = connectSocket({ port: portOf(urls[0] as string), allowHalfOpen: true });
     idle.resume();
@@ -203,7 +203,7 @@ test("listen: an invalid HTTP/2 preface → closed without an HTTP/1.1 response"
   assert.deepEqual(await socket.toArray(), []);
 });
 
-test("listen: a body beyond the limit → 413, not held in memory", async (t) => {
+test("listen: a request body above the size limit gets 413 without being buffered", async (t) => {
   const { urls } = await running(t, {});
   const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
   socket.on("error", () => {});
@@ -223,7 +223,7 @@ test("listen: no complete header in time → closed (FR-12)", async (t) => {
   await Promise.all([once(silent, "close"), once(half, "close")]);
 });
 
-test("listen: more connections than the cap → wait, and are served when others close (FR-07)", async (t) => {
+test("listen: connections above the limit wait, and are served when others close (FR-07)", async (t) => {
   const gate = new ConnectionGate(2);
   const { urls } = await running(t, { gate });
   const port = portOf(urls[0] as string);
@@ -247,7 +247,7 @@ test("listen: more connections than the cap → wait, and are served when others
   third.destroy();
 });
 
-test("listen: far more connections than the cap → the rest are closed at once (FR-07)", async (t) => {
+test("listen: at the connection limit with a full wait queue, new connections are closed (FR-07)", async (t) => {
   const warned: LogFields[] = [];
   const warn = (_: string, fields: LogFields = {}) => void warned.push(fields);
   const gate = new ConnectionGate(1, { ...quiet, warn });

@@ -20,14 +20,14 @@ import { type TlsMaterial } from "./tls-material.ts";
 
 /** The same timeout as etcd's (FR-12). It also limits the wait for a connection's first bytes. */
 export const HEADERS_TIMEOUT_MS = 5 * 60 * 1000;
-/** A handshake takes only a few round trips. A slower client just occupies a slot (FR-12). */
+/** A TLS handshake takes few round trips; a slower client only ties up a connection (FR-12). */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_DELAY_MS = 30_000;
 const BACKLOG = 4096;
 
 export interface ListenOptions {
   readonly urls: readonly string[];
-  /** Needed by https and unixs URLs. */
+  /** The certificate, key and trusted CAs. Required for https and unixs URLs. */
   readonly tls?: TlsMaterial;
   /** Takes HTTP/2 connections and sets their `events`; without it they are closed. */
   readonly onConnection?: (connection: Connection) => void;
@@ -35,7 +35,7 @@ export interface ListenOptions {
   readonly http?: HttpHandler;
   /** Largest request body that `http` is given. */
   readonly httpBodyBytesMax?: number;
-  /** Answers HTTP/1.1 with bodies as streams, instead of `http`: for peer URLs. */
+  /** For peer URLs: an HTTP/1.1 handler with streamed bodies, used instead of `http`. */
   readonly streams?: HttpStreamHandler;
   readonly gate: ConnectionGate;
   readonly logger: Logger;
@@ -117,7 +117,7 @@ class Acceptor {
       keepAlive: true,
       keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
       pauseOnConnect: true,
-      // Peer streams have no framing, so a FIN must close the connection.
+      // A Raft stream's body ends only with its connection, so a FIN must close the connection.
       allowHalfOpen: this.#options.streams === undefined,
     });
     server.on("connection", (socket) =>

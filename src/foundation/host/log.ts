@@ -18,7 +18,7 @@ export interface LogOptions {
   readonly format: "json" | "console";
   /** "stderr", "stdout", "default" (stderr), "systemd/journal" (stderr), or paths of files. */
   readonly outputs: readonly string[];
-  /** Applies to the files among `outputs`. */
+  /** Rotation settings for those `outputs` that are files. */
   readonly rotation?: LogRotation | undefined;
 }
 

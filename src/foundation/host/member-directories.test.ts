@@ -26,7 +26,7 @@ async function take(dataDirectory: string, walDirectory?: string) {
   return await lockMemberDirectories({ dataDirectory, walDirectory });
 }
 
-test("member directories: one WAL directory under any name → the second member is refused", async (t) => {
+test("member directories: a second member on the same WAL directory is refused, also through a symlink", async (t) => {
   const root = temporary(t);
   const first = await take(`${root}/d1`, `${root}/wal`);
   symlinkSync(`${root}/wal`, `${root}/link`);

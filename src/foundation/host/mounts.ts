@@ -1,4 +1,4 @@
-/** Mount points, from Linux's table. Elsewhere from device numbers, which miss bind mounts. */
+/** Finds mount points: on Linux in the mount table, elsewhere by device number (no bind mounts). */
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { IS_LINUX } from "./platform.ts";

@@ -7,7 +7,7 @@
 import type { LookupAddress, LookupOptions } from "node:dns";
 import type { LookupFunction } from "node:net";
 
-/** After this long, the last result is used. */
+/** If a DNS lookup takes longer than this, the name's previous addresses are used. */
 const WAIT_MS_MAX = 500;
 /** Number of cached names. The oldest is evicted first. */
 const NAMES_MAX = 256;
@@ -32,7 +32,7 @@ export class NameLookup {
     this.#system = system;
   }
 
-  /** For `connect` of node:net and node:tls. */
+  /** Pass this as the `lookup` option to `connect` of node:net or node:tls. */
   readonly lookup: LookupFunction = (name, options, callback) => {
     void this.#answer(name, options, callback);
   };

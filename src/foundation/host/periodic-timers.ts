@@ -4,7 +4,7 @@
  */
 import type { Timer } from "#io";
 
-/** Timers whose period is a multiple of this fire at multiples of it. */
+/** Timers fire only at multiples of this interval, so that they share wake-ups. */
 export const GRID_MS = 50;
 
 interface Periodic {
@@ -42,7 +42,7 @@ export class PeriodicTimers {
   }
 
   readonly #fire = (): void => {
-    // Node counts whole milliseconds, and can be one early.
+    // Node's timers count whole milliseconds, and can fire one millisecond early.
     const nowMs = Math.max(this.#nowMs(), this.#alarmMs);
     const slotMs = Math.floor(nowMs / GRID_MS) * GRID_MS;
     this.#alarm = undefined;

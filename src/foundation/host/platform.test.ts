@@ -1,4 +1,4 @@
-/** What differs between systems. test/portable.test.ts repeats this with the fallbacks forced. */
+/** Tests OS-specific code. test/portable.test.ts reruns this with the non-Linux fallbacks. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, statSync } from "node:fs";

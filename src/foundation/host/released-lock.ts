@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { IS_LINUX } from "./platform.ts";
 import { withSocketPath } from "./socket-path.ts";
 
-/** A lock holder that accepts but stays silent this long is taken to be suspended, not dead. */
+/** A lock holder that accepts a connection but is silent this long is suspended, not dead. */
 const RESPONSE_MS_MAX = 500;
 const NOT_LISTENING = new Set(["ECONNREFUSED", "ENOENT", "ECONNRESET", "EPIPE"]);
 
@@ -64,7 +64,7 @@ export function findWalWriter(directory: string): string | undefined {
   return undefined;
 }
 
-/** Undefined for a process that has exited or belongs to another user. */
+/** Reads from /proc. Undefined if the process has exited or belongs to another user. */
 function ifVisible<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -19,7 +19,7 @@ export function readRevokedSerials(bytes: Buffer): Set<string> {
 function addSerials(serials: Set<string>, list: Buffer): void {
   const certificateList = inside(readDer(list)[0], "CertificateList");
   const toBeSigned = inside(certificateList[0], "TBSCertList");
-  // version?, signature, issuer, thisUpdate, nextUpdate?, revokedCertificates?, extensions?
+  // Fields (? = optional): version?, signature, issuer, thisUpdate, nextUpdate?, revoked list?
   let position = toBeSigned[0]?.tag === DerTag.INTEGER ? 3 : 2;
   while (isTime(toBeSigned[position])) position += 1;
   const revoked = toBeSigned[position];

@@ -66,7 +66,7 @@ test("rotation: an old backup → deleted by age", async (t) => {
   assert.deepEqual(all, ["111111", "222222"]);
 });
 
-test("rotation: through the logger → whole lines in each file", async (t) => {
+test("rotation: the logger never splits a line across two files", async (t) => {
   const directory = temporary(t);
   const outputs = [join(directory, "new", "a.log")];
   const logger = openLog({ level: "info", format: "json", outputs, rotation: KEEP_ALL });

@@ -124,7 +124,7 @@ export async function keepSelfSigned(
   }
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const { cert, key } = makeSelfSigned(options);
-  // Write the certificate last, so that after a crash in between the next start generates both.
+  // Write the certificate after the key: if it is missing, the next start regenerates both.
   await writeWhole(files.keyFile, key);
   await writeWhole(files.certFile, cert);
   return files;

@@ -82,6 +82,6 @@ export function exitWithStatus(status: number): void {
     call("prctl", PR_SET_DUMPABLE, 0, 0, 0, 0);
     raiseWithDefaultAction(process.pid, -status);
   }
-  // PID 1 survives its own signals.
+  // PID 1 is not killed by its own signals, so fall back to the exit code 128 + signal.
   call("_exit", status < 0 ? 128 - status : status);
 }

@@ -12,7 +12,7 @@ const FIRST_LINE_BYTES = 256;
 /** "unknown" is an invalid HTTP/2 preface, which must get no HTTP/1.1 response (RFC 9113 3.4). */
 export type Protocol = "tls" | "h2" | "http1" | "unknown";
 
-/** undefined = more bytes are needed. */
+/** Detects the protocol from a connection's first bytes; undefined if more are needed. */
 function protocolOf(bytes: Buffer, mayBeTls: boolean): Protocol | undefined {
   if (mayBeTls && bytes[0] === TLS_HANDSHAKE) return "tls";
   const length = Math.min(bytes.length, PREFACE_START.length);

@@ -3,7 +3,7 @@ import { closeSync, mkdtempSync, openSync, rmSync, symlinkSync } from "node:fs";
 import { resolve } from "node:path";
 import { IS_LINUX } from "./platform.ts";
 
-/** Linux allows 107 bytes, macOS 103. */
+/** Longest unix socket path that is used directly. Linux allows 107 bytes, macOS 103. */
 const PATH_BYTES_MAX = 100;
 
 /** Calls `use` with a short path to `directory`/`name`, which is valid until `use` settles. */
@@ -22,7 +22,7 @@ export async function withSocketPath<T>(
       closeSync(descriptor);
     }
   }
-  // Not the system's temporary directory, whose path is long on macOS.
+  // Use /tmp, because the path of the system's temporary directory is too long on macOS.
   const temporary = mkdtempSync("/tmp/holdfast-");
   try {
     symlinkSync(resolve(directory), `${temporary}/link`);

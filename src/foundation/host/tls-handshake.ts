@@ -15,12 +15,12 @@ import { presentedChain, type TlsMaterial } from "./tls-material.ts";
 export interface HandshakeOptions {
   readonly material: TlsMaterial;
   readonly alpnProtocols: readonly string[];
-  /** For the handshake and the checks after it. */
+  /** Timeout for the handshake and the checks of the client's certificate together. */
   readonly timeoutMs: number;
   readonly logger: Logger;
 }
 
-/** What tls.Server uses of a TLSSocket, and Node does not declare. */
+/** Internals of TLSSocket that tls.Server uses and Node's type declarations omit. */
 interface TlsInternals {
   /** OpenSSL's verdict on the client's chain. A failed verification does not end the handshake. */
   readonly _handle: { verifyError(): Error | null };

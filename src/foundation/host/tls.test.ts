@@ -212,7 +212,7 @@ test("tls: http and https URLs of one port → both are served there (FR-11)", a
   assert.match(await plain.text(), /tls=false/);
 });
 
-test("tls: openssl s_client verifies the chain and talks", async (t) => {
+test("tls: openssl s_client verifies the server's certificate chain and gets a response", async (t) => {
   const { port } = await secured(t, serverFiles());
   const command = `printf 'GET / HTTP/1.0\\r\\n\\r\\n' | openssl s_client -quiet -verify_return_error -CAfile ca.pem -connect 127.0.0.1:${port}`;
   const { stdout } = await run("sh", ["-c", command], { cwd: pki.directory, timeout: 10_000 });
@@ -261,7 +261,7 @@ test("tls: after the CA bundle is replaced, only clients of the new CA are accep
   await assert.rejects(ask(port, client("server2")));
 });
 
-test("tls: client-cert-auth → no certificate, or a foreign one, is refused; the name is known", async (t) => {
+test("tls: client-cert-auth refuses a missing or untrusted certificate, and reports a valid one's name", async (t) => {
   const trustedCaFile = pki.path("ca.pem");
   const { port } = await secured(t, { ...serverFiles(), trustedCaFile, clientCertAuth: true });
   await assert.rejects(ask(port));
@@ -285,12 +285,12 @@ test("tls: a revoked certificate is refused from the next handshake on, PEM or D
   await assert.rejects(ask(port, client("bob")), "the last good list stays in use");
 });
 
-test("tls: a client's address is not checked unless asked for (TL-03)", async (t) => {
+test("tls: by default, a client's address is not checked against its certificate (TL-03)", async (t) => {
   const { port } = await secured(t, { ...serverFiles(), trustedCaFile: pki.path("ca.pem") });
   assert.match((await ask(port, client("alice"))).text, /hello alice/);
 });
 
-test("tls: allowed hostnames and common names are lists that exclude each other (TL-04)", async (t) => {
+test("tls: allowed hostnames or common names restrict clients, and setting both is an error (TL-04)", async (t) => {
   const trustedCaFile = pki.path("ca.pem");
   const byHost = await secured(t, {
     ...serverFiles(),
@@ -454,7 +454,7 @@ test("tls: a certificate or CA that has expired or soon will → a warning that 
   assert.match(warningsAfter(-1).join(), /is not valid yet/);
 });
 
-test("tls: an encrypted key → an error that says so, in server and client", async () => {
+test("tls: an encrypted private key → server and client both report that it is encrypted", async () => {
   const keyFile = pki.path("encrypted.key");
   for (const form of [[], ["-traditional"]]) {
     const files = ["-in", pki.path("server.key"), "-out", keyFile];
@@ -483,7 +483,7 @@ test("tls: a peer's address → matched by IP address, forward lookup or reverse
   assert.match((await check("bob", "10.0.0.2")) ?? "", /\(no such host bob\.example\)/);
 });
 
-test("self-signed: valid beyond 2049 → GeneralizedTime, still read by others (TL-05)", () => {
+test("self-signed: a certificate that expires after 2049 has a date that Node can parse (TL-05)", () => {
   const { cert } = makeSelfSigned({ hosts: ["a"], validYears: 100, now: new Date() });
   assert.equal(
     new Date(new X509Certificate(cert).validTo).getUTCFullYear(),
@@ -491,7 +491,7 @@ test("self-signed: valid beyond 2049 → GeneralizedTime, still read by others (
   );
 });
 
-test("tls: certificate, key and CA in UTF-16 → loaded; in UTF-32 or empty → the error says so", async () => {
+test("tls: certificate, key and CA files load in UTF-16; UTF-32 or empty files get a specific error", async () => {
   const saved = (name: string): string => {
     writeFileSync(pki.path(`${name}.utf16`), `\ufeff${pki.read(name).toString()}`, "utf16le");
     return pki.path(`${name}.utf16`);

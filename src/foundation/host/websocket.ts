@@ -24,7 +24,7 @@ export function acceptWebSocket(
     noServer: true,
     clientTracking: false,
     maxPayload: messageBytesMax,
-    // Sent by hand: the library would queue pongs without limit for a client that never reads.
+    // We send pongs ourselves: `ws` would queue them without limit for a client that never reads.
     autoPong: false,
     // "Bearer, <token>" carries an auth token; the token must not be echoed.
     handleProtocols: (offered) => (offered.has("Bearer") ? "Bearer" : false),

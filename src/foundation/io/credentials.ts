@@ -5,7 +5,7 @@ export interface PasswordHasher {
   hash(password: Buffer): Promise<Buffer>;
   /** False also when `hash` is not a bcrypt hash. */
   verify(password: Buffer, hash: Buffer): Promise<boolean>;
-  /** How many of these calls may run at a time without starving disk I/O of threads. */
+  /** How many bcrypt calls may run at once and still leave threads for disk I/O. */
   readonly concurrency: number;
 }
 

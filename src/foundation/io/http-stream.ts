@@ -4,7 +4,7 @@
  */
 import type { PeerInfo } from "./net.ts";
 
-/** By lower-case name; repeated ones joined with ", ". */
+/** HTTP headers by lower-case name, with repeated ones joined by ", ". */
 export type HttpHeaders = Readonly<Record<string, string>>;
 
 /** Callbacks of a body's reader. Exactly one of `onEnd` and `onError` is the last call. */
@@ -29,7 +29,7 @@ export interface HttpBody {
 /** A request whose head has arrived. */
 export interface HttpStreamRequest {
   readonly method: string;
-  /** Decoded from the target, without the query. */
+  /** The decoded path of the request URL, without the query. */
   readonly path: string;
   readonly query: URLSearchParams;
   readonly headers: HttpHeaders;
@@ -84,8 +84,8 @@ export interface HttpClientRequest {
   /** A streamed body that makes no progress for this long ends the request. */
   readonly writeTimeoutMs?: number;
   /**
-   * Uses a dedicated connection and closes it afterwards, instead of a pooled one. Streamed bodies
-   * always do.
+   * Uses a dedicated connection instead of a pooled one, and closes it afterwards. Requests with a
+   * streamed body always do so.
    */
   readonly isAlone?: boolean;
   readonly signal?: AbortSignal;
@@ -100,8 +100,8 @@ export interface HttpClientResponse {
 
 export interface HttpClient {
   /**
-   * Settles with the head of the answer. Rejections carry the system's `code` where there is one
-   * (ECONNREFUSED, ENOENT, ECONNRESET), and "ETIMEDOUT" for the limits above.
+   * Resolves when the response headers arrive. Rejections carry the system's `code`, if any
+   * (ECONNREFUSED, ENOENT, ECONNRESET), or "ETIMEDOUT" if one of the request's timeouts expired.
    */
   request(request: HttpClientRequest): Promise<HttpClientResponse>;
   /** Ends all connections. */

@@ -5,10 +5,10 @@ export interface HttpRequest {
   readonly method: string;
   /** Path and query exactly as they were sent. */
   readonly target: string;
-  /** Without the query and normalized, but still percent-encoded: "/health". */
+  /** The URL's path without the query: normalized, but still percent-encoded. */
   readonly path: string;
   readonly query: URLSearchParams;
-  /** By lower-case name; repeated ones joined with ", ". */
+  /** The request headers by lower-case name, with repeated ones joined by ", ". */
   readonly headers: Readonly<Record<string, string>>;
   /** The request body. The receiver owns the buffer. */
   readonly body: Buffer;
@@ -41,12 +41,12 @@ export interface HttpChannel {
 
 export interface HttpResponse {
   readonly status: number;
-  /** Without content-length, which the transport sets. */
+  /** The response headers, except content-length, which the transport sets. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer | string;
   /**
-   * Instead of `body`: called once the head is sent. If the client has left by then, it is still
-   * called and `onClose` follows; only a failed WebSocket handshake never calls it.
+   * Streams the response instead of `body`. Called once the headers are sent, even if the client
+   * has left (`onClose` then follows). Not called if a WebSocket handshake fails.
    */
   readonly stream?: (channel: HttpChannel) => void;
   /** HTTP/1.1 only: the connection is closed, and nothing of this response is sent. */

@@ -3,7 +3,7 @@ export type LogLevel = "debug" | "info" | "warn" | "error" | "panic" | "fatal";
 /** Values are what JSON can hold; bigint ids are logged as lowercase hex by the caller. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** Logs one line per call, as `{"level","ts","caller","msg",...fields}`. Modules get a `child`. */
+/** Logs one JSON line per call: level, ts, caller, msg and fields. Each module gets a `child`. */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;

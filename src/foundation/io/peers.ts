@@ -44,7 +44,7 @@ export interface PeerMember {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
-  /** The member replaces a lost learner, and so must not be promoted. Defaults to false. */
+  /** The member replaces a learner that lost its data, so must not be promoted. Default: false. */
   readonly staysLearner?: boolean;
 }
 
@@ -60,14 +60,14 @@ export interface PeerRelease {
   readonly features: readonly string[];
 }
 
-/** Whether it is Holdfast 0.1 or 0.2. */
+/** Whether the peer runs Holdfast 0.1 or 0.2. */
 export function isOldRelease({ version }: PeerRelease): boolean {
   return /^0\.[12]\./.test(version);
 }
 
 /**
- * Whether a cluster started empty or from a restored snapshot. With equal flags both get the same
- * IDs and log positions, so only this tells them apart until each commits its random incarnation.
+ * Whether a cluster started empty or from a snapshot. Equal flags give both the same IDs and log
+ * positions, so only this tells them apart until each commits its random incarnation ID.
  */
 export type ClusterOrigin = "empty" | "restored";
 
@@ -85,17 +85,17 @@ export interface PeerReport {
   /** The leader's ID; 0n if unknown. etcd and Holdfast 0.1 only reveal whether they are leader. */
   readonly leader: bigint;
   readonly isLeader: boolean;
-  /** Random ID of this bootstrap of the cluster. Undefined for etcd, 0.1 and before any data. */
+  /** Random ID of the cluster's bootstrap. Undefined for etcd, Holdfast 0.1 and without data. */
   readonly incarnation: string | undefined;
   /** The store's key count and revision. Undefined for etcd and Holdfast 0.1. */
   readonly data: { readonly keys: number; readonly revision: number } | undefined;
   /** Former ids of members whose automatic replacement has not finished. */
   readonly replacing: readonly bigint[];
-  /** etcd and releases before 0.3 report neither this field nor the ones below. */
+  /** Whether the cluster started empty or restored. Fields from here on need Holdfast 0.3. */
   readonly origin?: ClusterOrigin | undefined;
   /** Whether the member has ever stored a key, lease, user or role. */
   readonly holdsData?: boolean | undefined;
-  /** Identify the --initial-cluster-token values that the cluster's members were started with. */
+  /** IDs of the --initial-cluster-token values that the cluster's members were started with. */
   readonly tokenIds?: readonly string[] | undefined;
   /** The etcd minor version of the data that the member imported from etcd, if any. */
   readonly keptMinorVersion?: number | undefined;
@@ -183,7 +183,7 @@ export interface PeerNetwork {
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
   /** Asks member `id` to replace `lost`. Absent if the network does not support that. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
-  /** Asks the leader `id` which members must be removed before `member`. */
+  /** Asks the leader `id` which members must be removed before `member` to keep a quorum. */
   removalBlockers(id: bigint, member: PeerMember): Promise<readonly PeerMember[]>;
   /** Waits briefly for queued messages to be sent, then closes all connections. */
   close(): Promise<void>;
@@ -193,7 +193,7 @@ export interface PeerNetwork {
 export type Receipt = "taken" | "notForMe" | "senderRemoved";
 
 export interface SnapshotArrival {
-  /** As SnapshotSource.isCold. */
+  /** Most of the snapshot is not in the sender's page cache, so the receiver need not cache it. */
   readonly isCold?: boolean;
   readonly message: Message;
   /** Defaults to "bbolt". */
@@ -212,7 +212,7 @@ export interface PeerHandler {
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
   readonly origin?: ClusterOrigin | undefined;
-  /** False if the caller is from another bootstrap or origin of the cluster, and to be refused. */
+  /** False if the caller must be refused, because its cluster was bootstrapped separately. */
   admits(caller: PeerCaller): boolean;
   report(): PeerReport;
   /** Takes over the message and its buffers. */
@@ -240,7 +240,7 @@ export interface PeerHandler {
    * `NotLeader`.
    */
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
-  /** The members that must be removed before `id`. Rejects with `NotLeader` on a follower. */
+  /** The members to remove before `id` to keep a quorum. Rejects with `NotLeader` on a follower. */
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
   /** Another process answers at this member's peer URL. The peer network has already shut down. */
   duplicated(): void;

@@ -12,7 +12,7 @@ export interface Metric {
   readonly name: string;
   readonly help: string;
   readonly type: "counter" | "gauge";
-  /** Read at each scrape. */
+  /** Returns the metric's current values. Called at each scrape. */
   readonly samples: () => readonly Sample[];
 }
 
@@ -25,7 +25,7 @@ export interface HistogramMetric {
   readonly name: string;
   readonly help: string;
   readonly type: "histogram";
-  /** Read at each scrape. */
+  /** Returns the metric's current histograms. Called at each scrape. */
   readonly histograms: () => readonly HistogramSample[];
 }
 

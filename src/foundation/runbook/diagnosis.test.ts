@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { findingText, parseFindings } from "./finding.ts";
 import { diagnose, type IncarnationSide } from "./states.ts";
 
-test("diagnosis: an incarnation conflict → both sides get the same text, with a command to keep either", () => {
+test("diagnosis: a cluster bootstrapped twice → both groups of members get the same text and commands", () => {
   const old = { incarnation: "00000000000000bb", members: ["m1"], keys: 5, revision: 6 };
   const young = { incarnation: "00000000000000aa", members: ["m3", "m2"], keys: 0, revision: 1 };
   const [here, there] = [
@@ -16,7 +16,7 @@ test("diagnosis: an incarnation conflict → both sides get the same text, with 
   assert.match(here.action, /data of m2, m3, restart m1 with --join-incarnation=0+aa/);
 });
 
-test("diagnosis: findings from JSON → unknown states are kept, malformed rows are not", () => {
+test("parseFindings: keeps problem reports of an unknown kind, and drops malformed ones", () => {
   const known = diagnose("unreachable", { name: "m2", id: "8e9e05c52164694d" });
   const newer = { ...known, state: "from-a-newer-release" };
   const rows = [{ ...known, extra: 1 }, newer, null, { ...known, risk: 3 }, { state: "empty" }];
@@ -28,7 +28,7 @@ test("diagnosis: findings from JSON → unknown states are kept, malformed rows 
   );
 });
 
-test("diagnosis: an incarnation conflict → the advice keeps the side with data, never an empty side", () => {
+test("diagnosis: a cluster bootstrapped twice → the advice is to keep the members that have data", () => {
   const action = (ours: IncarnationSide, theirs: IncarnationSide): string => {
     const here = diagnose("incarnation-conflict", { name: "", ours, theirs });
     assert.deepEqual(

@@ -4,7 +4,7 @@
 export type Severity = "error" | "warning";
 
 export interface Finding {
-  /** The state's name in states.ts. Any string, since a newer member may report unknown states. */
+  /** The kind of problem, from states.ts. Any string, since a newer member may report new kinds. */
   readonly state: string;
   readonly severity: Severity;
   /** The member's name; missing when the finding is about the cluster. */

@@ -1,17 +1,17 @@
 /**
- * The table of states: what is wrong, what is at risk, and the next command. A member's log, its
- * /readyz and `holdfast health` all take their words from here.
+ * The problem states that can be diagnosed, each with what is wrong, the risk and the next command.
+ * A member's log, its /readyz and `holdfast health` all take their text from here.
  */
 import type { Finding } from "./finding.ts";
 
 /** One side of a conflict between two bootstraps (incarnations) of a cluster: members and data. */
 export interface IncarnationSide {
-  /** Undefined if the data has no incarnation, as on a restored member before its first leader. */
+  /** The random ID of the cluster's bootstrap. Undefined on a restored member until an election. */
   readonly incarnation: string | undefined;
   readonly members: readonly string[];
   readonly keys: number;
   readonly revision: number;
-  /** This side has never stored a key, lease, user or role. */
+  /** These members have never stored a key, lease, user or role. */
   readonly isEmpty?: boolean;
 }
 
@@ -45,7 +45,7 @@ function choice(kept: IncarnationSide, other: IncarnationSide): string {
   );
 }
 
-/** Advises which side to keep: restored data, else more data. Never an empty side over data. */
+/** Advises which of two bootstraps to keep: a restored one, else the larger; an empty one last. */
 function choices(sides: readonly [IncarnationSide, IncarnationSide]): string {
   const rank = ({ incarnation, keys, isEmpty }: IncarnationSide): number =>
     isEmpty ? -1 : incarnation === undefined ? Number.MAX_SAFE_INTEGER : keys;
@@ -58,10 +58,10 @@ const REDUNDANCY = "the cluster tolerates one failure fewer";
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 const DISARM = "`holdfast ctl alarm disarm`";
 
-/** States that a member detects in itself. */
+/** Problems that a member detects in itself. */
 const MEMBER_STATES = {
   "incarnation-conflict": (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
-    // Both sides of the conflict show the same text.
+    // Sort the two conflicting groups of members, so that both report the same text.
     const { ours, theirs } = facts;
     const [a, b] =
       (ours.incarnation ?? "") < (theirs.incarnation ?? "") ? [ours, theirs] : [theirs, ours];
@@ -161,7 +161,7 @@ const MEMBER_STATES = {
     ),
 };
 
-/** States that are derived from a member's settings. */
+/** Problems that are diagnosed from a member's settings. */
 const SETTING_STATES = {
   "peer-port-open": ({ cause }: Facts<{ cause: string }>) =>
     warning(
@@ -172,7 +172,7 @@ const SETTING_STATES = {
     ),
 };
 
-/** States that are derived from the cluster's alarms. */
+/** Problems that are diagnosed from the cluster's alarms. */
 const ALARM_STATES = {
   "corrupt-cluster": (_: Facts) =>
     error(
@@ -205,7 +205,7 @@ const ALARM_STATES = {
   "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
     warning(
       `alarm ${alarm} of removed member ${id}`,
-      // An alarm that came with a snapshot, or was raised by hand, may name an ID never removed.
+      // An alarm restored from a snapshot or raised manually may name an ID that was not removed.
       alarm === "NOSPACE" || alarm === "CORRUPT"
         ? "writes may be rejected while it stands"
         : "none; the member is gone or is being replaced",
@@ -213,7 +213,7 @@ const ALARM_STATES = {
     ),
 };
 
-/** States that only a comparison of all members reveals. */
+/** Problems that only a comparison of all members reveals. */
 const CLUSTER_STATES = {
   "no-quorum": ({ missing, voters }: Facts<{ missing: number; voters: number }>) =>
     error(
@@ -267,7 +267,7 @@ const CLUSTER_STATES = {
     warning(detail, "it may not serve clients", "read its log"),
 };
 
-/** States that are derived from a member's metrics. */
+/** Problems that are diagnosed from a member's metrics. */
 const RESOURCE_STATES = {
   lagging: ({ entries }: Facts<{ entries: number }>) =>
     warning(

@@ -37,15 +37,15 @@ function fieldScoped(writer: ByteWriter, { isScoped }: { readonly isScoped?: boo
   writer.bool(true);
 }
 
-/** A member-scoped alarm that etcd would apply cluster-wide, dropping other members' writes. */
+/** Whether etcd must not see the alarm: it is for one member, but etcd would block all writes. */
 export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
   return isScoped === true && (alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT);
 }
 
-/** Appended to the stored form of an optional alarm: type NONE, so that older releases skip it. */
+/** Appended to a stored alarm that older releases must skip: it overrides the type with NONE. */
 export const OPTIONAL_ALARM_SUFFIX = Buffer.from([16, AlarmType.NONE]);
 
-/** The AlarmMember in the row of an optional alarm; undefined for other rows. */
+/** The AlarmMember of a stored alarm that ends in OPTIONAL_ALARM_SUFFIX; otherwise undefined. */
 export function optionalAlarmIn(row: Buffer): Buffer | undefined {
   const at = -OPTIONAL_ALARM_SUFFIX.length;
   return row.subarray(at).equals(OPTIONAL_ALARM_SUFFIX) ? row.subarray(0, at) : undefined;

@@ -1,4 +1,4 @@
-/** The auth requests of InternalRaftRequest, and the rows that store users and roles. */
+/** Codecs for the auth requests of InternalRaftRequest, and for stored users and roles. */
 import {
   AuthDisableRequestSchema,
   AuthEnableRequestSchema,

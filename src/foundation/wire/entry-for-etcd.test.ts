@@ -11,7 +11,7 @@ const entryOf = (hex: string, type: number = EntryType.NORMAL) => ({
   data: Buffer.from(hex, "hex"),
 });
 
-test("entryForEtcd: rewrites a member-scoped alarm entry of 0.2.0 once, and keeps its meaning", () => {
+test("entryForEtcd: rewrites Holdfast 0.2.0's single-member alarm entry, idempotently and losslessly", () => {
   for (const type of ["01", "02"]) {
     const old = entryOf(`52090801100718${type}887d01${HEADER}`);
     const rewritten = entryForEtcd(old);

@@ -14,7 +14,7 @@ export function fieldUint(writer: ByteWriter, tag: number, value: number): void 
   writer.uint(value);
 }
 
-/** Also for enums, which are int32 and sign-extended like an int64. */
+/** Writes an int64 field, or an enum, which protobuf sign-extends to 64 bits. */
 export function fieldInt(writer: ByteWriter, tag: number, value: number): void {
   if (value === 0) return;
   writer.uint(tag);
@@ -68,7 +68,7 @@ export function sizeFieldBool(value: boolean): number {
   return value ? 2 : 0;
 }
 
-/** For bytes and one-byte strings of `count` bytes. */
+/** Encoded size of a bytes or string field whose value has `count` bytes. */
 export function sizeFieldBytes(count: number): number {
   return count === 0 ? 0 : 1 + sizeOfBytes(count);
 }

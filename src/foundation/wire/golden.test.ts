@@ -45,7 +45,7 @@ test("decodeRaftRequest: etcd's proposals round-trip byte for byte (16.1)", () =
   }
 });
 
-test("decodeRaftRequest: decodes etcd's txn and keeps a zero operand (TX-01, TX-05)", () => {
+test("decodeRaftRequest: decodes etcd's txn and keeps a comparison with the value 0 (TX-01, TX-05)", () => {
   const { operation } = decodeRaftRequest(bytes(PROPOSALS[5]?.[1] ?? ""));
   assert.ok(operation.kind === "txn");
   assert.deepEqual(operation.txn.compare[0], {
@@ -82,7 +82,7 @@ test("decodeConfChange: etcd's bootstrap change round-trips byte for byte (RA-10
   assert.equal(marshal(encodeConfChange, change).toString("hex"), hex);
 });
 
-test("decodeRaftRequest: a pre-3.0 ID in field 1 overrides the header's ID", () => {
+test("decodeRaftRequest: a request ID in field 1, as before etcd 3.0, overrides the header's ID", () => {
   const { header } = decodeRaftRequest(bytes("088586f1c0dabfa8f9415200a2060a088e86f1c0dabfa8f941"));
   assert.equal(header.memberPrefix, 0x41f2);
   assert.equal(header.sequence % 256, 0x05);

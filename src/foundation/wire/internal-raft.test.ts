@@ -9,7 +9,7 @@ function roundTrip(operation: RaftOperation): RaftOperation {
   return decodeRaftRequest(marshalRaftRequest({ header, operation })).operation;
 }
 
-test("decodeRaftRequest: clusterVersionSet round-trips with and without an incarnation", () => {
+test("decodeRaftRequest: clusterVersionSet round-trips with and without the cluster's incarnation ID", () => {
   const plain = { kind: "clusterVersionSet", version: "3.7.0" } as const;
   assert.deepEqual(roundTrip(plain), plain);
   const withOne = { ...plain, incarnation: "00112233445566aa" };

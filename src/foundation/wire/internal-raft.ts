@@ -128,9 +128,9 @@ function raisesHiddenAlarm(request: AlarmRequest): boolean {
 }
 
 /**
- * Puts an empty lease checkpoint before an alarm. Of the two, etcd applies only the checkpoint,
- * which does nothing, and every Holdfast release only the alarm, if it knows its field. This also
- * protects an etcd member that joins later and replays the entry.
+ * Hides an alarm from etcd by writing an empty lease checkpoint before it. etcd applies only the
+ * checkpoint, which does nothing. Holdfast applies only the alarm, if it knows the alarm's field.
+ * This also protects an etcd member that joins later and replays the entry.
  */
 function hideFromEtcd(writer: ByteWriter): void {
   writer.uint(FIELD_OF.leaseCheckpoint * 8 + 2);
@@ -150,7 +150,7 @@ export function entryForEtcd(entry: Entry): Entry {
   const { memberId, alarm } = seen;
   const rewrite = (writer: ByteWriter): void => {
     if (alarm === AlarmType.NOSPACE) {
-      // A member-scoped NOSPACE clears that member's cluster-wide one, so have etcd clear it too.
+      // A single-member NOSPACE alarm replaces that member's cluster-wide one: etcd must clear it.
       const cleared = { action: AlarmAction.DEACTIVATE, memberId, alarm };
       writer.uint(FIELD_OF.alarm * 8 + 2);
       const mark = writer.beginMessage();
@@ -166,7 +166,7 @@ export function entryForEtcd(entry: Entry): Entry {
   return { ...entry, data: marshal(rewrite, undefined) };
 }
 
-/** Undefined if the field is malformed, which applying the entry reports. */
+/** The alarm request in an entry's first field. Undefined if malformed; applying reports that. */
 function firstAlarmIn(data: Buffer): AlarmRequest | undefined {
   try {
     const reader = new ByteReader(data, 1, data.length);

@@ -77,7 +77,7 @@ export function keyValueKey(kv: EncodedKeyValue): Key {
   return key;
 }
 
-/** A view into `kv`. */
+/** The value of an encoded key-value, as a view into `kv`. */
 export function keyValueValue(kv: EncodedKeyValue): Buffer {
   const reader = new ByteReader(kv);
   let value = EMPTY;

@@ -199,7 +199,7 @@ export function encodePutResponse(
   encodePairField(writer, 18, response.prevKv); // Field 2
 }
 
-/** `revision` is the header's. */
+/** The result's `revision` comes from the response header. */
 export function decodePutResponse(bytes: Buffer, lo = 0, hi = bytes.length): PutResponse {
   const response: PutResponse = { revision: 0, prevKv: undefined };
   readPutResponse(new ByteReader(bytes, lo, hi), response);
@@ -259,7 +259,7 @@ export function encodeDeleteRangeResponse(
   for (const kv of response.prevKvs) encodePairField(writer, 26, kv); // Field 3
 }
 
-/** `revision` is the header's; the pairs are views into `bytes`. */
+/** `revision` comes from the response header. The key-values are views into `bytes`. */
 export function decodeDeleteRangeResponse(
   bytes: Buffer,
   lo = 0,

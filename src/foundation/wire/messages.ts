@@ -180,11 +180,11 @@ export interface AlarmRequest {
   action: number;
   memberId: bigint;
   alarm: number;
-  /** See `AlarmMember.isScoped`. */
+  /** The alarm affects only the named member, not the whole cluster. */
   isScoped?: boolean;
   /**
-   * Raises a scoped alarm that etcd and releases before 0.3.0 skip. It never affects writes or the
-   * state digest, so members may disagree on it. Only log entries carry this, not client requests.
+   * Raises a single-member alarm that etcd and Holdfast before 0.3.0 skip. It affects neither
+   * writes nor the hash that members compare, so they may disagree on it. Set only in log entries.
    */
   isOptional?: boolean;
 }
@@ -208,7 +208,7 @@ export interface MemberAttributes {
 export interface RaftRequestHeader {
   /** Low 16 bits of the proposing member's id. */
   memberPrefix: number;
-  /** Below 2^48. */
+  /** The proposing member's request counter; below 2^48. */
   sequence: number;
   username: string;
   authRevision: number;
@@ -225,7 +225,7 @@ export type RaftOperation =
   | { kind: "leaseRevoke"; leaseRevoke: LeaseRevokeRequest }
   | { kind: "leaseCheckpoint"; checkpoints: LeaseCheckpoint[] }
   | { kind: "alarm"; alarm: AlarmRequest }
-  /** `incarnation` (16 hex digits) is a Holdfast extension, set with the first cluster version. */
+  /** `incarnation` (Holdfast only) is 16 random hex digits identifying the cluster's bootstrap. */
   | { kind: "clusterVersionSet"; version: string; incarnation?: string }
   /** `fleet` is the fleet agents' record, in a field that etcd and Holdfast 0.1 skip. */
   | {
@@ -353,7 +353,7 @@ export const MessageType = {
   STORAGE_APPLY: 21,
   STORAGE_APPLY_RESP: 22,
   FORGET_LEADER: 23,
-  /** Holdfast only: exchanges boot epochs (peer-note.ts). Sent with term 0, so etcd ignores it. */
+  /** Holdfast only: exchanges restart counters (peer-note.ts). Has term 0, so etcd ignores it. */
   HELLO: 2002,
   HELLO_RESP: 2003,
 } as const;
@@ -373,9 +373,9 @@ export interface Message {
   rejectHint: number;
   context: Buffer;
   vote: bigint;
-  /** The sender's state digest. This field and those below are Holdfast extensions. */
+  /** A hash of the sender's applied state. This field and those below are Holdfast extensions. */
   digest: StateDigest | undefined;
-  /** An encoded peer note (peer-note.ts). */
+  /** Restart counters and log positions that reveal disk rollbacks, encoded by peer-note.ts. */
   note: Buffer | undefined;
   /** No client is watching or reading at the sending follower (docs/design/replication.md). */
   isUnread: boolean;

@@ -24,11 +24,11 @@ const NOTE: PeerNote = {
   epochs: [{ id: 3n, epoch: 4 }],
 };
 
-test("encodePeerNote: a note round-trips", () => {
+test("encodePeerNote: the data that detects disk rollbacks round-trips", () => {
   assert.deepEqual(decodePeerNote(encodePeerNote(NOTE)), NOTE);
 });
 
-test("encodeRaftMessage: a peer note round-trips with the other fields", () => {
+test("encodeRaftMessage: the rollback-detection field (`note`) round-trips with the other fields", () => {
   const note = encodePeerNote(NOTE);
   const message = { ...emptyRaftMessage(), type: MessageType.APP_RESP, index: 5, note };
   assert.deepEqual(decodeRaftMessage(marshal(encodeRaftMessage, message)), message);

@@ -12,11 +12,11 @@
 import { readUint64Le, writeUint64Le } from "#base";
 
 export interface BootEpoch {
-  /** Starts at 1 and increases at each start; 0 = unknown. */
+  /** The member's boot epoch: 1 at its first start, and higher at each restart; 0 = unknown. */
   readonly epoch: number;
-  /** Distinguishes two starts with the same epoch, one of which used an old copy of the disk. */
+  /** Random. Tells apart two starts with the same counter, as after a disk was rolled back. */
   readonly nonce: number;
-  /** Log positions recorded before this boot epoch are ignored: an operator accepted their loss. */
+  /** Log positions from starts before this one are ignored: an operator accepted their loss. */
   readonly base: number;
 }
 
@@ -50,7 +50,7 @@ export const PEER_NOTE_TAG = (2002 << 3) | 2;
 const HEAD_BYTES = 13;
 const WATERMARK_BYTES = 60;
 const EPOCH_BYTES = 12;
-/** The count is one byte, which is ample for any cluster. */
+/** The number of watermarks is encoded in one byte, which is ample for any cluster. */
 const WATERMARKS_MAX = 255;
 
 /** Writes at most 255 watermarks. */

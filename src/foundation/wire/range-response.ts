@@ -26,7 +26,7 @@ export function encodeRangeResponse(
   encodeRangeTail(writer, response.more, response.count);
 }
 
-/** `revision` is the header's; the pairs are views into `bytes`. */
+/** `revision` comes from the response header. The key-values are views into `bytes`. */
 export function decodeRangeResponse(bytes: Buffer, lo = 0, hi = bytes.length): RangeResponse {
   const response: RangeResponse = { revision: 0, kvs: [], more: false, count: 0 };
   readRangeResponse(new ByteReader(bytes, lo, hi), response);

@@ -25,7 +25,7 @@ test("withEntryDigest: readEntryDigest finds the digest, and decodeRaftRequest i
   }
 });
 
-test("readEntryDigest: ignores a value that ends with digest-like bytes", () => {
+test("readEntryDigest: does not mistake the last bytes of a put's value for an appended state hash", () => {
   const entryDigest = withEntryDigest(Buffer.alloc(0), DIGEST);
   assert.equal(entryDigest.length, ENTRY_DIGEST_BYTES);
   const inside = Buffer.concat([

@@ -1,7 +1,7 @@
 /**
- * Encoding of the state digest at a log index. It is sent in messages between members, and appended
- * to the data of some log entries; etcd ignores both fields. The store keeps the same
- * 16 bytes in a row that etcd also ignores.
+ * Encoding of the state digest: a hash of a member's applied state at a log index. It is sent in
+ * messages between members, appended to some log entries, and saved in the store (16 bytes). etcd
+ * ignores it in all three places.
  */
 import { ByteReader, type ByteWriter, copyShort, MalformedError } from "#base";
 
@@ -68,7 +68,7 @@ export function readEntryDigest(data: Buffer): StateDigest | undefined {
   return digestAt(data, at + ENTRY_DIGEST_HEAD.length);
 }
 
-/** Whether a top-level field starts at `at`. A value could end with digest-like bytes. */
+/** Whether a top-level field starts at `at`, rather than bytes inside a value that resemble one. */
 function isFieldAt(data: Buffer, at: number): boolean {
   const reader = new ByteReader(data, 0, data.length);
   try {

@@ -317,7 +317,7 @@ export function sizeTxnResponseBody(response: TxnResponse): number {
   return sizeInner({ kind: "txn", txn: response }) - sizeInnerHeaderField(response.revision);
 }
 
-/** `revision` is the header's; pairs are views into `bytes`. */
+/** `revision` comes from the response header. The key-values are views into `bytes`. */
 export function decodeTxnResponse(bytes: Buffer, lo = 0, hi = bytes.length): TxnResponse {
   const response = emptyTxnResponse();
   readTxnResponse(new ByteReader(bytes, lo, hi), response, 1);
@@ -370,7 +370,7 @@ function readResponseOp(reader: ByteReader, depth: number): ResponseOp {
     }
     reader.leave(outer);
   }
-  // Skipping it would pair later responses with the wrong operations.
+  // Skipping an empty response would pair the later ones with the wrong operations.
   if (op === undefined) throw new MalformedError("response without an operation", reader.pos);
   return op;
 }

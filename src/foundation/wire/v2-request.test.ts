@@ -48,7 +48,7 @@ test("decodeRaftRequest: etcd's other v2 entries decode as v2FromEtcd", () => {
   assert.throws(() => operationOf("PUT", PATH, "no JSON"), MalformedError);
 });
 
-test("marshalRaftRequest: a v2 entry starts like etcd's Request and round-trips with a digest", () => {
+test("marshalRaftRequest: a v2 entry starts like etcd's Request, and round-trips with a state hash", () => {
   const header = { memberPrefix: 0, sequence: 7, username: "u", authRevision: 3 };
   const fields = {
     key: "/k",

@@ -27,7 +27,7 @@ const events: WatchEvent[] = [
   { type: "delete", kv: Buffer.from("0a016b180c", "hex"), prevKv: kv },
 ];
 
-test("encodeWatchResponseHead: a head plus shared events equals the whole response (WA-10)", () => {
+test("encodeWatchResponseHead: its output plus encodeEvents' equals encodeWatchResponse's (WA-10)", () => {
   const shared = marshal(encodeEvents, events);
   for (const watchId of [0, 1, 5_000]) {
     for (const fragment of [false, true]) {

@@ -170,7 +170,7 @@ export function encodeWatchResponse(writer: ByteWriter, response: WatchResponse)
   encodeEvents(writer, response.events); // Field 11
 }
 
-/** The part that all watchers of a batch share. */
+/** Encodes a response's events, which are the same bytes for every watcher that gets them. */
 export function encodeEvents(writer: ByteWriter, events: readonly WatchEvent[]): void {
   for (let at = 0; at < events.length; at += 1) encodeEventField(writer, events[at] as WatchEvent);
 }
@@ -208,7 +208,7 @@ export function encodeWatchResponseHead(
   fieldBool(writer, 56, fragment); // Field 7
 }
 
-/** Pairs are views into `bytes`. */
+/** The events' key-values are views into `bytes`. */
 export function decodeWatchResponse(bytes: Buffer, lo = 0, hi = bytes.length): WatchResponse {
   const reader = new ByteReader(bytes, lo, hi);
   const response: WatchResponse = {
