@@ -169,7 +169,7 @@ test("GrpcServer: unfinished requests are buffered only up to the connection's l
   for (let id = 21; id < 31; id += 2) begin(id, "/a.Echo/Say", "application/grpc");
   for (let id = 31; id < 41; id += 2) begin(id, "/health", "text/plain");
   assert.deepEqual(answered(), [25, 27, 29, 31, 33, 35, 37, 39]);
-  // Each request that ends frees budget for another.
+  // Each request that ends frees buffer memory for another.
   peer.write(Buffer.concat([rawFrame(0, 1, 1), rawFrame(0, 1, 3)]));
   assert.deepEqual(answered(), [1, 3]);
   begin(41, "/health", "text/plain");

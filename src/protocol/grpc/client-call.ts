@@ -155,7 +155,7 @@ export class ClientCall {
     this.#abort(Code.CANCELLED, "context canceled");
   }
 
-  /** While paused, the server is given no more window. */
+  /** Withholds flow-control window updates, so that the server stops sending on this call. */
   pauseMessages(): void {
     this.#isPaused = true;
     if (this.#stream !== undefined) this.#host.http2.pauseStream(this.#stream);

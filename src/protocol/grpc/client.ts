@@ -23,7 +23,7 @@ import { BufferBudget } from "./message-reader.ts";
 import { formatTimeout } from "./status.ts";
 
 export interface ClientOptions {
-  /** `:authority`: host and port. */
+  /** The server's host and port, sent as the `:authority` header. */
   readonly authority: string;
   readonly scheme?: "http" | "https";
   readonly userAgent?: string;

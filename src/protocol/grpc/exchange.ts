@@ -3,7 +3,7 @@ export interface Exchange {
   streamData(chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
   /** The client ended the request with a HEADERS frame: its trailers, or headers without a body. */
   streamEnd(): void;
-  /** The peer reset the stream or the connection is gone. Nothing follows. */
+  /** The peer reset the stream, or the connection is gone. No further method is called. */
   streamReset(): void;
   streamDrain(): void;
   /** The deadline has passed. */

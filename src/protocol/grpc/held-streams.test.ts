@@ -59,7 +59,7 @@ test("HeldStreams: large messages that together exceed the budget all succeed", 
   assert.deepEqual(codes, Array(30).fill(0));
 });
 
-test("HeldStreams: paused streams resume when the one stream allowed to continue is canceled", () => {
+test("HeldStreams: streams paused for lack of memory resume when the only unpaused one is canceled", () => {
   const { client, settle, codes, begin } = connect();
   // Enough half-sent messages to make the server pause later streams.
   const headers = new PreparedHeaders([

@@ -22,9 +22,9 @@ export const KEEPALIVE_DEFAULT: KeepaliveOptions = {
   permitWithoutStream: false,
 };
 
-/** Early PINGs that are tolerated, as in grpc-go. */
+/** How many too-frequent PINGs in a row are tolerated, as in grpc-go. */
 const PING_STRIKES_MAX = 2;
-/** A client that pings at exactly the minimum interval arrives slightly early half the time. */
+/** Accepts a ping at 90% of the minimum interval, since jitter makes punctual ones look early. */
 const PING_TOLERANCE = 0.9;
 /** Minimum ping interval of a client without streams, unless `permitWithoutStream` is set. */
 const IDLE_PING_MS = 2 * 60 * 60 * 1000;

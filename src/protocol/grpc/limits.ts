@@ -8,8 +8,8 @@ export interface GrpcLimits {
   /** Largest message sent (FR-02). If exceeded: RESOURCE_EXHAUSTED. */
   readonly sendMessageBytesMax: number;
   /**
-   * Per-connection budget for partial messages, undelivered messages and HTTP request bodies. Above
-   * BUDGET_LOW_SHARE of it, streams in the middle of a message get window one at a time. If
+   * Per-connection memory for partial messages, undelivered messages and HTTP request bodies. Above
+   * BUDGET_LOW_SHARE of it, partly received messages get flow-control window one at a time. If
    * exceeded: RESOURCE_EXHAUSTED.
    */
   readonly bufferedBytesMax: number;
@@ -29,15 +29,15 @@ export const GRPC_LIMITS_DEFAULT: GrpcLimits = {
   http2: HTTP2_LIMITS_DEFAULT,
 };
 
-/** Share of the budget at which throttling starts. The rest absorbs streams' initial windows. */
+/** Share of `bufferedBytesMax` at which throttling starts. The rest absorbs initial windows. */
 export const BUDGET_LOW_SHARE = 1 / 8;
 /** Compression flag and length before each message. */
 export const MESSAGE_PREFIX_BYTES = 5;
 /** Initial buffer size for a partial message. The buffer grows as bytes arrive. */
 export const MESSAGE_START_BYTES = 64 * 1024;
-/** A buffered message is copied if it would otherwise pin a chunk this many times its size. */
+/** A buffered message is copied if it would pin a read buffer this many times its size. */
 export const KEPT_CHUNK_RATIO = 4;
-/** Overhead charged to the budget for each buffered message. */
+/** Overhead counted against `bufferedBytesMax` for each buffered message. */
 export const KEPT_MESSAGE_BYTES = 64;
 /** Longest `grpc-message` sent; the rest is cut. */
 export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;

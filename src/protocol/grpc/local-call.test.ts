@@ -38,7 +38,7 @@ test("LocalCall: a unary response in chunks ends the call once, and is counted",
   assert.deepEqual([stats.started, stats.messagesSent, stats.handled[Code.OK]], [1, 1, 1]);
 });
 
-test("LocalCall: a full receiver blocks the handler, and cancel runs its atEnd callback", () => {
+test("LocalCall: send returns false while the caller is not reading, and cancel runs the cleanup", () => {
   const events: string[] = [];
   const handle: Method = {
     kind: "stream",

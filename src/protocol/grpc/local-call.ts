@@ -10,9 +10,9 @@ import type { Method, ServerStream } from "./types.ts";
 /** On whose behalf a local call is made. */
 export interface CallOrigin {
   readonly peer: PeerInfo;
-  /** Lower-case names. */
+  /** The request's gRPC metadata, with lower-case names. */
   readonly metadata: readonly { readonly name: string; readonly value: string }[];
-  /** Visible to the handler, but enforced by the caller. */
+  /** The call's deadline. The handler can read it, but the caller must enforce it. */
   readonly deadlineMs: number;
 }
 

@@ -35,7 +35,7 @@ test("MessageReader: messages within one chunk are returned as views, without co
   assert.equal(reader.isInside, false);
 });
 
-test("MessageReader: any chunking yields the same messages and releases the budget", () => {
+test("MessageReader: any split of the input yields the same messages and frees all buffer memory", () => {
   const prng = new Prng(3);
   for (let run = 0; run < Math.min(RUNS, 5_000); run += 1) {
     const sent = Array.from({ length: prng.below(5) }, () =>

@@ -1,5 +1,5 @@
 /**
- * A Holdfast extension. If a request has this field, the response header has it too, with the
- * cluster's incarnation, or empty while a new cluster has none yet. etcd ignores it.
+ * A Holdfast metadata field, which etcd ignores. If a request has it, the response header carries
+ * the random ID of the cluster's bootstrap (incarnation), or "" while there is none yet.
  */
 export const INCARNATION_FIELD = "holdfast-incarnation";

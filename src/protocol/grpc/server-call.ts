@@ -313,7 +313,7 @@ export class Call implements Exchange, ServerStream {
       if (this.isOver) return;
     }
     if (reader.fault !== undefined) this.fail(reader.fault.code, reader.fault.message);
-    // Streaming calls have small messages, and their handlers do their own pausing.
+    // Throttle only unary calls: streaming calls have small messages and pause themselves.
     else if (this.#entry.method.kind === "unary") this.#paceUnary(reader);
   }
 

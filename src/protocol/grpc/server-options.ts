@@ -24,7 +24,7 @@ export interface GrpcServerOptions {
   readonly logger: Logger;
   /** Handles requests that are not gRPC (FR-11). Without it they get status 415. */
   readonly onHttpRequest?: HttpHandler;
-  /** Without it, compressed requests are rejected. Responses are never compressed. */
+  /** Decompresses gzip requests, which are rejected without it. Responses are never compressed. */
   readonly gunzip?: Gunzip;
   /** Called once for every call, however it ends. */
   readonly onCallEnded?: CallEnded;

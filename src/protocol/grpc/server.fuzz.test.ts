@@ -84,7 +84,7 @@ function frames(prng: Prng, nextId: { value: number }): Buffer {
   }
 }
 
-/** Does something random with a call; also with one that has ended. */
+/** Performs a random handler action on a call, even if the call has ended. */
 function act(prng: Prng, call: ServerStream, isStream: boolean): void {
   switch (prng.below(8)) {
     case 0:

@@ -253,7 +253,7 @@ test("GrpcServer: a stream that fails delivers its earlier messages, then the st
   assert.deepEqual(received, ["one", `end ${Code.DATA_LOSS} gone`]);
 });
 
-test("GrpcServer: a unary call with no message, two, or a partial one gets INTERNAL", () => {
+test("GrpcServer: a unary call with zero or two request messages, or a truncated one, gets INTERNAL", () => {
   const world = new World({ "/a.Echo/Say": echo });
   assert.match(askWith(world)[1], /received no request message/);
   assert.match(askWith(world, "a", "b")[1], /received multiple request messages/);

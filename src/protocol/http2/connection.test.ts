@@ -130,7 +130,7 @@ test("Http2Connection: a request and response with trailers complete in order an
   assert.equal(stream.isClosed, true);
 });
 
-test("Http2Connection: many responses cause one onOutput and are taken together", () => {
+test("Http2Connection: many responses trigger onOutput once, and takeOutput returns them all", () => {
   const bench = server();
   bench.send(...Array.from({ length: 50 }, (_, number) => request(number * 2 + 1)));
   bench.recorder.outputCount = 0;

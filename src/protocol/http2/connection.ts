@@ -447,7 +447,7 @@ export class Http2Connection<C> {
     else if (!stream.isClosed && !stream.isPaused) this.#returnStreamWindow(stream);
   }
 
-  /** Runs before the event, so that a client can reuse the stream slot from its callback. */
+  /** Handles END_STREAM. Runs before the callback, so that a client can open a stream there. */
   #endRemote(stream: Stream<C>): void {
     stream.remoteEnded = true;
     if (!stream.localEnded) return;
@@ -711,7 +711,7 @@ export class Http2Connection<C> {
     const isMore = bytes > this.#peerInitialWindow;
     this.#peerInitialWindow = bytes;
     if (!isMore) return;
-    // This visits every stream, so charge the flood guard in proportion to their number.
+    // The loop visits every stream, so count it as more frames against the flood limit.
     this.#guard.overhead(this.#streams.size >>> 6);
     for (const stream of this.#streams.select()) {
       if (stream.sendWindowDelta + bytes > WINDOW_BYTES_MAX) {
@@ -981,7 +981,7 @@ export class Http2Connection<C> {
     this.#writeReset(stream.id, code);
   }
 
-  /** While paused the peer gets no more window on this stream. */
+  /** Withholds flow-control window updates, so that the peer stops sending on this stream. */
   pauseStream(stream: Stream<C>): void {
     stream.isPaused = true;
   }

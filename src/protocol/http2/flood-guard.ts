@@ -17,7 +17,7 @@ export class FloodGuard {
     this.#limits = limits;
   }
 
-  /** Counts overhead worth `frames`. Errors: ConnectionError ENHANCE_YOUR_CALM. */
+  /** Counts frames without a request or data. Over the limit, throws ENHANCE_YOUR_CALM. */
   overhead(frames = 1): void {
     this.#overheadFrames += frames;
     if (this.#overheadFrames > this.#limits.overheadFramesMax) {
@@ -34,7 +34,7 @@ export class FloodGuard {
     this.#overheadFrames = Math.max(0, this.#overheadFrames - OVERHEAD_FRAMES_PER_USEFUL);
   }
 
-  /** Errors: ConnectionError ENHANCE_YOUR_CALM. */
+  /** Counts a stream reset right after it opened. Over the limit, throws ENHANCE_YOUR_CALM. */
   rapidReset(): void {
     this.#rapidResets += 1;
     if (this.#rapidResets > this.#limits.rapidResetsMax) {

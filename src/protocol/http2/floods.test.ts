@@ -205,7 +205,7 @@ test("Http2Connection: a grpc-go server's bandwidth probes at 4,000 calls/s are 
   assert.equal(http2.isClosed, false);
 });
 
-test("Http2Connection: SETTINGS that change many stream windows count as many frames", () => {
+test("Http2Connection: SETTINGS frames that resize many streams' windows reach the flood limit sooner", () => {
   const { http2, recorder } = server();
   for (let number = 0; number < 6_400; number += 1) http2.receive(request(number * 2 + 1), 0);
   const sent = flood(http2, (number) => rawFrame(SETTINGS, 0, 0, settings(4, 1000 + number)));
@@ -266,7 +266,7 @@ test("Http2Connection: a peer that grants no window has new streams refused, the
   assert.equal(http2.queuedBytes, 0);
 });
 
-test("Http2Connection: one message may exceed the queue limit, but queuing more closes it", () => {
+test("Http2Connection: one message may exceed the send queue limit, but more closes the connection", () => {
   // Regression: a 270 MB response always closed the connection, although the client was reading.
   const { http2, recorder } = server({ queuedBytesMax: 100_000 });
   http2.receive(Buffer.concat([request(1), request(3)]), 0);

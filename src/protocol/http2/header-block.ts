@@ -23,12 +23,12 @@ export const FieldKind = {
 export class HeaderField {
   /** Lower case, ASCII. */
   readonly name: string;
-  /** One byte a character. */
+  /** The header's value as a latin1 string, one character per byte. */
   readonly value: string;
   /** The field's size as RFC 7541 4.1 defines it. */
   readonly sizeBytes: number;
   readonly kind: number;
-  /** A cache for the layer above: 0 until it has classified the field. */
+  /** A slot in which the layer above may cache its classification of this field; 0 = not set. */
   tag = 0;
 
   constructor(name: string, value: string) {
@@ -47,7 +47,7 @@ export class HeaderBlock {
   readonly authority: string | undefined;
   /** The response status; 0 in a request or trailers. */
   readonly status: number;
-  /** -1 when absent. */
+  /** The value of the content-length header; -1 if absent. */
   readonly contentLength: number;
   /** Why the message is malformed. */
   readonly fault: string | undefined;

@@ -33,7 +33,7 @@ export class HpackDecoder {
   /** Incremented on every change to the table. */
   #generation = 0;
   readonly #cache: (CachedBlock | undefined)[] = new Array(CACHED_BLOCKS).fill(undefined);
-  /** Hash of the last miss in each slot. A block is cached the second time it is seen. */
+  /** Per cache slot, hash of the last uncached header block. A block is cached if it repeats. */
   readonly #missed = new Int32Array(CACHED_BLOCKS);
   /** Read position of the block being decoded. */
   #at = 0;

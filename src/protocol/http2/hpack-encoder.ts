@@ -55,7 +55,7 @@ export class HpackEncoder {
     const epoch = this.#epoch;
     const isRepeatable = !this.#resizePending;
     const block = this.#encode(headers.list, true);
-    // A block that changed the table must not be sent twice; the next encoding is all indexes.
+    // Cache the block only if it left the dynamic table unchanged; otherwise it cannot be resent.
     if (isRepeatable && epoch === this.#epoch) {
       headers.bytes = Uint8Array.prototype.slice.call(block);
       headers.epoch = epoch;
@@ -71,7 +71,7 @@ export class HpackEncoder {
     return this.#encode(list, false);
   }
 
-  /** A prepared block followed by fields used once. Borrowed until the next call of any encoder. */
+  /** Encodes `headers`, then the one-off `rest`. Valid until the next call of any encoder. */
   encodeWith(headers: PreparedHeaders, rest: HeaderList): Uint8Array {
     const prepared = Uint8Array.prototype.slice.call(this.encodePrepared(headers));
     const block = this.#encode(rest, false);

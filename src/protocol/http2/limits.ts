@@ -39,13 +39,13 @@ export interface Http2Limits {
    * ones.
    */
   readonly overheadFramesMax: number;
-  /** How much the count of such overhead frames decays each second. */
+  /** How much the count that `overheadFramesMax` limits decays each second. */
   readonly overheadFramesPerSecond: number;
   /**
    * Streams opened and at once reset by the peer, or broken by it. If exceeded: ENHANCE_YOUR_CALM.
    */
   readonly rapidResetsMax: number;
-  /** How much the count of such resets decays each second. */
+  /** How much the count that `rapidResetsMax` limits decays each second. */
   readonly rapidResetsPerSecond: number;
 }
 
@@ -89,7 +89,7 @@ export const FRAME_BYTES_MAX = 16_384;
 export const HEADER_TABLE_BYTES = 4_096;
 /** The decoder caches header blocks up to this length. */
 export const CACHED_BLOCK_BYTES_MAX = 64;
-/** Slots in that cache; a power of two. A newer block evicts an older one. */
+/** Slots in the HPACK decoder's header block cache; a power of two. Newer blocks evict older. */
 export const CACHED_BLOCKS = 32;
 /** Largest window and window increment (RFC 9113 6.9.1). If exceeded: FLOW_CONTROL_ERROR. */
 export const WINDOW_BYTES_MAX = 0x7fff_ffff;
@@ -97,9 +97,9 @@ export const WINDOW_BYTES_MAX = 0x7fff_ffff;
 export const STREAM_QUEUE_HIGH_BYTES = 256 * 1024;
 /** `onDrain` fires when a stream's queue has shrunk to this size. */
 export const STREAM_QUEUE_LOW_BYTES = 64 * 1024;
-/** Pending output at which queued stream data waits for the next flush. */
+/** With this many unflushed bytes, queued or multi-frame stream data waits for the next flush. */
 export const OUTPUT_BULK_BYTES = 256 * 1024;
-/** Pending output at which new stream data is queued too. */
+/** With this many unflushed bytes, even data that fits in one frame waits for the next flush. */
 export const OUTPUT_DIRECT_BYTES = 4 * 1024 * 1024;
 /** Output chunks grow from this size to the maximum with the amount sent per flush. */
 export const OUTPUT_CHUNK_BYTES_MIN = 1024;

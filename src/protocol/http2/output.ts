@@ -25,7 +25,7 @@ export class Output {
   #chunkBytes = OUTPUT_CHUNK_BYTES_MIN;
   /** Maximum-size chunks that are no longer being written to, oldest first. Kept for `recycle`. */
   readonly #retired: Buffer[] = [];
-  /** How many of the `#retired` chunks have been taken completely. */
+  /** How many of the `#retired` chunks `take` has already returned in full. */
   #retiredTaken = 0;
   #isSignalled = false;
   readonly #onOutput: () => void;

@@ -17,7 +17,7 @@ export class Stream<C> {
   /** A final header block of the peer has come (a request, or a response that is not 1xx). */
   headersReceived = false;
   headersSent = false;
-  /** The peer is given no window while this holds. */
+  /** While true, the peer gets no flow-control window updates for this stream. */
   isPaused = false;
   /** The send window minus the peer's SETTINGS_INITIAL_WINDOW_SIZE. */
   sendWindowDelta = 0;
@@ -25,7 +25,7 @@ export class Stream<C> {
   receiveWindow: number;
   /** Body bytes announced and not yet received; -1 when no content-length was given. */
   contentLengthLeft = -1;
-  /** When it was opened, on the connection's clock. */
+  /** When the stream was opened, on the connection's clock. */
   readonly openedMs: number;
 
   /** Data that waits for window, oldest first, from `queueHead` on; made when first needed. */

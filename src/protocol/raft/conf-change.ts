@@ -141,7 +141,7 @@ function refused(reason: string): ConfChangeOutcome {
   return { kind: "refused", reason };
 }
 
-/** A configuration while its changes are applied one by one. */
+/** A mutable copy of a configuration, to which changes are applied one by one. */
 class Draft {
   readonly incoming: Set<bigint>;
   readonly outgoing: Set<bigint>;

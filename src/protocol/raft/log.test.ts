@@ -43,13 +43,13 @@ test("RaftLog: slice() spans stable and unstable entries and obeys the byte limi
   assert.deepEqual(indexes(log.slice(2, 4, ALL)), "compacted");
 });
 
-test("RaftLog: an append does not commit a stale tail beyond its own entries", () => {
+test("RaftLog: an append commits only up to its last entry, not stale entries after it", () => {
   const log = newLog([1, 1, 1]);
   assert.equal(log.tryAppend(2, 1, [entry(1, 3)], 5), 3);
   assert.equal(log.committed, 3, "the leader's 4 and 5 may be others");
 });
 
-test("RaftLog: the replacement of a durable entry is handed out for writing", () => {
+test("RaftLog: an entry that overwrites a durable one is returned as unstable, to be persisted", () => {
   const log = newLog([1, 1, 1]);
   assert.equal(log.tryAppend(3, 1, [entry(2, 4)], 2), 4);
   assert.deepEqual(log.unstable.nextEntries(), [entry(2, 4)]);
@@ -91,7 +91,7 @@ test("Unstable: a completed write of replaced entries does not mark their replac
   assert.deepEqual(unstable.entries, [entry(2, 6)]);
 });
 
-test("Unstable: entries that replace an in-progress tail are handed out for writing", () => {
+test("Unstable: entries that overwrite ones still being written are returned to be persisted", () => {
   const unstable = new Unstable(5);
   unstable.append([entry(1, 5), entry(1, 6), entry(1, 7)], 0);
   unstable.acceptInProgress();

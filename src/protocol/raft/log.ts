@@ -79,7 +79,7 @@ export class RaftLog {
     return this.term(index) === term;
   }
 
-  /** Whether a log that ends in (index, term) holds all that may be committed (thesis 3.6.1). */
+  /** Whether a log that ends at (index, term) is at least as up to date as ours (thesis 3.6.1). */
   isUpToDate(index: number, term: number): boolean {
     const ownTerm = this.lastTerm();
     return term > ownTerm || (term === ownTerm && index >= this.lastIndex());

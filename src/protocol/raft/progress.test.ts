@@ -85,7 +85,7 @@ test("Progress: forget() resets match but keeps probing near the last position",
   assert.deepEqual([snapshot.state, snapshot.match, snapshot.next], ["probe", 0, 21]);
 });
 
-test("Progress: a commit index is not resent unless next steps back", () => {
+test("Progress: a commit index is resent only after a rejection lowers the follower's next index", () => {
   const progress = replicating(7);
   progress.sent(3, 10);
   assert.equal(progress.canRaiseCommit(9), true);

@@ -20,9 +20,9 @@ export interface ProgressOptions {
 /**
  * The leader's view of one member's log (thesis 3.5; pipelining 10.2.1).
  *
- * Invariant: `match < next`. In `snapshot`, `next === pendingSnapshot + 1`, or it was acknowledged
- * further. In `probe` at most one message with entries is out; entries of `(match, next)` are in
- * flight in `replicate`.
+ * Invariant: `match < next`. In state `snapshot`, `next` is `pendingSnapshot + 1` unless a later
+ * index was acknowledged. In `probe`, at most one message with entries is in flight. In
+ * `replicate`, the entries in `(match, next)` are in flight.
  */
 export class Progress {
   state: ProgressState = "probe";
@@ -127,7 +127,7 @@ export class Progress {
       this.#next += count;
       this.inflights.add(this.#next - 1, bytes);
     }
-    // Pause once the window is full. A heartbeat response unpauses it for an empty probe.
+    // Pause when the inflight window is full. A heartbeat response allows one empty append.
     this.isFlowPaused = this.inflights.isFull;
   }
 

@@ -16,7 +16,7 @@ import {
 } from "../../../test/fixtures/raft-small-cluster.ts";
 import { APPEND_THREAD, ETCD_RAFT_OPTIONS } from "./types.ts";
 
-test("Raft: a commit index beyond the log is reported as evidence and not adopted (§3.8)", () => {
+test("Raft: a commit index beyond the log is reported as an invariant violation and ignored (§3.8)", () => {
   const cluster = newLeader();
   const node = cluster.node(2n);
   assert.equal(node.step(message(MessageType.HEARTBEAT, { from: 1n, term: 1, commit: 9 })), "ok");
@@ -27,7 +27,7 @@ test("Raft: a commit index beyond the log is reported as evidence and not adopte
   assert.equal(node.raft.log.committed, 1);
 });
 
-test("Raft: a stored commit index beyond the log is reported as evidence at startup (§3.8)", () => {
+test("Raft: a stored commit index beyond the log is reported as an invariant violation at startup (§3.8)", () => {
   const storage = new MemoryStorage();
   const metadata = { confState: confState(TRIO), index: 3, term: 1 };
   storage.applySnapshot({ data: EMPTY, metadata });
@@ -59,7 +59,7 @@ test("Raft: an acknowledgement beyond the log is reported and commits nothing (�
   assert.equal(cluster.node(1n).raft.log.committed, 1);
 });
 
-test("Raft: a second leader in the same term is reported as evidence (§3.4, election safety)", () => {
+test("Raft: a second leader in the same term is reported as a violation of election safety (§3.4)", () => {
   const cluster = newLeader();
   cluster.node(1n).step(message(MessageType.HEARTBEAT, { from: 3n, term: 1 }));
   cluster.settle();

@@ -386,7 +386,7 @@ test("Raft: a follower behind the compacted log gets a snapshot, then the remain
   assert.deepEqual(cluster.log(3n), ["1:c"]);
 });
 
-test("Raft: entries that were pending in storage are sent on resumeSending (RA-05)", () => {
+test("Raft: entries that storage first had to load from disk are sent on resumeSending (RA-05)", () => {
   let isPending = false;
   class Slow extends MemoryStorage {
     override entries(lo: number, hi: number, max: number): ReturnType<MemoryStorage["entries"]> {
@@ -432,7 +432,7 @@ test("Raft: a snapshot write that completes after a term change still takes effe
   assert.equal(node.raft.log.applied, 4);
 });
 
-test("Raft: an entry write that completes after a term change does not mark it stable (§10.2.1)", () => {
+test("Raft: an entry whose write completes after a term change is not marked stable (§10.2.1)", () => {
   const { node } = newNode({ asyncStorageWrites: true });
   node.step(message(MessageType.APP, { from: 2n, term: 1, entries: [entry(1, 1)] }));
   const [write] = node.ready().messages;
@@ -440,7 +440,7 @@ test("Raft: an entry write that completes after a term change does not mark it s
   node.step(message(MessageType.HEARTBEAT, { from: 3n, term: 2 }));
   for (const response of write.responses) if (response.to === 1n) node.deliver(response);
   assert.equal(node.raft.log.unstable.entries.length, 1);
-  // The next write reports the entry again.
+  // The next storage write acknowledges the entry again, in the new term.
   const next = node.ready().messages.find(isStorageMessage);
   assert.deepEqual(
     next?.responses.map(({ index, term }) => [index, term]),

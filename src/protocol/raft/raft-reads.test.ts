@@ -67,7 +67,7 @@ test("readIndex: a response from an earlier term or process confirms no current 
   assert.equal(cluster.reads.length, 1);
 });
 
-test("RawNode.ready: later reads and evidence do not appear in a Ready already returned", () => {
+test("RawNode.ready: later read states and invariant violations do not leak into a returned Ready", () => {
   const cluster = newLeader();
   const node = cluster.node(1n);
   node.propose(Buffer.from("a"));
@@ -77,7 +77,7 @@ test("RawNode.ready: later reads and evidence do not appear in a Ready already r
   assert.deepEqual([ready.readStates.length, ready.evidence.length], [0, 0]);
 });
 
-test("readRequestContext: contexts differ by sequence and by epoch (§6.4)", () => {
+test("readRequestContext: contexts differ by sequence number and by the process's random ID (§6.4)", () => {
   const context = readRequestContext(0xfeed_0000_0000_0001n, 7);
   assert.equal(context.toString("hex"), "feed0000000000010000000000000007");
   assert.notDeepEqual(context, readRequestContext(0xfeed_0000_0000_0002n, 7));

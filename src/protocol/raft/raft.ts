@@ -367,7 +367,7 @@ export class Raft {
   #handleHigherTerm(message: Message): boolean {
     const { type } = message;
     if (type === MessageType.VOTE || type === MessageType.PRE_VOTE) {
-      // Ignore it while the leader is alive, so a rejoining member cannot depose it (thesis 4.2.3).
+      // A rejoining member must not depose a live leader, so ignore its request (thesis 4.2.3).
       const isLeaseValid =
         this.#checkQuorum &&
         this.lead !== NONE &&
@@ -534,7 +534,7 @@ export class Raft {
     const hi = this.log.committed + 1;
     while (lo < hi) {
       const page = this.log.slice(lo, hi, SCAN_PAGE_BYTES);
-      // Applied and evicted from memory, but not yet reported as applied. Assume a change.
+      // These entries were evicted before being reported as applied. Assume one is a conf change.
       if (typeof page === "string") return true;
       for (const entry of page) if (isConfChange(entry)) return true;
       lo += page.length;
@@ -659,7 +659,7 @@ export class Raft {
   /** Numbers the entries and puts them in the log. Refuses beyond the uncommitted limit. */
   #appendEntries(entries: readonly Entry[], bytes: number): boolean {
     const uncommitted = this.#uncommittedBytes;
-    // One oversized proposal goes through on an empty tail, and empty entries always do.
+    // Always accept empty entries, and a proposal of any size if nothing is uncommitted.
     const isOver = uncommitted > 0 && bytes > 0 && uncommitted + bytes > this.#uncommittedBytesMax;
     if (isOver) return false;
     this.#uncommittedBytes += bytes;
@@ -702,7 +702,7 @@ export class Raft {
     }
   }
 
-  /** Resends the commit index after the driver lowered it below `index` in outgoing messages. */
+  /** Resends the commit index after the driver held it below `index` in messages to followers. */
   tellCommitAgain(index: number): void {
     for (const id of this.tracker.ids) {
       const progress = this.tracker.progress(id) as Progress;
@@ -1052,8 +1052,8 @@ export class Raft {
     this.log.appliedTo(index, bytes);
     const isDue = this.tracker.config.autoLeave && index >= this.#pendingConfIndex;
     if (!isDue || this.role !== "leader") return;
-    // Propose leaving the joint configuration. The entry is empty, so no size limit drops it. If a
-    // leadership transfer does, it is proposed again at the next apply, or by the new leader.
+    // Propose leaving the joint configuration. No size limit can drop this empty entry. If a leader
+    // transfer drops it, it is proposed again at the next apply, or by the new leader.
     const proposal = this.#local(MessageType.PROP);
     proposal.entries = [{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data: EMPTY }];
     this.step(proposal);
@@ -1084,7 +1084,7 @@ export class Raft {
     if (this.role !== "leader") return;
     const own = this.tracker.progress(this.id);
     if (own === undefined || own.isLearner) {
-      // Without `stepDownOnRemoval` it keeps leading, but does not count itself (thesis 4.2.2).
+      // A removed leader may keep leading, without counting itself in the quorum (thesis 4.2.2).
       if (this.#options.stepDownOnRemoval === true) this.becomeFollower(this.term, NONE);
       return;
     }

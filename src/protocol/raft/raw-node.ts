@@ -127,7 +127,7 @@ export class RawNode {
     return this.proposeEntries([{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data }]);
   }
 
-  /** Proposes in this node's name: a new leader would reject entries forwarded in its own name. */
+  /** Proposes with this node as sender, since a leader rejects messages that bear its own ID. */
   proposeEntries(entries: Entry[]): StepResult {
     const message = emptyRaftMessage();
     message.type = MessageType.PROP;
@@ -185,7 +185,7 @@ export class RawNode {
     this.raft.shareCommit(index);
   }
 
-  /** Resends the commit index after the driver lowered it below `index` in outgoing messages. */
+  /** Resends the commit index after the driver held it below `index` in messages to followers. */
   tellCommitAgain(index: number): void {
     this.raft.tellCommitAgain(index);
   }

@@ -13,8 +13,8 @@ const CONTEXT_BYTES = 24;
 const REQUEST_BYTES = 16;
 
 /**
- * A unique context for `RawNode.readIndex`: this process's epoch and an increasing sequence. An
- * etcd leader before 3.7 treats two reads with the same context as one.
+ * A unique context for `RawNode.readIndex`: a random per-process ID (`epoch`) and a sequence
+ * number. An etcd leader before 3.7 treats two reads with the same context as one.
  */
 export function readRequestContext(epoch: bigint, sequence: number): Buffer {
   const context = Buffer.allocUnsafe(REQUEST_BYTES);
@@ -41,7 +41,7 @@ export class ReadOnly implements Acknowledged {
   #round = 0;
   #context: Buffer = Buffer.alloc(0);
   #pending: { readonly round: number; readonly read: ConfirmedRead }[] = [];
-  /** Highest round each member has answered. */
+  /** The highest heartbeat round that each member has acknowledged. */
   readonly #answered = new Map<bigint, number>();
 
   constructor(options: {
@@ -88,17 +88,17 @@ export class ReadOnly implements Acknowledged {
     return this.#context;
   }
 
-  /** Records a heartbeat response. Ignores contexts from another epoch or term. */
+  /** Records a heartbeat response, unless it answers an earlier process or another term. */
   noteAnswer(from: bigint, context: Buffer): void {
     if (context.length !== CONTEXT_BYTES || this.#pending.length === 0) return;
-    // Epoch and term together are the first bytes of the newest context.
+    // A context's first 16 bytes, the process's random ID and the term, must match ours.
     if (context.compare(this.#context, 0, 16, 0, 16) !== 0) return;
     const round = Number(readUint64Be(context, 16));
     if (round > this.#round) return;
     if (round > (this.#answered.get(from) ?? 0)) this.#answered.set(from, round);
   }
 
-  /** The leader itself has answered every round. */
+  /** The last heartbeat round that `id` acknowledged. The leader acknowledges all of its own. */
   acknowledged(id: bigint): number | undefined {
     return id === this.#id ? this.#round : this.#answered.get(id);
   }

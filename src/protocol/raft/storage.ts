@@ -15,10 +15,10 @@ export interface Storage {
   /** What was saved when the node last ran; read once, at the start. */
   initialState(): { readonly hardState: HardState; readonly confState: ConfState };
   /**
-   * Entries of [lo, hi) in order, at least one, and no more than `bytesMax` (sizeEntry) after the
-   * first. `compacted` = `lo` is below firstIndex. `pending` = not in memory; being fetched: the
-   * node asks again when it next hears from the follower that needs them.
-   * Owns: the array is the caller's, the entries are shared and never changed.
+   * Returns the entries in [lo, hi): at least one, and more only while they fit in `bytesMax`.
+   * Returns "compacted" if `lo` is below firstIndex, and "pending" while they are loaded from disk:
+   * the node then asks again when it next hears from the follower that needs them. The caller owns
+   * the array. The entries are shared and never changed.
    */
   entries(lo: number, hi: number, bytesMax: number): Entry[] | "compacted" | "pending";
   /** Term of an entry of [firstIndex - 1, lastIndex]; undefined outside of it. */

@@ -19,7 +19,7 @@ export class Tracker implements Acknowledged {
   /** Ascending, so that messages go out in the same order in every run. */
   ids: readonly bigint[] = [];
   readonly #options: TrackerOptions;
-  /** Parallel to `ids`. With so few members, a linear search beats hashing a bigint. */
+  /** Each member's progress, in the order of `ids`. A linear search beats hashing a bigint. */
   #progress: readonly Progress[] = [];
   readonly #votes = new Map<bigint, boolean>();
 

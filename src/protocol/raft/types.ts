@@ -152,5 +152,5 @@ export const ETCD_RAFT_OPTIONS = {
 } as const;
 
 export const PENDING_READS_MAX = 4096;
-/** Maximum evidence kept between two Readys. The rest is dropped. */
+/** Most invariant violations (Evidence) kept between two Readys. Further ones are dropped. */
 export const EVIDENCE_MAX = 16;
