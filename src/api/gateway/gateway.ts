@@ -28,7 +28,7 @@ export interface JsonGatewayOptions {
   readonly messageBytesMax: number;
   /** Minor version of etcd whose error format is used. */
   readonly minorVersion: number;
-  /** Whether a gRPC client would now be logged in by its certificate's common name. */
+  /** Whether gRPC clients are currently authenticated by their certificate's common name. */
   readonly hasCertificateUsers: () => boolean;
 }
 

@@ -20,7 +20,7 @@ import type { MethodTypes } from "./schema.ts";
 
 /** Bytes of a response that are transcoded in one event-loop iteration: about 2 ms. */
 const SLICE_BYTES = 256 * 1024;
-/** A unary response with more JSON text than this is sent in chunks. */
+/** A unary response with more JSON text than this is sent as a chunked HTTP response. */
 const UNARY_TEXT_MAX = 256 * 1024;
 /** Stream messages up to this size go in one chunk, since some clients parse each chunk alone. */
 const STREAM_TEXT_MAX = 16 * 1024 * 1024;
@@ -38,7 +38,7 @@ export interface Target {
 
 export class JsonCall implements LocalReceiver {
   readonly call: LocalCall;
-  /** Called whenever all input so far has gone to the handler. */
+  /** Called whenever all requests received so far have been passed to the gRPC handler. */
   onInputTaken = (): void => {};
   readonly #target: Target;
   readonly #output: Output;
@@ -104,7 +104,7 @@ export class JsonCall implements LocalReceiver {
     else this.#feedSoon();
   }
 
-  /** The next request as protobuf; undefined at the end of the input, or if the call has failed. */
+  /** Encodes the next JSON request as protobuf. Undefined at the end of input, or on failure. */
   #nextRequest(reader: JsonReader): Buffer | undefined {
     const { method, types, messageBytesMax: max } = this.#target;
     this.#hasRequest = method.kind !== "stream";

@@ -122,7 +122,7 @@ function isSpace(byte: number | undefined): boolean {
   return byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
 }
 
-/** The position of the closing quote, or the length of `bytes`. */
+/** The position of a JSON string's closing quote, or the length of `bytes` if it has none. */
 function endOfString(bytes: Buffer, start: number): number {
   const quote = bytes.indexOf(QUOTE, start + 1);
   if (quote < 0) return bytes.length;

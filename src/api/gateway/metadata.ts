@@ -6,7 +6,7 @@ const METADATA_PREFIX = "grpc-metadata-";
 
 export function metadataOf(request: HttpRequest): CallOrigin["metadata"] {
   const { headers } = request;
-  // Marks the call as the gateway's, which never gets the identity of a client certificate.
+  // This header marks gateway calls, which are never authenticated by a client certificate.
   const metadata = [{ name: "grpcgateway-accept", value: headers["accept"] ?? "*/*" }];
   const token =
     headers["authorization"] ?? (request.isWebSocket ? browserToken(request) : undefined);

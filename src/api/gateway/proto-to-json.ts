@@ -12,7 +12,7 @@ const EMPTY = Buffer.alloc(0);
 /** A message whose closing brace is still to come. */
 interface Frame {
   readonly type: MessageType;
-  /** The offset of this message's end within the outermost message. */
+  /** The byte offset at which this nested message ends, counted from the outermost one's start. */
   readonly end: number;
   last: Field | undefined;
 }
@@ -22,7 +22,7 @@ export class ProtoToJson {
   #text = "{";
   /** The start of a field that the last chunk cut off. */
   #rest: Buffer = EMPTY;
-  /** Offset of `#rest` in the outermost message. */
+  /** Byte offset of the input that is not yet transcoded (`#rest`) in the outermost message. */
   #offset = 0;
 
   constructor(type: MessageType, lengthBytes: number) {

@@ -4,12 +4,12 @@ import { errors } from "#errors";
 import type { HttpRequest } from "#io";
 import type { MemberAuth } from "#member";
 
-/** While authentication is off, everyone is root. */
+/** The caller's privilege level. While authentication is off, every caller counts as root. */
 export type Audience = "stranger" | "user" | "root";
 
 /**
- * Takes a password, a token or a client certificate. A password is checked against the local state,
- * so it works without a leader, when the pages are needed most. Rejects with an EtcdError.
+ * Authenticates by password, token or client certificate. Passwords are checked locally, so that
+ * the health endpoints also work without a leader. Rejects with an EtcdError.
  */
 export async function audienceOf(
   auth: MemberAuth,

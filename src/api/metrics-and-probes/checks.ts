@@ -24,7 +24,7 @@ export const READY_CHECKS: Checks = new Map<string, Check>([
 /** Other names that requests may use for a check. Responses and metrics use only its own name. */
 export const CHECK_ALIASES: Readonly<Record<string, string>> = { time_travel: "disk_rollback" };
 
-/** A quarantined member rejects reads while it waits for a new store, and must not be restarted. */
+/** Passes on a member quarantined for corruption: it rejects reads, but must not be restarted. */
 function localRead(probe: Probe): string | undefined {
   return probe.member.isQuarantined ? undefined : serializableRead(probe);
 }
@@ -32,12 +32,12 @@ function localRead(probe: Probe): string | undefined {
 function dataCorruption({ member }: Probe): string | undefined {
   const isCorrupt = alarmsOf(member).some(({ alarm }) => alarm === AlarmType.CORRUPT);
   const advice = findingsText(member, ["store-repair", "faulty-hardware"]);
-  // Fail even without a CORRUPT alarm: it needs a quorum, and this member may never apply it.
+  // Fail even without a CORRUPT alarm, which needs a quorum and may never be applied here.
   if (!isCorrupt) return advice;
   return `alarm activated: CORRUPT${advice === undefined ? "" : `; ${advice}`}`;
 }
 
-/** etcd does not have these checks, so they are listed only when they fail. */
+/** Checks that etcd does not have. Responses list them only when they fail. */
 const OWN_CHECKS: ReadonlySet<Check> = new Set([diskRollback, incarnation]);
 
 function diskRollback({ member }: Probe): string | undefined {
@@ -51,7 +51,7 @@ function incarnation({ member }: Probe): string | undefined {
   return findingsText(member, ["incarnation-conflict", "stranded"]);
 }
 
-/** The member's problems of the kinds in `states` that block it from serving, on one line. */
+/** Describes, on one line, the problems of the given kinds that keep the member from serving. */
 function findingsText(member: Probe["member"], states: readonly StateName[]): string | undefined {
   const found = member
     .findings()

@@ -48,7 +48,7 @@ async function problem(
   if (!isSerializable && member.status().leader === 0n) return "RAFT NO LEADER";
   const failure = isSerializable ? serializableRead(options) : await linearizableRead(options);
   if (failure !== undefined) return `RANGE ERROR:${failure}`;
-  // Clients still treat a rejoining member as a voter, but as a learner it rejects their requests.
+  // A voter that is rejoining as a learner rejects client requests, so report it as unhealthy.
   const isRejoining = member.findings().some(({ state }) => state === "rejoining");
   return isRejoining && !isSerializable ? "REJOINING AS LEARNER" : undefined;
 }

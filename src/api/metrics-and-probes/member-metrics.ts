@@ -104,7 +104,7 @@ function proposalMetrics(member: Member, metrics: MemberMetrics): MetricSource[]
   ];
 }
 
-/** Without cluster metrics, reports one leader change (its own election) and zeros. */
+/** Raft cluster metrics. A member that has none reports one leader change, and otherwise zeros. */
 function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
   return [
     counter(

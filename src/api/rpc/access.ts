@@ -15,7 +15,7 @@ import {
   type TxnRequest,
 } from "#wire";
 
-/** Who may call a method. "handler": it is public, or keys are checked in its handler or apply. */
+/** Who may call a method. "handler": anyone, unless its handler or the apply step denies it. */
 type Requirement = "handler" | "user" | "root";
 type Range = Pick<RangeRequest, "key" | "rangeEnd">;
 
@@ -53,7 +53,7 @@ export class Access {
     this.#trustsCertificates = trustsCertificates;
   }
 
-  /** Returns undefined if `callerOf` can be called now, or else a promise to wait for first. */
+  /** A promise to await before `callerOf` can resolve the call's token; undefined if not needed. */
   prepare(call: ServerCall): Promise<void> | undefined {
     const token = tokenOf(call);
     return token === undefined ? undefined : this.#auth.prepare(token);
@@ -96,7 +96,7 @@ export class Access {
     return caller;
   }
 
-  /** Call it right before the read: after the ReadIndex round, if there is one. */
+  /** Checks read permission for a range. Call it just before reading, after any ReadIndex round. */
   requireRange(call: ServerCall, { key, rangeEnd }: Range): void {
     const caller = this.callerOf(call);
     const denial = this.#auth.authorizer.checkRange(caller, "read", key, rangeEnd);
@@ -111,8 +111,8 @@ export class Access {
   }
 
   /**
-   * A JWT from before a restore can name a later auth revision than the store's. etcd refuses it
-   * for reads, and takes it for writes and watches.
+   * Refuses a read whose token names another auth revision than the store's, as a JWT from before a
+   * restore can. As in etcd, writes and watches accept such a token.
    */
   #checkRevision({ authRevision }: Caller): EtcdError | undefined {
     const isCurrent = authRevision === 0 || authRevision === this.#auth.store.revision;
@@ -125,7 +125,7 @@ export class Access {
     return caller;
   }
 
-  /** Checks permission for the keys that a write names. Its leases' keys are checked at apply. */
+  /** Checks permission for a write's keys. Keys attached to its leases are checked at apply. */
   requireWrite(call: ServerCall, write: RequestOp): Caller {
     const caller = this.callerOf(call);
     this.#deny(call, caller, this.#auth.authorizer.checkKeys(caller, write));

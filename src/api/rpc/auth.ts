@@ -39,7 +39,7 @@ const CHANGES: Readonly<Record<string, AuthRequestType>> = {
   RoleRevokePermission: "roleRevokePermission",
 };
 
-/** Returns the encoded response. */
+/** Handles a read-only Auth method, and returns the encoded response. */
 type Read = (context: RpcContext, call: ServerStream, bytes: Buffer) => Buffer;
 
 const READS: Readonly<Record<string, Read>> = {
@@ -84,8 +84,8 @@ async function change(
   request: AuthRequest,
 ): Promise<void> {
   const { member, access } = context;
-  // Root is checked again at apply. This early check keeps unauthorized callers from queueing
-  // bcrypt work and from growing the log.
+  // The root role is checked again when the entry is applied. This early check keeps unauthorized
+  // callers from queueing bcrypt work and from growing the log.
   await promised<void>((waiter) => member.readIndex(waiter));
   deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
   const isNew = request.type === "userAdd" || request.type === "roleAdd";

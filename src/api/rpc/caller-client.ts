@@ -46,7 +46,7 @@ export class CallerClient {
   constructor(methods: MethodTable, call: ServerStream) {
     this.#methods = methods;
     this.#call = call;
-    // Unary calls are not canceled: a caller that created a key must learn of it to delete it.
+    // Cancel only the watch. A unary call may create a key, which the caller must learn of.
     call.atEnd(() => this.#watch?.cancel());
     call.onDrain = () => this.#watch?.drained();
   }
@@ -77,8 +77,8 @@ export class CallerClient {
 
   /**
    * Watches until `isDone` returns true for an event, or until the start revision turns out to be
-   * compacted; the caller then reads the current state again. Events wait while the client's call
-   * has no capacity. One call of this method at a time.
+   * compacted; the caller then reads the current state again. Events are held back while the client
+   * is not reading. Must not be called concurrently.
    */
   async watchUntil(
     ranges: readonly WatchedRange[],

@@ -85,7 +85,7 @@ async function unlock(session: Session, bytes: Buffer): Promise<void> {
 
 async function campaign(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(CampaignRequestSchema, bytes);
-  // etcd reports success to a candidate whose lease expired while it waited.
+  // Fail a candidate whose lease expires while it waits, although etcd reports success to it.
   await contend(session, { ...request, removed: NOT_LEADER }, (place, _revision, lease) => {
     const key = bytesFromLatin1(place.key);
     return encodeMessage(CampaignResponseSchema, {
@@ -103,7 +103,7 @@ interface Contender {
   readonly removed: EtcdError;
 }
 
-/** Queues the caller, and responds with `granted` at its turn. On failure it leaves the queue. */
+/** Waits in a lock or election queue, then responds with `granted`. Leaves the queue on failure. */
 async function contend(
   { context, call, client }: Session,
   contender: Contender,
@@ -131,9 +131,9 @@ async function contend(
 }
 
 /**
- * Proposes a waiter's withdrawal, and resolves after the first attempt; more follow if it fails.
- * The member proposes it in its own name, since the caller's token or permission may have ended
- * during the wait. The transaction can only delete a key that the caller wrote.
+ * Proposes deleting the key of a waiter that gave up. Resolves after the first attempt, and retries
+ * if that fails. The caller's credentials are not used, since its token or permission may have
+ * ended during the wait. The transaction can only delete a key that the caller wrote.
  */
 async function withdraw(
   context: RpcContext,

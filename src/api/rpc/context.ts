@@ -60,8 +60,8 @@ export function failCall(call: ServerCall, error: EtcdError): void {
 }
 
 /**
- * The error for reads and writes on a quarantined member; undefined if it is healthy. If only this
- * member is affected, the code is Unavailable, so clients try another. At DataLoss they give up.
+ * The error for requests to a member quarantined for corruption, or undefined. It is Unavailable if
+ * only this member is affected, so clients try another, and otherwise DataLoss, so they give up.
  */
 export function quarantineErrorOf(member: Member): EtcdError | undefined {
   if (!member.isQuarantined) return undefined;
@@ -70,7 +70,7 @@ export function quarantineErrorOf(member: Member): EtcdError | undefined {
   return member.alarms().some(isClusterWide) ? errors.Corrupt : errors.MemberQuarantined;
 }
 
-/** Fails the call with the member's error. Corrupt becomes the quarantine error, if any. */
+/** Fails the call with `error`. On a quarantined member, `quarantineErrorOf` replaces Corrupt. */
 export function refuseCall({ member }: RpcContext, call: ServerCall, error: EtcdError): void {
   failCall(call, error === errors.Corrupt ? (quarantineErrorOf(member) ?? error) : error);
 }
@@ -88,8 +88,8 @@ export function attempt(context: RpcContext, call: ServerCall, step: () => void)
 }
 
 /**
- * Like `attempt`, for the next slice of a long response. Fails the call instead if the member has
- * been quarantined meanwhile.
+ * Runs the next step of a long response, so that an exception fails only this call. Fails the call
+ * instead if the member has been quarantined for corruption meanwhile.
  */
 export function attemptNext(context: RpcContext, call: ServerCall, step: () => void): void {
   attempt(context, call, () => {
@@ -100,8 +100,8 @@ export function attemptNext(context: RpcContext, call: ServerCall, step: () => v
 }
 
 /**
- * A waiter that answers a call. An exception in `done` fails only the call: `done` runs inside the
- * member's loops, where the exception would stop the member.
+ * Wraps `done`, the callback that answers a call, so that an exception in it fails only that call.
+ * The callback runs inside the member's loops, where an uncaught exception would stop the member.
  */
 export function answering<T>(
   context: RpcContext,

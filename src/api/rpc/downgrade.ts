@@ -28,7 +28,7 @@ export function downgrade(context: RpcContext, call: ServerStream, bytes: Buffer
   }
 }
 
-/** Validates after a linearizable read, so that a downgrade enabled elsewhere is seen. */
+/** Validates a downgrade after a linearizable read, to see one enabled through another member. */
 function validated(
   context: RpcContext,
   call: ServerStream,

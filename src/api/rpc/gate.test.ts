@@ -85,7 +85,7 @@ test("Gate: a hasleader stream that its client canceled is closed only once (FR-
   assert.equal(rpc.member.watchesClosed, 1);
 });
 
-test("Gate: drain unsubscribes from leader changes (FR-21)", () => {
+test("Gate: stops listening for leader changes at shutdown (FR-21)", () => {
   const rpc = new RpcFixture();
   assert.equal(rpc.member.leaderListeners, 1);
   rpc.member.lead(0n);

@@ -10,11 +10,11 @@ import type { Timer, Timers } from "#io";
 import { decodeRangeRequest } from "#wire";
 import { quarantineErrorOf, failCall } from "./context.ts";
 
-/** Election timeouts without a leader before streams end. Long, since reopening is costly. */
+/** Election timeouts without a leader before require-leader streams end. Reopening is costly. */
 const ELECTIONS_WITHOUT_LEADER = 3;
 /**
- * Election timeouts for which new streams are still admitted after the leader is lost. etcd takes
- * up to as long to notice the loss, so clients of a dead leader can reopen their watches meanwhile.
+ * For this many election timeouts without a leader, new require-leader streams are still admitted.
+ * etcd takes up to as long to notice the loss, and clients reopen their watches in that time.
  */
 const GRACE_ELECTION_TIMEOUTS = 2;
 const STATUS = "/etcdserverpb.Maintenance/Status";
@@ -119,7 +119,7 @@ function wantsLeader(call: ServerCall): boolean {
   return call.metadata("hasleader") === "true";
 }
 
-/** Whether the method uses the replicated state. That includes snapshots. */
+/** Whether the gRPC method uses the replicated state: KV, Lease, Watch and Snapshot do. */
 function usesState(path: string): boolean {
   return path === SNAPSHOT || STATE_SERVICES.some((service) => path.startsWith(service));
 }

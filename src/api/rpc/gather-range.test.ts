@@ -21,9 +21,7 @@ import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 
-/**
- * A RpcFixture over a store with `keys` keys. `whole` records the sizes of unsliced range reads.
- */
+/** An RpcFixture with `keys` keys. `whole` records the sizes of ranges read without yielding. */
 async function openFixture(keys: number) {
   const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
   const prng = new Prng(7);
@@ -71,7 +69,7 @@ function randomRequest(prng: Prng, newest: number): RangeRequest {
 
 // Regression: `get --prefix --order=DESCEND --limit=1` read 300 000 keys in one step. That blocked
 // the member for 0.8 s, and eight such requests at once cost a leader its leadership.
-test("Range: sorted or filtered ranges are read in slices, and match executeRange (KV-02, KV-04, KV-08)", async () => {
+test("Range: sorted or filtered ranges are read incrementally, with the same result as a single read (KV-02, KV-04, KV-08)", async () => {
   const { rpc, store, whole, prng } = await openFixture(800);
   for (let run = 0; run < 150; run += 1) {
     const request = randomRequest(prng, store.currentRevision);
@@ -89,7 +87,7 @@ test("Range: sorted or filtered ranges are read in slices, and match executeRang
   assert.equal(Math.max(...whole), 0);
 });
 
-test("Txn: large ranges are read in slices, all at one revision (TX-12)", async () => {
+test("Txn: large ranges are read over several event-loop iterations, all at one revision (TX-12)", async () => {
   const { rpc, store, prng } = await openFixture(800);
   const ranges = Array.from({ length: 5 }, () => randomRequest(prng, store.currentRevision));
   const success = ranges.map((range) => ({ kind: "range" as const, range }));

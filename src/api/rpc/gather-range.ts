@@ -16,7 +16,7 @@ import {
 } from "#wire";
 import { attemptNext, failCall, refuseCall, type RpcContext } from "./context.ts";
 
-/** One slice takes about 0.5 ms, so that many such ranges at once do not starve other calls. */
+/** Records read before yielding: about 0.5 ms, so that such ranges do not starve other calls. */
 const SLICE_RECORDS = 128;
 const SLICE_BYTES = 256 * 1024;
 
@@ -90,7 +90,7 @@ class Gathering {
     this.#ranking = new Ranking(sortTarget, sortOrder === SortOrder.DESCEND, this.#limit);
   }
 
-  /** Runs one slice. */
+  /** Does the next bounded step of counting, reading or sorting the range. */
   step(): "more" | "done" | "compacted" {
     if (this.#isRead) return this.#sort();
     if (!this.#isCounted) {

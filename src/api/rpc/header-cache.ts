@@ -15,7 +15,7 @@ export class HeaderCache {
     this.#member = member;
   }
 
-  /** Tag, length and header at `revision`; borrowed until the next call. */
+  /** The encoded header field (tag, length, header) for `revision`. Valid until the next call. */
   at(revision: number): Buffer {
     const { raftTerm } = this.#member;
     if (revision !== this.#revision || raftTerm !== this.#raftTerm) {

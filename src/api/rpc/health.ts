@@ -13,7 +13,7 @@ import {
 export class HealthService {
   readonly #isHealthy: () => boolean;
   #isStopped = false;
-  /** Watch streams of the known service, each with the last status sent. */
+  /** Open Health.Watch streams for the whole server, each with the last status sent on it. */
   readonly #watchers = new Map<ServerStream, ServingStatus>();
 
   /** `isHealthy`: whether the member believes that it can serve clients. */

@@ -62,7 +62,7 @@ export function kvMethods(context: RpcContext): [string, Method][] {
   ];
 }
 
-/** Answers a write when it was applied. */
+/** Sends the response to a write once its log entry has been applied. */
 class WriteCall implements Waiter<ApplyResponse> {
   readonly #context: RpcContext;
   readonly #call: ServerStream;
@@ -187,7 +187,7 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
   const { access, member } = context;
   if (access.isAnonymous(call) && !namesKey(request)) {
-    // Nested empty transactions need no permission in etcd. They succeed, but stay out of the log.
+    // As in etcd, nested empty transactions need no permission. Answer without proposing them.
     const respond = (): void =>
       respondTxn(context, call, { ...emptyResponseTo(request), revision: member.currentRevision });
     return member.readIndex(answering(context, call, respond));
@@ -224,7 +224,7 @@ function respondTxn(context: RpcContext, call: ServerStream, response: TxnRespon
   call.respond(writer.view());
 }
 
-/** Returns true if the connection is full; `again` is then called when it drains. */
+/** Whether the connection's send buffer is full. If so, `again` is called when it drains. */
 function mustWait(context: RpcContext, call: ServerStream, again: () => void): boolean {
   if (call.hasCapacity()) return false;
   call.onDrain = () => attempt(context, call, again);

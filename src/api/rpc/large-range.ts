@@ -50,7 +50,7 @@ class LargeRange {
   readonly #ready: RangeResponse | undefined;
   /** The store's revision when the read began, for the response header. */
   readonly #headerRevision: number;
-  /** The revision that is read, fixed so that both walks see the same records. */
+  /** The revision to read at, fixed so that the sizing and sending passes see the same records. */
   readonly #revision: number;
   /** The maximum number of records to send. */
   readonly #limit: number;
@@ -117,7 +117,7 @@ class LargeRange {
     return true;
   }
 
-  /** Encodes the next slice. A response of one slice is sent at once. */
+  /** Encodes the next batch of records. If the first batch is the whole response, sends it. */
   #encodeSlice(): void {
     const cursor = this.#cursor;
     if (cursor === undefined) return;
@@ -145,7 +145,7 @@ class LargeRange {
     this.#later(() => this.#measureSlice());
   }
 
-  /** The last held buffer, or a new one if that is full. */
+  /** The response buffer to append records to: the last one, or a new one if that is full. */
   #openBuffer(): ByteWriter {
     const last = this.#held.at(-1);
     if (last !== undefined && last.length < RANGE_BUFFER_BYTES) return last;
@@ -173,7 +173,7 @@ class LargeRange {
     this.#later(() => this.#measureSlice());
   }
 
-  /** Appends `more` and `count` to the writer. False: the call has failed instead. */
+  /** Encodes `more` and `count`. After a compaction, fails the call and returns false. */
   #encodeTail(writer: ByteWriter, cursor: RangeCursor): boolean {
     const isWhole = this.#records < this.#limit && this.#ready === undefined;
     const count = isWhole ? this.#records : cursor.count();
@@ -193,8 +193,8 @@ class LargeRange {
   }
 
   /**
-   * Sends one buffer per event-loop iteration, which a connection takes without copying it to a
-   * queue. If the client is behind, `onDrain` continues.
+   * Sends one response buffer per event-loop iteration, so that the connection need not copy it to
+   * a queue. If the client reads too slowly, sending resumes from `onDrain`.
    */
   #send(tail: Buffer): void {
     const { writer, rangeBuffers } = this.#context;

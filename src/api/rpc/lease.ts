@@ -105,7 +105,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
     context.access.requireLeases(call, "write", [id]);
     pending += 1;
     if (pending >= KEEP_ALIVES_PENDING_MAX) call.pauseMessages();
-    // The header is taken before the renewal (LE-04).
+    // The response header has the revision from before the renewal (LE-04).
     const header = headerOf(member, member.currentRevision);
     member.leases.keepAlive(id, {
       done: (ttlSeconds) => {
@@ -139,7 +139,7 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   const { member } = context;
   const request = decodeMessage(LeaseTimeToLiveRequestSchema, bytes);
   const waiter = answering(context, call, (times: LeaseAnswer) => {
-    // The leader's keys are checked, not this member's, which may lag.
+    // Check read permission for the lease's keys as the leader lists them: this member may lag.
     if (request.keys) context.access.requireKeys(call, times.keys);
     call.respond(
       encodeMessage(LeaseTimeToLiveResponseSchema, {
@@ -153,7 +153,7 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   });
   member.leases.times(request.ID, request.keys, {
     done: waiter.done,
-    // A forwarded request reports an unknown lease as an error (LE-05).
+    // The leader may report an unknown lease as an error, but clients expect TTL -1 (LE-05).
     refused: (error) =>
       error === errors.LeaseNotFound ? waiter.done(NO_LEASE) : waiter.refused(error),
   });

@@ -128,8 +128,8 @@ test("Status: a learner without a leader answers, and lists the errors (MA-03, F
   assert.equal(status.downgradeInfo?.targetVersion, "3.6.0");
 });
 
-test("Snapshot: the store's view is released when the server ends a stalled stream", async () => {
-  // Regression: only a client's cancel ended the wait for drain, so the view pinned its pages.
+test("Snapshot: the read transaction is released when the server ends a stalled stream", async () => {
+  // Regression: only a client's cancel ended the stall, so old database pages were never freed.
   const rpc = new RpcFixture();
   let isReleased = false;
   async function* chunks() {
@@ -176,8 +176,8 @@ test("Snapshot: calls over the concurrency limit are refused until one ends (MA-
 });
 
 /**
- * Regression: a job kept timing out on a large store's hash and retrying. Each abandoned hash kept
- * its view until the store ran out of readers, and the next apply that read a record was fatal.
+ * Regression: a client kept timing out on a large store's hash and retrying. Each abandoned hash
+ * kept a read transaction open until none was left, and the member crashed at its next read.
  */
 test("Hash, HashKV: calls over the concurrency limit are refused until one ends (MA-05)", async () => {
   const rpc = new RpcFixture();

@@ -34,7 +34,7 @@ import { checkAlarm } from "./validate.ts";
 
 /** Each snapshot has its own reader thread, and keeps the store from reusing old pages. */
 const SNAPSHOTS_MAX = 16;
-/** Each hash also holds a view of the store, and runs on after its client gives up. */
+/** Limit on concurrent hashes: each holds a read transaction, even after its client gives up. */
 const HASHES_MAX = 16;
 
 export function maintenanceMethods(context: RpcContext): [string, Method][] {
@@ -82,7 +82,7 @@ function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeAlarmRequest(bytes);
   const refusal = checkAlarm(request);
   if (refusal !== undefined) return failCall(call, refusal);
-  // A CORRUPT alarm limited to one member stays so if raised again: old releases cannot widen it.
+  // Re-raising a CORRUPT alarm that affects only one member must not make it cluster-wide.
   const isRaisedForOne = ({ memberId, alarm: type, isScoped }: AlarmMember): boolean =>
     isScoped === true && memberId === request.memberId && type === AlarmType.CORRUPT;
   if (request.alarm === AlarmType.CORRUPT && context.member.alarms().some(isRaisedForOne)) {
@@ -165,7 +165,7 @@ function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   member.cluster.moveLeader(targetID, answering(context, call, respond));
 }
 
-/** The answer has no header (FR-28). */
+/** As in etcd, the Defragment response has no header (FR-28). */
 function defragment(context: RpcContext, call: ServerStream): void {
   attemptAsync(context, call, async () => {
     await context.member.maintenance.defragment();
@@ -173,7 +173,7 @@ function defragment(context: RpcContext, call: ServerStream): void {
   });
 }
 
-/** The file in chunks, then its SHA-256 in a message of its own (MA-07). */
+/** Streams the snapshot file in chunks, then its SHA-256 in a message of its own (MA-07). */
 async function snapshot(context: RpcContext, call: ServerStream): Promise<void> {
   let resume = () => {};
   call.onDrain = () => resume();

@@ -21,8 +21,8 @@ export function emptyResponseTo({ success }: TxnRequest): TxnResponse {
 }
 
 /**
- * Whether a member might refuse writes that the others apply. With the default `--max-txn-ops`, a
- * transaction nested this deeply cannot hold a write, so the members' states stay equal.
+ * Whether a member on an old release might refuse `txn` as too deep while the others apply it. With
+ * the default `--max-txn-ops`, so deep a transaction cannot hold a write, and is harmless.
  */
 export function isTooDeepForSomeMember(
   { member, txnOpsMax }: RpcContext,

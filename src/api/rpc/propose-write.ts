@@ -25,7 +25,7 @@ export function proposeWrite(
   }
 }
 
-/** This member may not have applied a grant yet, so only a linearizable check may deny. */
+/** Checks permission again after a ReadIndex round: a new grant may not be applied here yet. */
 function proposeWhenCurrent(
   context: RpcContext,
   call: ServerCall,

@@ -13,7 +13,7 @@ test("RangeBuffers: a released buffer is reused empty, and a double release asse
   assert.equal(buffer.length, 0);
 });
 
-test("RangeBuffers: a buffer that has grown counts at its full size, and is not reused", () => {
+test("RangeBuffers: an enlarged buffer counts in full toward the memory limit, and is not reused", () => {
   const buffers = new RangeBuffers();
   const buffer = buffers.acquire();
   assert.equal(buffers.isExhausted, false);

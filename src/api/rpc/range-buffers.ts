@@ -7,7 +7,7 @@ import { assert, ByteWriter } from "#base";
 /** A buffer counts as full at this size, though its last record may extend past it. */
 export const RANGE_BUFFER_BYTES = 256 * 1024;
 const CAPACITY_BYTES = RANGE_BUFFER_BYTES + 32 * 1024;
-/** Once the buffers in use reach this size, responses stop buffering after their current slice. */
+/** Once the buffers in use total this size, range responses stop encoding ahead of sending. */
 const IN_USE_BYTES_MAX = 16 * 1024 * 1024;
 /** The most free buffers kept for reuse: enough for a few pages of Kubernetes objects. */
 const FREE_MAX = 16;

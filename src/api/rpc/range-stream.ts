@@ -65,7 +65,7 @@ class RangeStream {
   readonly #limit: number;
   #cursor: RangeCursor | undefined;
   #chunkRecords = FIRST_CHUNK_RECORDS;
-  /** The message being gathered: sent only when it is known whether it is the last. */
+  /** The records of the next message, held back until it is known whether more will follow. */
   #chunk: EncodedKeyValue[] = [];
   #chunkBytes = 0;
   #sent = 0;

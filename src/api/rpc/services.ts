@@ -35,7 +35,7 @@ export interface Rpc {
   readonly methods: MethodTable;
   /** Calls by type and API version of the client: "unary 3.7" -> count. */
   readonly clientRequests: ReadonlyMap<string, { readonly value: number }>;
-  /** Health turns to NOT_SERVING and streams that would never end are ended (FR-13, WA-15). */
+  /** Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). */
   drain(): void;
 }
 
@@ -93,7 +93,7 @@ function addIncarnation({ member }: RpcContext, call: ServerStream): void {
   call.addHeader(INCARNATION_FIELD, member.incarnation ?? "");
 }
 
-/** Continues a call once its token can be resolved. */
+/** Runs a call's handler after the wait that is needed to resolve its auth token. */
 function afterPreparing(
   context: RpcContext,
   call: ServerStream,

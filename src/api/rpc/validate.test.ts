@@ -57,7 +57,7 @@ test("checkPut: a value with ignore_value, or a lease with ignore_lease, is refu
   assert.equal(checkPut({ ...request, ignoreValue: true, ignoreLease: true }), undefined);
 });
 
-test("checkTxn: the operation limit applies per list, and nested lists get the remainder (TX-02, FR-09)", () => {
+test("checkTxn: --max-txn-ops limits each list, and a nested transaction gets what its parent left unused (TX-02, FR-09)", () => {
   const many = (count: number) => Array.from({ length: count }, (_, at) => put(`k${at}`));
   assert.equal(check(many(128)), undefined);
   assert.equal(check(many(129)), errors.TooManyOps);
@@ -94,7 +94,7 @@ test("checkTxn: nested branches may overlap each other, but not the operations a
   assert.equal(check([del("a", "z"), nested([nested([], [put("m")])])]), errors.DuplicateKey);
 });
 
-test("checkTxn: a range end of \\0 is compared literally, as in etcd (TX-04)", () => {
+test("checkTxn: in the duplicate-key check, a range end of \\0 is not open-ended, as in etcd (TX-04)", () => {
   assert.equal(check([del("a", "\0"), put("b")]), undefined);
 });
 

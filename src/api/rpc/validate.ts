@@ -55,7 +55,7 @@ export function checkAlarm(request: AlarmRequest): Refusal {
   return isKnown ? undefined : errors.InvalidAlarm;
 }
 
-/** Checks counts and fields, depth first. Nested transactions get the unused budget (TX-02). */
+/** Checks operation counts and fields. Nested transactions get the rest of the limit (TX-02). */
 function checkTxnShape(request: TxnRequest, budget: number): Refusal {
   const widest = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (widest > budget) return errors.TooManyOps;

@@ -41,14 +41,14 @@ export interface Place {
 }
 
 export interface Joined extends Place {
-  /** The revision of this call's write: the create revision, unless it adopted the key. */
+  /** The revision of this call's write to the key; above the create revision if the key existed. */
   readonly modRevision: number;
   readonly isFirst: boolean;
 }
 
 export type Turn =
   | { readonly kind: "first"; readonly revision: number }
-  /** The key is gone. `wasShared`: another call used it too, and may have deleted it. */
+  /** The waiter's key was deleted. `wasShared`: possibly by another call with the same lease. */
   | { readonly kind: "removed"; readonly wasShared: boolean };
 
 export class WaitQueue {
@@ -63,12 +63,12 @@ export class WaitQueue {
     this.range = { key: `${prefix}/`, rangeEnd: `${prefix}0` };
   }
 
-  /** Creates or adopts the key of `lease`. Without a `value`, an adopted key keeps its own. */
+  /** Creates the queue key of `lease`, or rewrites it. Without a `value`, the old value stays. */
   async join(lease: bigint, value: Buffer | undefined): Promise<Joined> {
     const key = this.range.key + lease.toString(16);
     let found: { createRevision: number; modRevision: number } | undefined;
     for (;;) {
-      // An existing key is rewritten only in a second round, and not if the client has given up.
+      // Rewriting an existing key takes a second transaction. Skip it if the client has given up.
       this.#client.throwIfOver();
       const put = { ...emptyPutRequest(), key, lease, value: value ?? Buffer.alloc(0) };
       put.ignoreValue = found !== undefined && value === undefined;
@@ -120,8 +120,8 @@ export class WaitQueue {
   }
 
   /**
-   * The transaction that takes a call out of the queue. It is safe at any later time, and more than
-   * once. An adopted key at the head of the queue stays: an earlier call may have been granted it.
+   * The transaction that takes a call out of the queue; safe at any later time, and repeatable. A
+   * key that already existed stays if it heads the queue: an earlier call may hold the lock by it.
    */
   withdrawal({ key, createRevision, modRevision }: Joined): TxnRequest {
     const isFirst: Compare = {
@@ -197,7 +197,7 @@ function remove(key: Key): RequestOp {
   return { kind: "deleteRange", deleteRange: { ...emptyDeleteRangeRequest(), key } };
 }
 
-/** The first pair that the operation at `index` read. */
+/** The first key-value pair that a transaction's operation number `index` returned. */
 function pairAt({ responses }: TxnResponse, index: number) {
   const response = responses[index];
   const kv = response?.kind === "range" ? response.range.kvs[0] : undefined;

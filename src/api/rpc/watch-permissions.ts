@@ -21,7 +21,7 @@ export class WatchPermissions {
     this.#watches.delete(id);
   }
 
-  /** An expired token ends no watch; only the loss of the user or of its permission does. */
+  /** The watches whose user was deleted or lost permission. An expired token ends no watch. */
   denied(store: AuthReader): WatchId[] {
     if (!store.isEnabled) return [];
     const ids: WatchId[] = [];

@@ -16,7 +16,7 @@ import { headerOf, type RpcContext } from "./context.ts";
 import { HeaderCache } from "./header-cache.ts";
 import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
 
-/** Events from this size on are handed over without being copied into a message first. */
+/** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
 
 export function watchMethods(context: RpcContext): [string, Method][] {
@@ -73,7 +73,7 @@ class WatchCall implements WatchSink {
     }
   }
 
-  /** A denial ends that watch and not the stream (WA-07). */
+  /** Creates a watch. If permission is denied, only that watch fails, not the stream (WA-07). */
   #create(request: WatchCreateRequest): void {
     const { access, member } = this.#context;
     const range = { key: request.key === "" ? "\0" : request.key, rangeEnd: request.rangeEnd };
@@ -87,7 +87,7 @@ class WatchCall implements WatchSink {
     this.#stream.create(request);
   }
 
-  /** Cancels watches while the loss of their permission is applied, so they get no later event. */
+  /** Cancels watches that lost permission. Runs during that apply, so they get no later event. */
   #cancelDenied(): void {
     this.#cancelReason = statusText(errors.PermissionDenied);
     for (const id of this.#permissions.denied(this.#context.member.auth.store)) {

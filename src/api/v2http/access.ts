@@ -1,4 +1,4 @@
-/** Who is calling the v2 API. It has no users of its own: they are those of the v3 API. */
+/** Authenticates callers of the v2 API. It has no users of its own, and uses the v3 API's. */
 import { ANONYMOUS, type Caller, parseBasicAuth } from "#auth";
 import { EtcdError, errors } from "#errors";
 import type { HttpRequest } from "#io";

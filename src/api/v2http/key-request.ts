@@ -6,7 +6,7 @@ import { V2Code, V2Failure } from "#v2store";
 export const KEYS_PATH = "/v2/keys";
 /** Limits key depth, since each level stores its whole path. If exceeded: "Invalid field". */
 const KEY_DEPTH_MAX = 128;
-/** The limit for the query and the body separately. More parameters: "Invalid POST form". */
+/** Most parameters in the query, and most in the body. If exceeded: "Invalid POST form". */
 const PARAMETERS_MAX = 1_000;
 /** Log entries hold times as int64 nanoseconds, which end in the year 2262. */
 const EXPIRY_MS_MAX = 9_223_372_036_854;
@@ -17,7 +17,7 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
 ]);
 
 export interface KeyRequest {
-  /** Clean: starts with "/", and has no empty, "." or ".." segment. */
+  /** The normalized key: it starts with "/", and has no empty, "." or ".." segment. */
   readonly key: Key;
   readonly value: Key;
   readonly prevValue: Key;
@@ -38,7 +38,7 @@ export interface KeyRequest {
 
 type Request = Pick<HttpRequest, "method" | "target" | "headers" | "body">;
 
-/** The parameters of a request. The first failure is kept, so that checks can simply go on. */
+/** A request's parameters. Keeps the first parse failure, so callers can check once at the end. */
 class Form {
   failure: V2Failure | undefined;
   readonly values = new Map<Key, Key>();

@@ -15,7 +15,7 @@ import { WaitResponse } from "./wait-response.ts";
 import type { V2Writer } from "./writer.ts";
 
 const METHODS = ["HEAD", "GET", "PUT", "POST", "DELETE"];
-/** How often waiting clients are checked against changes of the store and of users. */
+/** How often open `?wait=true` requests are checked for skipped events and changed users. */
 const CHECK_PERIOD_MS = 500;
 const ATTEMPTS_MAX = 3;
 
@@ -36,7 +36,7 @@ export class KeysApi {
 
   constructor(options: V2Options, writer: V2Writer, stats: StoreStats, access: V2Access) {
     this.#access = access;
-    // End the waits when auth changes. Their clients retry, and are authorized again.
+    // End all `?wait=true` requests when auth changes. Clients retry, and are authorized again.
     this.#unsubscribe = options.member.auth.onChange(() => this.#hub.end());
     this.#options = options;
     this.#writer = writer;
@@ -52,7 +52,7 @@ export class KeysApi {
     return this.#hub.watcherCount;
   }
 
-  /** Ends all waits; their clients ask another member. */
+  /** Ends all `?wait=true` requests, so that their clients retry on another member. */
   close(): void {
     this.#isClosed = true;
     this.#timer.cancel();
@@ -103,7 +103,7 @@ export class KeysApi {
       if (refusal !== undefined) return refusal;
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
-    // As in etcd, a quorum read does not wait.
+    // As in etcd, `wait=true` is ignored if `quorum=true` is set too.
     if (request.wait && !request.quorum) return this.#wait(request, caller);
     const denial = this.#permissions().checkRead(caller, request.key);
     if (denial !== undefined) return denial;

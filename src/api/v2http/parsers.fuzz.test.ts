@@ -16,7 +16,7 @@ function parse(target: string, body: string) {
   );
 }
 
-test("v2 fuzz: any path and form give a clean key, or an error that is valid JSON", () => {
+test("v2 fuzz: any path and form yield a normalized key, or an error that is valid JSON", () => {
   const prng = new Prng(1);
   const tokens =
     '/ / . .. a % %2 %2f %2e %00 %ff \xff + & & = = ? ; " \\ ttl= value= dir= prevIndex= true 1 99999999999999999999'.split(

@@ -54,7 +54,7 @@ export function eventJson(event: V2Event, nowMs: number): string {
   return `{"action":"${action}","node":{"key":${stringJson(event.key)},${dir}${indexes}}${previous}}\n`;
 }
 
-/** Yields the chunks of a large listing, and returns the last or only one. `nodes`: depth first. */
+/** Yields a listing's JSON in chunks, and returns the last. `nodes` is in depth-first order. */
 export function* listingJson(nodes: readonly V2Node[], nowMs: number): Generator<string, string> {
   let text = '{"action":"get","node":';
   const open: V2Node[] = [];

@@ -24,7 +24,7 @@ export interface V2Counts {
   readonly watchers: number;
 }
 
-/** Requests that this member served. */
+/** Counts the v2 key requests that this member has served. */
 export class StoreStats {
   expired = 0;
   watchRequests = 0;

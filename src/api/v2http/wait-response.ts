@@ -29,7 +29,7 @@ export class WaitResponse {
     this.#flush();
   }
 
-  /** False: no more events are wanted. */
+  /** Queues an event for the client. Returns false if the response takes no further events. */
   deliver(event: TimedEvent): boolean {
     this.#backlog.push(event);
     this.#isEnding = !this.#isStream || this.#backlog.length > BACKLOG_MAX;

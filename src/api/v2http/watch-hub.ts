@@ -73,7 +73,7 @@ export class V2WatchHub {
     for (const one of descendants.size < this.#byKey.size ? descendants : this.#byKey.keys()) {
       if (descendants.has(one)) this.#deliver(one, timed, false);
     }
-    // Notify the ancestors' watchers, stopping at a hidden name, which hides all below it.
+    // Notify the watchers of parent directories, but not past a hidden name (one starting with _).
     for (
       let end = key.lastIndexOf("/");
       key[end + 1] !== "_";
@@ -109,7 +109,7 @@ export class V2WatchHub {
   }
 }
 
-/** As in etcd, the history also shows hidden keys to the watchers above them. */
+/** Whether a past event matches a watcher. As in etcd, hidden (`_`) keys match here too. */
 function isInHistoryOf({ key, recursive }: Watcher, event: V2Event): boolean {
   if (event.isRefresh) return false;
   if (event.key === key || (recursive && isBelow(event.key, key))) return true;

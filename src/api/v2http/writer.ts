@@ -28,7 +28,7 @@ export class V2Writer {
   #lastSyncError = "";
 
   /**
-   * Runs on every member, even without --enable-v2 (`isServed` false), as any may become leader.
+   * Key expiry runs even without --enable-v2 (`isServed` false), as any member may become leader.
    */
   constructor(options: V2Options, isServed: boolean) {
     this.#options = options;
@@ -70,7 +70,7 @@ export class V2Writer {
     return new EtcdError("V2NotSupported", Code.FAILED_PRECONDITION, message);
   }
 
-  /** A SYNC entry expires keys by the leader's clock. The first one also activates the store. */
+  /** Proposes a SYNC entry, which expires keys by the leader's clock. The first activates v2. */
   #sync(): void {
     const { member, clock, logger } = this.#options;
     if (this.#isSyncing || member.isQuarantined) return;
