@@ -3,14 +3,14 @@ import { quote } from "#base";
 import type { FlagSpec } from "./flag-spec.ts";
 import { FlagError, type Flags } from "./flags.ts";
 
-/** `ETCDCTL_DIAL_TIMEOUT` for the prefix `ETCDCTL` and the flag `dial-timeout`. */
+/** A flag's environment variable: prefix ETCDCTL and `dial-timeout` give ETCDCTL_DIAL_TIMEOUT. */
 export function variableOf(prefix: string, flagName: string): string {
   return `${prefix}_${flagName.toUpperCase().replaceAll("-", "_")}`;
 }
 
 /**
- * Sets each of `specs` that has no value yet from its variable; an empty variable counts as unset.
- * Throws FlagError for an invalid value.
+ * Sets each flag in `specs` that has no value yet from its environment variable. An empty variable
+ * counts as unset. Throws FlagError for an invalid value.
  */
 export function applyEnvironment(
   flags: Flags,

@@ -17,7 +17,7 @@ export function findCommand<Context>(
   program: Program<Context>,
   words: readonly string[],
 ): Found<Context> | undefined {
-  // A command's own flag may come before its name. As in cobra, it may then take a value.
+  // As in cobra, a command's flag and its value may come before the command's name.
   return (
     commandAt(program, words, argumentPositions(program, words)) ??
     commandAt(program, words, argumentPositions(program, words, true))
@@ -46,7 +46,7 @@ function commandAt<Context>(
   return undefined;
 }
 
-/** The words before `--` that are neither flags nor values of the program's leading flags. */
+/** The positional arguments before `--`: words that are neither flags nor a known flag's value. */
 export function argumentsOf(program: Program<never>, words: readonly string[]): string[] {
   return argumentPositions(program, words).map((at) => words[at] as string);
 }

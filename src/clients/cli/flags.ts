@@ -101,7 +101,7 @@ function read(spec: FlagSpec, text: string): FlagValue {
 
 export interface ParsedLine {
   readonly args: readonly string[];
-  /** How many of `args` came before `--`; undefined without one. */
+  /** How many of `args` came before `--`; undefined if there was no `--`. */
   readonly dashAt: number | undefined;
   readonly isHelpWanted: boolean;
 }

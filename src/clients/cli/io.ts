@@ -20,7 +20,7 @@ export interface CliIo extends CliOutput {
   readStdin(): Promise<Buffer>;
   /** The lines of stdin, decoded by `userLines`. */
   stdinLines(): AsyncIterable<string>;
-  /** Asks at the terminal without showing what is typed. */
+  /** Prompts for a password at the terminal, without echoing it. */
   readPassword(prompt: string): Promise<string>;
   /**
    * Passes keystrokes to `take` without echo, until the returned function is called. Ctrl-C arrives

@@ -105,7 +105,7 @@ function onTyped(take: (text: string) => void): (() => void) | undefined {
   };
 }
 
-/** Byte by byte, so that what follows is left for the command. */
+/** Reads one line of stdin byte by byte, so that the rest stays unread for the command. */
 function firstLine(): string {
   const decoder = new UserTextDecoder("the password on stdin");
   const one = Buffer.alloc(1);

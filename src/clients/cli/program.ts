@@ -9,7 +9,7 @@ export interface Invocation<Io = CliIo> {
   readonly flags: Flags;
   /** The words after the program's name, as typed. */
   readonly words: readonly string[];
-  /** How many arguments came before `--`; undefined without one. */
+  /** How many arguments came before `--`; undefined if there was no `--`. */
   readonly dashAt: number | undefined;
   readonly program: Program<never>;
 }
@@ -47,12 +47,12 @@ export interface Entry<Context = Invocation> {
 }
 
 export interface ProgramOptions {
-  /** As it is typed: `etcdctl`, `holdfast guard`. */
+  /** The program's name as a user types it: `etcdctl`, `holdfast guard`. */
   readonly name: string;
   readonly summary: string;
   /** "posix" (the default) is cobra's syntax; "go" is that of Go's flag package. */
   readonly syntax?: "posix" | "go";
-  /** With "FLANNELD", `FLANNELD_IP_MASQ` sets `--ip-masq` unless the command line does. */
+  /** Prefix of the flags' environment variables: with "FLANNELD", FLANNELD_IP_MASQ is --ip-masq. */
   readonly envPrefix?: string;
   /** The exit code for an invalid command line. Default: 1, and 2 with Go's syntax. */
   readonly usageExitCode?: number;
@@ -66,7 +66,7 @@ export interface Program<Context = Invocation> extends ProgramOptions {
   readonly groups?: readonly string[];
   /** Flags of every command. They may also come before the command's name. */
   readonly globalFlags?: readonly FlagSpec[];
-  /** Flags of only some commands that may come before the command's name too. */
+  /** Command-specific flags that are also accepted before the command's name. */
   readonly leadingFlags?: readonly FlagSpec[];
   /** Whether an unambiguous prefix selects a command, as in etcd's tools. */
   readonly acceptsPrefixes?: boolean;

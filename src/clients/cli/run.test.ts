@@ -84,7 +84,7 @@ test("program: a default command → runs when no other is named", async () => {
   assert.match(await tool("--help", program), /^0: tool - a tool/);
 });
 
-test("program: help and completion → name the commands and flags", async () => {
+test("program: help and completion scripts list the commands and flags", async () => {
   assert.match(await tool(""), /key show +Shows[^]*Global options:\n +--zone <text>/);
   assert.match(await tool("help save"), /--to <path> +target \(required\)/);
   for (const shell of ["bash", "zsh", "fish", "powershell"]) {
@@ -92,7 +92,7 @@ test("program: help and completion → name the commands and flags", async () =>
   }
 });
 
-test("Go syntax: one dash or two → parsed up to the first argument", async () => {
+test("Go flag syntax: flags take one dash or two, and end at the first positional argument", async () => {
   assert.equal(
     await daemon("-ip-masq --v 2 -ttl=90s -iface a,b --iface=c x -v"),
     "0: true 2 1m30s [a,b,c] x -v",
@@ -101,7 +101,7 @@ test("Go syntax: one dash or two → parsed up to the first argument", async () 
   assert.match(await daemon("-h"), /^0: daemon - a daemon[^]*\n {2}-ttl <duration>[^]*D_SOME_NAME/);
 });
 
-test("Go syntax: invalid flags → Go's texts and exit code 2", async () => {
+test("Go flag syntax: an invalid flag gives Go's error message and exit code 2", async () => {
   assert.match(await daemon("--nope"), /^2: Error: flag provided but not defined: -nope\n/);
   assert.match(await daemon("-v"), /^2: Error: flag needs an argument: -v\n/);
   assert.match(await daemon("-v x"), /^2: Error: invalid value "x" for flag -v: parse error\n/);

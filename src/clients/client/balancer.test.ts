@@ -219,7 +219,7 @@ test("setEndpoints: a pinned read is retried on a removed endpoint after a disco
   world.client.close();
 });
 
-test("Balancer: with too many pinned endpoints, calls waiting for the oldest fail", async () => {
+test("Balancer: when calls target too many unconfigured endpoints, those waiting for the oldest one fail", async () => {
   const world = new World(EXTRA_ENDPOINTS_MAX + 2);
   for (const server of world.servers) server.isDown = true;
   const [own, ...others] = world.client.endpoints as [string, ...string[]];

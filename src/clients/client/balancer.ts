@@ -130,7 +130,7 @@ export class Balancer implements LinkEvents {
     link.suspectUntilMs = this.#clock.monotonicMs() + SUSPECT_MS;
   }
 
-  /** Queues the waiter until a link connects. It may fail before this returns. */
+  /** Queues a call until an endpoint connects. The call may be failed before this returns. */
   wait(waiter: Waiter): void {
     if (this.isClosed) return waiter.failed(closing());
     if (this.#waiters.size >= WAITING_CALLS_MAX) {

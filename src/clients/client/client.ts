@@ -79,7 +79,7 @@ export interface TlsOptions {
 /** The clocks, timers, randomness and sockets that a client uses. `connect` supplies them. */
 export interface ClientSeams {
   readonly clock: Clock;
-  /** For guards: a clock that also counts time in suspend. Default: `clock`. */
+  /** The clock for `client.guard`, which must count time in system suspend. Default: `clock`. */
   readonly bootClock?: Clock;
   /** Pending timers should keep the process alive, since a call may be waiting for one. */
   readonly timers: Timers;
@@ -226,7 +226,7 @@ export class Client {
   /** Ends all calls and closes all connections. */
   close(): void {
     this.#core.close();
-    // Guarded work may still be running, so let the guards' leases expire instead of revoking them.
+    // The core is closed first, so the guards' leases expire unrevoked: their work may still run.
     for (const guard of this.#guards) void guard.close();
   }
 
@@ -256,7 +256,7 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
   const { clock, timers } = io;
   const { keepalive, user } = options;
   let prng: Prng | undefined;
-  /** Seeds lazily, so that a short command with one endpoint need not initialize OpenSSL. */
+  /** Seeds the generator lazily, so a short command with one endpoint need not load OpenSSL. */
   const below = (count: number): number => {
     if (count === 1) return 0;
     prng ??= new Prng(io.entropy.bytes(4).readUInt32LE());

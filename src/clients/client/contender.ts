@@ -35,14 +35,14 @@ export function lockedByAnother(): ClientError {
   return new ClientError(Code.ABORTED, "mutex: Locked by another session");
 }
 
-/** State shared by one session's calls for one key, while any of them waits or holds. */
+/** State shared by a session's calls for one lock or election, while any waits for or holds it. */
 interface Claim {
   waiters: number;
   isGranted: boolean;
   /** Revision of the calls' last write to the key. 0 = none; undefined = outcome unknown. */
   modRevision: number | undefined;
   createRevision: number;
-  /** These calls may have created the key. If not, another user of the lease may hold the lock. */
+  /** Whether these calls, rather than another user of the lease, may have created the key. */
   isCreator: boolean;
 }
 
@@ -123,7 +123,7 @@ export class Contender {
     }
   }
 
-  /** Drops the shared state of a key, unless a call still waits or holds. Returns false then. */
+  /** Drops the state that calls for this key share. Returns false if one still waits or holds. */
   #forget(claim: Claim): boolean {
     if (claim.waiters > 0 || claim.isGranted) return false;
     if (this.#claims.get(this.#id) === claim) this.#claims.delete(this.#id);
@@ -131,8 +131,8 @@ export class Contender {
   }
 
   /**
-   * Creates or adopts the key, and returns whether it heads the queue. A write is not aborted in
-   * flight, since its outcome would be unknown.
+   * Creates the contender's key, or rewrites it if it exists, and returns whether it heads the
+   * queue. A write is not aborted in flight, since its outcome would be unknown.
    */
   async #join(claim: Claim, value: Bytes | undefined, signal: AbortSignal): Promise<boolean> {
     let found: KeyValue | undefined;
@@ -155,7 +155,7 @@ export class Contender {
     }
   }
 
-  /** Writes the key unless it changed since `found` was read. `claim` notes an unknown outcome. */
+  /** Writes the key unless it changed since `found`. Records an unknown outcome in `claim`. */
   async #write(
     claim: Claim,
     found: KeyValue | undefined,

@@ -40,7 +40,7 @@ export class Core implements CallContext {
     });
   }
 
-  /** As `unary`, with the incarnation of the cluster that responded. */
+  /** Like `unary`, but also returns the incarnation ID, which changes at a wipe or restore. */
   async unaryWithIncarnation<Q, R>(
     method: UnaryMethod<Q, R>,
     request: Q,
@@ -113,8 +113,8 @@ export class Core implements CallContext {
   }
 
   /**
-   * Fetches a token. Concurrent callers share one request, so it goes to any configured endpoint
-   * that is connected, and to the caller's endpoint `connected` only if there is none.
+   * Fetches an auth token. Concurrent callers share one request, so it goes to any connected
+   * configured endpoint. Only if there is none does it use `connected`, the caller's endpoint.
    */
   login(connected?: string): Promise<void> {
     this.#login ??= this.#authenticate(connected).finally(() => {
@@ -140,7 +140,7 @@ export class Core implements CallContext {
     }
   }
 
-  /** Converts a stream's failure to a ClientError. UNAVAILABLE marks `endpoint` suspect. */
+  /** Converts a stream's failure to a ClientError. UNAVAILABLE makes calls avoid `endpoint`. */
   streamFailed(error: unknown, endpoint: string | undefined): ClientError {
     if (!(error instanceof ClientError)) return new ClientError(Code.INTERNAL, String(error));
     if (endpoint !== undefined && error.code === Code.UNAVAILABLE) {

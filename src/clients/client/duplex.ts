@@ -144,7 +144,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     this.cancel();
   }
 
-  /** The cluster history's ID, known after the first message. "" if unset; undefined for etcd. */
+  /** The cluster's incarnation ID, once a message has come. "" if unset; undefined for etcd. */
   get incarnation(): string | undefined {
     return this.#call.headers?.get(INCARNATION_FIELD);
   }

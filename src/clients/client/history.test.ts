@@ -29,7 +29,7 @@ test("Watch: resuming on a member that merely lags does not end the watch", asyn
   world.client.close();
 });
 
-test("Watch: after a lower revision, events are withheld until a reset is ruled out", async () => {
+test("Watch: if a member reports a lower revision, events wait until a wipe or restore is ruled out", async () => {
   const world = new World(1);
   const { watch, server, stream } = await resumedWatch(world);
   server.behavior = () => headerAnswer(16);
@@ -42,7 +42,7 @@ test("Watch: after a lower revision, events are withheld until a reset is ruled 
   world.client.close();
 });
 
-test("SeenHistory: a changed cluster ID or incarnation is a reset; a missing one is not", () => {
+test("SeenHistory: a changed cluster ID or incarnation ID means a wipe or restore; a missing ID does not", () => {
   const history = new SeenHistory();
   assert.equal(history.checkIdentity(HEADER, undefined), undefined);
   assert.equal(history.checkIdentity(HEADER, "aa"), undefined);

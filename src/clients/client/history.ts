@@ -6,7 +6,7 @@ import { Code } from "#errors";
 import { ClientError } from "./error.ts";
 import type { ResponseHeader } from "./types.ts";
 
-/** What revealed the wipe or restore. etcd reports no incarnation, only cluster ID and revision. */
+/** Which value's change revealed a wipe or restore. Only Holdfast reports an incarnation ID. */
 export type ClusterResetReason = "incarnation" | "cluster-id" | "revision";
 
 /**
@@ -36,7 +36,7 @@ export class SeenHistory {
     if (revision > this.revision) this.revision = revision;
   }
 
-  /** Remembers the identity in a response, or returns how it differs from the one remembered. */
+  /** Records a response's cluster and incarnation IDs. Returns an error if either has changed. */
   checkIdentity(
     { clusterId }: ResponseHeader,
     incarnation: string | undefined,
@@ -52,7 +52,7 @@ export class SeenHistory {
     return new ClusterResetError("cluster-id", `its ID changed ${ids}`);
   }
 
-  /** Detects a reset by a lower revision. Only for linearizable reads, since others may lag. */
+  /** Detects a wipe or restore by a lower revision. Only for linearizable reads: others may lag. */
   checkRevision(
     { revision }: ResponseHeader,
     seenBefore = this.revision,

@@ -107,7 +107,7 @@ test("keepAlive: after a late response, the TTL counts from when its request was
   const server = world.server(0);
   const keeper = world.client.lease.keepAlive(LEASE);
   await world.pass(4_000);
-  // The second request is in flight when the first gets its response.
+  // The second renewal request is in flight when the first gets its response.
   assert.equal(server.asked.length, 2);
   server.renewals[0]?.send(renewal(LEASE, 6));
   assertInTime(4_000 + (await lostAfter(world, keeper)), 6_000);

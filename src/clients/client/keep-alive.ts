@@ -201,7 +201,7 @@ export class KeepAliveHub {
     if (isSilent) this.#switchEndpoint();
   }
 
-  /** Abandons a member that left a renewal pending and may be frozen, to try another. */
+  /** Moves the stream to another endpoint, since this member left a renewal unanswered. */
   #switchEndpoint(): void {
     const { balancer } = this.#core;
     if (this.#stream === undefined || balancer.size === 1) return;

@@ -39,7 +39,7 @@ export function keyOf(bytes: Bytes): Key {
   return typeof bytes === "string" ? latin1FromText(bytes) : latin1FromBytes(bytes);
 }
 
-/** A value as it is sent; text is copied, bytes are not. */
+/** Converts a value to a Buffer. A string is encoded as UTF-8; bytes are not copied. */
 export function valueOf(bytes: Bytes): Buffer {
   if (typeof bytes === "string") return Buffer.from(bytes, "utf8");
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -83,7 +83,7 @@ export class Lease {
   }
 }
 
-/** One request and one response on the stream, sent as a unary call so that it is retried. */
+/** LeaseKeepAlive as a unary call of one request and one response, so that it is retried. */
 const RENEW_ONCE: UnaryMethod<{ id: bigint }, LeaseKeepAliveResponse> = {
   ...STREAMS.leaseKeepAlive,
   repeat: "read",

@@ -2,9 +2,7 @@
 
 /** Default timeout of a unary call. If exceeded: DEADLINE_EXCEEDED. */
 export const TIMEOUT_MS_DEFAULT = 10_000;
-/**
- * Time from the first packet to the server's HTTP/2 settings. If exceeded: the endpoint has failed.
- */
+/** Limit on connecting, up to the server's HTTP/2 SETTINGS. If exceeded: the attempt fails. */
 export const CONNECT_TIMEOUT_MS_DEFAULT = 5_000;
 /** Reconnect backoff: starts at the minimum and doubles with each failure, up to the maximum. */
 export const RECONNECT_MS_MIN = 50;
@@ -15,7 +13,7 @@ export const STABLE_MS = 1_000;
 export const JITTER = 0.2;
 /** After an endpoint fails to serve a call, other endpoints are preferred for this long. */
 export const SUSPECT_MS = 3_000;
-/** Other endpoints are preferred to one with pending calls and no response for this long. */
+/** An endpoint that leaves its pending calls unanswered for this long is avoided. */
 export const SILENT_MS = 1_000;
 /** Attempts per call. If exceeded: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
@@ -25,8 +23,8 @@ export const RETRY_MS_MAX = 1_000;
 /** Calls that wait for a connection. If exceeded: RESOURCE_EXHAUSTED. */
 export const WAITING_CALLS_MAX = 100_000;
 /**
- * Pinned endpoints besides the configured ones. If exceeded: the least recently used is closed, and
- * calls that wait for it get RESOURCE_EXHAUSTED.
+ * Connections for calls that name an unconfigured endpoint. If exceeded: the least recently used is
+ * closed, and calls that wait for it get RESOURCE_EXHAUSTED.
  */
 export const EXTRA_ENDPOINTS_MAX = 64;
 /** Unread messages buffered per stream. If exceeded: flow control pauses the server. */
@@ -48,12 +46,12 @@ export const CLIENT_API_VERSION = "3.7";
  */
 export const WATCH_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 export const WATCH_QUEUE_BATCHES_MAX = 256;
-/** Buffered fragments of one response. If exceeded: the complete revisions are delivered early. */
+/** Bytes buffered of a fragmented watch response. If exceeded: whole revisions go out early. */
 export const WATCH_FRAGMENTS_BYTES_MAX = 8 * 1024 * 1024;
 /** Interval of the check for leases that are due for renewal. */
 export const LEASE_TICK_MS = 250;
 /** Default TTL of a session's lease, the same as in etcd's clients. */
 export const SESSION_TTL_SECONDS_DEFAULT = 60;
-/** Number and interval of a watch stream's polls while the cluster has no incarnation yet. */
+/** Number and interval of a watch stream's polls for the incarnation ID of a new cluster. */
 export const INCARNATION_POLLS_MAX = 60;
 export const INCARNATION_POLL_MS = 250;

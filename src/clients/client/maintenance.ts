@@ -18,8 +18,8 @@ import type {
 const DOWNGRADE_ACTIONS = { validate: 0, enable: 1, cancel: 2 } as const;
 
 /**
- * For calls that may take long: there is no timeout by default. Such a call fails fast, since it
- * would otherwise wait forever for a member that is down.
+ * Removes the default timeout, for calls that may take long. Such a call fails if it cannot
+ * connect, since it would otherwise wait forever for a member that is down.
  */
 function unlimited(options: CallOptions): CallOptions {
   if (options.timeoutMs !== undefined) return options;

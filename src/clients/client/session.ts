@@ -17,7 +17,7 @@ export class Session {
   readonly #keeper: LeaseKeeper;
   readonly #leases: Lease;
   readonly #closed = new AbortController();
-  /** Locks held or awaited through this session, by key. Each resolves on release. */
+  /** Locks held or awaited through this session, by key. Each promise resolves on release. */
   readonly #turns = new Map<string, Promise<void>>();
   /** Aborted when the session is lost, closed or orphaned. */
   readonly over: AbortSignal;

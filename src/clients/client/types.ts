@@ -83,7 +83,7 @@ export interface DeleteRequest extends KeySpan {
 }
 
 export interface IncarnationOptions extends CallOptions {
-  /** Adds `incarnation` to the response of `kv.get` or `kv.commit`. */
+  /** Adds the cluster's incarnation ID to the response of `kv.get` or `kv.commit`. */
   readonly withIncarnation?: boolean | undefined;
 }
 
@@ -102,7 +102,7 @@ export interface RangeResponse {
   readonly more: boolean;
   /** The number of keys in the range, regardless of `limit`. */
   readonly count: number;
-  /** With `withIncarnation`: the history that was read. See `Client.incarnation`. */
+  /** The cluster's incarnation ID, if `withIncarnation` was set. See `Client.incarnation`. */
   readonly incarnation?: string | undefined;
 }
 
@@ -134,7 +134,7 @@ export interface TxnResponse {
   /** Whether the compares held, so that the `success` operations ran. */
   readonly succeeded: boolean;
   readonly responses: readonly TxnResult[];
-  /** With `withIncarnation`: the history that was read. See `Client.incarnation`. */
+  /** The cluster's incarnation ID, if `withIncarnation` was set. See `Client.incarnation`. */
   readonly incarnation?: string | undefined;
 }
 
@@ -213,7 +213,7 @@ export interface StatusResponse {
   readonly raftAppliedIndex: number;
   readonly errors: readonly string[];
   readonly isLearner: boolean;
-  /** This and the next two fields are "" or false if the server does not report them. */
+  /** `storageVersion` and the downgrade fields are "" or false if the server omits them. */
   readonly storageVersion: string;
   readonly downgradeEnabled: boolean;
   readonly downgradeTargetVersion: string;
@@ -242,7 +242,7 @@ export interface DowngradeResponse {
 }
 
 export interface SnapshotChunk {
-  /** Undefined where the server leaves it out. */
+  /** Undefined if the server omits the header from this snapshot chunk. */
   readonly header: ResponseHeader | undefined;
   readonly remainingBytes: number;
   readonly blob: Buffer;

@@ -29,9 +29,9 @@ const SUSPECT_CODES: ReadonlySet<Code> = new Set([
 ]);
 
 export interface UnaryOptions extends CallOptions {
-  /** Called with the monotonic start time of each attempt. The response is to the last one. */
+  /** Called with the monotonic start time of each attempt, including the one that succeeds. */
   readonly onSent?: ((nowMs: number) => void) | undefined;
-  /** Asks for the cluster's incarnation; called before the call resolves, if the server has one. */
+  /** Receives the cluster's incarnation ID, if the server has one, before the call resolves. */
   readonly onIncarnation?: ((incarnation: string) => void) | undefined;
 }
 

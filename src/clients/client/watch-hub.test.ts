@@ -18,7 +18,7 @@ function revisions(batches: readonly WatchBatch[]): number[] {
   return batches.flatMap(({ events }) => events.map(({ kv }) => kv.modRevision));
 }
 
-/** Waits for `streams` streams in all, and for `creates` requests on the open one. */
+/** Waits for `streams` watch streams in all, and `creates` create requests on the open stream. */
 async function streamOf(world: World, streams: number, creates = 1): Promise<WatchEnd> {
   const all = (): WatchEnd[] => world.servers.flatMap(({ watches }) => watches);
   await world.untilTrue(() => all().length === streams);
@@ -63,7 +63,7 @@ test("ClientWatchHub: a watch with no events yet resumes after its creation revi
   world.client.close();
 });
 
-test("ClientWatchHub: per-watch progress advances nextRevision; delivery is opt-in", async () => {
+test("ClientWatchHub: a progress notification advances nextRevision, and is delivered only on request", async () => {
   const world = new World(1);
   const quiet = world.client.watch("k");
   const told = world.client.watch("k", { progressNotify: true });
@@ -108,7 +108,7 @@ test("ClientWatchHub: no event is lost if a progress response overtakes pending 
   const second = await streamOf(world, 2);
   assert.equal(second.creates[0]?.startRevision, 7);
   second.created(2, 30);
-  // Even if per-watch progress overtakes events, they must still be delivered.
+  // Events must be delivered even if a progress notification of a later revision came first.
   second.send({ watchId: 2, header: { ...HEADER, revision: 30 } });
   second.events(2, [6, 7, 31]);
   await world.untilTrue(() => batches.length === 2);

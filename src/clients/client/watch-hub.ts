@@ -44,7 +44,7 @@ export class ClientWatchHub implements WatchHost {
   /** Pending create requests. The server responds to them in order. */
   #creating: Creation[] = [];
   #stream: WatchStream | undefined = undefined;
-  /** The incarnation of the cluster behind the current stream. */
+  /** The incarnation ID (it changes at a wipe or restore) of the current stream's cluster. */
   #incarnation: string | undefined = undefined;
   #incarnationPoll: Timer | undefined = undefined;
   #abort = new AbortController();
@@ -161,7 +161,7 @@ export class ClientWatchHub implements WatchHost {
     return new ClientError(Code.UNAVAILABLE, "the server ended the stream");
   }
 
-  /** A new cluster serves watches a moment before it has agreed on its incarnation. */
+  /** Polls for the incarnation ID, which a new cluster gets just after it begins to serve. */
   #pollIncarnation(stream: WatchStream, pollsLeft: number): void {
     const retry = (): void => {
       if (this.#stream !== stream || pollsLeft === 0) return;
@@ -183,8 +183,8 @@ export class ClientWatchHub implements WatchHost {
   }
 
   /**
-   * The member is behind what this watch has seen: either it lags, or the cluster was reset. The
-   * watch pauses until a linearizable read on that member tells which.
+   * Handles a member whose revision is below one that this watch has seen. The watch pauses until a
+   * linearizable read shows whether the member lags, or the cluster was wiped or restored.
    */
   async #verifyRevision(subscription: Subscription, stream: WatchStream): Promise<void> {
     this.#cancel(subscription);

@@ -15,7 +15,7 @@ import type { Bytes, KeySpan, KeyValue, ResponseHeader } from "./types.ts";
 export interface WatchOptions extends KeySpan {
   /** The first revision to deliver. If 0 or omitted, only changes after the watch's creation. */
   readonly startRevision?: number | undefined;
-  /** The incarnation in which `startRevision` was read. A mismatch is a ClusterResetError. */
+  /** The `Client.incarnation` of `startRevision`. A mismatch is a ClusterResetError. */
   readonly incarnation?: string | undefined;
   /** Includes the previous key-value pair in each event, unless it has been compacted. */
   readonly prevKv?: boolean | undefined;
@@ -71,7 +71,7 @@ export interface Watch extends AsyncIterableIterator<WatchBatch> {
   readonly created: Promise<ResponseHeader>;
   /** Every event below this revision has been delivered or queued; 0 = not known yet. */
   readonly nextRevision: number;
-  /** The history that the revisions belong to. See `Client.incarnation`. */
+  /** The cluster's incarnation ID, for which the revisions are valid. See `Client.incarnation`. */
   readonly incarnation: string | undefined;
   cancel(): void;
 }

@@ -23,7 +23,7 @@ export interface Assessment {
   readonly problems: readonly string[];
 }
 
-/** Counters are measured since `before`, the previous poll, if there is one. */
+/** Assesses one poll of a cluster. Counters count from `before`, the previous poll, if given. */
 export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): Assessment {
   const committed = committedOf(poll);
   const earlier = new Map(before?.members.map((one) => [one.member.id, one.metrics]));
@@ -35,7 +35,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
   const led = count("leader", "follower", "learner");
   const unknownVoters = count("unknown");
   const needed = quorumSize(voting.length);
-  // If a quorum follows a leader, a voter without one is partitioned and counts as unavailable.
+  // If a quorum has a leader, a voter that has none is partitioned, and counts as unavailable.
   const counting = led + unknownVoters + (led + unknownVoters < needed ? count("no leader") : 0);
   const failureTolerance = counting - needed;
   const answeringVoters = led + count("no leader", "recovering");
@@ -87,7 +87,7 @@ function connectableOf({ members }: ClusterPoll): ReadonlySet<string> {
   return new Set(present.map(({ member }) => member.id.toString(16)));
 }
 
-/** The leader of the newest term knows what is committed. */
+/** The commit index, as reported by the leader with the highest term. */
 function committedOf({ members }: ClusterPoll): number | undefined {
   const leaders = members
     .map(({ status }) => status)

@@ -4,7 +4,7 @@
  */
 import type { StatusResponse } from "#client";
 
-/** Either part is undefined if the endpoint does not tell. etcd has no incarnation. */
+/** The cluster behind an endpoint. IDs that it does not report are undefined. */
 export interface EndpointCluster {
   readonly endpoint: string;
   readonly clusterId: bigint | undefined;

@@ -1,4 +1,4 @@
-/** Selects the states defined in runbook/ that apply to the status collected from a cluster. */
+/** Diagnoses a cluster from its polled status, as findings that the runbook module defines. */
 import { diagnose, type Finding } from "#runbook";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import type { MetricsPage } from "./metrics-page.ts";
@@ -8,7 +8,7 @@ import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
 const FSYNC_SECONDS_MAX = 0.1;
 const CLOCK_SECONDS_MAX = 1;
 const SHARE_MAX = 0.8;
-/** A member is lagging beyond this many entries, more than commit between two Status requests. */
+/** A member lags if it is this many entries behind: more than commit during one poll. */
 const LAG_ENTRIES_MAX = 1_000;
 
 const ACTIVE_PEERS = "etcd_network_active_peers";
@@ -29,7 +29,7 @@ export interface Voting {
 
 export function clusterFindings(poll: ClusterPoll, voting: Voting): Finding[] {
   const reported = poll.members.flatMap(({ report }) => report?.findings ?? []);
-  // All members report the same cluster split, with differing figures, so keep one report of each.
+  // Every member reports a split cluster in slightly different words. Keep one report per split.
   const conflicts = Map.groupBy(
     reported.filter(({ member }) => member === undefined),
     ({ problem }) => problem.match(/\b[0-9a-f]{16}\b/g)?.join(),
@@ -139,7 +139,7 @@ function presenceFindings(poll: MemberPoll, { id, name, role }: MemberRow): Find
 
 function alarmFindings(alarm: string, row: MemberRow, own: readonly Finding[]): Finding[] {
   const { name, quotaShare = 1 } = row;
-  // If the quota is not nearly used, the disk must be full, and compaction would not help.
+  // NOSPACE well below the quota means that the disk is full, and compaction would not help.
   if (alarm === "NOSPACE") {
     return [diagnose(quotaShare < SHARE_MAX ? "disk-full" : "quota-exceeded", { name })];
   }

@@ -51,7 +51,7 @@ test("checkMember: connection refused → unreachable, worded as in the selected
   assert.equal(await printed({ [URL]: `!${REFUSED}` }, 4), `${begin}"${URL}": ${REFUSED}\n${last}`);
 });
 
-test("checkMember: the first URL that responds decides", async () => {
+test("checkMember: the verdict comes from the first client URL that responds", async () => {
   const clientUrls = ["http://a:1", "http://b:2", "http://c:3"];
   const text = await printed(
     { "http://a:1/health": "!EOF", "http://b:2/health": '{"health":"false"}' },
@@ -72,7 +72,7 @@ test("checkMember: a response that is not a health page → unreachable", async 
   }
 });
 
-test("checkMember: never started → no available published client urls", async () => {
+test("checkMember: a member that never started is reported as having no published client URLs", async () => {
   assert.equal(
     await printed({}, 7, { ...MEMBER, clientUrls: [] }),
     "member 7432a80b1896e97 is unreachable: no available published client urls\n",

@@ -35,7 +35,7 @@ export class MetricsPage {
     return this.values(name)[0];
   }
 
-  /** All samples whose label is `wanted`, added up. */
+  /** The sum of the metric's samples in which `label` has the value `wanted`. */
   sumWhere(name: string, label: string, wanted: string): number {
     const found = (this.#samples.get(name) ?? []).filter(
       ({ labels }) => labels.get(label) === wanted,

@@ -29,9 +29,9 @@ export interface MemberPoll {
   readonly foreignMember?: string;
   readonly metrics: MetricsPage | undefined;
   readonly report?: SelfReport | undefined;
-  /** Undefined unless the member showed its event log. */
+  /** The member's repair events; undefined unless its /health/details response includes them. */
   readonly repairEvents?: readonly RepairEventRow[] | undefined;
-  /** Its failing /readyz checks, each with the reason: `time_travel: it acknowledged ...`. */
+  /** The member's failing /readyz checks, as `<check>: <reason>`. */
   readonly notReady: readonly string[];
 }
 
@@ -39,7 +39,7 @@ export interface ClusterPoll {
   readonly members: readonly MemberPoll[];
   /** The alarms of all members, from the first member that responded. */
   readonly alarms: readonly MemberAlarm[];
-  /** If the endpoints belong to several clusters, describes each. `members` lists only one's. */
+  /** Describes each cluster if the endpoints span several. `members` covers only one of them. */
   readonly differentClusters?: readonly string[];
 }
 
@@ -166,7 +166,7 @@ async function pollMember(
   const poll = { member, status, tlsProblem: undefined, ...pages };
   if (checked.verdict !== "unreachable") return { ...poll, health: checked };
   if (metrics === undefined) return { ...poll, health: healthByStatus(member, status) };
-  // /metrics responded, so /health must be blocked on a read, which Status does not reveal.
+  // /metrics responded, so /health is hanging on its read: unhealthy, whatever Status says.
   const why = "no response from /health";
   const line = `member ${member.id.toString(16)} is unhealthy: ${why}\n`;
   return {

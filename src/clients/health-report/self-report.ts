@@ -12,11 +12,9 @@ export interface SelfReport {
   readonly findings: readonly Finding[];
   /** Unsafe settings. */
   readonly warnings: readonly Finding[];
-  /**
-   * The privilege that would show more. "user" means no credentials were sent: no members shown.
-   */
+  /** The privilege needed to see more. "user": no credentials were sent, so `members` is empty. */
   readonly needs: "user" | "root" | undefined;
-  /** Members that hold another incarnation. */
+  /** Peers with another incarnation ID, which belong to a separately created cluster. */
   readonly foreign: readonly Address[];
 }
 
@@ -44,7 +42,7 @@ export async function fetchDetails(
   return page.startsWith("{") ? page : await get(clientUrl + OLD_DETAILS_PATH);
 }
 
-/** Undefined for the pages of etcd and of the first release, which have no findings. */
+/** Parses /health/details. Undefined for etcd's and Holdfast 0.1's responses: no findings. */
 export function parseSelfReport(page: string): SelfReport | undefined {
   const { clusterId, revision, members, findings, warnings, needs } = parseJsonObject(page) ?? {};
   if (!isId(clusterId) || typeof revision !== "number") return undefined;

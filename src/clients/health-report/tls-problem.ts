@@ -7,7 +7,7 @@ const REFUSED_BY_SERVER = /_ALERT_(.*CERTIFICATE|UNKNOWN_CA|HANDSHAKE_FAILURE|AC
 /** The server's certificate is invalid, for example expired or issued for another name. */
 const NOT_VALID = /^CERT_|ALTNAME_INVALID/;
 
-/** The flag to pass or the certificate's problem. Undefined if the error is not about TLS. */
+/** Advice for a TLS error: a flag to pass, or the certificate's fault. Otherwise undefined. */
 export function tlsProblemOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
   if (UNKNOWN_CA.test(code)) {

@@ -1,6 +1,6 @@
 /**
  * Presents keys as a file system, in which each prefix that ends in the separator is a directory. A
- * level is read in pages of keys without values, skipping the contents of its directories.
+ * directory is listed in pages of keys without values, skipping its subdirectories' contents.
  */
 import type { Client, RangeResponse } from "#client";
 import { readableText } from "./bytes.ts";

@@ -5,7 +5,7 @@ import { parseLeaseKey, type Subnets } from "./format/lease.ts";
 import { isInPool, type NetworkConfig, type Pool, poolSize } from "./format/network-config.ts";
 import type { Table } from "./table.ts";
 
-/** Everything that the table's keys occupy, including keys whose value is malformed. */
+/** The subnets that lease keys occupy, including keys whose value is malformed. */
 export function occupied(table: Table): (Subnets & { readonly key: string })[] {
   const damaged = [...table.malformed.keys()].flatMap((key) => {
     const subnets = attempt(() => parseLeaseKey(key));
@@ -42,7 +42,7 @@ function pickFree(pool: Pool, taken: readonly Cidr[], random: bigint): Cidr | un
   return undefined;
 }
 
-/** Free subnets, outside `avoided`, and `preferred` if possible. Undefined if there are none. */
+/** Picks free subnets outside `avoided`, `preferred` if possible. Undefined if none is free. */
 export function allocate(
   config: NetworkConfig,
   taken: readonly Subnets[],
@@ -59,7 +59,7 @@ export function allocate(
   const v4 = choose(config.v4, usedV4, [preferred?.v4]);
   if (v4 === undefined) return undefined;
   if (config.v6 === undefined) return { v4, v6: undefined };
-  // Prefer the IPv6 subnet at the IPv4 subnet's index, so that racing hosts conflict on one key.
+  // Pair the nth IPv4 subnet with the nth IPv6 one, so that racing hosts write the same key.
   const index = (v4.first - config.v4.min) / blockSize(4, v4.prefixLength);
   const twin = index < poolSize(config.v6) ? subnetAt(config.v6, index) : undefined;
   const usedV6 = [...taken.flatMap((subnets) => subnets.v6 ?? []), ...avoidedIn(6)];

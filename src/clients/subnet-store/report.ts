@@ -19,7 +19,7 @@ export interface LeaseReport {
   readonly reserved: boolean;
   /** The time until the lease expires; null for a reservation, which never expires. */
   readonly ttlSeconds: number | null;
-  /** Put back from another host's cache, and not yet confirmed by its owner. */
+  /** The lease was restored from another host's cache, and its owner has not yet confirmed it. */
   readonly restored: boolean;
   /** The subnets of other leases that overlap this one. */
   readonly overlaps: readonly string[];
@@ -36,7 +36,7 @@ export interface NetworkReport {
     readonly capacity: number;
   } | null;
   readonly configError: string | null;
-  /** How long new hosts still have to wait; null outside a grace period. */
+  /** Seconds for which new subnets are still withheld after a data loss; otherwise null. */
   readonly graceSeconds: number | null;
   /** In address order. */
   readonly leases: readonly LeaseReport[];

@@ -10,7 +10,7 @@ export interface Listing {
   readonly entries: readonly Entry[];
 }
 
-/** Holds if the key has that value, or that revision (0: the key does not exist). */
+/** A transaction compare on a key's value, or its mod revision (0: the key does not exist). */
 export type Condition =
   | { readonly key: string; readonly value: string }
   | { readonly key: string; readonly modRevision: number };
@@ -54,6 +54,6 @@ export interface Store {
   renew(leaseId: bigint): Promise<boolean>;
   /** Drops the connection, which is dead if the host's address changed. Calls in progress fail. */
   reconnect(): void;
-  /** Delivers every change after the listing. */
+  /** Watches the network's keys for every change after the revision of `from`. */
   watch(from: Listing, handler: WatchHandler): { cancel(): void };
 }

@@ -11,9 +11,9 @@ export const GRACE_KEY = "_meta/grace";
 /** A period in which etcd lost no data. A host that notices a data loss starts a new epoch. */
 export interface Epoch {
   readonly id: string;
-  /** Higher than that of every earlier epoch known to the host that began this one; 0 if none. */
+  /** Counts data losses: above that of any epoch known to the host that began this one, or 0. */
   readonly generation: number;
-  /** The server's incarnation when the epoch began, if it reports one. */
+  /** The cluster's incarnation ID when this epoch began, if the server reports one. */
   readonly incarnation?: string | undefined;
 }
 
@@ -41,14 +41,14 @@ export class Table {
     return this.entries.has(GRACE_KEY);
   }
 
-  /** Undefined if the key is missing or damaged; either way a new epoch has to begin. */
+  /** The current period without data loss. Undefined (start a new one) if missing or malformed. */
   get epoch(): Epoch | undefined {
     const value = this.entries.get(EPOCH_KEY)?.value ?? "";
     const epoch = attempt(() => parseEpoch(JsonFields.parse(value, "the epoch")));
     return epoch instanceof FormatError ? undefined : epoch;
   }
 
-  /** 0 for a key that does not exist. */
+  /** The key's mod revision, or 0 if it does not exist. */
   revisionOf(key: string): number {
     return this.entries.get(key)?.modRevision ?? 0;
   }

@@ -54,7 +54,7 @@ export function valueFlags({ commands, globals }: CompletionTable): string[] {
   return [...new Set(spellings(all.filter(({ kind }) => kind !== "bool")))].toSorted();
 }
 
-/** Flags whose value is a path, of all commands. */
+/** The flags, global or of any command, whose value is a file path. */
 export function pathFlags({ commands, globals }: CompletionTable): string[] {
   const all = [...globals, ...commands.flatMap(({ flags }) => flags)];
   return [...new Set(spellings(all.filter(({ isPath }) => isPath === true)))];

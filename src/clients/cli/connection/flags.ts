@@ -10,7 +10,7 @@ import {
   textFlag,
 } from "../flag-spec.ts";
 
-/** `openClient` in open-client.ts turns their values into a client. */
+/** The connection flags. `openClient` in open-client.ts builds a client from their values. */
 export const CONNECTION_FLAGS: readonly FlagSpec[] = [
   textFlag("auth-jwt-token", "", "JWT to authenticate with, instead of --user and --password"),
   pathFlag("cacert", "", "CA bundle for verifying server certificates"),

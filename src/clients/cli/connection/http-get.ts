@@ -10,7 +10,7 @@ export interface HttpGetOptions {
   /** The time limit for the whole request, up to the response's last byte; may be Infinity. */
   readonly timeoutMs: number;
   readonly method?: string;
-  /** Path and query, instead of the URL's. */
+  /** The path and query to request, overriding those in the URL. */
   readonly path?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;

@@ -12,7 +12,7 @@ export interface ChangeEvents {
   failed(error: unknown): void;
 }
 
-/** Returns the function that ends the watches. */
+/** Watches the keys that affect a guard, and returns a function that cancels the watches. */
 export function watchForChanges(
   { client, timers }: GuardRuntime,
   options: MonitorOptions,

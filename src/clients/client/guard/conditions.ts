@@ -29,7 +29,7 @@ export function validateConditions(guarded: Guarded): void {
   }
 }
 
-/** The first reason why `values` do not permit work, if any. */
+/** Checks the guarded values, and returns the first reason why work must not run, if any. */
 export function checkValues(guarded: Guarded, values: GuardValues): Denial | undefined {
   if (values.size === 0 && guarded.isPrefix) {
     return deny("key-missing", `no key starts with ${shown(guarded.key)}`);

@@ -5,7 +5,7 @@ import { HeartbeatTracker } from "./heartbeat.ts";
 import type { Reading } from "./session.ts";
 import { type Denial, deny, type GuardMethod } from "./types.ts";
 
-/** Staleness is diagnosed from the responses received within this fraction of `maxStaleMs`. */
+/** The cause of staleness is derived from responses this recent, as a fraction of `maxStaleMs`. */
 const RECENT_SHARE = 0.3;
 
 export interface ReadAttempt {
@@ -16,7 +16,7 @@ export interface ReadAttempt {
 }
 
 export class Freshness {
-  /** The newest reading. Its `values` keep their identity until their content changes. */
+  /** The newest read of the guarded keys. Its `values` stay the same object until they change. */
   latest: Reading | undefined = undefined;
   /** The most recent time at which `latest` is known to have been up to date. */
   confirmedAtMs = Number.NEGATIVE_INFINITY;
@@ -38,7 +38,7 @@ export class Freshness {
     this.#history.advance(revision);
   }
 
-  /** With heartbeats, a linearizable read is needed only once the data is half `maxStaleMs` old. */
+  /** Whether a linearizable read is due. With heartbeats, only at half the staleness limit. */
   needsQuorumRead(nowMs: number): boolean {
     return this.#method === "quorum" || nowMs - this.confirmedAtMs > this.#maxStaleMs / 2;
   }
@@ -53,7 +53,7 @@ export class Freshness {
     return this.#history.checkRevision(reading.header, attempt.knownRevision);
   }
 
-  /** False if the reading is older than one already accepted. */
+  /** Records the result of a read. Returns false if it is older than one already recorded. */
   accept(reading: Reading, attempt: ReadAttempt, nowMs: number): boolean {
     const { sentAtMs, isLinearizable } = attempt;
     if (isLinearizable) this.#quorumSeenAtMs = Math.max(this.#quorumSeenAtMs, sentAtMs);

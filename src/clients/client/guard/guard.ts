@@ -31,13 +31,13 @@ export interface GuardOptions {
   /** Default "quorum". With "heartbeat", the client's first endpoint is the local member. */
   readonly method?: GuardMethod | undefined;
   /**
-   * The longest that work may run between two checks of the guard. Switchovers and the next lock
-   * holder allow this long for the work to stop. Default 15 000.
+   * The longest that work may run between two checks of the guard. The next lock holder and
+   * `holdfast guard` switchovers allow this long for the work to stop. Default 15 000.
    */
   readonly graceMs?: number | undefined;
   /** "abort" (default): a change ends the guard. "update": `assertFresh` adopts the new values. */
   readonly onChange?: "abort" | "update" | undefined;
-  /** Also holds this lock, and waits for it. */
+  /** The name of a lock that the guard waits for when it opens, and then holds. */
   readonly lock?: string | undefined;
   /** Shown by `holdfast guard list`. */
   readonly name?: string | undefined;
@@ -57,7 +57,7 @@ export class GuardError extends Error {
   }
 }
 
-/** Whether opening a guard fails at once for this reason, instead of waiting for it to pass. */
+/** Whether a refusal makes `client.guard` reject at once, instead of waiting for it to clear. */
 export function isDefinite({ reason }: Denial): boolean {
   return reason === "condition-false" || reason === "key-missing" || reason === "rejected";
 }
@@ -143,7 +143,7 @@ export class Guard {
     if (permit !== undefined) this.#adopt(permit);
   }
 
-  /** Call when the work has stopped: switchovers and the next lock holder go ahead. */
+  /** Call once the work has stopped. Unregisters the guard and releases its lock, if any. */
   close(): Promise<void> {
     this.#closing ??= this.#monitor.close().then(() => undefined);
     this.#active.delete(this);

@@ -10,7 +10,7 @@ import type { KeyValue } from "../types.ts";
 import { CLOCK_RATE_ERROR, parseRecord } from "./registry.ts";
 
 export interface Beat {
-  /** Identifies an unbroken sequence of beats, which may have had several writers. */
+  /** Identifies an unbroken sequence of heartbeat writes, which may have had several writers. */
   readonly chain: string;
   readonly elapsedMs: number;
   readonly periodMs: number;
@@ -41,8 +41,8 @@ export class HeartbeatTracker {
   #offsetMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * The local time at or after which the read's data was current; -Infinity if the read shows no
-   * live heartbeat.
+   * Returns a lower bound on the local time at which a read's data was current, or -Infinity if the
+   * read shows no live heartbeat.
    */
   observe(beat: Beat | undefined, sentAtMs: number, isLinearizable: boolean): number {
     const previous = this.beat;

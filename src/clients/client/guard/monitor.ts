@@ -2,9 +2,9 @@
  * Decides at any moment whether guarded work may run, and keeps the guard's registration current.
  * Clock, timers and client are injected, so the simulator runs this code.
  *
- * Two rules make a switchover safe. Every read that permits work also finds the registration, so a
- * switchover that lists the guards later sees this one. And a permit ends early enough for the work
- * to have stopped before the lease can expire, so a registration that has expired means no work.
+ * A switchover waits until no guard uses an old value, and relies on two rules. A read allows work
+ * only if it also finds this guard's registration key, so a later switchover sees this guard. And
+ * the work stops before the key's lease can expire, so an expired registration means no work.
  */
 import { Code } from "#errors";
 import type { Timer } from "#io";
@@ -33,10 +33,10 @@ import {
 } from "./types.ts";
 
 const RETRY_MS_MAX = 250;
-/** Request timeout. With RETRY_MS_MAX, it allows 40 attempts in flight per kind of request. */
+/** Request timeout. At one retry per RETRY_MS_MAX, 40 attempts of a request can be in flight. */
 const REQUEST_MS_MAX = 10_000;
 const REVOKE_MS = 2_000;
-/** Timers stand still during suspend, so the clock is checked at least this often. */
+/** Timers stop while the machine is suspended, so the clock is checked at least this often. */
 const TICK_MS_MAX = 1_000;
 /** Errors that retrying does not fix until an operator acts. */
 const REJECTIONS: ReadonlySet<number> = new Set([
@@ -55,7 +55,7 @@ export class GuardMonitor {
   readonly #onUpdate: () => void;
   readonly #retryMs: number;
   readonly #pollMs: number;
-  /** For how long one renewal of the lease permits work. */
+  /** How long guarded work may go on after each renewal of the guard's lease. */
   readonly #leaseMs: number;
   readonly #schedules = new Map<Task, Schedule>();
   #session: GuardSession | undefined = undefined;
@@ -71,7 +71,7 @@ export class GuardMonitor {
   #reported = { revision: 0, state: this.#state };
   #isClosed = false;
 
-  /** `onUpdate` is called whenever the verdict may have changed, never from within a method. */
+  /** `onUpdate` is called, never synchronously, when permission to work may have changed. */
   constructor(runtime: GuardRuntime, options: MonitorOptions, onUpdate: () => void) {
     const { method, maxStaleMs, pollMsMax = Number.POSITIVE_INFINITY } = options;
     this.#runtime = runtime;
@@ -79,7 +79,7 @@ export class GuardMonitor {
     this.#onUpdate = onUpdate;
     this.#pollMs = Math.min(maxStaleMs / (method === "quorum" ? 4 : 10), pollMsMax);
     this.#retryMs = Math.min(maxStaleMs / 10, RETRY_MS_MAX);
-    // Renewals go to the leader, which the heartbeat method should spare, so its lease is longer.
+    // The heartbeat method aims to keep load off the leader, so it renews its lease less often.
     this.#leaseMs = method === "quorum" ? maxStaleMs : 3 * maxStaleMs;
     this.#freshness = new Freshness(method, maxStaleMs);
     this.#timer = runtime.timers.after(0, () => this.#update());
@@ -129,7 +129,7 @@ export class GuardMonitor {
     return this.#freshness.diagnose(nowMs, describeFailure(failure));
   }
 
-  /** Reports the work's state. `values` are the ones that it uses while "running". */
+  /** Publishes the guarded work's state. `values` are those that the work uses while "running". */
   report(state: GuardState, values?: GuardValues): void {
     if (state === this.#state && values === this.#valuesInUse) return;
     this.#state = state;
@@ -238,7 +238,7 @@ export class GuardMonitor {
     if (lockKey !== undefined && wantsLock && latest?.isQueuedForLock === false) {
       wanted.push(["lock", (call) => this.#queueForLock(session, lockKey, call)]);
     }
-    // This guard's registration has survived `ageMs`, which proves no wipe or restore in that time.
+    // If this guard's key has existed for `ageMs`, record that no wipe or restore happened since.
     const ageMs = Math.max(FORGOTTEN_BOUND_MS_DEFAULT, boundMsOf(this.#options));
     const isOldEnough = this.confirmedAtMs - session.registeredAtMs >= ageMs;
     if (isOldEnough && latest?.incarnation !== undefined && latest.settledMs < ageMs) {
@@ -248,7 +248,7 @@ export class GuardMonitor {
     return wanted;
   }
 
-  /** The registration's value. Its revision advances only on a state change or for a switchover. */
+  /** The JSON of the guard's key. Its `revision` advances only on a state change or on request. */
   #registration(): string {
     const { latest } = this.#freshness;
     const state = this.#state;
@@ -272,7 +272,7 @@ export class GuardMonitor {
     const { client } = this.#runtime;
     const ttlSeconds = Math.ceil(withMargin(this.#leaseMs + this.#options.stopMs) / 1000);
     const { id } = await client.lease.grant(ttlSeconds, call);
-    // If an earlier attempt was granted first, this lease has no keys and expires unused.
+    // If an earlier grant attempt has already succeeded, this extra lease expires unused.
     if (this.#session === undefined && !this.#isClosed) {
       this.#session = new GuardSession(client, this.#options, id, sentAtMs);
       this.#scheduleOf("renew").dueMs = sentAtMs + this.#leaseMs / 4;

@@ -1,4 +1,4 @@
-/** Reads which guards are registered, and how far the last switchover has come. */
+/** Reads which guards are registered, and the progress of the last configuration switchover. */
 import { type Op, op } from "../txn.ts";
 import type { CallOptions, ResponseHeader } from "../types.ts";
 import { coversKey } from "./conditions.ts";
@@ -21,10 +21,10 @@ export interface RegisteredGuard {
   readonly registration: Registration | undefined;
 }
 
-/** What a switchover waits for. */
+/** A switchover waits until no guard's work uses values older than `revision`. */
 export interface Switchover {
   readonly revision: number;
-  /** Only guards of this key matter; all do if there is none. */
+  /** The switchover waits only for the guards of this key, or for all guards if it is unset. */
   readonly key?: string | undefined;
 }
 
@@ -44,7 +44,7 @@ export interface RegistryOptions extends CallOptions {
   readonly registryPrefix?: string | undefined;
 }
 
-/** One linearizable read. With `announce`, it first asks all guards to report their revision. */
+/** Reads all guard registrations linearizably. `announce` first asks the guards to update them. */
 export async function readRegistry(
   client: Pick<GuardClient, "kv">,
   options: RegistryOptions = {},
@@ -74,7 +74,7 @@ export async function readRegistry(
   };
 }
 
-/** Whether the guard matters to the switchover and has not confirmed it yet. */
+/** Whether the switchover must still wait for this guard to stop using older values. */
 export function isBehind({ registration }: RegisteredGuard, switchover: Switchover): boolean {
   if (registration === undefined) return true;
   if (switchover.key !== undefined && !coversKey(registration, switchover.key)) return false;

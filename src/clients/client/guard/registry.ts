@@ -17,7 +17,7 @@ export const FORGOTTEN_BOUND_MS_DEFAULT = 30_000;
 /** Clocks of different hosts are never compared, but their rates are assumed to agree this well. */
 export const CLOCK_RATE_ERROR = 0.001;
 
-/** For timers that fire late and for SIGKILL to take effect. */
+/** Safety margin for timers that fire late, and for SIGKILL to take effect. */
 const MARGIN_MS = 500;
 
 /** Converts a duration on a guard's clock into the longest that it may last on another host's. */
@@ -26,9 +26,9 @@ export function withMargin(ms: number): number {
 }
 
 export interface RegistryKeys {
-  /** One key below it for each guard, attached to the guard's lease. */
+  /** The prefix of the registrations: one key for each guard, attached to the guard's lease. */
   readonly guards: string;
-  /** Written by each switchover; guards respond by reporting their revision. */
+  /** The key that a switchover writes to make each guard report the revision that it uses. */
   readonly barrier: string;
   readonly heartbeat: string;
   /** The key that records how long the store has gone without a wipe or restore. */
@@ -55,7 +55,7 @@ export interface Registration {
   readonly stopMs: number;
   readonly ignoresChanges: boolean;
   readonly state: GuardState;
-  /** A promise: the guard's work will never again use values older than this store revision. */
+  /** The guard guarantees that its work never again uses values older than this store revision. */
   readonly revision: number;
 }
 
@@ -78,19 +78,19 @@ export function parseRegistration(value: Buffer): Registration | undefined {
   });
 }
 
-/** Proof that the cluster, in this incarnation, had no wipe or restore for at least `ageMs`. */
+/** Records that the cluster with this incarnation ID had no wipe or restore for `ageMs` or more. */
 export interface Settled {
   readonly incarnation: string;
   readonly ageMs: number;
 }
 
-/** The `ageMs` stored in `kv`; 0 if the key is missing or from another cluster incarnation. */
+/** The time without a wipe or restore that `kv` records; 0 if missing or written before one. */
 export function settledMsOf(kv: KeyValue | undefined, incarnation: string | undefined): number {
   const settled = kv && parseRecord<Settled>(kv.value, { incarnation: "string", ageMs: "number" });
   return settled !== undefined && settled.incarnation === incarnation ? settled.ageMs : 0;
 }
 
-/** Undefined unless the value is a JSON object whose fields have these types. */
+/** Parses a JSON object. Returns undefined unless its fields have the given types. */
 export function parseRecord<T>(
   value: Buffer,
   types: Readonly<Record<keyof T, "string" | "number" | "boolean">>,
@@ -100,7 +100,7 @@ export function parseRecord<T>(
   return isValid ? (json as T) : undefined;
 }
 
-/** The pairs that each operation of a transaction read. */
+/** The key-value pairs that each operation of a transaction read. */
 export function rangesOf({ responses }: TxnResponse): (readonly KeyValue[])[] {
   return responses.map((response) => (response.kind === "range" ? response.range.kvs : []));
 }

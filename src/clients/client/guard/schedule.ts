@@ -25,7 +25,7 @@ export class Schedule {
     };
   }
 
-  /** Makes the request due now; attempts that are already under way do not count for it. */
+  /** Makes the request due now, even if an attempt that is already in flight then succeeds. */
   trigger(): void {
     this.#triggers += 1;
     this.dueMs = Math.min(this.dueMs, this.#sentMs + TRIGGER_GAP_MS);

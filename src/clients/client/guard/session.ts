@@ -11,7 +11,7 @@ import {
 } from "./registry.ts";
 import type { GuardClient, MonitorOptions, Snapshot } from "./types.ts";
 
-/** Everything that a guard needs, at one revision. */
+/** The result of one read: the guarded keys and the guards' coordination keys, at one revision. */
 export interface Reading extends Snapshot {
   readonly header: ResponseHeader;
   readonly registration: KeyValue | undefined;
@@ -29,11 +29,11 @@ export class GuardSession {
   readonly lockKey: string | undefined;
   /** When the last successful grant or renewal was sent. */
   renewedAtMs: number;
-  /** When the registration was first known to exist; undefined before that. */
+  /** When the guard's registration key was first known to exist; undefined before that. */
   registeredAtMs: number | undefined = undefined;
   /** Whether the lock key may exist. */
   hasAskedForLock = false;
-  /** The newest known value of the registration. */
+  /** The newest known value of the guard's registration key. */
   #stored = { value: "", revision: 0 };
   #createRevision: number | undefined = undefined;
   readonly #client: GuardClient;
@@ -55,7 +55,7 @@ export class GuardSession {
     return this.#stored.value === registration;
   }
 
-  /** Notes what a read found. False if the registration was deleted since it was written. */
+  /** Checks the guard's registration key in a read. False if it was deleted since its creation. */
   confirm({ registration, revision }: Reading): boolean {
     this.#createRevision ??= registration?.createRevision;
     if (registration === undefined || registration.createRevision !== this.#createRevision) {

@@ -19,7 +19,7 @@ export interface GuardRuntime {
   readonly timers: Pick<Timers, "after">;
 }
 
-/** "quorum": linearizable reads. "heartbeat": local reads whose age a heartbeat key bounds. */
+/** How a guard proves freshness: by linearizable reads, or by local reads of a heartbeat key. */
 export type GuardMethod = "quorum" | "heartbeat";
 
 /** Exactly one of `equals` and `notEquals`. A missing key or field makes either false. */
@@ -40,12 +40,12 @@ export interface MonitorOptions {
   readonly maxStaleMs: number;
   /** The longest time from the decision to stop until the work has stopped. */
   readonly stopMs: number;
-  /** The work may keep using old values after a change, so no wait makes a switchover safe. */
+  /** The work may use old values indefinitely, so a switchover cannot just wait for a timeout. */
   readonly ignoresChanges: boolean;
   readonly name: string;
   readonly registryPrefix: string;
   readonly lock?: string | undefined;
-  /** Reads at least this often, whatever `maxStaleMs` is. */
+  /** The guard reads its keys at least this often, whatever `maxStaleMs` is. */
   readonly pollMsMax?: number | undefined;
 }
 
@@ -76,7 +76,7 @@ export type GuardReason =
 export interface Permit {
   readonly isPermitted: true;
   readonly snapshot: Snapshot;
-  /** Monotonic time at which the snapshot becomes stale. */
+  /** The monotonic time at which the guarded values count as stale. */
   readonly expiresAtMs: number;
   /** The fencing token, if a lock is held: it grows with each holder. */
   readonly token: number | undefined;

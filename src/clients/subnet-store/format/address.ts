@@ -83,7 +83,7 @@ export function overlaps(a: Cidr, b: Cidr): boolean {
   return a.family === b.family && a.first <= b.last && b.first <= a.last;
 }
 
-/** An address that a host can have: not unspecified, multicast or broadcast. */
+/** Parses a host's IP address. Rejects unspecified, multicast and broadcast addresses. */
 export function parseHostAddress(text: unknown, family: Family): string | undefined {
   const parsed = parseAddress(text, family);
   if (parsed === undefined || parsed.first === 0n) return undefined;
@@ -91,7 +91,7 @@ export function parseHostAddress(text: unknown, family: Family): string | undefi
   return isMulticast || parsed.address === "255.255.255.255" ? undefined : parsed.address;
 }
 
-/** A unicast Ethernet address, in lower case. The zero address would be VXLAN's flood entry. */
+/** Parses a unicast MAC address into lower case. Rejects all zeros, which VXLAN uses to flood. */
 export function parseMac(text: unknown): string | undefined {
   if (typeof text !== "string" || !/^[\da-f][02468ace](:[\da-f]{2}){5}$/i.test(text)) {
     return undefined;

@@ -24,7 +24,7 @@ function describe({ network: { family }, subnetLength, min, max }: Pool): string
   return `/${subnetLength} ${formatAddress(family, min)} ${formatAddress(family, max)}`;
 }
 
-test("address: any spelling → the canonical one; anything else → undefined", () => {
+test("address: every valid spelling parses to the canonical form, and invalid text to undefined", () => {
   assert.equal(parseCidr("10.1.2.77/24")?.text, "10.1.2.0/24");
   assert.equal(parseCidr("FC00:0:0:01::1/64")?.text, "fc00:0:0:1::/64");
   assert.equal(parseAddress("::1")?.first, 1n);
@@ -45,7 +45,7 @@ test("network configuration: fields left out → flannel's defaults", () => {
   assert.equal(describe(config({ Network: "10.1.0.0/28", Backend }).v4), "/30 10.1.0.4 10.1.0.12");
 });
 
-test("network configuration: names in any case → read; unknown names → listed", () => {
+test("network configuration: field names are case-insensitive, and unknown ones are reported", () => {
   const backend = { type: "VXLAN", vni: 7, port: 4789, gbp: true, directRouting: true, Prot: 1 };
   const parsed = config({ network: "10.1.0.0/16", subnetlen: 26, SubnetLength: 20, backend });
   assert.equal(parsed.v4.subnetLength, 26);
@@ -73,7 +73,7 @@ test("network configuration: invalid or unsupported → an error that names the 
   for (const [change, error] of cases) assert.throws(() => config({ ...DUAL, ...change }), error);
 });
 
-test("lease: values as flanneld writes them → read, and written again byte for byte", () => {
+test("subnet lease: values written by flanneld parse, and format back to the same bytes", () => {
   const data = '{"VNI":1,"VtepMAC":"82:4b:b6:2f:54:4e"}';
   for (const [key, value] of [
     ["10.1.2.0-24", '{"PublicIP":"10.37.7.195","PublicIPv6":null}'],

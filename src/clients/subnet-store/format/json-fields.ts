@@ -1,4 +1,4 @@
-/** JSON objects read as Go reads them into a struct: names in any case, null for "not set". */
+/** Reads JSON objects as Go does: field names are case-insensitive, and null means "not set". */
 import { errorText } from "#base";
 
 /** Input that does not have the required format. The message says what is wrong with it. */

@@ -21,16 +21,16 @@ export interface Subnets {
   readonly v6: Cidr | undefined;
 }
 
-/** How a host is reached. */
+/** The host that owns a subnet: its addresses and overlay network settings. */
 export interface Owner {
   readonly publicIp: string;
   readonly publicIpv6?: string | undefined;
-  /** Undefined for the alloc backend, and in a reservation that no host has used yet. */
+  /** Undefined for flannel's `alloc` backend, and for a reserved subnet that is not yet in use. */
   readonly backendType?: string | undefined;
   readonly vni?: number | undefined;
   readonly mac?: string | undefined;
   readonly macV6?: string | undefined;
-  /** Distinguishes hosts that share an address or state directory. flanneld and 0.2 omit it. */
+  /** Tells apart hosts with the same address or state directory. Not set by flanneld or 0.2. */
   readonly hostId?: string | undefined;
   /** The UDP port on which the host answers overlay probes, if it does. */
   readonly probePort?: number | undefined;
@@ -38,7 +38,7 @@ export interface Owner {
 
 /** A lease as the store or the state file holds it. */
 export interface LeaseRecord {
-  /** Relative to the network's prefix. */
+  /** The lease's etcd key, relative to the network's prefix. */
   readonly key: string;
   readonly value: string;
   readonly createRevision: number;
@@ -50,9 +50,7 @@ export interface LeaseRecord {
 export interface Lease extends LeaseRecord, Subnets, Owner {
   /** When the owner last changed the value, by its clock. Undefined if flanneld wrote it. */
   readonly sinceMs: number | undefined;
-  /**
-   * Another host wrote this lease, to restore it after a data loss or to test if its owner runs.
-   */
+  /** Written by a host other than the owner: after a data loss, or to see if the owner is alive. */
   readonly isRestored: boolean;
 }
 
@@ -70,7 +68,7 @@ export function parseLeaseKey(key: string): Subnets {
   const [first, second] = key.slice(LEASES_PREFIX.length).replaceAll("-", "/").split("&");
   const v4 = parseCidr(first, 4);
   const v6 = parseCidr(second, 6);
-  // Only the canonical spelling counts: two keys for one subnet would defeat compare-and-create.
+  // Accept only the canonical key, or two hosts could take one subnet under different spellings.
   if (v4 !== undefined && leaseKey({ v4, v6 }) === key) return { v4, v6 };
   throw new FormatError("the key does not name a subnet, as 10.1.2.0-24 does");
 }
