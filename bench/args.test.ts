@@ -5,7 +5,7 @@ import { CASES } from "./cases.ts";
 
 const names = (list: string): string[] => selectCases(list).map((spec) => spec.name);
 
-test("parseBenchArgs: by default, runs all but the extra cases on both servers in a closed loop", () => {
+test("parseBenchArgs: by default, runs the standard single-member cases on both servers in a closed loop", () => {
   const args = parseBenchArgs([]);
   assert.deepEqual(args.targets, ["etcd", "holdfast"]);
   assert.equal(args.rate, 0);
@@ -63,7 +63,7 @@ test("parseBenchArgs: --members 3 selects the three-member cases, but a named ca
   assert.deepEqual(names("c3-put-1"), ["c3-put-1"]);
 });
 
-test("args: --cases typical --tls → eight cases of three members, and no null server", () => {
+test("parseBenchArgs: --cases typical --tls selects eight three-member cases, and skips the null-server run", () => {
   const args = parseBenchArgs(["--cases", "typical", "--tls"]);
   assert.equal(args.cases.filter((spec) => spec.members === 3).length, 8);
   assert.deepEqual([args.usesTls, args.hasNullRun], [true, false]);

@@ -17,7 +17,7 @@ export interface BenchArgs {
   readonly connectionsMax: number;
   /** Mutual TLS for clients and peers. */
   readonly usesTls: boolean;
-  /** Whether to also measure the load generator's own limit, against the null server. */
+  /** Whether to also measure the load generator's own limit, against a server that does no work. */
   readonly hasNullRun: boolean;
   readonly jsonPath: string | undefined;
   /** Result files written by `--json`, to report on instead of running the benchmark. */

@@ -39,13 +39,13 @@ export interface RequestCase extends CaseBase {
   readonly preloadKeys: number;
   /** The value size of puts and preloaded keys. Default: VALUE_BYTES. */
   readonly valueBytes?: number;
-  /** Replaces `--warmup` and `--seconds`. */
+  /** Fixed numbers of requests, used instead of the durations `--warmup` and `--seconds`. */
   readonly counts?: RequestCounts;
   /** Which members of a cluster get clients: all (starting with the leader), or only one. */
   readonly spread?: "all" | "leader" | "follower";
 }
 
-/** One writer; `watchers` on one key, spread over `connections`, one stream each. */
+/** One writer, and `watchers` watchers of its key, each on its own stream, over `connections`. */
 export interface WatchCase extends CaseBase {
   readonly kind: "watch";
   readonly watchers: number;
@@ -74,7 +74,7 @@ export interface FailoverCase extends CaseBase {
   readonly times: number;
 }
 
-/** A member with an empty disk joins a cluster that holds `keys` keys, under puts. */
+/** A member with an empty disk joins a cluster of `keys` keys while clients keep writing. */
 export interface CatchUpCase extends CaseBase {
   readonly kind: "catch-up";
   readonly keys: number;
@@ -114,12 +114,12 @@ export const PAGE_KEYS = 500;
 const OBJECT_BYTES = 1_536;
 /** The backend quota of both servers, which no case reaches. */
 export const QUOTA_BYTES = 8 * 1024 * 1024 * 1024;
-/** On the null server, the load generator must reach this multiple of the faster server's rate. */
+/** Against a no-op server, the load generator must reach this multiple of the best real rate. */
 export const HEADROOM_WANTED = 3;
 
 /**
- * As in etcd's published runs (1 000 clients on 100 connections). With a connection for each client
- * the kernel's socket calls are most of the work on both sides: `--connections 100` shows that.
+ * The ratio of etcd's published benchmarks (1 000 clients, 100 connections). With a connection per
+ * client, socket system calls dominate on both sides, as `--connections 100` shows.
  */
 const CLIENTS_PER_CONNECTION = 10;
 

@@ -243,7 +243,7 @@ export class ClusterHome {
     throw new Error("the cluster has no leader");
   }
 
-  /** A learner with an empty disk, not yet started, and not among `members`. */
+  /** Adds a learner with an empty disk to the cluster, without starting it or listing it here. */
   async learner(): Promise<BenchMember> {
     const place = await this.#place();
     const url = urlOf(this.#program, place.peerPort);

@@ -19,7 +19,7 @@ import type { RunSettings } from "./runner.ts";
 import type { ServerProgram } from "./targets.ts";
 
 const SETTLE_MS = 2_000;
-/** Three processes share the cores, so JIT warm-up takes longer (docs/performance.md). */
+/** Multiplies the warm-up: three members share the cores, so JIT compilation takes longer. */
 const WARMUP_FACTOR = 5;
 /** Puts per second during a failover. This measures an outage to the millisecond. */
 const FAILOVER_RATE = 1_000;
@@ -29,7 +29,7 @@ const ACKNOWLEDGED_AFTER = 200;
 const CATCH_UP_RATE = 500;
 /** Small transactions make many entries, so the log is compacted and a snapshot must be sent. */
 const CATCH_UP_PUTS_PER_TXN = 10;
-/** etcd 3.4's default of 100 000 would send the whole log instead of a snapshot. */
+/** With etcd 3.4's default of 100 000, a new member would get the log instead of a snapshot. */
 const CATCH_UP_FLAGS = ["--snapshot-count=1000"];
 const CATCH_UP_MS_MAX = 600_000;
 const STATUS_EVERY_MS = 20;

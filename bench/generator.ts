@@ -40,7 +40,7 @@ async function answer(job: Job): Promise<JobAnswer> {
 const [tlsFiles] = process.argv.slice(2);
 if (tlsFiles !== undefined) useClientTls(JSON.parse(tlsFiles) as TlsFiles);
 process.on("message", (job: Job) => {
-  // The parent may have exited by now, which is how it stops this process.
+  // Ignore send errors: the parent stops this process by exiting, and may have done so already.
   void answer(job).then((message) => process.send?.(message, undefined, undefined, () => {}));
 });
 process.on("disconnect", () => process.exit(0));

@@ -5,7 +5,7 @@
  * Recording is a few integer operations on one typed array (some 5 ns) and makes no garbage; the
  * generator records once per request.
  *
- * Units: milliseconds at the surface, 0.1 us inside; a value above 214 s counts as 214 s.
+ * Units: milliseconds in the API, 0.1 us internally; a value above 214 s counts as 214 s.
  */
 const UNITS_PER_MS = 10_000;
 const STEP_BITS = 7;
@@ -28,7 +28,7 @@ export class LatencyHistogram {
     return this.#maxMs;
   }
 
-  /** Exact, unlike the percentiles; 0 when nothing was recorded. */
+  /** The mean latency, which is exact, unlike the percentiles; 0 when nothing was recorded. */
   get meanMs(): number {
     return this.#count === 0 ? 0 : this.#sumMs / this.#count;
   }

@@ -1,7 +1,7 @@
 /**
- * `npm run bench`: runs every selected case on etcd and on Holdfast in turn (A B A B), then on a
- * null server for the generator's own ceiling, and prints ratios.
- * docs/performance.md explains the method.
+ * `npm run bench`: runs each selected case on etcd and on Holdfast in turn (A B A B), then on a
+ * no-op server to find the load generator's own limit, and prints ratios. docs/performance.md
+ * explains the method.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -117,7 +117,7 @@ class Suite {
   }
 }
 
-/** The null server's fixed responses fit the default value size only. */
+/** Whether to also run a case on the no-op server, whose responses have the default value size. */
 function hasNullRun(spec: CaseSpec): boolean {
   return (spec.kind === "requests" && spec.valueBytes === undefined) || spec.kind === "watch";
 }

@@ -1,6 +1,6 @@
 /**
- * A server that stores nothing and answers at once, on our own gRPC: what the generator reaches
- * against it is the generator's ceiling. Takes `--listen-client-urls` and ignores other flags.
+ * A gRPC server that stores nothing and answers at once, to measure the load generator's maximum
+ * rate. Takes `--listen-client-urls` and ignores other flags.
  */
 import { Code } from "#errors";
 import { GrpcServer, type Method, type ServerStream } from "#grpc";

@@ -29,9 +29,9 @@ export function readStolenMs(): number {
 }
 
 export interface Memory {
-  /** Resident now (VmRSS). */
+  /** The current resident memory (VmRSS). */
   readonly rssBytes: number;
-  /** The most resident since the start (VmHWM). */
+  /** The peak resident memory since the process started (VmHWM). */
   readonly peakRssBytes: number;
   /** Resident memory that is not backed by a file (RssAnon): heaps and buffers. */
   readonly anonymousBytes: number;

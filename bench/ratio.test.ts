@@ -29,7 +29,7 @@ test("meanRatio: reciprocal ratios cancel out, and the standard error is reporte
   assert.equal(meanRatio([300, 30], [100, 10]).error < 1e-9, true);
 });
 
-test("pairsByStolen: groups rounds by the steal time of both runs, and drops none", () => {
+test("pairsByStolen: groups pairs of benchmark runs by their CPU steal time, and drops no pair", () => {
   const calm: Pair = [{ stolen: 0.04 }, { stolen: 0 }];
   const ours: Pair = [{ stolen: 0.3 }, { stolen: 0 }];
   const theirs: Pair = [{ stolen: 0 }, { stolen: 0.3 }];

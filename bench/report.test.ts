@@ -12,7 +12,7 @@ function sample(
   return { caseName, target, round, figures: { throughput, mean: 1000 / throughput } };
 }
 
-test("report: two rounds on both servers → shows paired ratios and the generator's headroom", () => {
+test("report: shows Holdfast-to-etcd ratios over two rounds, and the load generator's spare capacity", () => {
   const text = report([
     sample("etcd", 1, 10_000),
     sample("holdfast", 1, 40_000),

@@ -65,7 +65,7 @@ class Put {
   attemptMs = 0;
   endpoint: number;
   isDone = false;
-  /** To be sent at the next tick. */
+  /** The put is waiting for the next timer tick to send it. */
   isWaiting = true;
 
   constructor(message: Buffer, startedMs: number, endpoint: number) {

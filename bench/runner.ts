@@ -22,7 +22,7 @@ export interface RunSettings {
   readonly seconds: number;
   readonly warmupSeconds: number;
   readonly rate: number;
-  /** Selects the keys. It differs between rounds, but is the same for both servers. */
+  /** The seed for choosing keys. It differs between rounds, but is the same for both servers. */
   readonly seed: number;
   /** Parent of the data directory. */
   readonly directory: string | undefined;

@@ -22,8 +22,8 @@ const LEASES = 1_000;
 const IDLE_MS = 20_000;
 
 /**
- * The agents share this process. Each has its own connection, and a kernel and files in memory. The
- * backend is alloc, because routing would put the work of 200 hosts on one thread.
+ * Starts many subnet agents at once in this process, each with its own connection and a fake kernel
+ * and files. They use flannel's `alloc` backend: routing for 200 hosts would overload one thread.
  */
 async function stampede(): Promise<void> {
   const server = await start("holdfast");

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { freePort } from "../test/harness/ports.ts";
 import { QUOTA_BYTES } from "./cases.ts";
 
-/** What a server may take to end after SIGTERM before it is killed. */
+/** How long a server may take to exit after SIGTERM before it is killed. */
 const STOP_MS = 20_000;
 const LOG_LINES_SHOWN = 15;
 

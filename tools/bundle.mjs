@@ -9,7 +9,7 @@ import { isAbsolute, join } from "node:path";
 import { transform } from "esbuild";
 import { rollup } from "rollup";
 
-/** The program, and the threads that it starts by the name of their file. */
+/** The bundle's entry points: the program, and the worker threads that it starts by file name. */
 const ENTRIES = [
   "main.js",
   "storage/backend/lmdb-writer.js",
@@ -38,7 +38,7 @@ await bundle.write({
   plugins: [withoutComments],
   generatedCode: "es2015",
   minifyInternalExports: false,
-  // The source maps lead from a profile back to the modules.
+  // Source maps attribute the functions in a CPU profile to their original modules.
   sourcemap: true,
   sourcemapExcludeSources: true,
 });

@@ -35,7 +35,7 @@ export function renderManifest(): string {
     encoding: "utf8",
   });
   const usage = "# Create the two TLS secrets first: see docs/operating/kubernetes.md.\n";
-  // Helm's releases differ in the blank lines between documents.
+  // Drop blank lines, since Helm versions differ in how many they put between documents.
   return header(CHART) + usage + output.replaceAll(/^(# Source: .*)?\n/gm, "");
 }
 

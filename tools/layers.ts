@@ -14,11 +14,11 @@ export const GROUPS: readonly string[] = [
 
 /** A module's exceptions to the default import rules. Lists name modules or whole groups. */
 export interface Module {
-  /** Modules of its own group that it may import. */
+  /** Modules in the same group that this module may import. */
   readonly uses?: readonly string[];
-  /** What it must not import from lower groups. */
+  /** Modules in lower groups that this module must not import. */
   readonly never?: readonly string[];
-  /** If given, all that it may import from lower groups. */
+  /** If set, the only modules in lower groups that this module may import. */
   readonly only?: readonly string[];
   /** May import `node:` modules. */
   readonly usesNode?: boolean;

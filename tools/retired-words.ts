@@ -37,7 +37,7 @@ export const RETIRED_NAMES: Readonly<Record<string, string>> = {
   "(?:read stamp|stamp entry)": "entry digest",
 };
 
-/** Files that keep a public or stored name, with the patterns that they may match. */
+/** Files that may still use these retired words, because a public or stored name contains them. */
 export const OLD_NAMES: Readonly<Record<string, readonly string[]>> = {
   "src/cluster/integrity/event-log.ts": ["room", "care"],
   "src/programs/ctl/health/show.ts": ["troubles?"],

@@ -191,7 +191,7 @@ export function setUpPackages() {
   }
 }
 
-/** Packages and dist/, as `npm start` and `npm test` need them; false when the build failed. */
+/** Installs the packages and builds dist/. Returns false if the build failed. */
 export function setUp() {
   setUpPackages();
   return build();

@@ -1,4 +1,4 @@
-/** `npm run sim -- --seed N --runs K --minutes M ...`: clusters from seeds, on simulated time. */
+/** `npm run sim -- --seed N --runs K --minutes M ...`: runs the seeded cluster simulator. */
 import { nodePath, ROOT, runInForeground, setUpPackages } from "./setup.mjs";
 
 /** Most simulator objects are short-lived, so a large young generation halves the GC cost. */

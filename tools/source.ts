@@ -73,7 +73,7 @@ function blank(text: string): string {
   return text.replace(/[^\n]/g, " ");
 }
 
-/** Blanks comments, and literals too unless `keepsLiterals`; template expressions go with them. */
+/** Replaces comments by spaces, and also literals (with their `${}`) unless `keepsLiterals`. */
 function strip(text: string, keepsLiterals: boolean): string {
   let out = "";
   let from = 0;
@@ -109,7 +109,7 @@ export function parseSource(path: string, text: string): SourceFile {
     const [all, , specifier = ""] = match;
     // A literal may hold words that look like an import.
     if (code[match.index] !== all[0]) continue;
-    // new URL("./worker.ts", import.meta.url) names a file only when it is relative.
+    // Of the `new URL(..., import.meta.url)` expressions, only relative ones count as imports.
     if (all.startsWith("new") && !specifier.startsWith(".")) continue;
     const line = lineAt(text, match.index + all.length);
     imports.push({ specifier, line });

@@ -13,7 +13,7 @@ import {
   TABLE_PATH,
 } from "./surface.ts";
 
-test("surface: a checklist row is marked tested exactly if a test title names its ID", () => {
+test("surface: a row of the etcd feature checklist is marked tested exactly if a test title names its ID", () => {
   const rows = parseTable(readFileSync(TABLE_PATH, "utf8"));
   assert.ok(rows.length > 150);
   const problems = findProblems(rows, namedIds(readTests(ROOT)));
@@ -37,7 +37,7 @@ const tests = (...titles: string[]): Map<string, string> =>
     titles.map((title, i) => [`src/${i}.test.ts`, `test("${title}", () => {\n  f("KV-09");\n});`]),
   );
 
-test("surface: ids in titles count, those in bodies and comments do not", () => {
+test("surface: checklist IDs count in test titles, but not in test bodies or comments", () => {
   const text =
     '// KV-03\ntest("a (KV-01, TX-02)", () => {\n  run("KV-04");\n});\ndescribe("RS-01", f);';
   const named = namedIds(new Map([["src/a.test.ts", text]]));

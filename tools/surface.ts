@@ -1,6 +1,6 @@
 /**
- * Compares surface-table.txt with the names of the tests. `node tools/surface.ts --rewrite` marks
- * the rows that tests name.
+ * Compares the etcd feature checklist, surface-table.txt, with the IDs in test titles. `node
+ * tools/surface.ts --rewrite` marks the rows that tests name.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { parseSource } from "./source.ts";
 
 export interface Row {
-  /** One id, or the first and last of a range that stands in one row. */
+  /** The row's checklist ID, or the first and last ID if the row covers several. */
   readonly first: string;
   readonly last: string;
   readonly statement: string;
@@ -36,7 +36,7 @@ export function namedIds(files: ReadonlyMap<string, string>): Map<string, string
   const named = new Map<string, string>();
   for (const [path, text] of files) {
     const { code } = parseSource(path, text);
-    // Titles are blanked in `code`, so read them from the original text.
+    // String literals are blanked in `code`, so read the test titles from the original text.
     for (const match of code.matchAll(/\b(?:test|it|describe)\s*\(/g)) {
       const lo = match.index + match[0].length;
       for (const id of titleAt(code, text, lo).matchAll(ID)) named.set(id[0], path);

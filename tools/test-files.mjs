@@ -18,8 +18,8 @@ export function isUnitTest(path) {
 
 /**
  * Returns the files to give to the test runner, which starts a process for each. Loading the
- * sources takes longer than most tests do, so those that start no program are replaced by files in
- * `directory` that import several of them.
+ * sources takes longer than most tests do, so test files that start no other program are batched:
+ * each generated file in `directory` imports several of them.
  */
 export function batchTests(paths, directory) {
   const shared = paths.filter(runsInProcess);

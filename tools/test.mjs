@@ -151,7 +151,7 @@ if (values.minutes !== undefined) {
   }, minutes * 60_000);
 }
 let code = await runInForeground(nodePath(), args, env);
-// The long suite repeats the comparisons with Debian's etcd 3.4, against `--compat 3.4`.
+// The long suite repeats the differential tests with Debian's etcd 3.4 and `--compat 3.4`.
 const compared = files.filter((path) => COMPARED_WITH_34.test(path));
 if (code === 0 && values.long && env.COMPARE_WITH === undefined && compared.length > 0) {
   say("COMPARE_WITH=3.4");

@@ -216,7 +216,7 @@ test("tidy: a source file that only a test imports → reported as dead code", (
   assert.deepEqual(found, ["src/a/unused.ts:1 no file of the product imports it"]);
 });
 
-test("tidy: a file that no test of its module reaches → refused, unless it holds data alone", () => {
+test("tidy: a file that no test of its module imports → refused, unless it contains only data", () => {
   const found = messages(tested, {
     "src/a/index.ts": 'export { C } from "./bare.ts"; export function f() {}',
     "src/a/types.ts": "export interface A {}\nexport type B = A;",
@@ -252,7 +252,7 @@ test("tidy: a suite under test/ counts as testing its own module, but no other",
   );
 });
 
-test("tidy: words in literals and comments are no imports, a cycle of type imports is refused", () => {
+test("tidy: import-like text in literals and comments is ignored, and a cycle of type imports is refused", () => {
   const { imports } = parseSource(
     "src/a/a.ts",
     'const t = ["from", ", "];\n// import "x"\nimport type { A } from "./b.ts";\nimport "./c.ts";\nimport {\n  d,\n} from "./d.ts";\n',

@@ -76,7 +76,7 @@ export function isTest(path: string): boolean {
   return /\.(test|bench|child)\.ts$/.test(path) || !path.startsWith("src/");
 }
 
-/** "wire" for src/foundation/wire/kv.ts; "" for src/main.ts. */
+/** The module of a path: "wire" for src/foundation/wire/kv.ts; "" for src/main.ts. */
 function moduleOf(path: string): string {
   const parts = path.split("/");
   return parts.length > 3 ? (parts[2] ?? "") : "";
@@ -158,7 +158,7 @@ function packageName(specifier: string): string {
   return specifier.startsWith("@") ? parts.slice(0, 2).join("/") : (parts[0] ?? "");
 }
 
-/** Each npm package is declared, used, and known to one module alone, or to those listed. */
+/** Each npm package is declared, used, and imported by one module only, unless listed as shared. */
 export const dependencies: Rule = (tree) => {
   const findings: Finding[] = [];
   const owners = new Map<string, string>();
@@ -338,7 +338,7 @@ export const dead: Rule = (tree) => {
 const HAS_CODE =
   /^\s*(?:export\s+)?(?:(?:async\s+)?function|(?:abstract\s+)?class|const\s+\w+[^=\n]*=\s*(?:async\s*)?\([^)]*\)[^=;]*=>)/m;
 
-/** The files that tests in their own folder import, directly or not, or that their suite does. */
+/** The files imported, even indirectly, by a test in their folder or in their module's suite. */
 function reachedByTests(tree: Tree): Set<string> {
   const reached = new Set<string>();
   const helpersSeen = new Set<string>();
@@ -365,7 +365,7 @@ function reachedByTests(tree: Tree): Set<string> {
 }
 
 /**
- * Every file that does something is reached from a test in its folder, or from its module's suite.
+ * Every file with logic is imported, even indirectly, by a test in its folder or module's suite.
  */
 export const tested: Rule = (tree) => {
   const reached = reachedByTests(tree);

@@ -59,7 +59,7 @@ class Call implements OpenStream {
   /** The length prefix and body of a message that spans several chunks. */
   held: Buffer = EMPTY;
   heldBytes = 0;
-  /** Bytes still to skip of a discarded message, or -1. */
+  /** Bytes left to skip of a message that the handler discards; -1 if none is being skipped. */
   discardLeft = -1;
 
   constructor(caller: CallHandler, channel: Http2Channel) {

@@ -5,10 +5,10 @@ interface JobBase {
   readonly port: number;
 }
 
-/** Waits for the first successful linearizable range. Reports `restartMs`, since `startedNs`. */
+/** Waits until a linearizable range succeeds, and reports the time since `startedNs`. */
 export interface AwaitReadyJob extends JobBase {
   readonly kind: "await-ready";
-  /** `process.hrtime.bigint()` of any process on this machine, in decimal. */
+  /** The server's start time: `process.hrtime.bigint()` in decimal, valid across processes. */
   readonly startedNs: string;
   readonly timeoutSeconds: number;
   /** The pause between attempts, each of which costs the server a connection. */
@@ -20,14 +20,14 @@ export interface PreloadJob extends JobBase {
   readonly kind: "preload";
   readonly keys: number;
   readonly valueBytes: number;
-  /** "shuffled": the ordered keys, written so that neighbors are far apart in the store. */
+  /** "shuffled": the same keys as "ordered", but written out of order. */
   readonly order: "ordered" | "shuffled" | "scattered";
-  /** The number of the first key; 0 if left out. */
+  /** The sequence number of the first key to write. Default 0. */
   readonly firstKey?: number;
   readonly putsPerTxn?: number;
 }
 
-/** `port` is the first of `ports`; connections are spread evenly over all of them. */
+/** Sends requests on connections spread evenly over `ports`, of which `port` is the first. */
 export interface RequestsJob extends JobBase {
   readonly kind: "requests";
   readonly ports: readonly number[];
@@ -44,7 +44,7 @@ export interface RequestsJob extends JobBase {
   readonly seed: number;
 }
 
-/** The writer puts at `port`, which is the first of `ports`. */
+/** Measures watch delivery. The writer connects to `port`, which is the first of `ports`. */
 export interface WatchJob extends JobBase {
   readonly kind: "watch";
   readonly ports: readonly number[];
@@ -56,7 +56,7 @@ export interface WatchJob extends JobBase {
   readonly serverPids: readonly number[];
 }
 
-/** Repeatedly reads all the ordered keys in a single Range, until the time is up. */
+/** Repeatedly reads all preloaded keys in a single Range, for `seconds`. */
 export interface LargeReadJob extends JobBase {
   readonly kind: "large-read";
   readonly keys: number;

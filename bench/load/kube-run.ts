@@ -18,7 +18,7 @@ import { KubeWatch } from "./kube-watch.ts";
 import { connectAll } from "./requests.ts";
 
 const RESOURCES = 60;
-/** This many resources own 80 % of the objects. The rest go to all the others except events. */
+/** This many Kubernetes resource types get 80 % of the objects; others, except events, the rest. */
 const BUSY_RESOURCES = 2;
 const WORKERS = 16;
 const WRITES_PER_SECOND = 750;

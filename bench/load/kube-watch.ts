@@ -30,7 +30,7 @@ export class KubeWatch {
   /** The revision of each live key, according to the events. */
   readonly #revisions = new Map<string, number>();
 
-  /** The range must be empty at `revision`. */
+  /** The watched range must hold no keys at `revision`, after which the watch starts. */
   constructor(channel: Channel, range: WatchedRange, revision: number) {
     this.#range = range;
     this.revision = revision;

@@ -6,10 +6,10 @@ import { Http2Channel } from "./http2-channel.ts";
 import type { LargeReadJob } from "./jobs.ts";
 import { orderedKey } from "./keys.ts";
 
-/** A response with fewer bytes per key is incomplete. */
+/** A response with fewer bytes per key than this cannot hold all the values. */
 const BYTES_PER_KEY_MIN = 1_024;
 
-/** When the time is up, it still waits for the Range in flight. */
+/** Runs the job. When its time is up, waits for the Range request that is still in flight. */
 export async function runLargeRead(job: LargeReadJob): Promise<Figures> {
   const channel = await Http2Channel.connect(job.port);
   const key = orderedKey(0);

@@ -33,7 +33,7 @@ test("operations: each put has a new random 8-byte key and a 256-byte value", ()
   assert.equal(first.lease, 0n);
 });
 
-test("operations: point ranges → a preloaded key, serializable only when asked", () => {
+test("operations: a point read asks for a preloaded key, and is serializable only in serializable-range", () => {
   for (const name of ["range", "serializable-range"] as const) {
     const request = decodeRangeRequest(next(make(name)));
     assert.ok(request.key >= orderedKey(0) && request.key < orderedKey(2_000));
@@ -84,7 +84,7 @@ test("operations: the mixed load is 10 % puts, to the keys that its ranges read"
   assert.ok(puts > 400 && puts < 600, `${puts} of 5000`);
 });
 
-test("operations: compare-and-put → each client compares with its own last revision", () => {
+test("operations: in compare-and-put, each client compares with the revision of its own last put", () => {
   const operation = make("compare-and-put", 2);
   const compare = (client: number) => {
     const txn = decodeTxnRequest(next(operation, client));

@@ -63,7 +63,7 @@ export function makeOperation(
   }
 }
 
-/** Puts a random 64-bit key, or one of the first `keys` ordered keys. */
+/** Puts a random 64-bit key, or overwrites one of the `keys` preloaded keys. */
 class Put implements Operation {
   readonly path = KV_PUT;
   readonly message: Buffer;
@@ -146,7 +146,7 @@ class LargeRange implements Operation {
   }
 }
 
-/** As in a paged list: from a random key to the end of the ordered ones, with a limit. */
+/** Reads one page of a list: a Range with a limit, from a random preloaded key onward. */
 class Page implements Operation {
   readonly path = KV_RANGE;
   readonly message: Buffer;
@@ -154,7 +154,7 @@ class Page implements Operation {
   readonly #prng: Prng;
   readonly #keys: number;
   readonly #valueBytes: number;
-  /** For each client, the number of the first key that it asked for. */
+  /** For each client, the sequence number of the key at which its last page request started. */
   readonly #firsts: number[] = [];
 
   constructor(prng: Prng, keys: number, valueBytes: number) {

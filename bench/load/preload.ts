@@ -13,7 +13,7 @@ const LOADERS_PER_CONNECTION = 4;
 const SEED = 1;
 /** Vary the values, so that a store cannot gain from compressing or deduplicating them. */
 const VALUES = 64;
-/** A prime above any number of keys, so that multiplying by it permutes their numbers. */
+/** A prime above any key count, so multiplying by it modulo the count shuffles the key indexes. */
 const SHUFFLE = 2_654_435_761;
 
 export async function preload(job: PreloadJob): Promise<Figures> {

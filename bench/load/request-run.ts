@@ -28,7 +28,7 @@ export interface RunOptions {
   readonly isStream: boolean;
   readonly warmupSeconds: number;
   readonly seconds: number;
-  /** When given, these end the warm-up and the window instead of the clock. */
+  /** If set, warm-up and measurement end after these numbers of requests, not after a time. */
   readonly counts?: RequestCounts | undefined;
   readonly rate: number;
   /** The servers' processes, for their CPU time. */
@@ -77,7 +77,7 @@ export class RequestRun {
   #failed = 0;
   #figures: Figures = {};
   #timer: NodeJS.Timeout | undefined;
-  /** Fixed rate: the number of the next request, and clients with nothing to do. */
+  /** For the fixed-rate mode: the next request's number, the start time, and the idle clients. */
   #nextDue = 0;
   #originMs = 0;
   readonly #idle: Client[] = [];

@@ -60,6 +60,6 @@ test("readWatchResponse: a message truncated inside a field → an error, never 
       refused += 1;
     }
   }
-  // A cut between two fields leaves a valid message.
+  // A message truncated exactly between two fields is still valid, so a few prefixes parse.
   assert.ok(refused >= bytes.length - 8, `${refused} of ${bytes.length}`);
 });

@@ -83,7 +83,7 @@ async function open(id: bigint, onMessage: (message: Message) => void) {
   return { url, peers };
 }
 
-/** Responds to each message. Reads the leader's URL from stdin, then reports CPU time per line. */
+/** The follower. Reads the leader's URL from stdin, and prints its CPU time at each later line. */
 async function follow(): Promise<void> {
   const own: { peers?: Peers } = {};
   const { peers, url } = await open(FOLLOWER, (message) => {

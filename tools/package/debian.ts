@@ -1,4 +1,4 @@
-/** The Debian package: the tree in /opt/holdfast, with units, configuration and completions. */
+/** Builds the Debian package: /opt/holdfast, systemd units, configuration and completions. */
 import {
   chmodSync,
   cpSync,

@@ -45,7 +45,7 @@ export function sbomOf(tree: string): string {
   const installed = installedIn(tree);
   // The runtime workspace has no code: it exists only to install Node.js.
   installed.delete(RUNTIME_WORKSPACE);
-  // The build copies the license of each library that it bundles.
+  // The build copies each bundled library's license, so those files identify the libraries.
   const assets = readdirSync(join(tree, "dist", "console-assets"));
   const components = locked.components
     .filter((it) => installed.has(it["bom-ref"]) || assets.includes(`LICENSE.${it.name}`))

@@ -9,7 +9,7 @@ import { output, ROOT } from "./command.ts";
 export const ARCHITECTURES = ["x64", "arm64"] as const;
 export type Architecture = (typeof ARCHITECTURES)[number];
 
-/** Under these names bin/holdfast behaves as that program. */
+/** Symbolic links to bin/holdfast, which acts as the program that it is invoked as. */
 const LINKS = ["etcd", "etcdctl", "etcdutl", "flanneld"];
 
 /** Writes the npm package into `directory`, and returns its path. dist/ must be built. */
