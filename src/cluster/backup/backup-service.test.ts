@@ -96,7 +96,7 @@ test("BackupService: a restore to a given time yields the state of the last back
 });
 
 /** Regression: a snapshot was dated when it was requested, but also held later writes. */
-test("BackupService: writes made while a snapshot opens are not in a restore to an earlier time", async () => {
+test("BackupService: a restore to a time before a snapshot finished opening excludes writes made after that time", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000 });
   await fixture.member.write(20);
   await fixture.pass(15_000);
@@ -114,7 +114,7 @@ test("BackupService: writes made while a snapshot opens are not in a restore to 
   assert.equal((await fixture.restore({ timeMs: before.timeMs })).revision, before.revision);
 });
 
-test("BackupService: a restart continues the chain without a gap or an early snapshot", async () => {
+test("BackupService: a restart continues the WAL archive without a gap or an early snapshot", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -133,7 +133,7 @@ test("BackupService: a restart continues the chain without a gap or an early sna
   assert.equal((await fixture.chain()).snapshots.length, 2);
 });
 
-test("BackupService: a new snapshot closes the gap when the log released unarchived entries", async () => {
+test("BackupService: if the Raft log is compacted before its entries are archived, a new snapshot closes the gap", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -152,7 +152,7 @@ test("BackupService: a new snapshot closes the gap when the log released unarchi
   await assert.rejects(fixture.restore({ revision: lost }), /reach revision|are missing from/);
 });
 
-test("BackupService: after a kill before the first WAL file, archiving resumes from the snapshot", async () => {
+test("BackupService: after a kill before the first WAL file is archived, archiving resumes from the snapshot", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(2_000);
@@ -254,7 +254,7 @@ test("BackupService: a snapshot whose HashKV differs from the store's is discard
   assert.equal((await fixture.chain()).snapshots.length, 1);
 });
 
-test("BackupService: a quarantined member is not backed up, and the chain continues afterwards", async () => {
+test("BackupService: a quarantined member is not backed up, and backups resume when the quarantine ends", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -269,7 +269,7 @@ test("BackupService: a quarantined member is not backed up, and the chain contin
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("BackupService: waits for the incarnation, then falls back to the cluster ID", async () => {
+test("BackupService: waits for the cluster's incarnation ID, then names the backup directory after the cluster ID instead", async () => {
   const fixture = await Fixture.open();
   fixture.member.incarnation = undefined;
   await fixture.pass(5_000);
@@ -361,7 +361,7 @@ test("BackupService: backups continue after the disk is replaced by an empty one
   }
 });
 
-test("BackupService: the chain continues after the disk was unmounted for a while", async () => {
+test("BackupService: the WAL archive continues without a gap after the backup disk was unmounted for a while", async () => {
   const fixture = await Fixture.open();
   const { disk, member } = fixture;
   await member.write(20);

@@ -50,7 +50,7 @@ export class BackupService {
   readonly #snapshotPace: Pace;
   readonly #logPace: Pace;
   readonly #collector: Timer;
-  /** The member's position when it published its attributes, and the time; undefined until then. */
+  /** Applied index, revision and time when the member published its attributes; else undefined. */
   #published:
     | { readonly index: number; readonly revision: number; readonly atMs: number }
     | undefined;
@@ -157,7 +157,7 @@ export class BackupService {
   /** Starts archiving and schedules the first snapshot. Returns undefined if it is too early. */
   async #begin(): Promise<LogArchiver | undefined> {
     const published = this.#published;
-    // Before its attributes are published, the member may be replaying or lack its incarnation.
+    // Until it has published its attributes, the member may not know the cluster's incarnation ID.
     if (this.#snapshotting !== undefined || published === undefined) return undefined;
     const { source, clock, disk, settings, logger } = this.#parts;
     const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
@@ -189,7 +189,7 @@ export class BackupService {
     return archiver;
   }
 
-  /** Chooses the backup directory once per process, since one run archives only one history. */
+  /** Chooses the backup directory once: the member's log can be rolled back only at a restart. */
   async #chooseDirectory(knownIndex: number, revision: number): Promise<string> {
     if (this.#directory !== undefined) return this.#directory;
     const { source, disk, settings } = this.#parts;
@@ -206,7 +206,7 @@ export class BackupService {
     await disk.makeDirectory(directory, 0o700);
     for (const made of [settings.location, directory]) await disk.syncDirectory(parentOf(made));
     this.#lock ??= await this.#parts.lock?.(directory).catch((error: Error) => {
-      // Backups on a network file system without locks are better than none.
+      // If the file system has no locks (ENOLCK, as on some NFS mounts), back up without one.
       if ((error.cause as { code?: string } | undefined)?.code !== "ENOLCK") throw error;
       this.#parts.logger.warn("writing backups without a lock", { error: error.message });
       return { release: () => Promise.resolve() };

@@ -42,7 +42,7 @@ test("planRestore: picks the newest snapshot at or before the target, and the WA
 });
 
 /** Regression: with daily snapshots and ten days of retention, each start blocked for seconds. */
-test("reachOf and planRestore: follow a chain of the maximum length quickly", () => {
+test("reachOf and planRestore: handle the maximum number of archived WAL files quickly", () => {
   const segments = Array.from({ length: SEGMENTS_KEPT_MAX }, (_, at) =>
     segment(at + 101, at + 101),
   );
@@ -76,9 +76,9 @@ test("planRestore: a missing WAL file is reported, unless the target is before t
 });
 
 /** Regression: with retention equal to the period, each new snapshot removed all earlier files. */
-test("expiredFiles: keeps the newest snapshot as old as the retention, and expires all before it", () => {
+test("expiredFiles: keeps the newest snapshot that is at least retentionMs old, and expires all earlier files", () => {
   const names = (nowMs: number): string[] => expiredFiles(CHAIN, { nowMs, retentionMs: 60_000 });
-  // Second 199 is within the retention, and can be restored only from the first snapshot.
+  // The state at time 199 s must still be restorable, which needs the first snapshot.
   assert.deepEqual(names(259_999), []);
   const first = [CHAIN.snapshots[0]?.name, ...CHAIN.segments.slice(0, 4).map(({ name }) => name)];
   assert.deepEqual(names(260_000), first);
@@ -87,7 +87,7 @@ test("expiredFiles: keeps the newest snapshot as old as the retention, and expir
 
 const DAY_MS = 86_400_000;
 
-/** Of ten days of snapshots taken every 15 minutes, the indices that one day of retention keeps. */
+/** Log indices of the snapshots that one day of retention keeps, of ten days at four an hour. */
 function keptOf(timeMsOf: (at: number) => number): number[] {
   const snapshots = Array.from({ length: 960 }, (_, at) =>
     nameSnapshotFile({ timeMs: timeMsOf(at), revision: at, index: at + 1 }),

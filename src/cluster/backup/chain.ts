@@ -19,7 +19,7 @@ export interface Chain {
   readonly snapshots: readonly SnapshotFileName[];
   /** Sorted by first index, then longest first. */
   readonly segments: readonly SegmentFileName[];
-  /** Backups that someone has compressed, and that a restore cannot read. */
+  /** Backup files that were compressed afterwards (such as `.gz`), which a restore cannot read. */
   readonly compressed?: readonly (SnapshotFileName | SegmentFileName)[];
 }
 
@@ -36,7 +36,7 @@ export interface RestorePlan {
   readonly snapshot: SnapshotFileName;
   /** In log order. The first may overlap the snapshot. */
   readonly segments: readonly SegmentFileName[];
-  /** The highest revision in this chain; `locatePlan` widens it to the whole location. */
+  /** The highest revision in this member's backups; `locatePlan` widens it to all members'. */
   readonly newestRevision: number;
 }
 
@@ -114,7 +114,7 @@ export function endOf(file: SnapshotFileName | SegmentFileName): number {
   return file.kind === "snapshot" ? file.index : file.last;
 }
 
-/** Yields the WAL files that follow `index` without a gap. On overlap, picks the last to end. */
+/** Yields the WAL files that follow `index` without a gap, preferring those that reach further. */
 function* segmentsAfter({ segments }: Chain, index: number): Generator<SegmentFileName, undefined> {
   let end = index;
   let best: SegmentFileName | undefined;

@@ -4,8 +4,8 @@ import { listIncarnations } from "./locate.ts";
 import type { BackupParts } from "./types.ts";
 
 /**
- * To be called before the member's own `directory` is created, with the revision that it started
- * at. A restored cluster starts above the revisions of its predecessor. Never rejects.
+ * Call it before the member's backup `directory` is created. `revision` is the member's at startup,
+ * which exceeds the earlier backups' if the cluster was restored from them. Never rejects.
  */
 export async function warnOfForeignBackups(
   { disk, logger, settings: { location } }: BackupParts,

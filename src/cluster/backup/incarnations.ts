@@ -57,7 +57,7 @@ export function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
   });
 }
 
-/** Two lines for each incarnation, for an operator to choose from. */
+/** Describes each cluster incarnation in two lines, so that an operator can pick one to restore. */
 export async function describeIncarnations(
   disk: Disk,
   incarnations: readonly Incarnation[],

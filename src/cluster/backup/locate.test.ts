@@ -45,8 +45,8 @@ test("locatePlan: picks the member whose backups reach furthest, or contain the 
   assert.equal((await locatePlan(disk, "/b/incarnation-2", {})).directory, "/b/incarnation-2");
 });
 
-test("locatePlan: picks by log index, even if a member that is behind has a later clock", async () => {
-  // Regression: the latest time won even within one incarnation, losing the other member's entries.
+test("locatePlan: picks the member whose backups have the highest log index, even if another's have later timestamps", async () => {
+  // Regression: the backups with the latest timestamp were restored, though they had fewer entries.
   const disk = await locationWith({
     "/b/incarnation-1": [snapshot(100), segment(101, 900, 500_000)],
     "/b/incarnation-3": [snapshot(100), segment(101, 500, 510_000)],
@@ -71,7 +71,7 @@ test("locatePlan: lists unrelated incarnations for the operator to choose from",
   await assert.rejects(locatePlan(disk, "/b", { incarnation: "x" }), /no backups of incarnation/);
 });
 
-test("locatePlan: a restored cluster and its later empty restart are not one history", async () => {
+test("locatePlan: backups of a restored cluster and of a later one that started empty are refused as unrelated", async () => {
   const restored = nameSnapshotFile({ timeMs: 1_000, revision: SAFE_BUMP + 9, index: 1 }).name;
   const disk = await locationWith({ "/b/old-1": [restored], "/b/new-1": [snapshot(1, 600_000)] });
   await assert.rejects(locatePlan(disk, "/b", {}), /unrelated cluster incarnations/);
@@ -89,7 +89,7 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
     "/b/new-1": [nameSnapshotFile({ timeMs: 600_000, revision: raised, index: 1 }).name],
   };
   assert.equal((await locatePlan(await locationWith(files), "/b", {})).directory, "/b/new-1");
-  // Without the old incarnation's early files, the two incarnations look unrelated.
+  // Without the old cluster's early backups, nothing shows that the new cluster continues it.
   const pruned = { ...files, "/b/old-1": idle };
   await assert.rejects(locatePlan(await locationWith(pruned), "/b", {}), /unrelated/);
   // They also look unrelated if the new incarnation was restored without a revision bump.
@@ -135,7 +135,7 @@ test("locatePlan: reports the highest revision of all backups, whichever one is 
   assert.equal((await locatePlan(disk, "/b", { timeMs: 127_000 })).newestRevision, 130);
 });
 
-test("locatePlan: an unreachable target or an empty location is refused with the reason", async () => {
+test("locatePlan: a revision outside the backups, or a location without backups, is refused with the reason", async () => {
   const disk = await locationWith(MEMBERS);
   await assert.rejects(
     locatePlan(disk, "/b", { revision: 131 }),
@@ -201,7 +201,7 @@ test("locatePlan: tolerates a file that is renamed or removed after the listing"
   }
 });
 
-test("locatePlan: uses the other members if a directory is removed after the listing", async () => {
+test("locatePlan: uses the other members' backups if one member's directory is removed after it was listed", async () => {
   const disk = await locationWith(MEMBERS);
   afterListing(disk, "/b", () => disk.remove("/b/incarnation-1"));
   assert.equal((await locatePlan(disk, "/b", {})).directory, "/b/incarnation-2");

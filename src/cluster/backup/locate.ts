@@ -1,6 +1,6 @@
 /**
  * Selects the backups that a restore uses. A location holds one directory for each member and
- * cluster incarnation. Between unrelated incarnations only the operator chooses.
+ * cluster incarnation (ID of a history). If incarnations are unrelated, the operator must choose.
  */
 import { LOST_AND_FOUND } from "#datadir";
 import type { Disk } from "#io";
@@ -110,7 +110,7 @@ async function allChains(disk: Disk, location: string): Promise<Chain[]> {
   return chains;
 }
 
-/** The non-empty chains, most recently written first. */
+/** The backups of each member directory that holds any, most recently written first. */
 async function chainsIn(disk: Disk, location: string, target: RestoreTarget): Promise<Chain[]> {
   if (!(await disk.exists(location))) {
     throw new BackupRefused(`backup location ${location} does not exist`);
@@ -144,8 +144,8 @@ function refuseCompressed(chains: readonly Chain[], plainMs: number, target: Res
 }
 
 /**
- * Undefined for a file, or an entry that was removed after the listing. A directory that cannot be
- * read, or a broken link to one, may hold the newest backups: that is an error.
+ * Lists the backups in a subdirectory; undefined if `name` is a file or was just removed. Throws
+ * for an unreadable directory or a broken link, since it may hold the newest backups.
  */
 async function readSubdirectory(
   disk: Disk,

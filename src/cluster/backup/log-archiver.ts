@@ -71,7 +71,7 @@ export class LogArchiver {
     const { source } = this.#options;
     const reach = reachOf(chain);
     for (const file of [lastSegment(chain), reach]) {
-      // Do not resume from a file beyond a gap: the gap must be filled or reported first.
+      // Skip a WAL file after a gap in the archive: the gap must be filled or reported first.
       if (file === undefined || (reach !== undefined && endOf(file) > endOf(reach))) continue;
       const index = endOf(file);
       const term = source.appliedLog.term(index);
@@ -106,7 +106,7 @@ export class LogArchiver {
     if (this.#open !== undefined) await this.#seal();
   }
 
-  /** Discards the open file. */
+  /** Discards the WAL file that is still being written. */
   async close(): Promise<void> {
     await this.#drop();
   }

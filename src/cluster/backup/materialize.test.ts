@@ -112,7 +112,7 @@ async function rewriteLast(
   return path;
 }
 
-test("materialize: intact files that do not follow each other are refused by name", async () => {
+test("materialize: a WAL file whose header does not continue the preceding file is refused, and the error names it", async () => {
   const otherTerm = await backedUp();
   const older = await rewriteLast(otherTerm, (head) => ({
     ...head,

@@ -90,7 +90,7 @@ class Rebuild {
   readonly #backend: DigestingBackend;
   #entries = 0;
   #digestsCompared = 0;
-  /** Digests from this index on are not checked, since replay of membership changes is inexact. */
+  /** Index of a membership change, which replays inexactly: later state digests are not checked. */
   #uncheckedFrom = Number.POSITIVE_INFINITY;
   #hasMemberChange = false;
 

@@ -8,7 +8,7 @@ import { ownDirectory } from "./own-directory.ts";
 
 const SECOND = "/backups/00112233445566aa.2-8e9e";
 
-/** A member with 20 writes that all such members share, then `count` that depend on `seed`. */
+/** A member with 20 writes that are the same for every `seed`, then `count` that depend on it. */
 async function grown(seed: number, count: number): Promise<FakeMember> {
   const member = await FakeMember.open(1);
   await member.write(20);
@@ -75,8 +75,8 @@ test("ownDirectory: a restored member gets a new directory even if quorum return
   assert.equal(plan.segments.at(-1)?.last ?? plan.snapshot.index, member.position.applied.index);
 });
 
-/** Regression: a new member that joined restored ones archived into the old history's directory. */
-test("ownDirectory: a member that joins restored members uses their new history", async () => {
+/** Regression: a member that joined a rolled-back cluster archived into the old log's directory. */
+test("ownDirectory: a member that joins members restored from disk copies uses the same numbered directory suffix", async () => {
   const disk = new SimulatedDisk();
   const put = async (directory: string, names: readonly { readonly name: string }[]) => {
     await disk.makeDirectory(directory);

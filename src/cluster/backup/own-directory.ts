@@ -16,11 +16,11 @@ export interface OwnDirectoryOptions {
   readonly disk: Disk;
   readonly source: Pick<BackupSource, "id" | "clusterId" | "incarnation" | "appliedLog">;
   readonly location: string;
-  /** The applied index after startup replay, at or above any that this data had applied before. */
+  /** The applied index after startup replay: at least what this data directory applied before. */
   readonly knownIndex: number;
 }
 
-/** Returns the path, which may not exist yet. Rejects on disk errors. */
+/** Returns the member's backup directory, which may not exist yet. Rejects on disk errors. */
 export async function ownDirectory(options: OwnDirectoryOptions): Promise<string> {
   const { disk, source, location, knownIndex } = options;
   const incarnation = source.incarnation ?? formatId(source.clusterId);
@@ -32,7 +32,7 @@ export async function ownDirectory(options: OwnDirectoryOptions): Promise<string
   return nth((await isOwnHistory(chain, options, knownIndex)) ? newest : newest + 1);
 }
 
-/** The highest `<n>` of any member, so that a new member joins the others' current history. */
+/** The highest `<n>` in directory names `<incarnation>.<n>-<member>`, which a new member adopts. */
 async function newestNth(disk: Disk, location: string, incarnation: string): Promise<number> {
   const names = (await disk.exists(location)) ? await disk.list(location) : [];
   let newest = 1;

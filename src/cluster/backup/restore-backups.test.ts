@@ -99,7 +99,7 @@ test("restoreBackups: uses newer files if retention removes the chosen ones mean
   const { disk } = fixture;
   const { directory, snapshots } = await fixture.chain();
   const makeDirectory = disk.makeDirectory.bind(disk);
-  // The scratch directory is made after the files are chosen.
+  // restoreBackups creates its scratch directory after choosing the backup files: prune them then.
   disk.makeDirectory = async (path) => {
     disk.makeDirectory = makeDirectory;
     await fixture.member.write(5);

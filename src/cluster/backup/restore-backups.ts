@@ -18,7 +18,7 @@ export interface RestoreBackupsOptions
   extends Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump"> {
   readonly location: string;
   readonly target: RestoreTarget;
-  /** Undefined = bump to SAFE_BUMP above the highest revision in the backups. */
+  /** Added to the restored revision. If undefined, the result is SAFE_BUMP above all backups. */
   readonly revisionBump: number | undefined;
   readonly skipDigests?: boolean;
   readonly onPlan: (plan: RestorePlan) => void;

@@ -19,7 +19,7 @@ export function expiredFiles(
   );
   let newestMs = 0;
   for (const [at, { timeMs }] of snapshots.entries()) {
-    // A snapshot dated in the future (the clock was ahead) expires together with the next one.
+    // A snapshot dated in the future (the clock was ahead) expires with the snapshot after it.
     if (timeMs > limits.nowMs) continue;
     // If the clock was behind, count the snapshot as no older than the one before it.
     newestMs = Math.max(newestMs, timeMs);

@@ -11,7 +11,7 @@ import { BboltFile, type BucketRow, SnapshotCorrupt, verifySnapshotFile } from "
 
 export interface SnapshotSummary {
   readonly applied: AppliedPoint;
-  /** The revision of its newest record, or the compaction revision if that is higher. */
+  /** The revision of the snapshot's newest record, or its compaction revision if that is higher. */
   readonly revision: number;
 }
 

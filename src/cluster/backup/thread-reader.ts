@@ -36,7 +36,7 @@ export class ThreadSnapshotReader implements SnapshotReader {
     await this.#worker.terminate();
   }
 
-  /** Only one request may be outstanding. */
+  /** Sends a request to the worker thread. Only one may be outstanding. */
   async #ask(request: ReaderRequest): Promise<ReaderReply> {
     if (this.#failure !== undefined) throw this.#failure;
     this.#waiting = Promise.withResolvers();

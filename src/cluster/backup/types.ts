@@ -57,7 +57,7 @@ export interface BackupParts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** Excludes other processes from a directory. Missing where no other process can reach it. */
+  /** Locks a backup directory against other processes. Omitted if the disk cannot be shared. */
   readonly lock?: (directory: string) => Promise<{ release(): Promise<void> }>;
   /** Reads a finished file back from the disk. */
   readonly openReader: (path: string) => Promise<SnapshotReader>;
