@@ -7,7 +7,7 @@ import type { DivergenceRange } from "./divergence.ts";
 import type { StateChain } from "./state-chain.ts";
 import type { PeerAgreement } from "./verdict.ts";
 
-/** Reports kept per member. */
+/** How many reported state digests are kept per member. */
 const REPORTS_MAX = 32;
 
 interface Compared {
@@ -15,7 +15,7 @@ interface Compared {
   /** Newest index at which the member's digest matched ours, and the first later mismatch. */
   agreedAt: number;
   differedAt: number | undefined;
-  /** Oldest first. Indexes can go back: append responses report older ones than heartbeats. */
+  /** Reported digests in arrival order. Append responses carry older indexes than heartbeats. */
   reports: StateDigest[];
 }
 
@@ -63,7 +63,7 @@ export class Comparison {
       compared.differedAt ??= index;
       return;
     }
-    // Ignore a match from before the known mismatch: append responses round their index down.
+    // Ignore a digest match below the mismatch's index: append responses report older indexes.
     if (compared.differedAt !== undefined && index < compared.differedAt) return;
     compared.agrees = true;
     compared.agreedAt = Math.max(compared.agreedAt, index);
@@ -86,8 +86,8 @@ export class Comparison {
   }
 
   /**
-   * A member's input to the verdict. A match counts only at or after the index of every known
-   * mismatch, since an earlier one does not show which side the member is on.
+   * Whether a member's digest matches ours, for `verdictOf`. A match counts only at or after the
+   * index of every known mismatch: before that, correct and divergent states were equal.
    */
   agreementOf(id: bigint, isVoter: boolean): PeerAgreement {
     const { agrees, agreedAt, differedAt, reports } = this.#members.get(id) ?? UNKNOWN;
@@ -98,7 +98,7 @@ export class Comparison {
     return { id, isVoter, agrees: isOld ? undefined : agrees, reports };
   }
 
-  /** The highest index at which any member first differed; 0 if none differs. */
+  /** The highest index at which a member's digest first differed from ours; 0 if none differs. */
   #differedAt(): number {
     let highest = 0;
     for (const { differedAt } of this.#members.values()) {

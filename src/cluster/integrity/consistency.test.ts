@@ -64,7 +64,7 @@ test("Consistency: the cluster-wide alarm is cleared only after every voter has 
 
 // Regression: a divergent leader and a silent member that had matched it before the divergence were
 // counted as a majority against the third, correct member.
-test("Consistency: a match from before the mismatch does not count toward a majority", () => {
+test("Consistency: a digest match at an index before another member's mismatch does not count toward a majority", () => {
   const { consistency, state } = setUp();
   const right = apply(new StateChain(0, undefined), 10);
   apply(apply(state.chain, 10), 20, 2);
@@ -140,7 +140,7 @@ test("Consistency: a mismatch survives loss of leadership, until a majority conf
   assert.equal(consistency.hasUnresolvedMismatch, false, "two of three have one state");
 });
 
-test("Consistency: a mismatch is resolved when the peer agrees, is quarantined or removed, or the store is replaced", () => {
+test("Consistency: a digest mismatch is resolved when the peer agrees, is quarantined or removed, or the store is replaced", () => {
   const ends: ((set: ReturnType<typeof setUp>, members: bigint[]) => void)[] = [
     ({ consistency, state }) => consistency.reported(3n, state.chain.current),
     ({ state }) => state.quarantined.push(3n),
@@ -231,7 +231,7 @@ test("Consistency: a mismatch with an entry's digest is resolved when a majority
   assert.equal(consistency.hasUnresolvedMismatch, false);
 });
 
-test("Consistency: a divergent follower gets its own alarm, and is sent the store until the alarm is cleared", () => {
+test("Consistency: a divergent follower gets its own CORRUPT alarm, and is sent the leader's store until the alarm is cleared", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   const wrong = apply(new StateChain(0, undefined), 10, 2);
@@ -306,7 +306,7 @@ test("Consistency: a single member whose digest differs from the one in its log 
   assert.deepEqual(actions(state.done), ["raise 0"]);
 });
 
-test("Consistency: append responses report a rounded index, heartbeat responses the latest, and neither an unknown digest", () => {
+test("Consistency: append responses carry the state digest at a rounded index, heartbeat responses the latest digest, and an unknown digest is not sent", () => {
   const { consistency, state } = setUp();
   apply(state.chain, REPORT_ENTRIES + 7);
   assert.equal(consistency.report(MessageType.APP_RESP)?.index, REPORT_ENTRIES);
@@ -316,7 +316,7 @@ test("Consistency: append responses report a rounded index, heartbeat responses 
   assert.equal(consistency.entryDigest(), undefined);
 });
 
-test("Consistency: a member with an unknown digest adopts the first one carried on an entry", () => {
+test("Consistency: a member that does not know its state digest adopts the first digest that a log entry carries", () => {
   const { consistency, state } = setUp();
   const leader = apply(new StateChain(0, undefined), 30);
   state.chain = apply(new StateChain(20, undefined), 30);
@@ -324,7 +324,7 @@ test("Consistency: a member with an unknown digest adopts the first one carried 
   assert.equal(state.chain.agrees(leader.current), true);
 });
 
-/** A leader with an unknown digest, as its store came from etcd. `right` is the correct chain. */
+/** A leader whose store came from etcd and so has no state digest. `right` has the correct ones. */
 function setUpUnknowing(voters?: readonly bigint[]) {
   const set = setUp(voters);
   set.state.chain = apply(new StateChain(20, undefined), 30);
@@ -357,7 +357,7 @@ test("Consistency: if no voter knows the digest, the leader starts a new chain a
   assert.equal(alone.consistency.entryDigest()?.index, 30);
 });
 
-// An etcd leader compares no digests, so members may have diverged long before the next leader.
+// etcd compares no state digests, so members may have diverged while an etcd member was leader.
 test("Consistency: a leader with an unknown digest stops writes if the others disagree with each other", () => {
   const { consistency, state, right } = setUpUnknowing();
   const wrong = apply(new StateChain(0, undefined), 30, 2);

@@ -77,7 +77,7 @@ export class Consistency {
   /** Newest index at which a leader's digest, carried on an entry, matched the local one. */
   #entryMatchedAt = 0;
   #isSplitReported = false;
-  /** The applied index at which this leader first saw the cluster-wide alarm. */
+  /** The applied index at which this leader first saw the cluster-wide CORRUPT alarm. */
   #stoppedAt: number | undefined;
 
   constructor(options: ConsistencyOptions) {
@@ -217,7 +217,6 @@ export class Consistency {
     );
   }
 
-  /** Called after this member's store was replaced. */
   storeReplaced(): void {
     this.isSuspect = false;
     this.#hasEntryMismatch = false;
@@ -354,7 +353,7 @@ export class Consistency {
         done: "quarantining this member, transferring leadership and waiting for a peer's store",
       });
     }
-    // The alarm makes the next leader send this member a store without comparing digests first.
+    // This member's CORRUPT alarm makes the next leader send it a store without comparing digests.
     if (!this.#quarantined.includes(this.#options.id)) this.#options.raise(this.#options.id);
     this.#options.transferLeadership(right);
   }

@@ -30,7 +30,7 @@ test("DigestingBackend: any difference in table, key, value or operation changes
   assert.ok(!isAlike(put, () => undefined));
 });
 
-test("DigestingBackend: table local, compaction deletes and compaction progress do not change the digest", () => {
+test("DigestingBackend: writes to the table 'local', deletes by compaction and compaction progress do not change the state digest", () => {
   const nothing = (): void => undefined;
   assert.ok(isAlike(nothing, (backend) => backend.put("local", bytes("k"), bytes("v"))));
   assert.ok(isAlike(nothing, (backend) => backend.delete("key", Buffer.alloc(17))));
@@ -57,7 +57,7 @@ test("DigestingBackend: the digest is committed with the writes, and continues a
   assert.ok(sameDigest(after.chain.current, before.chain.current));
 });
 
-test("DigestingBackend: a store without a digest, as from etcd, has an unknown one, which is not stored", async () => {
+test("DigestingBackend: the state digest of a store written by etcd is unknown, and no digest is saved while it is unknown", async () => {
   const storage = new StableStorage();
   const etcds = new MemoryBackend({ storage });
   etcds.put("key", Buffer.alloc(17, 1), bytes("v"));

@@ -64,7 +64,7 @@ test("DiskSpace: nothing is reported if free space cannot be read", async () => 
   assert.deepEqual(await check(1), []);
 });
 
-test("DiskSpace: a failed measurement of a full disk is no recovery", async () => {
+test("DiskSpace: a failure to read the free space of a full disk is not reported as a recovery", async () => {
   const { state, check } = setUp(10_000 * MIB, true);
   state.isMute = true;
   assert.deepEqual(await check(1), []);

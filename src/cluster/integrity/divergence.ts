@@ -22,7 +22,7 @@ export interface Divergence extends DivergenceRange {
   readonly effects: readonly Effect[];
 }
 
-/** Reports kept. Those with the lowest indexes are removed first. */
+/** How many report files are kept. Those with the lowest log indexes are removed first. */
 const FILES_MAX = 10;
 const NAME = /^diverge-(\d+)-[0-9a-f]+\.json$/;
 

@@ -13,9 +13,9 @@ export interface Effect {
   readonly checksum: number;
 }
 
-/** Rows kept. Must be a power of two. */
+/** How many written or deleted rows the ring buffer holds. Must be a power of two. */
 export const EFFECTS_MAX = 2_048;
-/** Longer keys are truncated. Those of table `key` have 17 or 18 bytes. */
+/** Keys are truncated to this length. Revision keys (table `key`) have 17 or 18 bytes. */
 const KEY_BYTES_MAX = 31;
 const KEY_SLOT_BYTES = KEY_BYTES_MAX + 1;
 const SLOT_MASK = EFFECTS_MAX - 1;
@@ -41,7 +41,7 @@ export class EffectLog {
     copyShort(key, keys, at + 1, bytes);
   }
 
-  /** The effects of entries in (after, upTo] that are still in the ring, oldest first. */
+  /** The rows changed by log entries in (after, upTo] that the buffer still holds, oldest first. */
   of(after: number, upTo: number): Effect[] {
     const found: Effect[] = [];
     for (let at = Math.max(0, this.#count - EFFECTS_MAX); at < this.#count; at += 1) {

@@ -64,7 +64,7 @@ const LEVELS: Readonly<Record<RepairEventKind, Level>> = {
   hardware: "error",
 };
 
-/** The number of rows that are kept. */
+/** How many events the event log keeps. */
 export const EVENT_LOG_ROWS_MAX = 500;
 /** Maximum length of `found`, in characters. */
 const TEXT_MAX = 2_000;

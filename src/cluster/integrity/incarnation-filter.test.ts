@@ -26,14 +26,14 @@ function proposal(incarnation: string): Entry {
   return { type: EntryType.NORMAL, term: 2, index: 5, data };
 }
 
-/** Without `sender`, the message names no incarnation, as from etcd or the first release. */
+/** Without `sender`, the message has no incarnation ID, like those of etcd and Holdfast 0.1. */
 function message(type: number, sender?: { filter: IncarnationFilter }, entries: Entry[] = []) {
   const sent: Message = { ...emptyRaftMessage(), type, from: 2n, entries };
   sender?.filter.sends(sent);
   return sent;
 }
 
-test("IncarnationFilter: a peer of another incarnation is rejected until it stops claiming it", () => {
+test("IncarnationFilter: a peer is rejected for as long as its messages carry another cluster incarnation's ID", () => {
   const [{ filter }, other] = [member(OLD), member(NEW)];
   for (const type of [HELLO, VOTE, HEARTBEAT, APP, APP_RESP]) {
     assert.equal(filter.takes(message(type, other)), false);
@@ -44,20 +44,20 @@ test("IncarnationFilter: a peer of another incarnation is rejected until it stop
   assert.deepEqual(filter.others, []);
 });
 
-test("IncarnationFilter: a peer whose messages name no incarnation is admitted, also after a downgrade", () => {
+test("IncarnationFilter: a peer whose messages carry no incarnation ID is admitted, even if they did before a downgrade", () => {
   const { filter } = member(OLD);
   filter.takes(message(HELLO, member()));
   for (const type of [HEARTBEAT, VOTE, APP]) assert.equal(filter.takes(message(type)), true);
 });
 
-test("IncarnationFilter: a peer that has applied no incarnation may lead only if its log proposes this member's incarnation", () => {
+test("IncarnationFilter: vote requests and appends from a peer with no applied incarnation ID are accepted only if its log proposes this member's ID", () => {
   const { filter } = member(OLD);
   assert.equal(filter.takes(message(VOTE, member(undefined, [proposal(NEW)]))), false);
   assert.equal(filter.takes(message(APP, member())), false);
   assert.equal(filter.takes(message(VOTE, member(undefined, [proposal(OLD)]))), true);
 });
 
-test("IncarnationFilter: appends are still accepted if the incarnation is applied before the leader's next heartbeat", () => {
+test("IncarnationFilter: appends are still accepted after this member applies the incarnation ID that the leader proposed, before the next heartbeat", () => {
   const [leader, { filter, state }] = [member(), member()];
   filter.takes(message(HEARTBEAT, leader));
   filter.takes(message(APP, leader, [proposal(OLD)]));
@@ -66,8 +66,8 @@ test("IncarnationFilter: appends are still accepted if the incarnation is applie
   assert.equal(filter.takes(message(HEARTBEAT, leader)), true);
 });
 
-// Regression: a survivor took a wiped member for its leader, and forwarded a write to the new
-// cluster.
+// Regression: a member of the old cluster took a wiped and newly bootstrapped member for its
+// leader, and forwarded a write to the new cluster.
 test("IncarnationFilter: a member without an incarnation accepts a forwarded write only if its log proposes the sender's incarnation", () => {
   const survivor = member(OLD);
   for (const [log, isTaken] of [
@@ -80,7 +80,7 @@ test("IncarnationFilter: a member without an incarnation accepts a forwarded wri
   }
 });
 
-test("IncarnationFilter: a forwarded request that is a peer's first message is checked by the incarnation that it carries", () => {
+test("IncarnationFilter: a forwarded request from a peer not heard from before is rejected if it carries another incarnation ID", () => {
   for (const type of [PROP, READ_INDEX]) {
     assert.equal(member().filter.takes(message(type, member(OLD))), false);
     assert.equal(member(NEW).filter.takes(message(type, member(OLD))), false);

@@ -76,7 +76,7 @@ export class IncarnationFilter {
     return [...this.#claims.keys()].filter((id) => (this.of(id) ?? own) !== own);
   }
 
-  /** Adds this member's claim to an outgoing message. */
+  /** Adds this member's applied or proposed cluster incarnation IDs to an outgoing message. */
   sends(message: Message): void {
     if (message.type === APP) {
       if (this.#appliedClaim() === undefined) this.#scan(message.entries);
@@ -108,7 +108,7 @@ export class IncarnationFilter {
   admits(id: bigint, incarnation: string | undefined): boolean {
     const own = this.#own();
     if (incarnation !== undefined) this.#record(id, APPLIED + incarnation);
-    // The peer no longer claims its other incarnation, so it has moved its data aside.
+    // The peer stopped sending its different incarnation ID, so it has moved that data aside.
     else if ((this.of(id) ?? own) !== own) this.#record(id, UNDECIDED);
     return own === undefined || incarnation === undefined || incarnation === own;
   }
@@ -126,7 +126,7 @@ export class IncarnationFilter {
     else if (this.#claims.has(id) || this.#claims.size < MEMBERS_MAX) this.#claims.set(id, claim);
   }
 
-  /** Credits the sender with the incarnations it proposes, which may apply before its heartbeat. */
+  /** Records the incarnation IDs that an append proposes: we may apply one before any heartbeat. */
   #learnProposals({ from, entries }: Message, claim: string | undefined): void {
     if (!this.#scan(entries) || claim === undefined || claim.startsWith(APPLIED)) return;
     this.#record(from, UNDECIDED + this.#proposed.join(","));

@@ -40,7 +40,7 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
 
 // Regression (seed 2634): a leader elected by the two other members was killed before its own vote
 // reached its slow disk, and was then treated as rolled back.
-test("RollbackDetector: a leader's term enters its watermark only once its own vote is durable", async () => {
+test("RollbackDetector: a leader reports its term to peers as durable only once its vote for itself is on disk", async () => {
   const { members, views, deliver } = pair();
   const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
     RollbackDetector,
@@ -65,8 +65,8 @@ test("RollbackDetector: a leader's term enters its watermark only once its own v
   assert.deepEqual([two.watermarks.of(1n).term, two.watermarks.of(1n).votedTerm], [7, 7]);
 });
 
-// Regression: each replacement left an ID behind, and the 256th member could not be tracked. Its
-// boot epoch looked new in every message, which caused an endless exchange of handshakes.
+// Regression: replaced members' IDs were never forgotten, so the 256th member could not be tracked.
+// Its boot epoch (start counter) looked new in every message, which caused endless handshakes.
 test("RollbackDetector: removed members are forgotten, so that a full watermark table admits new ones", async () => {
   const { members, deliver } = pair((id) => id > 2n);
   const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [

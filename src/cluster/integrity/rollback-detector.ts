@@ -107,9 +107,9 @@ const HANDSHAKES_EAGER = 20;
 
 interface Heard {
   readonly note: Buffer;
-  /** `Watermarks.epochsVersion` after the peer's note (boot epoch and watermarks) was processed. */
+  /** `Watermarks.epochsVersion` after processing the boot epochs attached to the peer's message. */
   readonly epochsVersion: number;
-  /** When the note was last received. */
+  /** When the peer last sent these same boot epochs. */
   atMs: number;
 }
 
@@ -131,7 +131,7 @@ export class RollbackDetector {
   /** Each peer's last processed note that held only boot epochs, so that repeats are skipped. */
   readonly #heard = new Map<bigint, Heard>();
   #isQuarantined = false;
-  /** The commit index when this member last learned that an operator had accepted a loss. */
+  /** The commit index when this member last learned that an operator had accepted a data loss. */
   #acceptedAtCommit: number | undefined;
   #ticks = 0;
   #nowMs: number;
@@ -202,7 +202,7 @@ export class RollbackDetector {
     this.#options.proven(loss);
   }
 
-  /** From now on this member takes no part in Raft. */
+  /** Quarantines this member without reporting a data loss: it takes no further part in Raft. */
   silence(): void {
     this.#isQuarantined = true;
   }
@@ -299,7 +299,7 @@ export class RollbackDetector {
       .filter((watermark) => watermark.id !== to && watermark.id !== id);
     const { isLeaderOnDisk, term, applied } = view();
     const own = { ...this.watermarks.of(id), ...bootEpoch };
-    // A leader reports its own watermark: its vote and its applied entries are on its disk.
+    // A leader reports its own durable term, vote and applied index, for peers to remember.
     watermarks.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);
     const superseded =
       type === HELLO || type === HELLO_RESP ? this.watermarks.superseded(to) : undefined;
@@ -332,7 +332,7 @@ export class RollbackDetector {
     return true;
   }
 
-  /** Whether `note` repeats the peer's last one, as appends do thousands of times a second. */
+  /** Whether the boot epochs attached to a message repeat the peer's last, as most appends do. */
   #hasHeard(from: bigint, note: Buffer): boolean {
     const heard = this.#heard.get(from);
     if (heard?.epochsVersion !== this.watermarks.epochsVersion) return false;
@@ -377,7 +377,7 @@ export class RollbackDetector {
     this.#options.onNewBootEpoch(id);
   }
 
-  /** Any watermark can prove a rollback, but only one with our current epoch ends the handshake. */
+  /** Checks our disk against a peer's record. Only one of our current boot ends the handshake. */
   #checkOwnWatermark(message: Message, watermark: Watermark): void {
     const { bootEpoch } = this.#options;
     this.#check(watermark);
@@ -389,7 +389,7 @@ export class RollbackDetector {
     this.#compared.set(message.from, { term: rejectHint, lastTerm: logTerm, lastIndex: index });
   }
 
-  /** Raises the sender's watermark by its vote or acknowledgement. Leaders send their watermark. */
+  /** Records the vote or log index that a response shows its sender to have made durable. */
   #recordPromise({ type, from, term, reject, index }: Message): void {
     if (!this.#holdfastPeers.has(from)) return;
     if (type === VOTE_RESP) {

@@ -62,7 +62,7 @@ test("Scrubber: reads the whole store and WAL once an hour, at no more than 2 Mi
   await log.close();
 });
 
-/** Starts a pass whose first store read stays pending until the test settles `slice`. */
+/** Starts a scrub whose first store read stays pending until the test resolves or rejects it. */
 async function setUpWaiting() {
   const parts = await setUp(10);
   const sound = parts.state.backend;

@@ -10,11 +10,11 @@ import type { Clock, Disk, Logger, Timer, Timers } from "#io";
 import { type GrowingLog, verifyLog } from "#wal";
 import { isDamage } from "./damage.ts";
 
-/** Each slice (or single larger value) is followed by a pause, to use at most 1.5% of a core. */
+/** Bytes verified per read. A pause follows each read, so scrubbing uses at most 1.5% of a core. */
 const SLICE_BYTES = 128 * 1024;
 const PAUSE_MS = 64;
 const PAUSE_FACTOR = 64;
-/** Caps the pause, so that a pass still finishes on a busy CPU. */
+/** Caps the pause between reads, so that a scrub still finishes on a busy CPU. */
 const PAUSE_MS_MAX = 256;
 const FIRST_PASS_MS = 5_000;
 const PERIOD_MS = 3_600_000;

@@ -8,7 +8,7 @@ function step(chain: StateChain, index: number, rows: readonly number[], term = 
   chain.applied(index, term);
 }
 
-test("StateChain: equal effects give equal digests at every index, for entries with any number of rows", () => {
+test("StateChain: entries that write the same rows give equal digests at every index, for entries with any number of rows", () => {
   const one = new StateChain(0, undefined);
   const other = new StateChain(0, undefined);
   const prng = new Prng(1);
@@ -55,7 +55,7 @@ test("StateChain: continues from a stored digest, and compares nothing while the
   assert.ok(sameDigest(whole.current, again.current));
 });
 
-test("StateChain: a chain with an unknown start matches a peer's after adopting its digest", () => {
+test("StateChain: a chain that started without a known digest matches a peer's after adopting one of the peer's digests", () => {
   const whole = new StateChain(0, undefined);
   const stranger = new StateChain(40, undefined);
   for (let index = 1; index <= 100; index += 1) {

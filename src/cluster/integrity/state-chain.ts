@@ -103,7 +103,7 @@ export class StateChain {
     const missingB = (digest.b - (this.#ringB[slot] as number)) | 0;
     this.#a = (this.#a + Math.imul(missingA, power(MULTIPLIER_A, steps))) | 0;
     this.#b = (this.#b + Math.imul(missingB, power(MULTIPLIER_B, steps))) | 0;
-    // The digests in the ring were computed from the unknown start, and are invalid.
+    // The remembered digests of earlier indexes predate the adoption, and are invalid.
     this.#indexes.fill(-1);
     this.#remember();
     this.isKnown = true;

@@ -9,7 +9,7 @@
  */
 import type { Backend } from "#backend";
 
-/** Stands for the unidentified leader whose digest on a log entry did not match. */
+/** Placeholder member ID for the unknown leader that attached a mismatching digest to an entry. */
 export const SOME_LEADER = 0n;
 
 const KEY = Buffer.from("doubts");
@@ -21,7 +21,7 @@ export class UnresolvedMismatches {
   readonly #backend: Pick<Backend, "get" | "put" | "delete">;
   readonly #commit: () => void;
 
-  /** Loads the mismatches stored in `backend`. `commit` requests a durable commit of it. */
+  /** Loads the mismatches stored in `backend`. `commit` makes the backend's writes durable. */
   constructor(backend: Pick<Backend, "get" | "put" | "delete">, commit: () => void) {
     this.#backend = backend;
     this.#commit = commit;
@@ -37,12 +37,11 @@ export class UnresolvedMismatches {
     this.#save();
   }
 
-  /** Called when the member agrees again, is found divergent itself, or is removed. */
+  /** Call it when member `id` has a matching digest again, is found divergent, or is removed. */
   forget(id: bigint): void {
     if (this.#differedAt.delete(id)) this.#save();
   }
 
-  /** Forgets the mismatches for which `isSettled` returns true. */
   settle(isSettled: (id: bigint, index: number) => boolean): void {
     for (const [id, index] of this.#differedAt) if (isSettled(id, index)) this.forget(id);
   }

@@ -12,7 +12,7 @@ import { sameDigest } from "./state-chain.ts";
 export interface PeerAgreement {
   readonly id: bigint;
   readonly isVoter: boolean;
-  /** Whether its digest matches the local one; undefined if not compared yet. */
+  /** Whether the peer's state digest matches the local one; undefined if not compared yet. */
   readonly agrees: boolean | undefined;
   /** Its latest reports, oldest first. Used to compare disagreeing members with each other. */
   readonly reports: readonly StateDigest[];
@@ -41,13 +41,13 @@ export function verdictOf(others: readonly PeerAgreement[], isVoter: boolean): V
   const against = largestGroup(voters.filter(({ agrees }) => agrees === false));
   if (against.length >= quorum) return { kind: "self", right: against };
   const isOpen = voters.some(({ agrees }) => agrees === undefined);
-  // The members that differ may still turn out to agree with each other.
+  // Members whose digests differ from ours may still turn out to agree with each other.
   const possible = voters.filter(({ agrees }) => agrees === false).length;
   if (isOpen || (possible >= quorum && !areComparable(voters))) return { kind: "undecided" };
   return { kind: "split" };
 }
 
-/** Whether any two of `others`, plus the local member if `isIncluded`, are known to differ. */
+/** Whether any two of `others` (and the local member, if `isIncluded`) have different digests. */
 export function areKnownToDiffer(others: readonly PeerAgreement[], isIncluded: boolean): boolean {
   const differing = others.filter(({ agrees }) => agrees === false);
   if (differing.length === 0) return false;

@@ -15,7 +15,7 @@ export interface Promised {
   readonly isVote?: boolean;
   /** The index acknowledged to the leader of `term`. */
   readonly match?: number;
-  /** The committed part of `match`. */
+  /** The highest acknowledged index that is also committed. */
   readonly stable?: number;
 }
 
@@ -40,11 +40,11 @@ export class Watermarks {
   readonly #rows = new Map<bigint, Watermark>();
   /** Set whenever a watermark changes, and reset by the code that persists them. */
   isDirty = false;
-  /** Incremented whenever a member is seen to have started with its data loss accepted. */
+  /** Incremented whenever a member restarts with an accepted data loss, as by --accept-rollback. */
   acceptedLosses = 0;
-  /** Each member's watermark as it was before its boot epoch rose; see `superseded`. */
+  /** What each member had made durable before its latest restart; see `superseded`. */
   readonly #superseded = new Map<bigint, Watermark>();
-  /** Members that have been sent their watermark from `#superseded`. */
+  /** Members that have checked their disk against their pre-restart watermark in `#superseded`. */
   readonly #shown = new Set<bigint>();
   /** Incremented whenever a member is added or dropped, or its boot epoch changes. */
   epochsVersion = 0;
@@ -80,23 +80,23 @@ export class Watermarks {
   }
 
   /**
-   * A member's watermark from before its boot epoch rose. Only this one still says in which epoch
-   * the member voted and acknowledged entries, which `earlierLossOf` needs.
+   * What a member had made durable before its latest restart. Unlike the current watermark, this
+   * keeps the boot epoch in which the member voted and acknowledged entries, for `earlierLossOf`.
    */
   superseded(id: bigint): Watermark | undefined {
     return this.#superseded.get(id);
   }
 
-  /** The member has checked its disk against `superseded(id)`, which may now be overwritten. */
+  /** The member has checked its disk against its pre-restart watermark, which may be replaced. */
   shown(id: bigint): void {
     if (this.#rows.has(id)) this.#shown.add(id);
   }
 
-  /** Records a sender's boot epoch. A higher base epoch (accepted loss) resets its watermark. */
+  /** Records a sender's boot epoch. Resets its watermark if an operator accepted its data loss. */
   observeEpoch(id: bigint, bootEpoch: BootEpoch): EpochComparison {
     const row = this.of(id);
     if (bootEpoch.epoch === row.epoch && bootEpoch.nonce === row.nonce) return "known";
-    // The epoch was already learned from other peers, without its nonce.
+    // Other peers may have reported this boot epoch's number already, but not its random nonce.
     const isNamed = bootEpoch.epoch === row.epoch && row.nonce === 0;
     if (bootEpoch.epoch <= row.epoch && !isNamed) return "stale";
     this.#set({ ...row, ...(bootEpoch.base > row.base ? NO_PROMISE : {}), ...bootEpoch });
@@ -190,7 +190,7 @@ function sameWatermark(one: Watermark, other: Watermark): boolean {
 /** Describes, for operators, what `durable` lacks of the watermark; undefined if nothing. */
 export function lossOf(durable: DurableState, watermark: Watermark): string | undefined {
   const { bootEpoch, term, votedTerm, lastIndex } = durable;
-  // A watermark with an older base epoch predates a data loss that an operator accepted.
+  // Ignore votes and acknowledgements from before a data loss that an operator accepted.
   const isCurrent = watermark.base >= bootEpoch.base;
   if (watermark.epoch > bootEpoch.epoch) {
     return `peers saw boot epoch ${watermark.epoch}, its local epoch is ${bootEpoch.epoch}`;
@@ -218,7 +218,7 @@ export function lossOf(durable: DurableState, watermark: Watermark): string | un
 
 /**
  * Like `lossOf`, for a rollback that later restarts and writes have hidden: checks the watermark
- * against the member's boot history. All that the watermark records dates from its epoch or before.
+ * against the member's record of its earlier starts, as of the boot epoch that the watermark names.
  */
 export function earlierLossOf(
   bootEpoch: BootEpoch & { readonly boots?: readonly BootRecord[] },
