@@ -126,7 +126,7 @@ export class EntryApplier implements Applier {
   }
 
   #applied({ header, operation }: RaftRequest, outcome: ApplyOutcome): void {
-    // The entry sets the feature record even if it fails because its member was removed.
+    // An attributes entry updates the feature record even if it fails for a removed member.
     if (operation.kind === "memberAttributesSet") this.#options.features.reloadRecord();
     if (outcome instanceof EtcdError) return;
     const { state, cluster, proposer, repair, auth } = this.#options;

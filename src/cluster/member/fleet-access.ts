@@ -1,4 +1,4 @@
-/** What the fleet agent reads and changes in its member, beyond the client-facing `Member`. */
+/** What the fleet agent (`holdfast agent`, which manages membership) may do with its member. */
 import type { ApplyResponse } from "#apply";
 import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
 import type { MemberParts } from "./parts.ts";
@@ -13,7 +13,7 @@ export interface LogPosition {
 
 export interface FleetAccess {
   logPosition(): LogPosition;
-  /** The fleet record as it is stored; undefined if there is none. */
+  /** The fleet agents' replicated state, as stored; undefined if there is none. */
   record(): string | undefined;
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
@@ -25,7 +25,7 @@ export interface FleetAccess {
   silentMs(id: bigint): number;
   /** The last index that the peer has stored. */
   matchIndex(id: bigint): number;
-  /** Commits the fleet record inside a member attributes entry, which etcd members can apply. */
+  /** Replicates the fleet agents' state in a member attributes entry, which etcd can apply. */
   commitRecord(record: string, attributes: MemberAttributes, waiter: Waiter<ApplyResponse>): void;
   clearRollbackAlarm(id: bigint, waiter: Waiter<ApplyResponse>): void;
   /** Membership changes skip the delay of --strict-reconfig-check: the caller checks the quorum. */

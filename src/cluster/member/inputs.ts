@@ -55,7 +55,7 @@ export interface RecoveredMember {
   readonly knownPeers: readonly PeerMember[];
   /** The data directory's incarnation at startup, known even if the store was lost. */
   readonly incarnation: string | undefined;
-  /** Whether the cluster began empty or restored. Used only while the store is empty. */
+  /** Whether the cluster was bootstrapped empty or from a backup. Used while the store is empty. */
   readonly origin: ClusterOrigin | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Limits of the member's queues and slices; see base/limits.ts for those that clients see. */
+/** Limits on a member's queues and work per step; base/limits.ts has those that clients see. */
 
 /** Proposals waiting for a batch. If exceeded: `too many requests`. */
 export const PROPOSALS_MAX = 20_000;
@@ -11,17 +11,15 @@ export const APPLY_SLICE_ENTRIES = 256;
 export const LEASE_SCAN_INTERVAL_MS = 200;
 /** Most lease revocations that one expiry scan proposes. The rest wait for the next scan. */
 export const LEASES_EXPIRED_MAX = 1_000;
-/** The most remaining TTLs in one LeaseCheckpoint entry. */
+/** The most leases whose remaining TTL one LeaseCheckpoint entry records. */
 export const LEASE_CHECKPOINTS_MAX = 1_000;
-/** Work units of one step of the watch hub before the event loop runs again. */
+/** How much work watch event delivery does in one step before it yields to the event loop. */
 export const WATCH_STEP_WORK = 2_000;
 /** Interval of the coarse timer that drives timeouts and progress notifications. */
 export const TICK_INTERVAL_MS = 50;
 /** How often to check whether a key index checkpoint is due. */
 export const CHECKPOINT_CHECK_MS = 5_000;
-/**
- * Applied but uncommitted bytes. If exceeded: proposing and applying pause until the store commits.
- */
+/** Bytes applied but not yet committed to the store. If exceeded: proposing and applying pause. */
 export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
 /** Bytes of forwarded proposals waiting for a batch. If exceeded: dropped. */
 export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
@@ -30,8 +28,8 @@ export const READ_RETRY_MS = 500;
 /** Reads waiting for a round. If exceeded: `too many requests`. */
 export const READS_WAITING_MAX = 50_000;
 /**
- * Most unapplied entries with which a member that is applying a large entry still passes health
- * probes. If exceeded: it is catching up, and probes wait like other reads.
+ * While applying a large entry, a member passes health probes only if it has at most this many
+ * unapplied entries. If exceeded: it is catching up, and probes wait like other reads.
  */
 export const PROBE_LAG_ENTRIES_MAX = 5_000;
 /** Bytes of committed entries handed to the machine and not yet applied. */
@@ -55,15 +53,15 @@ export const CLOSE_WAIT_MS = 2_000;
 export const OLD_STORE_KEPT_MS = 10_000;
 /** A new commit index is announced separately if no append has carried it within this time. */
 export const COMMIT_NOTIFY_DELAY_MS = 2;
-/** Appends to a follower without readers are deferred by up to this many COMMIT_NOTIFY_DELAY_MS. */
+/** Longest delay of appends to a follower that no client reads from, in COMMIT_NOTIFY_DELAY_MS. */
 export const UNREAD_WAITS_MAX = 5;
 /** A member counts as having readers for this long after a client's last read. */
 export const RECENT_READ_MS = 1_000;
 /** Most consecutive runs of the Ready loop before it yields to the event loop. */
 export const READY_RUNS_MAX = 4;
-/** Larger entries carry no state digest, since appending it copies the entry (integrity/). */
+/** Entries above this size carry no state digest, since appending the digest copies the entry. */
 export const ENTRY_WITH_DIGEST_BYTES_MAX = 64 * 1024;
-/** A quarantined member repeats its request for a store after this long. */
+/** A quarantined member raises its CORRUPT alarm again this often, to be sent a peer's store. */
 export const QUARANTINE_REPEAT_MS = 10_000;
 /** Rate limit for a snapshot that repairs a member's store. */
 export const RESYNC_BYTES_PER_SECOND = 24 * 1024 * 1024;
@@ -73,9 +71,9 @@ export const RESYNC_WAIT_MS = 10_000;
 export const ATTEST_WAIT_MS = 2_000;
 /** At startup, heartbeats to wait for silent voters before voting (`detect` mode). */
 export const CONTACT_HEARTBEATS = 3;
-/** Peers' watermarks are persisted at most this long after they were seen. */
+/** The terms, votes and log indexes seen from peers are persisted within this time. */
 export const WATERMARKS_SAVE_MS = 1_000;
-/** Retry interval for a quarantined member's replacement, and then for its promotion. */
+/** How often a rolled-back member retries its request for a new ID, and then for promotion. */
 export const REPLACE_RETRY_MS = 500;
 /** A member that cannot be replaced logs the reason again after this long. */
 export const BLOCKED_REPEAT_MS = 10_000;

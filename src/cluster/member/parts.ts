@@ -315,7 +315,7 @@ export class MemberParts {
   }
 
   #removed(): void {
-    // Replacing a rolled-back member removes its old id; the recovery continues from there.
+    // A rolled-back member's old ID is removed as part of its replacement, so it must not exit.
     if (this.rollback.quarantine !== undefined) return;
     // No peer replicates to this member any more, so waiting requests could only time out.
     this.lifecycle.beginClose();
@@ -446,7 +446,7 @@ export class MemberParts {
     });
   }
 
-  /** After a store replacement, updates the membership first, and watches before applies resume. */
+  /** Tells components of a replaced store: membership first, and watches before applies resume. */
   #followStateReplacements(): void {
     const { timers, settings } = this.environment;
     const { driver } = this;

@@ -180,7 +180,7 @@ export class PeerSide implements PeerHandler {
   }
 
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
-    // Replacement discards the requester's data, so refuse if it has an incarnation that we lack.
+    // The requester would discard its data, so refuse if that is of another cluster incarnation.
     const theirs = this.#options.filter.of(from);
     if (theirs !== undefined && theirs !== this.incarnation)
       return Promise.reject(errors.NotLeader);

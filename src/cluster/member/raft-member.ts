@@ -245,7 +245,7 @@ export class RaftMember implements Member {
 
   #timedOut({ atMs, isLeaders, term }: Proposal): EtcdError {
     this.parts.proposer.failed += 1;
-    // Lease bookkeeping needs to know that the proposal never reached the log.
+    // leader-leases.ts takes TooManyRequests to mean that the proposal never reached the log.
     if (isLeaders && term === 0) return errors.TooManyRequests;
     // No leader received the proposal. etcd's clients take this code to mean that a retry is safe.
     if (term === 0) return errors.DeadlineExceeded;

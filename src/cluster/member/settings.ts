@@ -27,7 +27,7 @@ export interface MemberSettings {
   readonly verifyAfterMs?: number;
   /** V8's heap limit. It bounds leases, and keys per response; no limit when missing. */
   readonly heapLimitBytes?: number;
-  /** Keys that a large request deletes or reads per slice; the machine's default when missing. */
+  /** Keys that a large request deletes or reads per event-loop iteration; has a default. */
   readonly applySliceUnits?: number;
   readonly electionTimeoutMs: number;
   /** One Raft tick (RA-01). */

@@ -22,7 +22,7 @@ import type {
 } from "#wire";
 import type { Finding } from "#runbook";
 
-/** Exactly one of the two is called, once. */
+/** Receives a request's result: either `done` or `refused` is called, exactly once. */
 export interface Waiter<T> {
   done(result: T): void;
   refused(error: EtcdError): void;
@@ -64,7 +64,7 @@ export interface MembershipChange {
 export interface SnapshotStream {
   /** Storage version, such as "3.7.0". */
   readonly version: string;
-  /** In order. Abandoning the iteration releases the view of the store. */
+  /** The file's chunks in order. Abandoning the iteration releases the read view of the store. */
   readonly chunks: AsyncIterable<{ readonly remainingBytes: number; readonly blob: Buffer }>;
 }
 
@@ -118,7 +118,7 @@ export interface ClusterMetrics {
   readonly slowReadIndexes: number;
   readonly readIndexesFailed: number;
   readonly learnerPromotions: number;
-  /** Refusals by the id of their error: "MemberLearnerNotReady" -> count. */
+  /** Refused learner promotions, counted by error ID, such as "MemberLearnerNotReady". */
   readonly learnerPromotionFailures: ReadonlyMap<string, number>;
   /** Snapshots being installed now: 0 or 1. */
   readonly snapshotsBeingApplied: number;
@@ -154,7 +154,7 @@ export interface MemberInfo {
 /** A diagnosed problem, and whether clients should be sent to another member because of it. */
 export interface MemberFinding extends Finding {
   readonly isBlocking: boolean;
-  /** Members of the other incarnation, whose names and client URLs this cluster may not know. */
+  /** In a conflict between two cluster incarnations, the members of the other one. */
   readonly peers?: readonly Pick<ClusterMember, "name" | "peerUrls" | "clientUrls">[];
 }
 
@@ -187,9 +187,9 @@ export interface MemberLeases {
   effectiveTtlSeconds(ttlSeconds: number): number;
   /** Yields the renewed TTL in seconds, or 0 for an unknown or expired lease (LE-04). */
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void;
-  /** Forwarded to the leader (LE-05). */
+  /** A lease's granted and remaining TTL, as answered by the leader (LE-05). */
   times(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): void;
-  /** Sorted by expiry (LE-06). */
+  /** The IDs of all leases, sorted by expiry (LE-06). */
   list(): bigint[];
 }
 
@@ -224,16 +224,16 @@ export interface MemberAuth {
   readonly authorizer: Authorizer;
   /** Undefined for an invalid token, whose cause is logged. Call `prepare` first. */
   callerOf(token: string, remoteAddress: string): Caller | undefined;
-  /** Logs that a request was refused because its token is of another auth revision. */
+  /** Logs that a request was refused because its token was issued at another auth revision. */
   logOutdated(caller: Caller, remoteAddress: string): void;
-  /** Verifies the signature of a new token, or waits for the entry that issued it, if need be. */
+  /** If needed, verifies a new JWT's signature, or awaits the entry that issued a simple token. */
   prepare(token: string): Promise<void> | undefined;
   /** Resolves to a new token. `isAbandoned` lets a queued password check be skipped. */
   login(name: string, password: string, isAbandoned: () => boolean): Promise<string>;
   /** Like `login`, but against the local state, and without a token or a log entry. */
   checkPassword(name: string, password: string, isAbandoned: () => boolean): Promise<Caller>;
   hashPassword(password: string): Promise<Buffer>;
-  /** Replicates a change. Fails while some member could not apply it. */
+  /** Replicates a change to users, roles or auth settings. Fails if a member lacks auth support. */
   change(request: AuthRequest, caller: Caller): Promise<void>;
   /** Calls `listener` when a permission may have been lost. Returns a function to unsubscribe. */
   onChange(listener: () => void): () => void;
@@ -272,8 +272,8 @@ export interface Member extends MemberInfo, MemberDiagnostics {
   /** Calls the waiter, perhaps at once, when a local read would be linearizable (KV-10). */
   readIndex(waiter: Waiter<void>): void;
   /**
-   * Like `readIndex`, for health checks: it does not wait for the end of a large entry that is
-   * being applied, only for its next slice. A read that follows is therefore not linearizable.
+   * Like `readIndex`, for health checks: while a large entry is being applied, it waits only for
+   * progress, not for the entry's end. A read that follows is therefore not linearizable.
    */
   probe(waiter: Waiter<void>): void;
   /** A read found corruption: starts a repair, or raises this member's CORRUPT alarm. */

@@ -54,7 +54,7 @@ export class AlarmRaiser {
     else raise();
   }
 
-  /** An alarm entry was applied, other than one that this member proposed before a restart. */
+  /** Called for each applied alarm entry, except those this member proposed before a restart. */
   applied({ action, alarm, memberId }: AlarmRequest): void {
     const isOwn = alarm === AlarmType.NOSPACE && memberId === this.#options.id;
     if (!isOwn || this.#isRaising(alarm, memberId)) return;
@@ -78,7 +78,7 @@ export class AlarmRaiser {
     return state.current.alarmSet.list().find(isOwn);
   }
 
-  /** Disk space is back. Returns true once the disk's alarm is gone; until then, call it again. */
+  /** Clears the NOSPACE raised for a full disk. Call it until it returns true (alarm gone). */
   diskRecovered(): boolean {
     const { id } = this.#options;
     if (this.#needsOperator) return true;
@@ -96,7 +96,7 @@ export class AlarmRaiser {
   /** Clears the alarms that removed members left behind. The leader calls it regularly. */
   clearRemoved(isRemoved: (id: bigint) => boolean): void {
     for (const { memberId, alarm } of this.#options.state.current.alarmSet.list()) {
-      // Skip TIME_TRAVEL: the member that replaces the removed one clears that alarm.
+      // Skip the TIME_TRAVEL (disk rollback) alarm: the removed member's replacement clears it.
       const isOfDisk = alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT;
       if (!isOfDisk || !isRemoved(memberId) || this.#isRaising(alarm, memberId)) continue;
       this.#propose(AlarmAction.DEACTIVATE, { memberId, alarm });
@@ -117,7 +117,7 @@ export class AlarmRaiser {
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: memberId !== 0n });
   }
 
-  /** Raises CORRUPT again: this member's table may be stale, and the alarm already disarmed. */
+  /** Raises CORRUPT again, since it may have been disarmed in an entry not applied here. */
   repeat(memberId: bigint): void {
     if (this.#isRaising(AlarmType.CORRUPT, memberId)) return;
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: true });

@@ -43,7 +43,7 @@ test("Quota: sees space freed by compaction without a defragmentation (QU-05)", 
   assert.equal(quota.admits(1, 100), true);
 });
 
-test("Quota: fixed pages do not count, so a small quota can be met again (QU-05)", () => {
+test("Quota: the store's fixed overhead does not count, so usage can fall below a small quota again (QU-05)", () => {
   const sizes = { total: 106_496, inUse: 147_456, fixed: 81_920 };
   const backend = { sizeBytes: () => sizes, overlayBytes: 0 } as unknown as Backend;
   const quota = new Quota(backend, 53_248);

@@ -12,7 +12,7 @@ import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
 
 const never = (): boolean => false;
 
-/** Member 1 of two; proposals are applied at once, after `world.beforeApply`. */
+/** Sets up member 1 of two. Each proposal runs `world.beforeApply` and is then applied at once. */
 function setUp() {
   const world = { obstacles: [] as FeatureObstacle[], nowMs: 0, beforeApply: () => {} };
   const members = () => [1n, 2n].map((id) => ({ id, name: `m${id}` }));

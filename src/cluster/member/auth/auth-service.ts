@@ -59,7 +59,7 @@ export class AuthService implements MemberAuth {
   readonly #passwords: Passwords;
   readonly #simple: SimpleTokens;
   readonly #signed: SignedTokens | undefined;
-  /** Tokens and passwords are logged separately, so a flood of bad tokens hides no guesses. */
+  /** Separate rate-limited logs, so that a flood of bad tokens cannot hide password guessing. */
   readonly #tokenLog: RejectionLog;
   readonly #passwordLog: RejectionLog;
   readonly #listeners = new Set<() => void>();
@@ -122,7 +122,7 @@ export class AuthService implements MemberAuth {
   prepare(token: string): Promise<void> | undefined {
     const signed = this.#signed;
     if (signed !== undefined) {
-      // Verify even while authentication is off: it may be on when the call is authorized.
+      // Verify the JWT even if auth is disabled: it may be enabled before the call is authorized.
       return signed.needsVerification(token) ? signed.verify(token) : undefined;
     }
     const { state, driver } = this.#options;
@@ -146,7 +146,7 @@ export class AuthService implements MemberAuth {
       const checked = this.store.user(name)?.passwordHash;
       const simpleToken = newTokenPrefix(this.#options.entropy);
       const index = await this.#propose({ type: "authenticate", name, simpleToken }, ANONYMOUS);
-      // Check again: a password change applied just before the login would not revoke its token.
+      // Recheck the password: a change applied just before this login would not revoke the token.
       if (this.#hasPassword(name, checked)) return simpleTokenOf(simpleToken, index);
     }
   }
@@ -187,7 +187,7 @@ export class AuthService implements MemberAuth {
     await this.#propose(request, caller);
   }
 
-  /** Holdfast 0.1.0 would skip the entry, and enforce nothing. */
+  /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
   #requireSupport(): void {
     for (const { id, name, release } of this.#options.features.obstacles("auth")) {
       // etcd members announce no features, but do support authentication.
@@ -201,7 +201,7 @@ export class AuthService implements MemberAuth {
     }
   }
 
-  /** Resolves to the index of the entry. */
+  /** Proposes an auth request, and resolves to the index of its log entry. */
   async #propose(auth: AuthRequest, caller: Caller): Promise<number> {
     const response = await promised<ApplyResponse>((waiter) =>
       this.#options.proposer.propose({ kind: "auth", auth }, waiter, caller),
@@ -250,7 +250,7 @@ export class AuthService implements MemberAuth {
     }
   }
 
-  /** A snapshot can contain any change, without its entry ever being applied here. */
+  /** Revokes outdated tokens after a snapshot, which may hold auth changes never applied here. */
   #stateReplaced(before: AuthReader): void {
     this.#simple.revoke(
       (name) => !this.store.isEnabled || !this.#hasPassword(name, before.user(name)?.passwordHash),

@@ -35,7 +35,7 @@ export class Passwords {
     return this.#queue.run(() => this.#hasher.hash(bytes));
   }
 
-  /** `isAbandoned` is asked when the check's turn comes: nobody may be waiting for it any more. */
+  /** Checks a password. A queued check is skipped if `isAbandoned` says its caller has left. */
   async matches(password: string, hash: Buffer, isAbandoned: () => boolean): Promise<boolean> {
     const bytes = Buffer.from(password).subarray(0, PASSWORD_BYTES_MAX);
     const pair = this.#digestOf(hash, bytes);

@@ -13,7 +13,7 @@ export class RejectionLog {
     this.#clock = clock;
   }
 
-  /** `fields` must hold no token or password. The next line counts those that were left out. */
+  /** `fields` must hold no token or password. Suppressed warnings are counted in the next one. */
   warn(message: string, fields: LogFields): void {
     if (!this.#budget.take(this.#clock.monotonicMs())) {
       this.#suppressed += 1;

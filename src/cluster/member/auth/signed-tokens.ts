@@ -6,7 +6,7 @@ import { BoundedQueue } from "./bounded-queue.ts";
 
 /** When the cache is full, the oldest token is evicted, and verified again at its next use. */
 const VERIFIED_MAX = 20_000;
-/** Limit on remembered rejections, each needed only until its request has looked up the cause. */
+/** How many rejected JWTs are remembered, so that their requests can look up the reason. */
 const REJECTED_MAX = 64;
 const TOKEN_CHARACTERS_MAX = 8_192;
 const VERIFICATIONS_WAITING_MAX = 4_096;

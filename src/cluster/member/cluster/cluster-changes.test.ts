@@ -122,7 +122,7 @@ test("ClusterChanges: a change older than Raft's snapshot updates the member tab
   applyNext();
   assert.deepEqual(answers, ["add: http://m4:2380 of 4"]);
   assert.deepEqual(reconfigured, []);
-  // The stored configuration enters the digest, so it must match other members' at this entry.
+  // The stored ConfState is part of the state digest, so it must equal the other members' here.
   const added = machine.members().find(({ peerUrls }) => peerUrls[0] === "http://m4:2380");
   assert.deepEqual(new Set(machine.confState()?.learners), new Set([LEARNER, added?.id]));
 });
@@ -131,7 +131,7 @@ test("ClusterChanges: a change older than Raft's snapshot updates the member tab
  * Regression: an addition was rejected at apply time because its URL was taken. A member that
  * received a peer's store and skipped the entry counted the new member as a voter.
  */
-test("ClusterChanges: a rejected addition that a received store already covers adds no member to Raft", async () => {
+test("ClusterChanges: a member addition that a peer rejected is not passed to Raft when replayed over that peer's store", async () => {
   const { changes, machine, reconfigured, entryOf } = await setUp();
   machine.putConfState({ ...emptyConfState(), voters: [1n, 2n], learners: [LEARNER] });
   machine.advance(10, 1);
@@ -169,7 +169,7 @@ test("ClusterChanges: add, update and remove reach the table, Raft and the calle
 test("ClusterChanges: a change that is invalid at apply time has no effect and returns its error (CL-12)", async () => {
   const { changes, answers, effects, reconfigured, time, waiterOf, applyNext } = await setUp();
   changes.add(["http://m4:2380"], false, waiterOf("first"));
-  // A different second gives a different member ID.
+  // Member IDs derive from the time in seconds, so advance it to get a different ID.
   time.advance(1_000);
   changes.add(["http://m4:2380"], false, waiterOf("second"));
   applyNext();

@@ -231,7 +231,7 @@ export class ClusterChanges {
     const { id } = decodeConfChange(entry.data);
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
-    // The change was applied or rejected on the peer, and its outcome is unknown here.
+    // The change's effects came with a peer's store, so whether it succeeded is unknown here.
     pending?.waiter.refused(errors.Timeout);
   }
 

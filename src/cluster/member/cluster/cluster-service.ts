@@ -51,7 +51,7 @@ export interface ClusterServiceOptions {
   readonly logger: Logger;
   /** The cluster has removed this member. Called once. */
   readonly onRemoved: () => void;
-  /** Undefined: peers cannot be asked, and removals are not confirmed. */
+  /** Queries peers. If undefined, a removal does not wait until a quorum has applied it. */
   readonly survey: PeerSurvey | undefined;
   /** On the leader: whether these members have different state digests. */
   readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
@@ -188,7 +188,7 @@ export class ClusterService implements MemberCluster {
     void this.tryTransferLeadership().then(() => this.changes.remove(id, confirming));
   }
 
-  /** Waits until a quorum has applied the removal; undefined if no confirmation is needed. */
+  /** Waits until a quorum has applied a removal; undefined if the cluster's size needs no wait. */
   #confirmRemoval(removed: bigint): Promise<boolean> | undefined {
     const { id, state, survey, settings, clock, timers } = this.#options;
     const members = state.current.machine.members();

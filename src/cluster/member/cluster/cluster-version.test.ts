@@ -33,7 +33,7 @@ function decide(
   return decideClusterVersion({ clusterVersion, versions, downgrade });
 }
 
-test("decideClusterVersion: a new cluster gets the lowest version, or 3.0.0 if one is unknown (PV-01)", () => {
+test("decideClusterVersion: a new cluster gets the lowest member version, or 3.0.0 if one is unknown (PV-01)", () => {
   assert.equal(decide(undefined, ["3.7.1", "3.6.11", "3.7.0"]), "3.6.0");
   assert.equal(decide(undefined, ["3.7.1", undefined]), "3.0.0");
 });
@@ -82,7 +82,7 @@ test("parseDowngradeTarget and checkDowngrade: accept only a well-formed previou
 
 const INCARNATION = "00000000000000aa";
 
-/** Three members of 3.7.1; what is proposed is applied at once. */
+/** A fake cluster of three members that run 3.7.1. Proposals are applied at once. */
 class Cluster {
   readonly time = new ManualTime();
   readonly proposed: RaftOperation[] = [];
@@ -153,7 +153,7 @@ test("ClusterVersionMonitor: proposes a version once, as soon as all members res
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("ClusterVersionMonitor: proposes one incarnation, with the first version", async () => {
+test("ClusterVersionMonitor: proposes the cluster's incarnation ID once, together with the first cluster version", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.monitor.wake();
@@ -164,7 +164,7 @@ test("ClusterVersionMonitor: proposes one incarnation, with the first version", 
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("ClusterVersionMonitor: proposes the current version again to add a missing incarnation", async () => {
+test("ClusterVersionMonitor: proposes the current cluster version again to add a missing incarnation ID", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.clusterVersion = "3.7.0";
@@ -174,7 +174,7 @@ test("ClusterVersionMonitor: proposes the current version again to add a missing
   assert.deepEqual(cluster.proposed, [again]);
 });
 
-test("ClusterVersionMonitor: proposes no incarnation until all members are known to run Holdfast", async () => {
+test("ClusterVersionMonitor: proposes no cluster incarnation ID until all members are known to run Holdfast", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.clusterVersion = "3.7.0";
@@ -197,7 +197,7 @@ test("ClusterVersionMonitor: only the leader polls (PV-01)", async () => {
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("ClusterVersionMonitor: waits once for a late bootstrap member, then decides 3.0.0 (PV-01, PV-02)", async () => {
+test("ClusterVersionMonitor: waits one second for an unresponsive member of a new cluster, then sets cluster version 3.0.0 (PV-01, PV-02)", async () => {
   const cluster = new Cluster();
   cluster.versions.set(3n, undefined);
   cluster.monitor.wake();

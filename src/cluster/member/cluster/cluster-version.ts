@@ -18,7 +18,7 @@ const MONITOR_PERIOD_MS = 4_000;
 const ANSWER_TIMEOUT_MS = 3_000;
 /** A shorter poll timeout until the first cluster version is decided, as writes wait for it. */
 const FIRST_ANSWER_TIMEOUT_MS = 1_000;
-/** The first decision is delayed once by this long if a member has not responded. */
+/** The first cluster version is delayed once by this long if a member has not responded. */
 const FIRST_DECISION_DELAY_MS = 1_000;
 const VERSION = /^(\d{1,5})\.(\d{1,5})(?:\.\d{1,5})?(?:[-+].*)?$/;
 
@@ -96,7 +96,7 @@ export function isDowngradeDone({ downgrade, versions }: VersionFacts): boolean 
   });
 }
 
-/** "3.6" and "3.6.11" -> "3.6.0"; an EtcdError when it is no version. */
+/** Normalizes "3.6" or "3.6.11" to "3.6.0". Returns an EtcdError for a malformed version. */
 export function parseDowngradeTarget(version: string): string | EtcdError {
   const strict = /^\d{1,5}\.\d{1,5}(?:\.\d{1,5})?(?:[-+][0-9A-Za-z.+-]*)?$/.test(version);
   const minor = strict ? parseMinor(version) : undefined;
@@ -188,8 +188,8 @@ export class ClusterVersionMonitor {
   }
 
   /**
-   * A cluster without an incarnation is given one, but not while a member is or may be etcd. etcd
-   * does not store it, and would propose another one after its conversion to Holdfast.
+   * A new incarnation ID for a cluster that has none, unless a member is or may be etcd. etcd does
+   * not store the ID, and would propose a second one after its conversion to Holdfast.
    */
   #newIncarnation(
     peers: readonly (PeerVersions | undefined)[],

@@ -65,7 +65,7 @@ test("Elections: the first timeout is fast-forwarded once, when a quorum is conn
   assert.equal(steps.length, ELECTION_TICKS - 2);
 });
 
-test("Elections: no fast-forward if it is disabled, a leader was seen, or startup is long past (RA-01)", () => {
+test("Elections: the first election timeout is not shortened if the option is off, a leader was seen, or startup is long past (RA-01)", () => {
   const off = setUp({ isAdvancing: false });
   off.connected.add(2n);
   off.elections.tick();

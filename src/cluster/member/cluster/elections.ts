@@ -23,7 +23,7 @@ export interface ElectionsOptions {
 const JITTER_MS = 30;
 /** Doubles with each attempt, since votes from distant members may still be in flight. */
 const RETRY_MS = 100;
-/** By the last attempt, the normal election timeout takes over. */
+/** Early campaigns after the leader's process exits. Then the normal election timeout applies. */
 const TRIES_MAX = 4;
 /** Ticks of the first election timeout that remain after fast-forwarding. */
 const TICKS_LEFT = 2;

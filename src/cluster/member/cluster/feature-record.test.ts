@@ -10,7 +10,7 @@ import {
 const OLD = { version: "0.1.0", features: [] };
 const NEW = { version: "0.3.0", features: ["v2"] };
 
-test("decideSupport: a member's current announcement decides its feature support; otherwise all sources must agree", () => {
+test("decideSupport: an up-to-date release announcement decides whether a member supports a feature; an older one must agree with the replicated record", () => {
   const rows = [
     ["upgraded just now", NEW, true, OLD, true, NEW],
     ["downgraded just now", OLD, true, NEW, false, OLD],
@@ -28,7 +28,7 @@ test("decideSupport: a member's current announcement decides its feature support
   }
 });
 
-test("feature record: encoding and decoding keeps known members and leaves out unknown ones", () => {
+test("feature record: encoding and decoding keeps members whose release is known and leaves out the others", () => {
   const text = encodeFeatureRecord(
     [
       [0xan, NEW],

@@ -19,15 +19,15 @@ type Releases = readonly (readonly [id: bigint, release: PeerRelease | undefined
 export interface ReleaseFacts {
   /** The release that the member announced on its latest Raft stream to this process. */
   readonly announced: PeerRelease | undefined;
-  /** The member is connected, or its row in the record has not changed since the announcement. */
+  /** `announced` is up to date: the member is connected, or its recorded release is no newer. */
   readonly isCurrent: boolean;
   readonly recorded: PeerRelease | undefined;
 }
 
 /**
- * Whether the member can apply the feature's entries; undefined if nothing is known about it.
- * A current announcement decides. Otherwise either source may be the older one, since a record
- * can be applied late. A wrong "yes" would make the member diverge, so both must agree.
+ * Whether the member can apply the feature's entries; undefined if nothing is known about it. An
+ * up-to-date announcement from the member decides. Otherwise the announcement and the replicated
+ * record must both say yes: either may be stale, and a wrong yes would make the member diverge.
  */
 export function decideSupport(facts: ReleaseFacts, feature: string): boolean | undefined {
   const { announced, isCurrent, recorded } = facts;
@@ -37,7 +37,7 @@ export function decideSupport(facts: ReleaseFacts, feature: string): boolean | u
   return known.every(({ features }) => features.includes(feature));
 }
 
-/** The best estimate of what the member runs, which is also what a leader records. */
+/** The best estimate of the release that a member runs, which is also what a leader records. */
 export function decideRelease(facts: ReleaseFacts): PeerRelease | undefined {
   const { announced, isCurrent, recorded } = facts;
   return isCurrent ? (announced ?? recorded) : (recorded ?? announced);
@@ -71,7 +71,7 @@ export function encodeFeatureRecord(members: Releases, inUse: readonly string[])
   return JSON.stringify({ members: Object.fromEntries(rows), inUse });
 }
 
-/** Ignores parts of another shape; the leader then overwrites them. Throws on invalid JSON. */
+/** Ignores fields of an unexpected type, which the leader overwrites. Throws on invalid JSON. */
 export function decodeFeatureRecord(text: string): FeatureRecord {
   const { members, inUse } = Object(JSON.parse(text)) as Record<string, unknown>;
   const rows = Object.entries(Object(members) as object).flatMap(([id, row]) => {

@@ -46,7 +46,7 @@ function setUp() {
   return { features, machine, announced, failures, store, tick };
 }
 
-/** A record of members 1, 2 and so on. */
+/** An encoded feature record in which members 1, 2 and so on run `releases`. */
 function recordOf(releases: readonly PeerRelease[], inUse: readonly string[] = []): string {
   return encodeFeatureRecord(
     releases.map((release, at) => [BigInt(at + 1), release]),
@@ -54,7 +54,7 @@ function recordOf(releases: readonly PeerRelease[], inUse: readonly string[] = [
   );
 }
 
-test("Features.reloadRecord: a change to a member's recorded release overrides its announcement, until it announces again", () => {
+test("Features.reloadRecord: a member's newly recorded release overrides the one that it announced, until it announces again", () => {
   const { features, announced, store } = setUp();
   store(recordOf([NEW, OLD]));
   assert.deepEqual(features.releaseOf(2n), OLD);
@@ -73,7 +73,7 @@ test("Features.reloadRecord: stops the member if the cluster uses a feature that
   assert.match(failures.join(), /lacks \(later\)/);
 });
 
-test("Features.tick: the leader proposes a record only if the stored one differs", () => {
+test("Features.tick: the leader proposes a feature record only if the stored one differs", () => {
   const { machine, announced, store, tick } = setUp();
   const current = recordOf([NEW, NEW]);
   assert.deepEqual(tick(), [current]);

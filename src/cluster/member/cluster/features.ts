@@ -57,9 +57,9 @@ export class Features implements MemberFeatures {
   /** The stored text that `#record` was decoded from. */
   #text: string | undefined;
   #record = EMPTY;
-  /** Whether `#text` decoded without dropping any unknown fields. */
+  /** Whether the stored feature record was decoded without dropping any unknown fields. */
   #isExact = false;
-  /** Announcements that were made before the member's row in the record last changed. */
+  /** Releases that members announced before their entry in the feature record last changed. */
   readonly #superseded = new WeakSet<PeerRelease>();
   #updateAtMs = 0;
   #isProposing = false;
@@ -152,7 +152,7 @@ export class Features implements MemberFeatures {
     this.#options.onUnsupported(new Error(message));
   }
 
-  /** On the leader, proposes the feature record, in an entry that sets its own `attributes`. */
+  /** On the leader, proposes an updated feature record if needed, in a member attributes entry. */
   tick(nowMs: number, attributes: MemberAttributes): void {
     const { id, state, driver, proposer } = this.#options;
     if (this.#isProposing || nowMs < this.#updateAtMs) return;

@@ -29,7 +29,7 @@ test("Leadership: listeners are told of every leader change and loss, until they
   assert.equal(leadership.changes, 3, "leaders that were seen; none is not one");
 });
 
-test("Leadership: isHandedOver is set if the previous leader was still connected at the change", () => {
+test("Leadership: isHandedOver is set if the previous leader was still connected when the leader changed", () => {
   const { leadership, connected } = setUp();
   connected.set(2n, 0);
   leadership.update(2n, 0);

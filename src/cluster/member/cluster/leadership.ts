@@ -23,7 +23,7 @@ export class Leadership {
   #electedAtMs = Number.NEGATIVE_INFINITY;
   /** etcd_server_leader_changes_seen_total. */
   changes = 0;
-  /** The previous leader was still connected at the change, so it forwards late proposals. */
+  /** The previous leader was connected when the leader changed, so it forwards late proposals. */
   isHandedOver = false;
 
   constructor(options: LeadershipOptions) {

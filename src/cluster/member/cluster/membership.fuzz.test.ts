@@ -39,7 +39,7 @@ class Table {
   }
 }
 
-/** Draws from few URLs, IDs and timestamps, so that changes conflict. */
+/** Generates membership changes from few URLs, IDs and timestamps, so that they conflict. */
 class Hostile {
   readonly prng: Prng;
   readonly #table: Table;

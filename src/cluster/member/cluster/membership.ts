@@ -47,7 +47,7 @@ export interface AddPlan {
   readonly learnersMax: number;
 }
 
-/** CL-01. The member's id is `nodeId` of the change. */
+/** Builds the ConfChange that adds a member, whose new ID is the change's `nodeId` (CL-01). */
 export function planAdd(plan: AddPlan, digests: Digests): ConfChange | EtcdError {
   const peerUrls = parsePeerUrls(plan.peerUrls);
   if (!Array.isArray(peerUrls)) return peerUrls;
@@ -71,7 +71,7 @@ export function planRemove(requestId: bigint, id: bigint): ConfChange {
   return { id: requestId, type: ConfChangeType.REMOVE_NODE, nodeId: id, context: EMPTY };
 }
 
-/** CL-06: changes only the peer URLs, which must be valid. */
+/** Builds the ConfChange that replaces a member's peer URLs, which must be valid (CL-06). */
 export function planUpdate(
   requestId: bigint,
   id: bigint,
@@ -88,7 +88,7 @@ export function planUpdate(
   };
 }
 
-/** CL-08. The caller has checked that the learner has caught up (reconfig-checks.ts). */
+/** Builds the ConfChange that promotes a learner, which must have caught up (CL-08). */
 export function planPromote(requestId: bigint, id: bigint): ConfChange {
   return {
     id: requestId,

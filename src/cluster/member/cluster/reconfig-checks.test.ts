@@ -10,7 +10,7 @@ const JUST_NOW_MS = NOW_MS - 5_000;
 
 type Kind = "started" | "fresh" | "down" | "unstarted" | "learner";
 
-/** The view of member 1. The others get IDs from 2 on. */
+/** A cluster as started member 1 sees it. The members in `others` get IDs from 2 on. */
 function view(...others: Kind[]) {
   const kinds: Kind[] = ["started", ...others];
   const members: ClusterMember[] = kinds.map((kind, at) => ({

@@ -38,7 +38,7 @@ function connectedOf(view: ReconfigView, voters: readonly ClusterMember[]): numb
   return voters.filter(isConnected).length;
 }
 
-/** CL-02: the new member counts as down. A single voter may always grow, as after a restore. */
+/** Checks that a quorum remains if the new member stays down. One voter may always grow (CL-02). */
 export function checkAdd(view: ReconfigView, isLearner: boolean): EtcdError | undefined {
   const voters = votersOf(view.members);
   const started = startedOf(voters);
@@ -72,8 +72,8 @@ export interface DisagreementView {
 }
 
 /**
- * The voters that must be removed before `id`. No snapshot is sent while the other voters differ,
- * so those that need one cannot help to commit the next removal.
+ * The voters that must be removed before `id`. No snapshot is sent while the remaining voters'
+ * state digests differ, so voters that need a snapshot could not help to commit the next removal.
  */
 export function removalBlockers(view: DisagreementView, id: bigint): readonly ClusterMember[] {
   const voters = votersOf(view.members);

@@ -10,7 +10,7 @@ import type { Retention } from "../settings.ts";
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const REVISION_CHECK_MS = 5 * MINUTE_MS;
-/** A period is sampled this many times. */
+/** How many times per retention period the current revision is recorded. */
 const SAMPLES_PER_PERIOD = 10;
 const SAMPLE_MS_MAX = 6 * MINUTE_MS;
 
@@ -27,7 +27,7 @@ export interface AutoCompactorOptions {
 export class AutoCompactor {
   readonly #options: AutoCompactorOptions;
   readonly #timer: Timer | undefined;
-  /** Revisions seen at each sample, oldest first, covering one period. */
+  /** The store's revision at regular times over the last retention period, oldest first. */
   #samples: { atMs: number; revision: number }[] = [];
   #compactedAtMs: number | undefined;
 

@@ -98,7 +98,7 @@ test("LeaseService: an unknown lease yields TTL 0, after leadership is confirmed
   assert.deepEqual(answers, []);
   rounds.shift()?.done();
   assert.deepEqual(answers, [0]);
-  // The lease was granted during the round.
+  // A lease that is granted during the ReadIndex round is found and renewed.
   service.keepAlive(98n, waiter);
   assert.equal(lessor.grant(98n, TTL_SECONDS), undefined);
   lessor.expired(time.monotonicMs(), 10);

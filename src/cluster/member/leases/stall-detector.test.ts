@@ -25,7 +25,7 @@ function setUp() {
   return { time, rounds, world, stalls, tickAfter };
 }
 
-test("StallDetector: slightly late ticks are counted, but need no confirmation", () => {
+test("StallDetector: slightly late ticks are counted, but the leader need not confirm its leadership", () => {
   const { rounds, stalls, tickAfter } = setUp();
   tickAfter(HEARTBEAT_MS);
   tickAfter(2 * HEARTBEAT_MS);
@@ -69,7 +69,7 @@ test("StallDetector: a ReadIndex round does not confirm leadership after a stall
   assert.equal(stalls.isLeadershipUnconfirmed, false);
 });
 
-test("StallDetector: a failed round is retried, and a follower needs no confirmation", () => {
+test("StallDetector: a failed ReadIndex round is retried, but not once the member is a follower", () => {
   const { rounds, world, stalls, tickAfter } = setUp();
   tickAfter(5_000);
   rounds[0]?.refused(errors.Timeout);

@@ -53,7 +53,7 @@ export class StallDetector {
     return isStalled || this.#confirmedStalls < this.#stalls;
   }
 
-  /** Confirms leadership by ReadIndex, which settles only the stalls from before the request. */
+  /** Confirms leadership by ReadIndex. A stall after the request was sent needs another round. */
   #confirm(): void {
     const stalls = this.#stalls;
     this.#isConfirming = true;

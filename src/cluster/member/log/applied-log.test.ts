@@ -34,7 +34,7 @@ test("AppliedLog: reads recent entries from memory and older ones from the WAL",
   assert.deepEqual(await log.read(20, 36, 1e6, 3), [{ ...entry(20), term: 99 }]);
 });
 
-test("AppliedLog: reports released for entries released before or during the read", async () => {
+test("AppliedLog: read returns 'released' for entries compacted from the log before or during the read", async () => {
   const { storage, log } = setUp({
     read: () => {
       storage.first = 25;
@@ -45,14 +45,14 @@ test("AppliedLog: reports released for entries released before or during the rea
   assert.equal(await log.read(20, 36, 1e6, 3), "released");
 });
 
-test("AppliedLog: reads released entries of the same term while their files exist", async () => {
+test("AppliedLog: reads compacted entries from WAL files that still exist, if the term has not changed since", async () => {
   const { log } = setUp();
   assert.deepEqual(await log.read(5, 36, 1e6, 3), range(5, 10));
   const gone = setUp({ read: () => Promise.reject(new Error("ENOENT")) });
   assert.equal(await gone.log.read(5, 36, 1e6, 3), "released");
 });
 
-test("AppliedLog: reports released if the term changed since, even if the files exist", async () => {
+test("AppliedLog: read returns 'released' for compacted entries if the term has changed since, even if their WAL files exist", async () => {
   const { log } = setUp();
   assert.equal(await log.read(5, 36, 1e6, 2), "released");
 });

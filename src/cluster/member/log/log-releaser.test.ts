@@ -81,7 +81,7 @@ test("LogReleaser: an unreadable WAL gets a new segment, and the old ones are re
   assert.deepEqual(calls, []);
 });
 
-test("LogReleaser: releases nothing within the catch-up entries", async () => {
+test("LogReleaser: compacts nothing while the log is shorter than snapshotCatchUpEntries", async () => {
   const { releaser, calls } = newWorld({ snapshotCatchUpEntries: 5000 });
   releaser.durable({ index: 100, term: 2 });
   await releaser.idle();
@@ -160,7 +160,7 @@ test("LogReleaser: repeatedly failing snapshots do not hold the log (RA-05)", as
   );
 });
 
-test("LogReleaser: a failed snapshot does not shorten the hold of a successful one (RA-05)", async () => {
+test("LogReleaser: a failed snapshot does not shorten the 30 s for which the log is kept after a successful one (RA-05)", async () => {
   const world = newWorld();
   const { releaser } = world;
   releaser.hold();

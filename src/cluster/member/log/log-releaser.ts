@@ -44,14 +44,14 @@ const HOLD_AFTER_SNAPSHOT_MS = 30_000;
 export class LogReleaser {
   readonly #options: LogReleaserOptions;
   #snapshotIndex: number;
-  /** The log may be released up to this index once nothing holds it. */
+  /** The log may be compacted up to this index once no snapshot transfer needs it. */
   #releasable = 0;
   /** The log before this index is unreadable and must be removed. */
   #unreadableBefore: number | undefined;
   #released = 0;
   /** The number of snapshots being sent. */
   #holds = 0;
-  /** Pending during the hold that follows the last successful snapshot. */
+  /** Runs while the log is still kept after the last successful snapshot transfer. */
   #afterHold: Timer | undefined;
   #running: Promise<void> | undefined;
   #isClosed = false;
@@ -81,14 +81,14 @@ export class LogReleaser {
     else if (this.#isDue()) this.#run(this.#release());
   }
 
-  /** A snapshot is being sent. Each call is followed by one of `unhold`. */
+  /** Keeps the log from being compacted while a snapshot is sent. Pair each call with `unhold`. */
   hold(): void {
     this.#holds += 1;
   }
 
   /**
-   * The snapshot was sent or failed. A failed one adds no hold: it is retried at once, so repeated
-   * failures would grow the log until this member's disk is full.
+   * Ends a `hold`. The log is kept a while longer only if the snapshot was sent: a failed one is
+   * retried at once, so repeated failures would grow the log until this member's disk is full.
    */
   unhold(isFailure: boolean): void {
     this.#holds -= 1;
@@ -109,7 +109,7 @@ export class LogReleaser {
     return this.#holds > 0 || this.#afterHold !== undefined;
   }
 
-  /** Settles when nothing is under way. */
+  /** Settles when no snapshot record is being written and no WAL segment is being purged. */
   async idle(): Promise<void> {
     await this.#running;
   }

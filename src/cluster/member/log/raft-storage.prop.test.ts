@@ -46,7 +46,7 @@ class History {
 
   #open(log: StoredLog): void {
     const ranges = new RangeReader(this.disk, this.wal);
-    // Each RaftStorage gets its own error list, so reads that a crash fails do not affect the next.
+    // Use a new error list, so that reads that failed in a crash do not count after the restart.
     const failures: Error[] = [];
     this.#failures = failures;
     this.storage = new RaftStorage({
@@ -141,7 +141,7 @@ class History {
     }
     assert.ok(got.length > 0 && got.length <= wanted.length);
     assert.deepEqual(got, wanted.slice(0, got.length));
-    // Only a read from disk may return fewer entries, at the end of a page.
+    // Only a read from the WAL may return fewer entries than requested: it loads a bounded batch.
     if (lo >= storage.cachedFrom) assert.equal(got.length, wanted.length);
   }
 

@@ -84,7 +84,7 @@ test("RaftStorage: the cache is also limited by the number of entries", () => {
   assert.equal(storage.cachedFrom, 101);
 });
 
-test("RaftStorage: evicted entries are pending, then read from disk in pages", async () => {
+test("RaftStorage: entries evicted from memory yield 'pending', and are then read from the WAL in batches", async () => {
   const { storage, loads, loaded } = newWorld(100, 10);
   assert.equal(storage.entries(20, 101, 1e9), "pending");
   assert.equal(storage.entries(20, 101, 1e9), "pending", "asked again: one read");
@@ -116,7 +116,7 @@ test("RaftStorage: entries respects the byte limit, but returns at least one ent
   assert.deepEqual(storage.entries(5, 101, 2 * size), run(5, 7));
 });
 
-test("RaftStorage: followers at different indexes each get a page, read one at a time", async () => {
+test("RaftStorage: followers at different indexes each get a batch of entries from the WAL, one read at a time", async () => {
   const { storage, loads, loaded } = newWorld(1000, 10);
   for (const lo of [100, 300, 500]) assert.equal(storage.entries(lo, 1001, 1e9), "pending");
   assert.equal(loads.length, 1);
@@ -135,7 +135,7 @@ test("RaftStorage: followers at different indexes each get a page, read one at a
   assert.ok(loads.length <= 3 + 8, "no more reads wait than the limit says");
 });
 
-test("RaftStorage: each page is read once when onLoaded requests more entries", async () => {
+test("RaftStorage: each batch of entries is read from the WAL only once, even if onLoaded requests more", async () => {
   const asked: number[] = [];
   let next = 1;
   const sent: Entry[] = [];

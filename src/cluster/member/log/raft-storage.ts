@@ -80,7 +80,7 @@ const CACHE_ENTRIES_MAX = 2_000;
 const ENTRY_OVERHEAD_BYTES = 160;
 /** How much is read from the WAL at once: enough for two append messages. */
 const PAGE_BYTES_MAX = 2 * 1024 * 1024;
-/** Cached pages: one per follower that lags behind the cache, plus its read-ahead. */
+/** Cached WAL reads: one per follower that needs entries evicted from memory, plus read-ahead. */
 const PAGES_MAX = 8;
 /** Queued page reads. Further requests are dropped; Raft asks again at the next heartbeat. */
 const WANTED_MAX = 8;
@@ -91,7 +91,7 @@ const DROPPED: Entry = Object.freeze({
   data: Buffer.alloc(0),
 });
 
-/** The entries from index `lo` on. */
+/** A batch of entries read from the WAL, starting at index `lo`. */
 interface Page {
   readonly lo: number;
   readonly entries: readonly Entry[];
@@ -255,7 +255,7 @@ export class RaftStorage implements Storage {
       this.#head += 1;
       this.#cachedFrom += 1;
     }
-    // Shrink the array once half of it is dead, so that copying costs amortized O(1).
+    // Shrink the array once half of its entries are evicted, so copying costs amortized O(1).
     if (this.#head < 1024 || this.#head * 2 < this.#cache.length) return;
     this.#cache = this.#cache.slice(this.#head);
     this.#head = 0;
@@ -299,7 +299,7 @@ export class RaftStorage implements Storage {
     for (let lo = this.#wanted[0]; lo !== undefined; lo = this.#wanted[0]) {
       const generation = this.#generation;
       const refused = await this.#loadPage(lo, generation);
-      // A snapshot was installed meanwhile, which also reset `#wanted`.
+      // A snapshot was installed during the read, which also emptied the queue of requested reads.
       if (generation !== this.#generation) continue;
       this.#wanted.shift();
       if (refused !== undefined) this.#compactUncached(refused);
@@ -321,7 +321,7 @@ export class RaftStorage implements Storage {
       if (this.#pages.length > PAGES_MAX) this.#pages.shift();
       return undefined;
     } catch (error) {
-      // Released during the read: the file may be gone, and nobody needs it.
+      // The entries were compacted during the read, so their WAL file may be gone: not an error.
       if (lo < this.firstIndex()) return undefined;
       return toError(error);
     }

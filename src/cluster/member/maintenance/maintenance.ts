@@ -27,7 +27,7 @@ export class Maintenance implements MemberMaintenance {
     return this.#options.state.current.hash();
   }
 
-  /** Computes HashKV, awaiting `rest` between slices so that background callers can throttle it. */
+  /** Computes HashKV in steps, awaiting `rest` after each so background callers can throttle it. */
   hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
     return this.#options.state.current.hashKv(revision, rest);
   }

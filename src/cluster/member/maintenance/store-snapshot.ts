@@ -18,7 +18,7 @@ export interface SnapshotOptions {
   readonly backend: Backend;
   readonly timers: Timers;
   readonly digests: Digests;
-  /** Storage version that the messages carry. */
+  /** The storage version reported in each SnapshotResponse. */
   readonly version: string;
 }
 

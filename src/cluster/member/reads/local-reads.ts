@@ -74,7 +74,7 @@ export class LocalReads implements MemberKv {
     return !this.#options.integrity.isQuarantined;
   }
 
-  /** Reads can run inside the Ready loop, where a thrown error would stop the member. */
+  /** Turns corruption into an EtcdError, since a throw inside the Ready loop stops the member. */
   #failed(error: unknown): EtcdError {
     if (!isDamage(error)) throw error;
     this.#options.integrity.report(error);

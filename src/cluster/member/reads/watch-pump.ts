@@ -1,4 +1,4 @@
-/** Drives the watch hub: a bounded step at a time, on whatever store the member has now. */
+/** Delivers watch events from the member's current store, in steps of bounded work. */
 import { toError } from "#base";
 import type { Entropy, Timers } from "#io";
 import { createWatchHub, type WatchHub, type WatchSink, type WatchStream } from "#watch";

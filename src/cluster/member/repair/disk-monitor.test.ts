@@ -86,7 +86,7 @@ test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and fre
 });
 
 // Regression: one full disk made the whole cluster reject writes. With etcd the other two go on.
-test("DiskMonitor: if a quorum remains without this member, the alarm is member-scoped and leadership is transferred", async () => {
+test("DiskMonitor: if a quorum remains without this member, its NOSPACE alarm applies only to itself, and leadership is transferred", async () => {
   const { monitor, space, check, state } = setUp();
   state.isDispensable = true;
   space.freeBytes = 0;
@@ -124,7 +124,7 @@ test("DiskMonitor: an alarm from before a restart is cleared even if the event l
 
 // Regression: the alarm was proposed just before the restart, and committed late for lack of a
 // leader.
-test("DiskMonitor: an alarm from before a restart that arrives after the first check is cleared (QU-02)", async () => {
+test("DiskMonitor: a NOSPACE alarm proposed before a restart and applied after the first disk check is cleared (QU-02)", async () => {
   const { monitor, space, check, state } = setUp();
   assert.deepEqual(await check(), []);
   state.hasAlarm = true;
@@ -152,7 +152,7 @@ test("DiskMonitor: an alarm raised for another reason stays although there is sp
 
 // Regression (seed 2617): a leader logged the alarm and died of its full disk. After 15 s without a
 // leader the alarm committed, but the monitor had stopped watching and never cleared it.
-test("DiskMonitor: keeps clearing a late alarm until there has been a leader for ten seconds (QU-02)", async () => {
+test("DiskMonitor: keeps clearing NOSPACE, which may commit late, until there has been a leader for ten seconds (QU-02)", async () => {
   const { monitor, driver, check, state } = setUp([{ kind: "space" }]);
   driver.leader = 0n;
   assert.deepEqual(await check(), ["room"]);

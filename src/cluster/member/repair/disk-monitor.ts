@@ -12,7 +12,7 @@ import type { Driver } from "../replication/driver.ts";
 const SLOW_ELECTION_TIMEOUTS = 2;
 /** Minimum time between transfers, since the members may share one slow disk. */
 const TRANSFER_INTERVAL_MS = 60_000;
-/** How long, with a leader, to keep clearing NOSPACE: a timed-out proposal of it may yet commit. */
+/** How long to keep clearing NOSPACE under a leader: a timed-out alarm proposal may yet commit. */
 const LATE_ALARM_MS = 10_000;
 
 export interface DiskMonitorOptions {
@@ -40,7 +40,7 @@ export class DiskMonitor {
   #hasSpace = false;
   /** Whether the NOSPACE alarm is being cleared. */
   #isClearing = false;
-  /** Since when the alarm has been absent while there was a leader. */
+  /** Since when the NOSPACE alarm has been absent while there was a leader. */
   #goneSinceMs: number | undefined;
   #transferredAtMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;

@@ -29,7 +29,7 @@ import {
 import type { CurrentState } from "../store/state-ref.ts";
 
 const SURVEY_PERIOD_MS = 1_000;
-/** Limit on callers whose URLs are remembered. Above it the oldest is dropped. */
+/** How many peers of other cluster incarnations have their URLs remembered; the oldest go first. */
 const CALLERS_MAX = 32;
 /** Unapplied entries larger than this in total are assumed to include a write. */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
@@ -61,7 +61,7 @@ export interface IncarnationMonitorOptions {
 export interface IncarnationConflict {
   readonly ours: IncarnationSide;
   readonly theirs: IncarnationSide;
-  /** Our incarnation has no leader, or was bootstrapped while a member of the other was away. */
+  /** Our cluster has no leader, or was bootstrapped while a member of the other one was down. */
   readonly isBlocking: boolean;
   /** The members of the other incarnation, according to its own member list. */
   readonly peers: readonly PeerMember[];
@@ -75,9 +75,9 @@ export class IncarnationMonitor {
   #surveyAtMs = Number.NEGATIVE_INFINITY;
   #isSurveying = false;
   #afterSurvey: (() => void) | undefined;
-  /** Another incarnation that lists this member's URLs under another id, or is about to. */
+  /** The ID of another cluster incarnation that lists, or will list, our URLs as a new member. */
   #relistedBy: string | undefined;
-  /** Since the last survey began, a peer was refused as one cluster is restored and one empty. */
+  /** Since the last poll, a peer was refused because either it or we began from a backup. */
   #hasRefusedOrigin = false;
   #isDone = false;
 
@@ -99,7 +99,7 @@ export class IncarnationMonitor {
     return filter.admits(id, incarnation) && !isOtherOrigin;
   }
 
-  /** Whether one cluster began empty and the other restored. Ignored if both have incarnations. */
+  /** Whether exactly one of the two clusters was restored. False if both have incarnation IDs. */
   #isOtherOrigin({ incarnation, origin }: Pick<PeerCaller, "incarnation" | "origin">): boolean {
     const { own, origin: ownOrigin } = this.#options;
     if (origin === undefined || (incarnation !== undefined && own() !== undefined)) return false;
@@ -123,8 +123,8 @@ export class IncarnationMonitor {
   }
 
   /**
-   * A peer says that this member's id was removed. Calls `removed`, unless that happened in an
-   * incarnation which this member does not hold, and which lists its peer URLs under a newer id.
+   * Handles a peer's report that this member's ID was removed. Calls `removed`, unless the removal
+   * was in another cluster incarnation, which lists this member's peer URLs under a newer ID.
    */
   checkRemoval(removed: () => void): void {
     const { own, filter } = this.#options;
@@ -189,7 +189,7 @@ export class IncarnationMonitor {
     return tokenId !== undefined && tokenIds.includes(tokenId);
   }
 
-  /** The report of the cluster that this member should join if it has no data. */
+  /** The status reported by a peer whose cluster this member should join if it has no data. */
   #clusterToJoin(reports: readonly PeerReport[], urls: readonly string[]): PeerReport | undefined {
     const { id, clusterId, own, origin, state } = this.#options;
     const awaits = (one: PeerReport): boolean =>
@@ -200,7 +200,7 @@ export class IncarnationMonitor {
     if (report?.isLeader !== true) return undefined;
     // This member has already joined a restored member, and is only waiting for its data.
     if (origin() === "restored" && report.origin === "empty") return undefined;
-    // A member with the right id and no history of its own only has to catch up.
+    // A member that is listed under its own ID and has no incarnation ID yet only has to catch up.
     const canCatchUp = own() === undefined && !this.#isOtherOrigin(report);
     if (canCatchUp && rowAt(report, urls)?.id === id) return undefined;
     // If two empty clusters list each other's members, the one with fewer members joins the other.
@@ -228,8 +228,8 @@ export class IncarnationMonitor {
   }
 
   /**
-   * The incarnation that lists this member, if this member holds only a new cluster's first writes
-   * and no incarnation. With other data here, or none there, it is reported as a conflict instead.
+   * The ID of another cluster incarnation that lists this member, if this member holds only a new
+   * cluster's first writes and has no incarnation ID. Other cases are reported as conflicts.
    */
   get strandedFrom(): string | undefined {
     const { own, origin, driver, state, isBeingReplaced } = this.#options;
@@ -243,11 +243,11 @@ export class IncarnationMonitor {
     return origin() === "empty" && theyHoldData ? incarnation : undefined;
   }
 
-  /** The peers of the last survey whose history differs from one that this member holds. */
+  /** The polled peers whose data belongs to another cluster history than this member's. */
   #conflictingPeers(): PeerReport[] {
     const { own, state, driver } = this.#options;
     if (own() !== undefined) {
-      // The survey may predate this member's applying its own incarnation.
+      // The peers may have been polled before this member applied the same incarnation ID.
       return this.#foreign.filter(
         (one) => one.incarnation !== own() && (one.incarnation !== undefined || holdsData(one)),
       );
@@ -283,7 +283,7 @@ export class IncarnationMonitor {
       revision: store.currentRevision,
       isEmpty: !machine.holdsData,
     };
-    // A different cluster token marks an unrelated cluster, unless that is a restore of this one.
+    // Peers with another cluster token are unrelated, unless they were restored from this cluster.
     const isRival = (one: PeerReport): boolean =>
       this.#isRelated(one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
     const groups = Map.groupBy(foreign, (report) => report.incarnation);

@@ -29,11 +29,11 @@ export type RecoveryState =
   /** The member may hold the only copy of acknowledged writes, so it requests no replacement. */
   | { readonly name: "awaiting-operator"; readonly loss: Loss }
   | { readonly name: "requesting"; readonly loss: Loss; readonly refused?: Refused }
-  /** The leader does not know this member, which keeps asking until its removal is confirmed. */
+  /** The leader does not list this member, which requests replacement until told it was removed. */
   | { readonly name: "unknown-to-leader"; readonly loss: Loss }
   /** Final: the owner reopens the member under its new id. */
   | { readonly name: "replaced"; readonly loss: Loss }
-  /** Final: another process runs under this member's ID. No loss is recorded, as there is none. */
+  /** Final: another process runs under this member's ID. No data was lost, so none is recorded. */
   | { readonly name: "duplicate" };
 
 type Name = RecoveryState["name"];

@@ -1,6 +1,6 @@
 /**
  * The last steps of a member that has rejoined under a new id: it gets its former role back, clears
- * the TIME_TRAVEL alarm of its old id, and removes the rejoin note.
+ * the TIME_TRAVEL alarm of its old id, and removes the file that tracks the rejoin.
  */
 import type { ApplyResponse } from "#apply";
 import { formatId, type Rejoin, removeRejoin } from "#datadir";

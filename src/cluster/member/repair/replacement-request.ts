@@ -8,7 +8,7 @@ export type ReplacementOutcome =
   /** `members` lists first the new learner that replaces the requester. */
   | { readonly kind: "granted"; readonly members: readonly PeerMember[] }
   | { readonly kind: "unknown-member" }
-  /** The member asked as a learner, but had been promoted after the state on its disk. */
+  /** The requester's disk says that it is a learner, but the cluster had since promoted it. */
   | { readonly kind: "was-voter" }
   /** The leader is replacing another member. */
   | { readonly kind: "busy" }

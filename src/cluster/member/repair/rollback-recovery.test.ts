@@ -63,7 +63,7 @@ test("RollbackRecovery: a failure to record the loss is retried, and the replace
   assert.deepEqual(await tick(), []);
 });
 
-// Regression: the replacement was granted, but the rejoin note did not fit on the disk.
+// Regression: the leader granted a new member ID, but the disk was too full to record it.
 test("RollbackRecovery: if the new ID cannot be written to disk, the replacement is requested again", async () => {
   const { recovery, disk, tick } = await setUp();
   recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
@@ -82,7 +82,7 @@ test("RollbackRecovery: a member whose log lists no members asks the peers in pe
   assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
 });
 
-/** Regression: the second handshake found nothing left to save, and was answered at once. */
+/** Regression: a repeated handshake was answered while the first one's disk write was pending. */
 test("RollbackRecovery: a repeated handshake is not answered before the peer's new boot epoch is durable", async () => {
   const gate = Promise.withResolvers<void>();
   let isSlow = false;

@@ -161,7 +161,7 @@ export class RollbackRecovery {
     return refused && this.#nowMs - refused.sinceMs >= waitMs ? refused.blockage : undefined;
   }
 
-  /** The peers' responses to the last request to be replaced, other than "not the leader". */
+  /** Peers' errors for this member's last request to be replaced, other than "not the leader". */
   get refusals(): readonly string[] {
     return (this.#state.name === "requesting" && this.#state.refused?.messages) || [];
   }
@@ -210,7 +210,7 @@ export class RollbackRecovery {
     }
   }
 
-  /** A peer reaches another process at this member's peer URL. */
+  /** Leaves Raft because a peer has found another process at this member's peer URL. */
   duplicated(): void {
     if (isFinal(this.#state)) return;
     this.detector.silence();
@@ -252,7 +252,7 @@ export class RollbackRecovery {
     this.#state = transition(this.#state, next);
   }
 
-  /** A step that fails leaves the state as it is, and is repeated. */
+  /** Runs the current recovery state's work. On failure the state is kept, and the work retried. */
   async #step(): Promise<void> {
     if (this.#isStepping || this.#isClosed) return;
     this.#isStepping = true;

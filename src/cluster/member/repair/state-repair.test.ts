@@ -65,8 +65,8 @@ function setUp() {
   return { repair, state, local };
 }
 
-// Regression: the member kept clearing its alarm at once, served wrong data in between, and refused
-// a new store, at least until its next start.
+// Regression: a divergent member that had once received a snapshot cleared its CORRUPT alarm at
+// once, served wrong data, and refused a new store until its next start.
 test("StateRepair: an earlier catch-up snapshot does not count as the repair of a later divergence", () => {
   const { repair, state } = setUp();
   repair.tick(0);

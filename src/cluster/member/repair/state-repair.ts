@@ -201,10 +201,10 @@ export class StateRepair {
     const { progress } = driver;
     const matchOf = (id: bigint): number => progress.get(id)?.match ?? 0;
     const sound = to.filter((id) => !scoped.includes(id));
-    // A lagging target could need a snapshot, and this member's store cannot be trusted.
+    // Pick an up-to-date new leader: a lagging one could need a snapshot of this untrusted store.
     const furthest = Math.max(...sound.map(matchOf));
     const candidates = sound.filter((id) => matchOf(id) === furthest);
-    // Rotate by term: the target may have lost its store too, and transfer leadership back.
+    // Vary the choice by term: a peer that has lost its store too would hand leadership back.
     const target = candidates[driver.term % candidates.length];
     if (target !== undefined) driver.transferLeader(target);
   }
@@ -285,7 +285,7 @@ export class StateRepair {
       });
     }
     this.consistency.storeReplaced();
-    // On faulty hardware the new store only lets the log advance. The quarantine remains.
+    // On faulty hardware the member stays quarantined; the new store only lets it apply entries.
     if (!staysQuarantined) {
       this.#damage = undefined;
       this.#options.state.current.isReplacementStore = true;

@@ -75,7 +75,7 @@ export interface WitnessFileOptions extends FileOptions {
   readonly isDurable: () => boolean;
 }
 
-/** This member's own watermark, on another volume. It must never be ahead of the data directory. */
+/** Records this member's durable term, vote and log index on another volume, never in advance. */
 export class WitnessFile {
   readonly #options: WitnessFileOptions;
   #written: Watermark | undefined;

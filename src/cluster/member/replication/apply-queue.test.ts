@@ -92,7 +92,7 @@ test("ApplyQueue: applies entries in order, answers waiters, then reports the ap
   assert.equal(queue.isEmpty, true);
 });
 
-test("ApplyQueue: a long batch is applied in slices, one per event-loop iteration", () => {
+test("ApplyQueue: a long batch is applied over several event-loop iterations, APPLY_SLICE_ENTRIES at a time", () => {
   const { queue, steps, time } = setUp();
   const done: number[] = [];
   const all = entriesOf(2 * APPLY_SLICE_ENTRIES + 1, 1_000);
@@ -105,14 +105,14 @@ test("ApplyQueue: a long batch is applied in slices, one per event-loop iteratio
   assert.deepEqual(done, [1]);
 });
 
-test("ApplyQueue: queued batches share the slice limit and complete in order", () => {
+test("ApplyQueue: queued batches share one limit of entries per event-loop iteration, and complete in order", () => {
   const { queue, steps, store, time } = setUp();
   store.isBehind = true;
   const done: number[] = [];
   const half = APPLY_SLICE_ENTRIES / 2;
   for (const at of [0, 1, 2]) queue.push(entriesOf(half, 1 + at * half), () => done.push(at));
   store.isBehind = false;
-  // Even an empty push makes the queue apply one slice.
+  // Even pushing no entries makes the queue apply one iteration's worth of those queued.
   queue.push([], () => done.push(3));
   assert.equal(steps.at(-1), `to ${APPLY_SLICE_ENTRIES}`);
   assert.deepEqual(done, [0, 1]);
@@ -149,7 +149,7 @@ test("ApplyQueue: stops at an undecodable entry instead of skipping it", () => {
   assert.match(String(broken), /cannot apply log entry 2/);
 });
 
-test("ApplyQueue: applies nothing while the store is behind", () => {
+test("ApplyQueue: applies nothing while the store's commits lag behind", () => {
   const { queue, steps, store, time } = setUp();
   store.isBehind = true;
   queue.push(entriesOf(1), () => undefined);
@@ -182,7 +182,7 @@ test("ApplyQueue: if the applier throws, the queue stops and the entry's waiter 
 });
 
 /** Regression: the first batch's bytes stayed counted as in flight, which throttled applies. */
-test("ApplyQueue: a batch completes even if a later one in the slice hits a corrupt record", () => {
+test("ApplyQueue: a batch completes even if a later batch in the same event-loop iteration hits a corrupt record", () => {
   const damage = { isThere: true };
   const { time, queue, store } = setUp(
     (index) => {
@@ -256,7 +256,7 @@ test("ApplyQueue: a configuration change and later entries wait for a durable co
 });
 
 /** Regression: 256 transactions of 128 puts each blocked the event loop for 100 ms. */
-test("ApplyQueue: a transaction's operations count towards the slice limit", () => {
+test("ApplyQueue: a transaction's operations count towards the limit of entries applied per event-loop iteration", () => {
   const { queue, steps } = setUp();
   const put = { key: "k", value: EMPTY, lease: 0n, prevKv: false };
   const success = Array.from({ length: 128 }, () => ({
@@ -270,7 +270,7 @@ test("ApplyQueue: a transaction's operations count towards the slice limit", () 
   assert.deepEqual(steps, ["1", "2", "to 2"]);
 });
 
-/** An entry that takes three slices. Appends "ended" to `log` however it ends. */
+/** An entry that is applied in three steps. Appends "ended" to `log`, even if it fails. */
 function* largeEntry(log: string[], error?: Error): Sliced<ApplyOutcome> {
   try {
     yield;
@@ -311,7 +311,7 @@ test("ApplyQueue: stop cancels a half-applied entry and refuses its waiter", () 
   assert.deepEqual([answers, log, steps.at(-1)], [["2: Stopped"], ["ended"], "to 1"]);
 });
 
-test("ApplyQueue: if a later slice throws, the queue stops and the waiter is refused once", () => {
+test("ApplyQueue: if a later step of a large entry throws, the queue stops and the waiter is refused once", () => {
   const { answers, broken, time } = withLargeSecond(new Error("bad checksum"));
   time.turn();
   assert.deepEqual([answers, broken.length], [["2: Stopped"], 1]);

@@ -14,13 +14,13 @@ import type { Proposal, Proposals } from "./proposals.ts";
 export interface Applier {
   /** `isWaited`: a client of this member waits for the outcome. */
   applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying;
-  /** Keys that the last request deleted, compared or read. */
+  /** The number of keys that the last request deleted, compared or read. */
   readonly lastWork: number;
   /** Applies a configuration change. Called only once its commit index is durable. */
   applyConfChange(entry: Entry): void;
   /** An empty entry: it only moves the applied index. */
   pass(entry: Entry): void;
-  /** A slice was applied, up to `index`. */
+  /** Called after each run of applies, with the index of the last applied entry. */
   appliedTo(index: number): void;
 }
 
@@ -49,7 +49,7 @@ export interface ApplyQueueOptions {
   readonly ensureCommit: (index: number) => boolean;
   /** True if the store is corrupt and will be replaced. The entry is then applied again. */
   readonly isRepairable: (error: Error) => boolean;
-  /** A slice of a large entry was applied, and more follow. */
+  /** Called after each part of a large entry is applied, except the last. */
   readonly onSlice: () => void;
   readonly onBroken: (error: unknown) => void;
 }
@@ -123,7 +123,7 @@ export class ApplyQueue {
     if (this.#isStopped) return;
     // Never pause within an entry: the store cannot commit until that entry is fully applied.
     if (!this.isWithinEntry && (this.#options.isHeldBack() || this.#isAwaitingCommit())) return;
-    // Entries that `done` pushes are applied in a later event-loop iteration.
+    // Entries queued by a batch's `done` callback are applied in a later event-loop iteration.
     this.#isScheduled = true;
     try {
       this.#applySlice();
@@ -152,8 +152,8 @@ export class ApplyQueue {
     try {
       this.#applyEntries(finished);
     } finally {
-      // Complete the batches before a corrupt record, or Raft keeps counting their bytes as in
-      // flight.
+      // Even if an entry threw, complete the earlier batches, or Raft keeps counting their bytes as
+      // in flight.
       for (const batch of finished) batch.done();
     }
   }
@@ -205,7 +205,7 @@ export class ApplyQueue {
     else answer(waiter, outcome);
   }
 
-  /** Applies one more slice of a large entry, and nothing else in this iteration. */
+  /** Applies the next part of a large entry, and nothing else in this event-loop iteration. */
   #continue(large: LargeEntry): void {
     this.#left = 0;
     this.#large = undefined;

@@ -16,11 +16,11 @@ export interface CommitNotifierOptions {
 
 export class CommitNotifier {
   readonly #options: CommitNotifierOptions;
-  /** Entries in this range of the log are waited for by followers' clients; 0 = none. */
+  /** The first log index that a follower's client is waiting for; 0 = none. */
   #firstAwaited = 0;
   #lastAwaited = 0;
   #isSharePlanned = false;
-  /** Commit indexes from this one on are not announced yet. */
+  /** Commit indexes at or above this are withheld from followers until they are durable here. */
   #heldFrom = Number.POSITIVE_INFINITY;
 
   constructor(options: CommitNotifierOptions) {
@@ -68,7 +68,7 @@ export class CommitNotifier {
 
   /* Configuration changes (docs/design/replication.md) */
 
-  /** A commit is not announced until it is durable: the caller must sync it and call `durable`. */
+  /** A commit index is withheld until it is durable: the caller must sync it and call `durable`. */
   get isHeld(): boolean {
     return this.#heldFrom !== Number.POSITIVE_INFINITY;
   }

@@ -37,7 +37,7 @@ function setUp() {
 
 // Regression: a joining member received a snapshot that contained its own attributes entry. It
 // waited 7 s for that entry to be applied before it opened its client port.
-test("answerCovered: submitted proposals time out soon after a snapshot, and queued ones stay", () => {
+test("answerCovered: after a snapshot is installed, proposals already given to Raft time out early, and queued ones are kept", () => {
   const { proposals, time, answers, add, transferLeadership, replaced } = setUp();
   add(1);
   transferLeadership();

@@ -16,7 +16,7 @@ import { Driver, type DriverHost, type DriverOptions } from "./driver.ts";
 import { LOG_WAITING_BYTES_MAX } from "../limits.ts";
 import { RaftStorage } from "../log/raft-storage.ts";
 
-/** The number of log entries, enough for three apply slices. */
+/** The number of log entries: enough that applying them takes three event-loop iterations. */
 const COUNT = 600;
 const TURN_MS = 0.01;
 const MEMORY_BYTES = 1_000_000;
@@ -119,8 +119,8 @@ test("Driver: a snapshot install and a committed configuration change that is st
 });
 
 /**
- * Regression: a change that was skipped along with a corrupt state stayed marked as waiting, so the
- * member never exited when it was removed.
+ * Regression: a configuration change that was skipped when a snapshot replaced a corrupt store
+ * stayed marked as waiting, so the member never exited when it was removed.
  */
 test("Driver: a snapshot that replaces a corrupt state resets isChangeWaiting for the configuration change that it skips", async () => {
   const { time, driver, receive, run, changed, installed } = setUp(true);
@@ -141,7 +141,7 @@ test("Driver: a snapshot that replaces a corrupt state resets isChangeWaiting fo
  * Regression: a leader that detected its own disk rollback stopped ticking, so check-quorum never
  * fired and it claimed leadership alongside its successor.
  */
-test("Driver: a leader that is barred from Raft steps down (thesis 6.2)", async () => {
+test("Driver: a leader that is quarantined after a disk rollback steps down (thesis 6.2)", async () => {
   const { driver, filter, receive, run } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   await run(20);

@@ -64,7 +64,7 @@ export interface DriverEvents {
   sendSnapshot(message: Message): void;
   /** Replaces the state with the received snapshot; see StorageQueue. */
   installSnapshot(snapshot: Snapshot): Promise<void>;
-  /** An apply threw. True: the store will be repaired, and applying resumes afterwards. */
+  /** Applying an entry threw. Returns true if the store will be repaired and applying resumed. */
   damaged(error: Error): boolean;
   /** A fatal error: the member must stop. */
   broken(error: Error): void;
@@ -86,7 +86,7 @@ export interface DriverOptions {
 /** What the driver calls; built after it, and connected with `attach`. */
 export interface DriverHost {
   readonly applier: Applier;
-  /** Too many applied bytes are uncommitted: proposing and applying pause until `storeCaughtUp`. */
+  /** The store's commits lag too far behind: proposing and applying pause until `storeCaughtUp`. */
   readonly isHeldBack: () => boolean;
   /** Nothing is applied until `storeCaughtUp`: the state is about to be replaced. */
   readonly isApplyHeld: () => boolean;
@@ -116,7 +116,7 @@ export interface PeerFilter {
 export class Driver {
   readonly proposals: Proposals;
   readonly reads: ReadRounds;
-  /** Monotonic and coarse: the member sets it at each tick, which is enough for timeouts. */
+  /** The monotonic time as of the member's last tick, which is precise enough for timeouts. */
   nowMs: number;
   readonly #node: RawNode;
   readonly #options: DriverOptions;
@@ -320,7 +320,7 @@ export class Driver {
     this.wake();
   }
 
-  /** The leader's process is known to be gone, so there is no need to wait for the timeout. */
+  /** Forgets a leader whose process is known to be gone, before the election timeout. */
   forgetLeader(): void {
     if (this.#isStopped) return;
     this.#node.forgetLeader();
@@ -374,7 +374,7 @@ export class Driver {
     this.wake();
   }
 
-  /** Forgets the changes that followers forwarded before `deadlineMs`. */
+  /** Drops the configuration changes that followers forwarded before `deadlineMs`. */
   expireChanges(deadlineMs: number): void {
     this.#changes.expire(deadlineMs);
   }
@@ -396,7 +396,7 @@ export class Driver {
     return this.#node.raft.log.unstable.snapshot !== undefined;
   }
 
-  /** Like `hasSnapshot`, for the snapshot at `index`. */
+  /** Whether Raft has accepted the snapshot at `index`, and the store is not replaced yet. */
   isInstalling(index: number): boolean {
     return this.#node.raft.log.unstable.snapshot?.metadata.index === index;
   }
@@ -467,8 +467,8 @@ export class Driver {
     const result: StepResult = this.#node.proposeBatch(batch.data);
     if (result !== "ok") return this.proposals.requeue(batch);
     this.proposals.submitted(batch, term);
-    // A member is silent while it applies a slow entry. If all members apply it at the same time,
-    // no follower times out on the leader.
+    // A large delete blocks the leader's heartbeats while it is applied. Have followers apply it at
+    // the same time, so that their election timers are blocked too.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
     if (isLong) this.#lazy.resumeAll();
     if (isLong || batch.forwarded.length > 0) this.#commits.awaitNewest();

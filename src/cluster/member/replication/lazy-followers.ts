@@ -37,7 +37,7 @@ export class LazyFollowers {
     this.#resume(id);
   }
 
-  /** Notes from a response of this term whether clients read there. etcd never sets `isUnread`. */
+  /** Notes from a follower's response whether clients read from it. etcd never sets `isUnread`. */
   answered({ from, isUnread }: Message): void {
     const progress = this.#options.node.raft.tracker.progress(from);
     if (progress === undefined) return;
@@ -75,7 +75,7 @@ export class LazyFollowers {
     this.#wait(1);
   }
 
-  /** Starts the `count`th consecutive delay of appends. It repeats while any are held back. */
+  /** Starts the `count`th consecutive timer that sends the delayed appends or waits again. */
   #wait(count: number): void {
     if (this.#isWaiting) return;
     const { node, timers, wake } = this.#options;

@@ -14,7 +14,7 @@ interface Forwarded {
 
 export class PendingConfChanges {
   readonly #node: RawNode;
-  /** From this member's clients, which enforce their own timeouts. */
+  /** Configuration changes requested by this member's clients, which enforce their own timeouts. */
   #own: ConfChange[] = [];
   #forwarded: Forwarded[] = [];
 

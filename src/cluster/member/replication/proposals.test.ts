@@ -90,7 +90,7 @@ test("Proposals: forwarded bytes over the limit are refused until a batch is tak
   assert.equal(proposals.addForwarded(half, 0), false, "what is given back counts again");
 });
 
-test("Proposals: claim matches an entry to its own proposal only, and only once", () => {
+test("Proposals: claim() returns the local proposal that produced a log entry, only once, and none for another member's entry", () => {
   const { proposals, add } = setUp();
   const data = add(1);
   assert.equal(proposals.claim(Buffer.from(data))?.request.header.sequence, 1);

@@ -137,7 +137,7 @@ export class Proposals {
     for (const { data } of batch.forwarded) this.#forwardedBytes += data.length;
   }
 
-  /** Closes and returns the proposal of this entry; undefined if no open proposal matches. */
+  /** Removes and returns the unanswered local proposal whose entry is `data`; undefined if none. */
   claim(data: Buffer): Proposal | undefined {
     if (this.#open.size === 0 || !readRaftRequestHeader(data, this.#header)) return undefined;
     if (this.#header.memberPrefix !== this.#memberPrefix) return undefined;

@@ -117,7 +117,7 @@ export class Proposer {
     driver.wake();
   }
 
-  /** Marks a member-scoped alarm as skippable, unless an old release needs it for a repair. */
+  /** Marks a single-member alarm as skippable, unless a 0.1 or 0.2 member needs it for repairs. */
   #alarmOperation(alarm: AlarmRequest): RaftOperation {
     const isScoped = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
     const isOptional = isScoped && !this.#options.hasOldRelease();
@@ -137,7 +137,7 @@ export class Proposer {
     return (BigInt(this.#memberPrefix) << 48n) | BigInt(this.#nextSequence());
   }
 
-  /** Whether this member proposed the request before a restart, even with its clock ahead then. */
+  /** Whether this member proposed the request before a restart, even if its clock was ahead. */
   isOfEarlierRun({ memberPrefix, sequence }: RaftRequestHeader): boolean {
     const isOfNow = sequence > this.#firstSequence && sequence <= this.#sequence;
     return memberPrefix === this.#memberPrefix && !isOfNow;

@@ -14,7 +14,7 @@ import type { Waiter } from "../types.ts";
 interface Read {
   readonly waiter: Waiter<void>;
   readonly atMs: number;
-  /** A health probe returns no data, so it need not wait for its read index; see `sliceApplied`. */
+  /** A health probe returns no data, so it need not wait until its read index is applied. */
   readonly isProbe: boolean;
 }
 
@@ -134,8 +134,8 @@ export class ReadRounds {
   }
 
   /**
-   * One more slice of a large entry is applied. That answers the probes whose round was confirmed
-   * before it: the leader has a quorum, and this member is not stuck.
+   * Called after each part of a large entry is applied. Answers the health probes whose ReadIndex
+   * round is already confirmed: the leader has a quorum, and this member is making progress.
    */
   sliceApplied(): void {
     const indexMax = this.#options.applied() + PROBE_LAG_ENTRIES_MAX;
@@ -178,7 +178,7 @@ export class ReadRounds {
     else if (nowMs - round.askedAtMs >= READ_RETRY_MS) this.#askAgain(round, nowMs);
   }
 
-  /** Reuses the context, so that a response to any attempt confirms the round, however late. */
+  /** Resends ReadIndex with the same context, so that a late response to any attempt counts. */
   #askAgain(round: Round, nowMs: number): void {
     this.slow += 1;
     round.askedAtMs = nowMs;

@@ -10,9 +10,9 @@ import { READY_RUNS_MAX } from "../limits.ts";
 
 export interface ReadySchedulerOptions {
   readonly timers: Timers;
-  /** Must not throw. */
+  /** One run of the Ready loop. Must not throw. */
   readonly work: () => void;
-  /** Called after the last `work` of a pass. */
+  /** Called after the last of a series of consecutive `work` calls. */
   readonly ended: () => void;
 }
 
@@ -36,8 +36,8 @@ export class ReadyScheduler {
   }
 
   /**
-   * Like `wake`, but runs right after the current callback. A second wake-up before then indicates
-   * load, so the pass is deferred to the end of the event-loop iteration.
+   * Like `wake`, but runs the Ready loop right after the current callback. A second wake-up before
+   * then indicates load, so the run is deferred to the end of the event-loop iteration.
    */
   wakeNow(): void {
     if (this.#isScheduled || this.#isHurried) return this.wake();

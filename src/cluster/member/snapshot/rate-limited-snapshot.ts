@@ -4,7 +4,7 @@
  */
 import type { Clock, SnapshotSource, Timers } from "#io";
 
-/** The most lost time that a transfer may make up by briefly exceeding its rate limit. */
+/** A transfer that fell behind its rate limit may catch up by at most this long. */
 const LATE_MS_MAX = 20;
 
 export interface RateLimitOptions {

@@ -81,7 +81,7 @@ test("Snapshots: a state that the peers contradict is not sent", async () => {
   assert.equal(await isFailure, true);
 });
 
-test("Snapshots: sends the store file if the peer takes it, and bbolt once after a failure (PE-04)", async () => {
+test("Snapshots: sends Holdfast's own store format if the peer accepts it, and bbolt format on the attempt after a failure (PE-04)", async () => {
   const { snapshots, next } = sending(new FileBackend(), true);
   const formats: string[] = [];
   for (const isFailure of [false, true, true, true, false]) {
@@ -93,7 +93,7 @@ test("Snapshots: sends the store file if the peer takes it, and bbolt once after
 
 /**
  * Regression: a member restarted during a transfer, and Raft asked for another snapshot at every
- * heartbeat. Each was opened and had its index rewritten, only for the network to refuse it.
+ * heartbeat. Each was opened and had its key index rewritten, only for the network to refuse it.
  */
 test("Snapshots: opens no second snapshot for a member while one is in flight (RA-05)", async () => {
   const { next, second } = sending(new FileBackend(), true);
@@ -120,7 +120,7 @@ test("Snapshots: sending fails if the membership changes while the snapshot is c
   assert.equal(await isFailure, true);
 });
 
-test("Snapshots: sends bbolt if the peer takes no store files or the store has no file (PE-04)", async () => {
+test("Snapshots: sends bbolt format if the peer does not accept Holdfast's store format, or the store is in memory (PE-04)", async () => {
   assert.equal(await sending(new FileBackend(), false).next(), "bbolt");
   assert.equal(await sending(new MemoryBackend(), true).next(), "bbolt");
 });

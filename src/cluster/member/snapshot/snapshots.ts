@@ -85,7 +85,7 @@ export interface SnapshotsOptions {
   readonly paths: DataDirectory;
   readonly wal: Wal;
   readonly storage: RaftStorage;
-  /** `isChecked` skips the page check, for a store that was just open under another name. */
+  /** `isChecked` skips verifying the pages, for a store that was just open under another path. */
   readonly openBackend: (
     directory: string,
     how?: { readonly isChecked: boolean },
@@ -239,8 +239,8 @@ export class Snapshots {
   async #receive(arrival: SnapshotArrival): Promise<void> {
     const isResync = arrival.message.context.equals(RESYNC);
     const { wantsStore } = this.#options.integrity;
-    // Accept even an unwanted repair snapshot once the in-memory log is full, or this member would
-    // stop acknowledging entries.
+    // Accept even an unrequested replacement store once unapplied entries fill the memory limit, or
+    // this member would stop acknowledging entries.
     if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
     const { inbox } = this.#options;
     const { message, format = "bbolt" } = arrival;
@@ -253,7 +253,7 @@ export class Snapshots {
       index,
       term,
       format,
-      // A repair reads every record right away, so its file should stay in the page cache.
+      // A store received for a repair is read in full at once, so keep it in the OS page cache.
       isCold: arrival.isCold === true && !isResync,
       offset: arrival.offset,
       chunks: arrival.chunks,
@@ -284,7 +284,7 @@ export class Snapshots {
       if (!isResync || isBeyondLog) driver.receive(message);
       if (isResync && !driver.isInstalling(metadata.index)) await this.#replace(message, metadata);
     } finally {
-      // Unless Raft is installing this snapshot, the next one may now be received.
+      // Allow the next snapshot to be received, unless Raft is still installing this one.
       if (!driver.isInstalling(metadata.index)) this.#isTaken = false;
     }
   }
@@ -376,8 +376,8 @@ export class Snapshots {
   }
 
   /**
-   * Resolves when no swap is in progress. During one, the store's directory name already refers to
-   * the new store.
+   * Resolves when the store is not being replaced. During a replacement, the store's directory name
+   * already refers to the new store.
    */
   async swapped(): Promise<void> {
     while (this.#swapping !== undefined) await this.#swapping;

@@ -55,7 +55,7 @@ export function holdsData({ holdsData, data }: PeerReport): boolean {
   return holdsData ?? (data?.revision ?? 0) > 1;
 }
 
-/** Whether the reporter has restored data and lists a member at `urls` that has not started. */
+/** Whether the reporting peer was restored from a backup and lists `urls` as not yet started. */
 export function isRestoredAndAwaits(report: PeerReport, urls: readonly string[]): boolean {
   const row = rowAt(report, urls);
   if (row === undefined || hasServed(row) || !holdsData(report)) return false;
@@ -77,7 +77,7 @@ export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
   return isSuccessor && replaces !== undefined ? { ...join, replaces } : join;
 }
 
-/** Builds the note that tells the next start to move the data aside (under `label`) and rejoin. */
+/** Builds the record that makes the next start move the data aside (under `label`) and rejoin. */
 export function rejoinNote(mode: JoinMode, label: string): Rejoin {
   const { clusterId, id, recovery, replaces, origin } = mode;
   const members = mode.members.map((row) =>

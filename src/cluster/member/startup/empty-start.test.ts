@@ -16,7 +16,7 @@ function members(firstId: bigint, hasServed: boolean): PeerReport["members"] {
   }));
 }
 
-/** A report from a serving cluster whose IDs differ from those that the flags give. */
+/** A peer's status from a running cluster whose IDs differ from those that the flags would give. */
 const SERVING: PeerReport = {
   clusterId: 0xc2n,
   id: 11n,
@@ -65,7 +65,7 @@ test("decideEmptyStart: a cluster with other IDs is rejoined only if it knows th
   assert.equal(decide([{ ...SERVING, ...OF_0_2 }]), "replace 13");
 });
 
-test("decideEmptyStart: never bootstraps while a restored member is waiting for this one", () => {
+test("decideEmptyStart: an empty member never bootstraps while a peer restored from a backup is waiting for it", () => {
   assert.equal(decide([RESTORED]), "join 13");
   assert.equal(decide([RESTORED], false), "join 13");
   assert.equal(decide([{ ...RESTORED, ...SAME_IDS }]), "join 3");
@@ -75,7 +75,7 @@ test("decideEmptyStart: never bootstraps while a restored member is waiting for 
   assert.equal(decide([BOOTSTRAPPED, { ...RESTORED, tokenIds: ["bb"] }]), "awaited");
 });
 
-test("decideEmptyStart: a late bootstrap member of a new cluster follows its flags", () => {
+test("decideEmptyStart: a member that starts after the others have bootstrapped a new cluster starts as its flags say", () => {
   assert.equal(decide([]), "configured");
   assert.equal(decide([BOOTSTRAPPED]), "configured");
 });

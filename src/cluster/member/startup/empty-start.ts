@@ -28,7 +28,7 @@ export type EmptyStart =
   | JoinMode
   /** The member's cluster is running, and an operator has removed the member from it. */
   | { readonly kind: "removed"; readonly report: PeerReport }
-  /** A restored cluster with another token awaits this member; a bootstrap would outvote it. */
+  /** A restored cluster with another cluster token lists this member, which must not bootstrap. */
   | { readonly kind: "awaited"; readonly report: PeerReport }
   /** The member's peers run etcd, which cannot replace a member automatically. */
   | { readonly kind: "bootstrapped"; readonly row: PeerMember };
@@ -42,16 +42,16 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
   const isRelevant = (report: PeerReport): boolean => {
     const row = rowAt(report, peerUrls);
     if (bootstrap === undefined || isOwnCluster(report) || row?.id === bootstrap.id) return true;
-    // The IDs differ from the flags': the cluster may have been restored with other flags since.
+    // The peer's IDs differ from those that our flags give, as after a restore with other flags.
     if (row === undefined || !report.isHoldfast) return false;
-    // Releases before 0.3 remember no tokens.
+    // Releases before 0.3 do not report their --initial-cluster-token.
     if (report.tokenIds === undefined) return report.leader !== 0n || awaits(report);
     const isStarted = report.leader !== 0n || holdsData(report);
     return isStarted && report.tokenIds.includes(bootstrap.tokenId);
   };
   const relevant = reports.filter(isRelevant);
   const restored = bestReport(reports.filter(awaits));
-  // Members that started before the restored one may have bootstrapped, and may even lead.
+  // If a peer was restored, ignore empty peers: they may have bootstrapped and elected a leader.
   const report = bestReport(restored === undefined ? relevant : relevant.filter(holdsData));
   if (report === undefined && restored !== undefined) return { kind: "awaited", report: restored };
   if (report === undefined) return CONFIGURED;

@@ -1,6 +1,6 @@
 /**
- * `--join-incarnation`: the operator's command that takes a member from one history of its cluster
- * to another. Nothing else moves data of one incarnation aside for another.
+ * `--join-incarnation`: moves a member to another incarnation (history) of its cluster. This is the
+ * only way in which a member's data is set aside for that of another incarnation.
  */
 import { asideLabel, DataDirectoryError, type Rejoin } from "#datadir";
 import type { Clock, PeerMember } from "#io";
@@ -17,7 +17,7 @@ import {
 export interface JoinIncarnationOptions {
   readonly name: string;
   readonly wanted: string;
-  /** The data directory's incarnation. `hasData` says whether anything was ever applied there. */
+  /** The cluster incarnation ID of the data directory; undefined if it has none. */
   readonly own: string | undefined;
   readonly hasData: boolean;
   readonly knownMembers: readonly PeerMember[];
@@ -25,7 +25,7 @@ export interface JoinIncarnationOptions {
   readonly clock: Clock;
 }
 
-/** Returns the note that moves the data aside. Changes nothing; throws DataDirectoryError. */
+/** Returns the record that makes startup move the data aside. Throws DataDirectoryError. */
 export async function planJoinIncarnation(options: JoinIncarnationOptions): Promise<Rejoin> {
   const { name, wanted, own, hasData, knownMembers, discovery, clock } = options;
   const reports = await discover(discovery, peerUrlsOf(knownMembers));
@@ -46,7 +46,7 @@ export async function planJoinIncarnation(options: JoinIncarnationOptions): Prom
     );
   }
   const join = joinAs(report, row);
-  // Replacing a member takes a quorum. Without one, the survivors need this member's vote.
+  // Replacing this member takes a quorum. With no leader, it keeps its ID so that it can vote.
   const isVoteNeeded = join.recovery === "replace" && report.leader === 0n;
   const mode = isVoteNeeded ? ({ ...join, recovery: "accept-loss" } as const) : join;
   const reason = hasData ? (`incarnation-${own ?? "unknown"}` as const) : "empty";

@@ -119,7 +119,7 @@ test("readRaftLog: a purged WAL is readable from its second remaining entry (WL-
   assert.ok(firstIndex > 300);
   await wal.close();
   const found = await recover(disk, { index: 460, term: 1 });
-  // The first remaining entry only supplies the term that precedes the second.
+  // The first entry left after the purge only supplies the previous term for the second.
   assert.equal(found.terms.baseIndex, firstIndex);
   assert.deepEqual(found.entries, run(461, 501));
   assert.deepEqual(found.snapshot, { index: 450, term: 1, confState });

@@ -68,7 +68,7 @@ export interface OpenMemberOptions {
   /** Called only if there is no WAL yet. */
   readonly startMode: () => Promise<StartMode>;
   readonly clusterToken: string;
-  /** Identifies `clusterToken` to members without data. If missing, no token is published. */
+  /** A hash of `clusterToken`, by which empty members recognize their cluster. Optional. */
   readonly tokenId?: string | undefined;
   /** The minor version of the etcd whose data was converted. It is kept when the member rejoins. */
   readonly keptMinorVersion?: number | undefined;
@@ -121,7 +121,7 @@ export async function openMember(given: OpenMemberOptions): Promise<RaftMember> 
       await eventLog.close();
       return openMember(given);
     }
-    // An earlier start crashed while moving the segments aside, and the remaining ones are useless.
+    // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
     const isLeftover =
       error instanceof StoreBehindLog && (await knownLoss(disk, paths)) !== undefined;
     // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
@@ -149,7 +149,7 @@ async function isForceDue(
   return false;
 }
 
-/** A rejoin note was written: startup runs again and moves the data aside. */
+/** Thrown once a rejoin is recorded on disk: startup then runs again and moves the data aside. */
 class Rejoining extends Error {}
 
 interface OpeningPlace {
@@ -210,7 +210,7 @@ async function applyRecoveryFlags(
     const { clusterId } = known ?? {};
     await checkForce({ ...asking, electionTimeoutMs, clusterId, incarnation: own, revisionMax });
   }
-  // A member that awaits replacement checks again, since its cluster may have lost its quorum.
+  // A member that awaits replacement polls its peers again: they may have lost their quorum.
   const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
   const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
   if (wanted === undefined || wanted === own || isUnderway) return own;
@@ -332,7 +332,7 @@ async function beginBootEpoch(
   return { paths, stored, watermarks: watermarks ?? [], rejoin, witness };
 }
 
-/** Opens this member's file in the witness directory, which members on one host may share. */
+/** Opens this member's rollback-detection file in a directory that other members may share. */
 async function openWitness({
   disk,
   name,

@@ -65,8 +65,8 @@ test("openStore: a corrupt store is rebuilt from a peer if the WAL ends with an 
   assert.equal((await open()).loss?.base?.index, 9);
 });
 
-// Regression: after a restart, the empty store that awaited a peer's was taken to continue from the
-// start of the WAL, and the WAL was reported as corrupt.
+// Regression: after a restart, an empty store that was waiting for a peer's store was treated as if
+// the WAL could rebuild it, and the WAL was reported as corrupt.
 test("openStore: after a restart, an empty replacement store still waits for a peer's store, and is not moved aside", async () => {
   const { open, disk } = await setUp(async (wal) => {
     await wal.installSnapshot({ index: 9, term: 1, confState: VOTERS });

@@ -53,7 +53,7 @@ export async function openStore(options: OpenStoreOptions): Promise<OpenedStore>
     if (!(await walExists(disk, paths.wal))) throw cause;
     const base = (await readSnapshots(disk, paths.wal)).findLast(({ index }) => index > 0);
     const isWhole = await isWalComplete(disk, paths);
-    // With no peer to repair from, an operator must decide.
+    // If neither the WAL nor a peer can rebuild the store, fail and leave it to an operator.
     if (!isWhole && !(await hasOthers(options, base))) throw cause;
     const place = await setStoreAside(disk, paths);
     eventLog.note({

@@ -37,7 +37,7 @@ export async function publish(options: PublishOptions): Promise<boolean> {
     );
     if (error === undefined) break;
     if (error === errors.Stopped) return false;
-    // A joining member applies nothing before its snapshot, which may contain this very entry.
+    // A joining member's attributes entry may time out because it is inside the incoming snapshot.
     const isExpected = snapshots.isArriving || (isFirst && error === errors.Timeout);
     if (!isExpected) {
       logger.warn("could not publish this member to the cluster yet", { error: error.message });

@@ -11,7 +11,7 @@ export type StartMode =
   /** Bootstraps a new cluster. Every member must be given the same list (RA-06). */
   { readonly kind: "bootstrap"; readonly members: readonly BootstrapMember[] } | JoinMode;
 
-/** Joining a cluster that exists, as its members describe it. `id` is this member's row. */
+/** Joining an existing cluster, as its members describe it. `id` is this member's ID there. */
 export interface JoinMode {
   readonly kind: "join";
   readonly clusterId: bigint;
@@ -21,7 +21,7 @@ export interface JoinMode {
   readonly recovery?: "replace" | "accept-loss";
   /** The member is the learner that the cluster added to replace this id. */
   readonly replaces?: bigint;
-  /** Whether the cluster began empty or restored. Entries from the other kind are refused. */
+  /** Whether the cluster began empty or from a backup. Peers that began otherwise are refused. */
   readonly origin?: ClusterOrigin | undefined;
   /** The minor version of the etcd from which the cluster's data was converted. */
   readonly keptMinorVersion?: number;

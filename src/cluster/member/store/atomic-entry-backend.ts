@@ -9,7 +9,7 @@ import { DigestingBackend } from "#integrity";
 export class AtomicEntryBackend extends DigestingBackend {
   /** Set while an entry is half applied. */
   #entry: PromiseWithResolvers<void> | undefined;
-  /** Set when a commit was asked for meanwhile. */
+  /** A commit that was requested while an entry is half applied, and waits for the entry's end. */
   #commit: PromiseWithResolvers<void> | undefined;
 
   /** Settles when the half-applied entry is finished or abandoned; undefined when there is none. */

@@ -1,10 +1,10 @@
-/** Limits sliced background work to half of the main thread's time. */
+/** Limits background work that runs in steps to half of the main thread's time. */
 import type { Clock, Timers } from "#io";
 
-/** Work shorter than this causes no pause, and is added to the next slice's time. */
+/** A step shorter than this causes no pause, and its time is added to the next step's. */
 const WORK_MS_MIN = 1;
 
-/** Returns a function to await after each slice. */
+/** Returns a function to await after each step of work, which pauses as long as the step took. */
 export function dutyCycle(clock: Clock, timers: Timers): () => Promise<void> {
   let beganMs = clock.monotonicMs();
   return async () => {

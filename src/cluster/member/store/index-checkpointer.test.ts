@@ -60,7 +60,7 @@ test("IndexCheckpointer: runs one write at a time, and close waits for it", asyn
 });
 
 /** Regression: a snapshot was sent with the old checkpoint while the new one was being written. */
-test("IndexCheckpointer: concurrent refreshes share one write, and both wait for it", async () => {
+test("IndexCheckpointer: two concurrent refresh() calls share one checkpoint write, and both wait for it", async () => {
   const { state, checkpointer, setWrite } = setUp();
   setWrite(async () => {
     state.isWorthIt = false;

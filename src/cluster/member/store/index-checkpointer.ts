@@ -15,7 +15,7 @@ export interface IndexCheckpointerOptions {
   readonly logger: Logger;
 }
 
-/** Why a checkpoint is written. Before a snapshot or a stop, it is due sooner and not throttled. */
+/** Why a checkpoint is written. Before a snapshot ("member") or shutdown, it is not throttled. */
 type Trigger = "routine" | "member" | "stop";
 
 export class IndexCheckpointer {

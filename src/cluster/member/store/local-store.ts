@@ -90,7 +90,7 @@ export class LocalStore {
   #earlyFailure: Error | undefined;
   #defragmenting: Promise<void> | undefined;
   #isReplacementStore: boolean;
-  /** The current compaction has already waited once for a client's hash request. */
+  /** One client's HashKV has already been allowed to delay the current compaction. */
   #hasLetHash = false;
 
   /** Opens the store in `inner`, and takes ownership of it. */
@@ -192,7 +192,7 @@ export class LocalStore {
     this.#isReplacementStore = isReplacementStore;
     if (isReplacementStore) {
       this.backend.put("local", REPLACEMENT_KEY, Buffer.from("1"));
-      // Commit the marker now, since the member may restart before the next periodic commit.
+      // Commit this flag now, since the member may restart before the next periodic commit.
       void this.pacer.flush();
     } else {
       this.backend.delete("local", REPLACEMENT_KEY);
@@ -200,8 +200,8 @@ export class LocalStore {
   }
 
   /**
-   * Runs the remaining slices of an entry, and commits nothing in between. If the entry does not
-   * reach its end, the store is abandoned, and a restart applies it again from the log.
+   * Applies the rest of a large entry in steps, with no backend commit in between. If the entry
+   * does not finish, the store stops writing, and a restart applies the entry again from the log.
    */
   *atomically(entry: SlicedTask<ApplyOutcome>): Sliced<ApplyOutcome> {
     let outcome: ApplyOutcome | undefined;
@@ -250,10 +250,10 @@ export class LocalStore {
     return hashStore(this.backend, this.#options.timers);
   }
 
-  /** Computes HashKV. Calls without `rest` (a throttle) are clients', and yield to compaction. */
+  /** Computes HashKV. Client calls, which pass no `rest` throttle, may wait for a compaction. */
   async hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
     if (rest === undefined && this.store.isCompacting) {
-      // Compaction waits for running hashes, so admit only one new hash until it has finished.
+      // Compaction waits for running hashes, so admit only one new hash per compaction.
       if (this.#hasLetHash) await this.compactionWorker.finished();
       else this.#hasLetHash = true;
     }
@@ -303,8 +303,8 @@ export class LocalStore {
   }
 
   /**
-   * An entry may have been applied in part: nothing more is written, so that a restart finds the
-   * state before it. Reads go on until another store takes this one's place.
+   * Stops all writes after an entry failed midway, so that a restart finds the state before that
+   * entry. Reads continue until this store is replaced.
    */
   abandon(): void {
     this.backend.abandon();
