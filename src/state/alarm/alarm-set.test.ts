@@ -73,7 +73,7 @@ test("AlarmSet: a cluster-wide alarm stays in effect until the last of its type 
   assert.deepEqual([alarms.isCapped, alarms.isCorrupt], [false, true]);
 });
 
-test("AlarmSet: NOSPACE stops writes only while it is not member-scoped", () => {
+test("AlarmSet: a NOSPACE alarm blocks writes while it is cluster-wide, but not while it concerns one member", () => {
   const alarms = openAlarms(new MemoryBackend());
   const raise = (isScoped: boolean): boolean => {
     alarms.apply({ action: ACTIVATE, alarm: NOSPACE, memberId: 1n, isScoped });
@@ -119,7 +119,7 @@ test("AlarmSet: malformed rows are ignored", () => {
   assert.deepEqual(openAlarms(backend).list(), []);
 });
 
-test("AlarmSet: an isOptional alarm survives a restart, and is cleared together with an equal cluster-wide alarm", () => {
+test("AlarmSet: an optional alarm (one that older releases skip) survives a restart, and is cleared together with an equal cluster-wide alarm", () => {
   const backend = new MemoryBackend();
   const scoped = { alarm: CORRUPT, memberId: 1n, isScoped: true };
   openAlarms(backend).apply({ action: ACTIVATE, ...scoped, isOptional: true });

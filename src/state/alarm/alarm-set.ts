@@ -49,7 +49,7 @@ function decodeRow(key: Buffer): AlarmMember | undefined {
   }
 }
 
-/** Whether a row of table `alarm` is a member-scoped alarm, which etcd must not receive. */
+/** Whether a row is a single member's alarm, which etcd would mistake for a cluster-wide one. */
 export function isHiddenAlarmRow({ key }: Row): boolean {
   const alarm = decodeRow(key);
   return alarm !== undefined && isHiddenFromEtcd(alarm);
@@ -85,7 +85,7 @@ export function openAlarms(backend: Backend): AlarmSet {
 
 /** The rows of the table whose keys end with `suffix`. */
 class AlarmRows {
-  /** Invariant: these are the alarms in the table's rows, without duplicates. */
+  /** Invariant: this list holds exactly the alarms in the table's rows, without duplicates. */
   readonly alarms: AlarmMember[] = [];
   readonly #backend: Backend;
   readonly #suffix: Buffer;
@@ -124,7 +124,7 @@ class AlarmRows {
 class StoredAlarms implements AlarmSet {
   readonly #required: AlarmRows;
   readonly #optional: AlarmRows;
-  /** Required and optional alarms, sorted. Of two equal alarms, only the required one is kept. */
+  /** All alarms, sorted. An optional one (skipped by older releases) is omitted if a duplicate. */
   #alarms: AlarmMember[] = [];
   isCapped = false;
   isCorrupt = false;

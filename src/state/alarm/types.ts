@@ -8,7 +8,7 @@ export interface AlarmSet {
    * without any effect, for an unknown action or type (DV-01) or a full set.
    */
   apply(request: AlarmRequest): AlarmMember[] | EtcdError;
-  /** All, sorted by type and member id. */
+  /** All alarms, sorted by type and member ID. */
   list(): readonly AlarmMember[];
   /** A cluster-wide NOSPACE alarm is set: requests that need space are rejected (MA-02). */
   readonly isCapped: boolean;

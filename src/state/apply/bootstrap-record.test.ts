@@ -31,7 +31,7 @@ test("BootstrapRecord: it is unknown whether a cluster started by an earlier rel
   assert.equal(record.origin, undefined);
 });
 
-test("BootstrapRecord: keeps the 16 most recent tokens, and ignores malformed ones", () => {
+test("BootstrapRecord: keeps the 16 most recent cluster tokens, and ignores malformed ones", () => {
   const backend = new MemoryBackend();
   const record = new BootstrapRecord(backend, () => false);
   const ids = Array.from({ length: 16 }, (_, at) => at.toString(16));

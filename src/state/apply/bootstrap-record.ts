@@ -24,7 +24,7 @@ export class BootstrapRecord {
     this.#tokenIds = backend.get("cluster", CLUSTER_TOKENS)?.toString().split(",") ?? [];
   }
 
-  /** How the cluster began. Undefined for an empty store, or if etcd or an old release began it. */
+  /** Whether the cluster began empty or restored. Undefined if nothing is applied or recorded. */
   get origin(): ClusterOrigin | undefined {
     const { index, term } = this.#backend.applied;
     if (index === 0 || term > BOOTSTRAP_TERM) return this.#origin;
@@ -35,7 +35,7 @@ export class BootstrapRecord {
     return this.#tokenIds;
   }
 
-  /** Call before applying an entry of `term`. In the first leader's term, persists `origin`. */
+  /** Call before applying an entry of `term`. Saves how the cluster began at its first election. */
   enterTerm(term: number): void {
     if (term <= BOOTSTRAP_TERM || this.#backend.applied.term > BOOTSTRAP_TERM) return;
     this.#origin = this.origin;

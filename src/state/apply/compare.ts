@@ -26,7 +26,7 @@ export function* holdAll(
 ): Sliced<boolean> {
   for (const compare of compares) {
     const { key, rangeEnd, target } = compare;
-    // Revisions and versions are in the key index: no record is read for them.
+    // Revisions and versions are in the in-memory key index, so comparing them reads no record.
     const keysOnly = target !== CompareTarget.VALUE && target !== CompareTarget.LEASE;
     const query = { key, rangeEnd, revision: view.revision, limit: 0, countOnly: false, keysOnly };
     const pages = new RangePages(view, query);

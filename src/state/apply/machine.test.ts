@@ -237,7 +237,7 @@ test("compact: refuses a revision that is already compacted or in the future (CP
   assert.equal(fixture.refused(compactOf(9)), "FutureRev");
 });
 
-test("range: a range in the log is executed only if a client waits for it (TX-16, KV-09)", async () => {
+test("range: a read that goes through the Raft log is executed only if a client waits for it (TX-16, KV-09)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   const operation: RaftOperation = { kind: "range", range: rangeRequest("a") };
@@ -315,7 +315,7 @@ test("Machine: a downgrade target persists until canceled, and a malformed one i
   assert.deepEqual(last.machine.downgrade, { enabled: false, targetVersion: "" });
 });
 
-test("Machine: attributes update a known member, and are refused for an unknown one", async () => {
+test("Machine: publishing a name and client URLs updates a known member, and is refused for an unknown one", async () => {
   const fixture = await openFixture();
   const id = 0xffff_ffff_ffff_fff0n;
   const attributes = { name: "infra1", clientUrls: ["http://a:2379"] };

@@ -56,7 +56,7 @@ export const ALREADY_APPLIED = new EtcdError(
 
 const CLUSTER_VERSION = Buffer.from("clusterVersion");
 const DOWNGRADE = Buffer.from("downgrade");
-/** The key in table `cluster` that holds the cluster's incarnation, as 16 hex digits. */
+/** Key in table `cluster` of the incarnation: a random ID (16 hex digits), renewed by a restore. */
 export const CLUSTER_INCARNATION = Buffer.from("incarnation");
 const INCARNATION_PATTERN = /^[0-9a-f]{16}$/;
 const NO_DOWNGRADE: DowngradeInfo = { enabled: false, targetVersion: "" };
@@ -213,7 +213,7 @@ class StateMachine implements Machine {
     return this.#members.isRemoved(id);
   }
 
-  /** No `default`: an operation without a case must not compile. `header` names the caller. */
+  /** Runs the operation as the user in `header`. No `default`: a missing case must not compile. */
   #dispatch(
     index: number,
     { header, operation }: RaftRequest,
@@ -335,7 +335,7 @@ class StateMachine implements Machine {
     return isWaited ? new ResponseRecords(this.#settings, this.#budget) : undefined;
   }
 
-  /** Makes the writes visible to readers and watchers, so the entry must not yield after this. */
+  /** Makes the writes visible to readers and watchers. Apply must not yield after this call. */
   #publish(tx: WriteTransaction): void {
     const changes = tx.end();
     if (changes !== undefined) this.onChanges(changes);
@@ -399,7 +399,7 @@ class StateMachine implements Machine {
     if (!VERSION_PATTERN.test(version)) return errors.NotCapable;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
     this.#clusterVersion = version;
-    // Keep the first incarnation ID: a leader proposes another only if it has not seen that yet.
+    // Keep the cluster's first incarnation ID. A leader that has not applied it may propose more.
     if (this.#incarnation === undefined && INCARNATION_PATTERN.test(incarnation ?? "")) {
       this.#incarnation = incarnation;
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));
@@ -441,7 +441,7 @@ function withinLimits(
   return error === undefined ? response : { kind: "responseTooLarge", error };
 }
 
-/** The row has the same format as etcd's. */
+/** Encodes the downgrade state as the same JSON row that etcd stores. */
 function encodeDowngrade({ enabled, targetVersion }: DowngradeInfo): string {
   return JSON.stringify({ "target-version": targetVersion, enabled });
 }

@@ -37,10 +37,7 @@ export function decodeMemberRecord(text: string): MemberRecord | undefined {
   };
 }
 
-/**
- * The only writer of these tables. It caches them in memory, because `isRemoved` is called for
- * every peer message.
- */
+/** The only writer of the membership tables. Caches them: each peer message calls `isRemoved`. */
 export class MemberTable {
   readonly #backend: Backend;
   readonly #members = new Map<bigint, MemberRecord>();

@@ -9,7 +9,7 @@ export interface PagedView {
 }
 
 const PAGE_RECORDS = 256;
-/** Bytes that cost as much to read as one unit of a WorkBudget. */
+/** Reading this many bytes counts as one unit of work (about the cost of deleting one key). */
 const BYTES_PER_UNIT = 4_096;
 
 export function unitsToRead(record: Buffer): number {

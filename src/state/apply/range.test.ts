@@ -16,7 +16,7 @@ function range(fixture: Fixture, key: string, more: Partial<RangeRequest>) {
   return answer;
 }
 
-/** Create and mod revision, version, value: a = 2, 5, 2, 9; b = 3, 3, 1, 5; c = 4, 6, 2, 7. */
+/** (create, mod, version, value) of the keys: a (2, 5, 2, 9), b (3, 3, 1, 5), c (4, 6, 2, 7). */
 async function sample(): Promise<Fixture> {
   const fixture = await openFixture();
   for (const [key, value] of ["a1", "b5", "c3", "a9", "c7"])
@@ -24,7 +24,7 @@ async function sample(): Promise<Fixture> {
   return fixture;
 }
 
-test("range: with a limit, more says whether keys were left out (KV-02)", async () => {
+test("range: with a limit, the response's `more` flag says whether keys were left out (KV-02)", async () => {
   const fixture = await sample();
   const keys = (more: Partial<RangeRequest>) => {
     const answer = range(fixture, "a", { ...ALL, ...more });
@@ -114,7 +114,7 @@ test("range: revision filters are inclusive, and leave the count alone (KV-08)",
   assert.equal(keys({ minCreateRevision: 3, maxModRevision: 3 }), "b");
 });
 
-test("range: keys only, count only, and keys only sorted by value (KV-06, KV-07)", async () => {
+test("range: keys_only omits values but can still sort by them, and count_only returns no keys (KV-06, KV-07)", async () => {
   const fixture = await sample();
   fixture.grant(7n);
   fixture.put("a", "9", { lease: 7n });

@@ -1,8 +1,8 @@
 /**
  * A Range request on a view of the store: limits, filters and sorting as etcd does them.
  *
- * Runs in one step, for single keys and counts; response-records.ts gives the same results in
- * slices. In key order without filters, the common case, the store's result is passed through.
+ * Never yields, so it suits single keys and counts; response-records.ts gives the same results
+ * incrementally. An unfiltered range in key order, the common case, is returned as it was read.
  *
  * Covers KV-02, KV-04, KV-06 to KV-09.
  */
@@ -42,8 +42,8 @@ export function executeRange(
   keysOnlyWithLease = false,
 ): RangeResponse | EtcdError {
   const isFiltered = hasRevisionFilter(request);
-  // Only an explicit order makes etcd read everything: with order NONE and another target than the
-  // key, it sorts the first `limit` + 1 records.
+  // etcd reads the whole range only for an explicit sort order. With order NONE and a sort target
+  // other than the key, it sorts just the first `limit` + 1 records.
   const readsAll =
     isFiltered ||
     (request.sortOrder !== SortOrder.NONE &&

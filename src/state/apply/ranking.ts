@@ -41,7 +41,7 @@ export class Ranking<T> {
     });
   }
 
-  /** Call it in key order. Returns the record that falls outside the limit, if any. */
+  /** Adds a record; call in key order. Returns the record that falls outside the limit, if any. */
   add(kv: EncodedKeyValue, item: T): T | undefined {
     const field = fieldOf(kv, this.#target);
     this.#heap.push({ item, field, number: this.#numbers, position: -1 });

@@ -1,4 +1,4 @@
-/** Read-only transactions: outside the log, in slices, all at the revision at which they began. */
+/** Read-only transactions. They bypass the log and yield periodically, but read one revision. */
 import { type Sliced, SlicedTask, WorkBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { Store } from "#mvcc";
@@ -49,7 +49,7 @@ function* read(store: Store, txn: TxnRequest, settings: ApplySettings): Sliced<R
   return records.tooLarge ?? response;
 }
 
-/** Keeps the revisions that `work` reads from being compacted between its slices. */
+/** Keeps the revisions that `work` reads from being compacted while it yields. */
 function* pinned(
   store: Store,
   txn: TxnRequest,

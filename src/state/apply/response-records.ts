@@ -29,13 +29,13 @@ export interface ResponseSettings {
 }
 
 interface Unread {
-  /** In reverse order, so that each is released as it is read. */
+  /** The records to read, last first, so that each can be popped and freed as it is read. */
   readonly refs: RecordRef[];
   readonly take: (kv: EncodedKeyValue) => void;
 }
 
 export class ResponseRecords {
-  /** Set once the response is over a limit; nothing more is located then. */
+  /** Set once the response exceeds a size limit; no further records are looked up then. */
   tooLarge: EtcdError | undefined;
   readonly #settings: ResponseSettings;
   readonly #budget: WorkBudget;

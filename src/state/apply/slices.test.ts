@@ -1,4 +1,4 @@
-/** Large entries: the work in each slice is bounded, and slicing changes nothing else. */
+/** Large entries are applied in bounded steps ("slices"), with the same result as in one step. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
@@ -60,7 +60,7 @@ function countAccesses(backend: MemoryBackend): { count: number } {
   return accesses;
 }
 
-/** All that a reader can see. */
+/** The state that a client can observe, for comparing two state machines. */
 function visible({ store, lessor, machine, changes }: Fixture) {
   return {
     all: executeRange(store, rangeRequest("\0", { rangeEnd: "\0" }), store.currentRevision),
@@ -85,7 +85,7 @@ const LARGE: Record<string, RaftOperation> = {
 };
 
 for (const [name, operation] of Object.entries(LARGE)) {
-  test(`applyInSlices: a large ${name} has bounded slices, is atomic, and gives the same result`, async () => {
+  test(`applyInSlices: a large ${name} runs in bounded steps, is atomic, and gives the same result as a single step`, async () => {
     const atOnce = await filled({ sliceUnits: 1e9 });
     const fixture = await filled({ sliceUnits: SLICE });
     const before = visible(fixture);
@@ -115,7 +115,7 @@ test("applyInSlices: a revocation deletes its keys in key order, in one revision
   );
 });
 
-test("txn: sliced ranges of any shape give the same results as executeRange", async () => {
+test("txn: ranges that are read in several steps match executeRange for any bounds, limit and sort order", async () => {
   const fixture = await filled({ sliceUnits: SLICE });
   const prng = new Prng(9);
   const sometimes = (below: number) => (prng.chance(0.3) ? prng.below(below) : 0);
@@ -137,7 +137,7 @@ test("txn: sliced ranges of any shape give the same results as executeRange", as
   }
 });
 
-test("startReadTxn: reads one revision despite writes and a compaction between slices", async () => {
+test("startReadTxn: reads one revision despite writes and a compaction while it yields", async () => {
   const fixture = await filled({});
   const { store } = fixture;
   const request = txnRequest({ compare: [ALL_SMALL], success: [rangeOp("k", ALL)] });

@@ -100,7 +100,7 @@ test("txn: every compare target works with every operator (TX-05)", async () => 
   const fixture = await openFixture();
   fixture.grant(7n);
   fixture.put("a", "x");
-  fixture.put("a", "m", { lease: 7n }); // version 2, created 2, modified 3
+  fixture.put("a", "m", { lease: 7n }); // Version 2, create revision 2, mod revision 3.
   const cases = [
     { target: VERSION, below: version(1), equal: version(2), above: version(3) },
     {
@@ -202,7 +202,7 @@ test("txn: comparisons see the initial state, and reads see earlier writes (TX-0
   assert.deepEqual(pairs(inner.range.kvs), ["a=new"]);
 });
 
-test("txn: branches of several nested transactions are taken by their own comparisons (TX-09)", async () => {
+test("txn: each of several nested transactions chooses its branch by its own comparisons (TX-09)", async () => {
   const fixture = await openFixture();
   const missing = compareOf("x", { target: VERSION, operand: version(0) });
   const present = compareOf("x", { target: VERSION, result: GREATER });
@@ -328,7 +328,7 @@ test("txn: under NOSPACE, only transactions with puts are refused, nested puts i
   assert.equal(fixture.value("a"), undefined);
 });
 
-test("txn: if no client waits, ranges are skipped and the effects are the same (TX-16)", async () => {
+test("txn: if no client waits for the response, reads are skipped and writes have the same effects (TX-16)", async () => {
   const waited = await openFixture();
   const unheard = await openFixture();
   const operation = txnOf({

@@ -1,6 +1,6 @@
 /**
- * Committed entry -> effects and result. Pure: no clock, randomness, flag, file size or leadership
- * may change the result.
+ * Interfaces of the state machine, which turns a committed entry into effects and a result. No
+ * clock, randomness, flag, file size or leadership may change that result.
  */
 import type { SlicedTask } from "#base";
 import type { Authorizer, AuthReader } from "#auth";
@@ -46,13 +46,13 @@ export type ApplyResponse =
 /** An EtcdError is a refusal: the entry had no effect, on every member alike. */
 export type ApplyOutcome = ApplyResponse | EtcdError;
 
-/** The outcome of an entry, or the rest of the work if it needs more than one slice. */
+/** The outcome of an entry or, for a large one, a task that finishes applying it in steps. */
 export type Applying = ApplyOutcome | SlicedTask<ApplyOutcome>;
 
 /** Whether the cluster is being downgraded to the previous minor version (MA-09). */
 export interface DowngradeInfo {
   readonly enabled: boolean;
-  /** "3.6.0"; empty when not enabled. */
+  /** The version to downgrade to, such as "3.6.0"; empty when no downgrade is enabled. */
   readonly targetVersion: string;
 }
 
@@ -75,12 +75,12 @@ export interface Machine {
    */
   apply(index: number, term: number, request: RaftRequest, isWaited: boolean): ApplyOutcome;
   /**
-   * As `apply`, but a large entry returns a task after its first slice. Until that has finished,
+   * As `apply`, but a large entry returns a task that does the rest. Until that has finished,
    * readers see the state before the entry, and the caller must neither apply another entry nor
    * commit the backend. If the task is canceled, the backend must be abandoned.
    */
   applyInSlices(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying;
-  /** Keys that the last entry deleted, compared or read, in units of a WorkBudget. */
+  /** The work that the last entry took. One unit is about the cost of deleting one key. */
   readonly lastWork: number;
   /** The index of the last fully applied entry. */
   readonly appliedIndex: number;

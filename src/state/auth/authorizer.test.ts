@@ -40,7 +40,7 @@ test("auth store: reopening it from the backend gives the same users, permission
   );
 });
 
-test("Authorizer: repeated puts on a lease check its keys once, until another user attaches a key", () => {
+test("Authorizer: a user's permission on a lease's keys is checked once for repeated puts, and again after another user attaches a key", () => {
   const { store } = setUp();
   const keys: string[] = [];
   let reads = 0;
@@ -69,7 +69,7 @@ test("migrateAuthMode: enabled authentication is enforced in a store from etcd, 
     if (digestIndex !== undefined) putDigest(digestIndex);
     backend.setApplied({ index: 9, term: 1 });
     migrateAuthMode(backend);
-    // A second migration must not change the mode, even though the digest is now current.
+    // Migrating again must keep the mode, even though the store now looks like one from 0.1.0.
     putDigest(9);
     migrateAuthMode(backend);
     return readAuthMode(backend);

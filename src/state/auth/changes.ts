@@ -63,7 +63,7 @@ function dispatch(store: AuthStore, request: AuthRequest): Outcome {
       return grantPermission(store, request);
     case "roleRevokePermission":
       return revokePermission(store, request);
-    // etcd members send reads through the log, and only the sender needs their result.
+    // etcd members log auth reads too. Only the proposing member needs the result.
     case "status":
     case "userGet":
     case "userList":

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { KeyRanges } from "./key-ranges.ts";
 
 const BOUNDS = ["a", "a\0", "b", "c", "c\0", "d", "\xff"];
-/** Every bound, and a key in each gap between them. */
+/** The keys to probe: every possible range boundary, and keys in the gaps between them. */
 const ALL_KEYS = [...BOUNDS, ...BOUNDS.map((key) => `${key}\0`), ...BOUNDS.map((key) => `${key}m`)];
 const range = fc.record({
   key: fc.constantFrom(...BOUNDS),

@@ -8,7 +8,7 @@ export interface KeyRange {
   readonly rangeEnd: Key;
 }
 
-/** Keys are one-byte strings, so this sorts after all of them. */
+/** Sorts after every key, because a key's characters are bytes (0 to 255). */
 const INFINITY = "\u0100";
 
 function endOf(key: Key, rangeEnd: Key): Key {

@@ -11,7 +11,7 @@ async function newDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("nextBootEpoch: increments the epoch, sets a new nonce and keeps the quarantine reason", async () => {
+test("nextBootEpoch: increments the member's start counter (epoch), sets a new nonce and keeps the quarantine reason", async () => {
   const disk = await newDisk();
   const { bootEpoch: first } = await nextBootEpoch(disk, "/m/epoch", { nonce: 7, wallMs: 0 });
   assert.deepEqual(first, { epoch: 1, nonce: 7, base: 0 });
@@ -21,7 +21,7 @@ test("nextBootEpoch: increments the epoch, sets a new nonce and keeps the quaran
   assert.deepEqual(second, { bootEpoch, isDamaged: false });
 });
 
-test("nextBootEpoch: takes the epoch from the clock if the file is corrupt", async () => {
+test("nextBootEpoch: takes the start counter (epoch) from the clock if its file is corrupt", async () => {
   const disk = await newDisk();
   for (const text of ["", "{", '{"epoch":-1,"nonce":1,"base":0}', '{"epoch":"x"}', "null"]) {
     for (const bytes of [Buffer.from(text), sealed(text)]) {
@@ -33,8 +33,8 @@ test("nextBootEpoch: takes the epoch from the clock if the file is corrupt", asy
   }
 });
 
-// Regression (seed 180001): the file counted as corrupt, so the epoch came from the clock. After
-// quick restarts the next such epoch was lower than the last, which looked like a disk rollback.
+// Regression (seed 180001): one read error made the start counter fall back to the clock. After
+// quick restarts that was lower than the last counter, which looked like a disk rollback.
 test("nextBootEpoch: retries a read that fails once", async () => {
   const disk = await newDisk();
   await writeBootEpoch(disk, "/m/epoch", { epoch: 5, nonce: 7, base: 0 });

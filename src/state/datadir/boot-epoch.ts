@@ -1,6 +1,6 @@
 /**
- * <data>/member/epoch (docs/design/integrity.md): the current boot epoch, the recent starts, and
- * the loss for which the member is quarantined. Sealed JSON (sealed-file.ts).
+ * <data>/member/epoch (docs/design/integrity.md): the boot epoch (a count of starts), the recent
+ * starts, and why the member is quarantined, if it is. Checksummed JSON (sealed-file.ts).
  */
 import { parseJsonObject } from "#base";
 import type { Disk } from "#io";
@@ -18,7 +18,7 @@ const LOSS_REASONS = [
   "empty",
   /** The leader lacks entries that this member has committed, so the leader lost data. */
   "diverged",
-  /** As "diverged", after an operator chose the leader's history. */
+  /** The leader lacks entries committed here, and an operator chose the leader's history. */
   "overruled",
 ] as const;
 
@@ -40,7 +40,7 @@ export const EMPTY_DATA_DIRECTORY: Loss = {
 export interface BootRecord {
   readonly epoch: number;
   readonly nonce: number;
-  /** The last index of its log at that start. */
+  /** The member's last log index when it started. */
   readonly lastIndex: number;
 }
 

@@ -43,15 +43,15 @@ function readCold(path: string): Buffer {
   return bytes;
 }
 
-test("openNativeSnapshot: a store in the sender's page cache is not flagged as cold (uncached)", async (t) => {
+test("openNativeSnapshot: a store that is in the sender's page cache is sent with normal, cached I/O", async (t) => {
   assert.equal((await snapshotOf(t, "warm")).snapshot.isCold, false);
 });
 
-test("openNativeSnapshot: a store without a key index is not cold, as the receiver will read all of it", async (t) => {
+test("openNativeSnapshot: a store without a saved key index is sent with cached I/O, because the receiver will read all of it", async (t) => {
   assert.equal((await snapshotOf(t, "cold", false)).snapshot.isCold, false);
 });
 
-test("openNativeSnapshot: a cold store arrives intact without entering either page cache", async (t) => {
+test("openNativeSnapshot: an uncached store arrives intact, and bypasses the page cache of both sender and receiver", async (t) => {
   const { snapshot, path, directory } = await snapshotOf(t, "cold");
   assert.equal(snapshot.isCold, true);
   const inbox = await SnapshotInbox.open({ disk, digests }, join(directory, "snap"));
@@ -63,7 +63,7 @@ test("openNativeSnapshot: a cold store arrives intact without entering either pa
   assert.ok(received.subarray(0, end).equals(readCold(path).subarray(0, end)));
 });
 
-test("openNativeSnapshot: a cold store can be read from an unaligned offset", async (t) => {
+test("openNativeSnapshot: an uncached store, which is read with O_DIRECT, can be sent from an unaligned offset", async (t) => {
   const { snapshot, path } = await snapshotOf(t, "cold");
   const chunks: Buffer[] = [];
   for await (const chunk of snapshot.read(100_001)) chunks.push(Buffer.from(chunk));

@@ -168,7 +168,7 @@ export function pathsOf(root: string, walDirectory?: string): DataDirectory {
   };
 }
 
-/** With `repairs`, rewrites the file if it is missing, unsealed or has one corrupt copy. */
+/** With `repairs`, rewrites a format file that is missing, lacks checksums or is partly corrupt. */
 async function checkFormat(
   disk: Disk,
   path: string,

@@ -41,7 +41,7 @@ export interface ForcedLog {
   readonly kept: readonly Entry[];
   /** To be appended after `kept` and synced with `hardState`, before the member starts. */
   readonly appended: readonly Entry[];
-  /** Its commit index covers all of `appended`. */
+  /** The hard state to write. Its commit index covers all of `appended`. */
   readonly hardState: HardState;
 }
 

@@ -5,7 +5,7 @@ import { openDataDirectory } from "./data-directory.ts";
 import { isForceLeftOver, markForced, unmarkForced } from "./forced-file.ts";
 import { writePeers } from "./peers-file.ts";
 
-test("isForceLeftOver: true only after the flag took effect and another member has run", async () => {
+test("isForceLeftOver: true only after --force-new-cluster took effect and another member has run", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   const row = (id: bigint, clientUrls: string[]) => {

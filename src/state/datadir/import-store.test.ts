@@ -71,7 +71,7 @@ test("importStore: removes the directory's previous contents", async (t) => {
   await backend.close();
 });
 
-test("importStore: uses the sender's applied point, unless it is before the snapshot's", async (t) => {
+test("importStore: uses the applied index that the sender declared, and refuses one below the snapshot's own", async (t) => {
   const place = await placeOf(t, await sample());
   const later = { index: 501, term: 8 };
   assert.deepEqual(await importStore(options(place, { point: later })), later);
@@ -140,7 +140,7 @@ test("importStore: a corrupt file is either imported or refused with a snapshot 
       return opened;
     };
     try {
-      // The snapshot's own index may be among the changed bytes, so the sender declares it.
+      // The corruption may have hit the snapshot's applied index, so pass the correct one.
       await importStore(options(place, { openBackend, point: POINT }));
       assert.deepEqual(opened?.storage.applied, POINT);
     } catch (error) {

@@ -5,8 +5,8 @@
  * A row that the store could not hold or open is refused by bucket and key, and the partial store
  * is never used.
  *
- * Invariant: a store is complete when table `local` has the import marker. The last commit writes
- * it together with the applied point, which is zero until then.
+ * Invariant: an import is finished once table `local` has a marker row. The last commit writes that
+ * row together with the applied index and term, which are zero until then.
  */
 import { parentOf } from "#base";
 import type { AppliedPoint, Backend, EtcdTable } from "#backend";
@@ -34,7 +34,7 @@ export interface ImportOptions {
   /** Where the store is built; emptied first. Must share a file system with the old store. */
   readonly directory: string;
   readonly openBackend: (directory: string) => Promise<Backend>;
-  /** The applied point that the sender declared. Defaults to the one in the snapshot. */
+  /** The applied index and term that the sender declared. Defaults to those in the snapshot. */
   readonly point?: AppliedPoint;
   /** Overrides the snapshot's applied point, for a store that starts with a new WAL. */
   readonly newPoint?: AppliedPoint;
@@ -181,7 +181,7 @@ class Import {
   }
 }
 
-/** Rows that the store writes itself, from the applied point. */
+/** Whether a row holds the applied index or term, which the backend writes itself. */
 function isOwnMeta(table: EtcdTable, row: BucketRow): boolean {
   if (table !== "meta") return false;
   const name = row.key.latin1Slice();

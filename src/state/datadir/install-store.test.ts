@@ -1,4 +1,4 @@
-/** A power loss at any step of an install leaves one complete store, which matches the WAL. */
+/** A power loss at any step of a snapshot install leaves an intact store that matches the WAL. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
@@ -165,7 +165,7 @@ async function crashedIn(
   return hook;
 }
 
-test("finishInstall: removes an incoming store that is incomplete or not recorded in the WAL", async () => {
+test("finishInstall: removes a store built from a snapshot if it is unfinished or the WAL has no record of the snapshot", async () => {
   const disk = new SimulatedDisk();
   disk.place(SNAPSHOT, await snapshot());
   await prepare(disk);

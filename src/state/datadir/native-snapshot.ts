@@ -70,7 +70,7 @@ interface IndexFile {
   readonly sizeBytes: number;
 }
 
-/** Undefined if there is no checkpoint, or it was just replaced; the receiver then rebuilds it. */
+/** Opens the saved key index. Undefined if missing or just replaced: the receiver rebuilds it. */
 async function openIndex(
   store: StoreFile,
   { disk, directory }: NativeSnapshotOptions,
@@ -94,7 +94,7 @@ class NativeSnapshot implements SnapshotSource {
   #isClosed = false;
 
   constructor(store: StoreFile, index: IndexFile | undefined, isCold: boolean) {
-    // Without the index the receiver reads every record right away, so it should cache them.
+    // Without a saved key index the receiver reads every record at once, so it should cache them.
     this.isCold = isCold && index !== undefined;
     this.#store = store;
     this.#index = index;
@@ -118,7 +118,7 @@ class NativeSnapshot implements SnapshotSource {
       at += chunk.length;
       [into, other] = [other, into];
       next = this.#readChunk(at, into);
-      // A failure is reported when the chunk is requested, which may never happen.
+      // A read-ahead error surfaces when its chunk is awaited, which may never happen.
       next.catch(() => undefined);
       yield chunk;
     }

@@ -26,7 +26,7 @@ async function newDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("resumeRejoin: moves nothing without a rejoin note", async () => {
+test("resumeRejoin: moves no data if there is no rejoin.json", async () => {
   const disk = await newDisk();
   assert.equal(await resumeRejoin(disk, "/d", undefined), undefined);
   assert.deepEqual(await disk.list("/d"), ["member"]);
@@ -67,7 +67,7 @@ test("resumeRejoin: keeps the three newest copies of old data", async () => {
   assert.deepEqual(kept, labels);
 });
 
-test("resumeRejoin: refuses an unreadable note and says what to do", async () => {
+test("resumeRejoin: refuses an unreadable rejoin.json and says what to do", async () => {
   const disk = await newDisk();
   disk.place("/d/rejoin.json", Buffer.from("{"));
   await assert.rejects(
@@ -76,7 +76,7 @@ test("resumeRejoin: refuses an unreadable note and says what to do", async () =>
   );
 });
 
-test("resumeRejoin: never removes data of another incarnation", async () => {
+test("resumeRejoin: never deletes moved-aside data of another cluster incarnation, such as from before a restore", async () => {
   const disk = await newDisk();
   const oldest = asideLabel(0, "incarnation-00000000000000aa");
   const later = [1, 2, 3, 4].map((second) => asideLabel(second * 1_000, "time-travel"));

@@ -42,7 +42,7 @@ export interface Rejoin {
   readonly origin?: ClusterOrigin | undefined;
 }
 
-/** The suffix for moved-aside data. Another cluster's data may be the only copy, so it is kept. */
+/** The name suffix for moved-aside data. `reason` decides whether it may be deleted later. */
 export function asideLabel(
   wallMs: number,
   reason: "time-travel" | "empty" | `incarnation-${string}`,
@@ -101,7 +101,7 @@ async function moveAside(
   await disk.syncDirectory(directory);
 }
 
-/** Keeps the newest KEPT_MAX labels, which sort by time, and all data of other incarnations. */
+/** Keeps the newest KEPT_MAX copies, and any data of another cluster: it may be the only copy. */
 async function removeOldest(
   disk: Disk,
   directory: string,

@@ -118,7 +118,7 @@ test("restoreSnapshot: a disk error leaves nothing behind", async () => {
   await restoreSnapshot(options(disk));
 });
 
-test("restoreSnapshot: bumps from the compaction revision if the newest revisions were compacted deletions (UT-03)", async () => {
+test("restoreSnapshot: the revision bump is added to the compact revision if compaction removed the newest records (UT-03)", async () => {
   // As etcd 3.4 leaves it: 50 keys put, 49 deleted (revisions 52 to 100), compacted at 100.
   const source = new MemoryBackend();
   source.put("key", revisionKey(2), pair("k0", 2));
@@ -138,7 +138,7 @@ for (const [acceptsOpenAccess, mode] of [
   [false, "on"],
   [true, "off"],
 ] as const) {
-  test(`restoreSnapshot: with authentication on and --without-auth=${acceptsOpenAccess}, it is ${mode} afterwards`, async () => {
+  test(`restoreSnapshot: a snapshot with authentication on, restored with --without-auth=${acceptsOpenAccess}, has authentication ${mode}`, async () => {
     const source = new MemoryBackend();
     fill(source, 5, { index: 9, term: 1 });
     source.put("auth", Buffer.from("authEnabled"), Buffer.of(1));

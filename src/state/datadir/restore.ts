@@ -248,7 +248,7 @@ async function restoreStore(
       const voters = members.map(({ id }) => id);
       const confState = encodeConfStateRow({ ...emptyConfState(), voters });
       backend.put("meta", META_CONF_STATE, confState);
-      // All restored members start with the same digest, so it can be compared from the start.
+      // Give all restored members the same state digest, so divergence checks work from the start.
       const digest = { index: members.length, a: 0, b: 0 };
       backend.put("meta", META_DIGEST, encodeStateDigest(digest));
       if (revisionBump === 0) return;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sealed, unsealed } from "./sealed-file.ts";
 
-test("unsealed: recovers the text after any single-byte change", () => {
+test("unsealed: recovers the text from its two checksummed copies after any single-byte change", () => {
   for (const text of ["holdfast 1", '{"epoch":7,"nonce":1,"base":0,"lost":"größer"}', ""]) {
     const bytes = sealed(text);
     for (let at = 0; at < bytes.length; at += 1) {
@@ -15,7 +15,7 @@ test("unsealed: recovers the text after any single-byte change", () => {
   }
 });
 
-test("unsealed: returns undefined if both copies are corrupt, or the file is truncated or unsealed", () => {
+test("unsealed: returns undefined if both copies are corrupt, or the file is truncated or has no checksums", () => {
   const bytes = sealed("holdfast 1");
   const half = bytes.length / 2;
   for (let at = 0; at < half; at += 1) {

@@ -26,7 +26,7 @@ interface Stage {
   readonly incoming: string;
 }
 
-/** A sender's store that was itself imported from a snapshot, by default with a checkpoint. */
+/** Builds the sender's store by importing a snapshot. By default it has a saved key index. */
 async function stageOf(t: TestContext, hasCheckpoint = true): Promise<Stage> {
   const root = mkdtempSync(join(tmpdir(), "holdfast-take-"));
   const directory = join(root, "store");
@@ -70,7 +70,7 @@ function optionsOf({ snapshotPath, incoming: directory }: Stage, point = POINT):
   return { disk, snapshotPath, directory, openBackend: openLmdb, point, yieldToLoop, ...checks };
 }
 
-test("takeStore: builds a complete store with the same rows, without the sender's local ones (PE-04, SN-02)", async (t) => {
+test("takeStore: builds a store with the sender's rows, except those of its member-specific table `local` (PE-04, SN-02)", async (t) => {
   const stage = await stageOf(t);
   await writeFile(stage.snapshotPath, await snapshotOf(stage));
   assert.deepEqual(await takeStore(optionsOf(stage)), POINT);
@@ -173,7 +173,7 @@ test("takeStore: refuses a wrong applied point, a truncated file and a file that
   }
 });
 
-test("takeStore: the sender's import marker does not make the store complete", async (t) => {
+test("takeStore: the row that marks the sender's own import as finished does not make an interrupted install look finished", async (t) => {
   const stage = await stageOf(t);
   stage.source.setApplied({ index: 600, term: 7 });
   await stage.source.commit();

@@ -4,8 +4,8 @@
  *
  * The file comes from a cluster member and has passed the transfer checksum. This checks what
  * opening a store checks (meta pages, row counts, all tables but `key`); key records are checked
- * when read, as in any store. A store is complete only if its import marker matches its applied
- * point, so a stale marker from the sender does not count.
+ * when read, as in any store. The row that marks an import as finished counts only if it matches
+ * the applied index, so a stale one from the sender has no effect.
  */
 import type { AppliedPoint, Backend } from "#backend";
 import { META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
@@ -142,7 +142,7 @@ async function copy(
   }
 }
 
-/** Validates the rows that a store decodes on opening. Key records are many, so only on request. */
+/** Validates the rows that are decoded at open. The large table `key` is checked on request. */
 async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<void> {
   const checker = new RowChecker(options.snapshotPath);
   for (const table of TABLES) {
@@ -158,7 +158,7 @@ async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<v
   }
 }
 
-/** Skips the check unless both the sender and the store have a digest for the same index. */
+/** Compares the store's state digest with the sender's, if both exist for the same index. */
 function checkDigest(backend: Backend, { digest, snapshotPath }: TakeStoreOptions): void {
   const found = decodeStateDigest(backend.get("meta", META_DIGEST));
   if (digest === undefined || found === undefined || found.index !== digest.index) return;

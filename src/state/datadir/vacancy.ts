@@ -10,12 +10,12 @@ export function isPermanentEntry(name: string): boolean {
   return name === "lock" || name === LOST_AND_FOUND;
 }
 
-/** In a WAL directory, additionally what a disaster recovery or a conversion keeps there. */
+/** Whether a file in a WAL directory is no part of the WAL, such as the lock or a saved old WAL. */
 export function isOutsideWal(name: string): boolean {
   return isPermanentEntry(name) || /^before-disaster-|\.before-(import|export)-/.test(name);
 }
 
-/** Whether `path` is missing, or holds only permanent entries and directories that are vacant. */
+/** Whether `path` is missing, or holds nothing but the lock, `lost+found` and such directories. */
 export async function isVacant(
   disk: Disk,
   path: string,
@@ -31,7 +31,7 @@ export async function isVacant(
   return true;
 }
 
-/** Removes `path` and all below it, except for mount points and their permanent entries. */
+/** Removes `path` recursively, except for mount points with their lock and `lost+found`. */
 export async function removeAroundMounts(disk: Disk, path: string): Promise<void> {
   if (!(await disk.exists(path))) return;
   for (const name of (await listIfDirectory(disk, path)) ?? []) {

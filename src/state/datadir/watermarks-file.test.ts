@@ -19,7 +19,7 @@ async function newDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("readWatermarks: survives one corrupt slot, and tells two corrupt slots from a missing file", async () => {
+test("readWatermarks: survives corruption of one of the file's two copies, and tells two corrupt copies from a missing file", async () => {
   const disk = await newDisk();
   assert.deepEqual(await readWatermarks(disk, PATH), []);
   await writeWatermarks(disk, PATH, [WATERMARK]);

@@ -1,7 +1,7 @@
 /**
- * Persists the peers' watermarks (docs/design/integrity.md) in <data>/member/floors. The file has
- * two slots with the same content, each with its length and CRC-32C. They are overwritten in place,
- * one after the other, so a crash or a corrupt byte destroys at most one, and a full disk neither.
+ * Persists each peer's highest known term and acknowledged index (docs/design/integrity.md) in
+ * <data>/member/floors. The file holds two copies ("slots"), each with length and CRC-32C, which
+ * are overwritten in place in turn: a crash or bad byte destroys at most one, a full disk neither.
  */
 import { assert, crc32c } from "#base";
 import type { Disk } from "#io";
@@ -13,7 +13,7 @@ import { readWhole, writeWhole } from "./whole-file.ts";
 const SLOT_BYTES = 32 * 1024;
 const HEADER_BYTES = 8;
 
-/** Resolves when both slots are durable. */
+/** Resolves when both copies in the file are durable. */
 export async function writeWatermarks(
   disk: Disk,
   path: string,

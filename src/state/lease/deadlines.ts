@@ -16,7 +16,7 @@ export const REVOKE_RETRY_MS = 7_000;
 export const SPREAD_LEASES_MIN = 1_000;
 /** Maximum deadlines in any one second after spreading. */
 export const SPREAD_PER_SECOND_MAX = 750;
-/** Leases visited per call, which keeps it under a millisecond. The rest wait for the next. */
+/** Leases examined per scan, which keeps it under a millisecond. The next scan does the rest. */
 const VISITS_MAX = 2_000;
 
 /** The interval between checkpoints of a lease's remaining TTL. */
@@ -39,7 +39,7 @@ export class LeaseDeadlines {
       lease.checkpointPosition = position;
     },
   });
-  /** Leases granted since the last `startFresh`. */
+  /** Newly granted leases, whose deadlines the next `startFresh` starts. */
   #fresh: Lease[] = [];
 
   /** The number of leases whose deadline has started. */
@@ -101,7 +101,7 @@ export class LeaseDeadlines {
       else group.push(lease);
       count += 1;
     }
-    // A ring of the last 750 deadlines. Each must be at least a second after the one it replaces.
+    // To limit expiries to 750 per second, each deadline is at least 1 s after the 750th before it.
     const recent = new Float64Array(SPREAD_PER_SECOND_MAX).fill(Number.NEGATIVE_INFINITY);
     let given = 0;
     for (const seconds of [...byRemaining.keys()].sort((a, b) => a - b)) {

@@ -11,16 +11,16 @@ export interface Lease {
   /** The lease's priority in the expiry heap. Invariant: <= expiryMs unless it has expired. */
   expiryWakeMs: number;
   expiryPosition: number;
-  /** When its remaining TTL is next checkpointed; Infinity while it has no deadline. */
+  /** When the lease's remaining TTL is next checkpointed; Infinity while it has no deadline. */
   checkpointMs: number;
   /** The lease's priority in the checkpoint heap. Invariant: <= checkpointMs. */
   checkpointWakeMs: number;
   checkpointPosition: number;
   /** `dueCheckpoints` returned a checkpoint that is neither applied nor known to be dropped. */
   isCheckpointInFlight: boolean;
-  /** When it was last renewed; 0 = never on this primary. */
+  /** When the lease was last renewed; 0 = never on this leader. */
   renewedMs: number;
-  /** The time between its last two renewals; 0 = it was renewed less than twice. */
+  /** The time between the lease's last two renewals; 0 = renewed less than twice. */
   renewIntervalMs: number;
 }
 

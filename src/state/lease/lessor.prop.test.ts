@@ -16,7 +16,7 @@ import { openLessor } from "./lessor.ts";
 import type { Lessor } from "./types.ts";
 
 const RUNS = Number(process.env["PROP_RUNS"] ?? 60);
-/** Zero, so that a new leader's extension cannot mask an early expiry. */
+/** The time that a new leader adds to every lease. Zero, so that it cannot mask an early expiry. */
 const EXTEND_MS = 0;
 const SCAN_MS = 500;
 const COMMIT_MS_MAX = 3_000;
@@ -38,7 +38,7 @@ interface Told {
   readonly ttlSeconds: number;
   /** The lease must not end before this. */
   deadlineMs: number;
-  /** The longest time between two of its renewals, as long as it renews. */
+  /** The longest time between two of the client's renewals, while it keeps renewing. */
   renewalGapMs: number;
   failovers: number;
 }
@@ -168,14 +168,14 @@ class Cluster {
   }
 }
 
-/** A failover may extend a lease by its uncheckpointed age plus the time without a leader. */
+/** How late a lease may expire. A failover adds the time since its checkpoint, plus downtime. */
 function lateMsMax(told: Told): number {
   const unreplicatedMs = Math.max(
     checkpointIntervalMs(told.ttlSeconds),
     // A lease that was renewed regularly is checkpointed only once a renewal is overdue.
     Math.min(told.renewalGapMs * 1.25, told.ttlSeconds * 500),
   );
-  // A checkpoint may be dropped or lost with the leader, which leaves it to the next one.
+  // A checkpoint may be dropped or lost in a failover, so allow for three checkpoint intervals.
   const perFailoverMs =
     3 * unreplicatedMs + SCAN_MS * 2 + COMMIT_MS_MAX * 2 + DOWNTIME_MS_MAX + EXTEND_MS + 1_000;
   const retriesMs = 5 * (REVOKE_RETRY_MS + SCAN_MS);

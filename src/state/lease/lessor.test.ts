@@ -123,7 +123,7 @@ test("Lessor.expired: a new lease's deadline starts at the first scan after its 
   assert.deepEqual(lessor.expired(11_500, 10), [1n]);
 });
 
-test("Lessor.promote: gives each lease its full or checkpointed TTL plus the extension (LE-09)", () => {
+test("Lessor.promote: gives each lease its full or checkpointed TTL plus the new leader's grace period (LE-09)", () => {
   const lessor = openLessor(new MemoryBackend());
   grant(lessor, 1n, 10);
   grant(lessor, 2n, 100);
@@ -189,7 +189,7 @@ test("Lessor.dueCheckpoints: a checkpoint is due after a tenth of the TTL, at le
   assert.deepEqual(lessor.dueCheckpoints(20_000, 10), [{ id: 1n, remainingTtlSeconds: 80 }]);
 });
 
-test("Lessor.dueCheckpoints: rounds the remaining TTL up, and skips one that is not lower (LE-07)", () => {
+test("Lessor.dueCheckpoints: rounds the remaining TTL up, and skips a lease whose remaining TTL is not below the stored one (LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 100);
   lessor.expired(0, 10);
@@ -239,7 +239,7 @@ test("Lessor.needsCheckpointClear: is true while a checkpoint is stored or in fl
   assert.equal(lessor.needsCheckpointClear(9n), false);
 });
 
-test("Lessor.needsCheckpointClear: stays true if a later checkpoint is in flight after a clear (LE-07)", () => {
+test("Lessor.needsCheckpointClear: stays true after the stored remaining TTL is reset, if a newer checkpoint is still in flight (LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 10);
   lessor.expired(0, 10);

@@ -64,7 +64,7 @@ class StoredLessor implements Lessor {
     if (id === 0n) return errors.LeaseNotFound;
     if (!(ttlSeconds <= LEASE_TTL_SECONDS_MAX)) return errors.LeaseTTLTooLarge;
     if (this.#leases.has(id)) return errors.LeaseExist;
-    // Holdfast proposes the effective TTL (DV-06), but an etcd member may not.
+    // Holdfast raises the TTL to the minimum before proposing (DV-06), but an etcd member may not.
     const lease = newLease(id, Math.max(1, ttlSeconds), 0);
     this.#backend.put("lease", leaseRowKey(id), encodeLeaseRow(lease));
     this.#leases.set(id, lease);

@@ -1,4 +1,4 @@
-/** A start from a checkpoint and the records after it must equal a start from all records. */
+/** Loading a key index checkpoint and replaying newer records must equal reading all records. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";

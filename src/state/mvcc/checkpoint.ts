@@ -33,10 +33,10 @@ const BLOCK_HEADER_BYTES = 8;
  * (docs/design/replication.md).
  */
 const BLOCK_BYTES = 256 * 1024;
-/** Revisions encoded between yields. Small, because each put needs the main thread four times. */
+/** Revisions encoded between yields. Few, because a put waits for four event-loop turns. */
 const SLICE_REVISIONS = 250;
 
-/** The number of the file that the row names; undefined if the row is malformed. */
+/** The checkpoint file number stored in a row of table `local`; undefined if it is malformed. */
 export function checkpointNumber(row: Buffer): number | undefined {
   try {
     const { file } = JSON.parse(row.toString()) as CheckpointRecord;
@@ -51,7 +51,7 @@ export function checkpointName(number: number): string {
   return `index-${number}.ckpt`;
 }
 
-/** How many newer records justify writing an index of this size; `isLast` as in isCheckpointDue. */
+/** New records after which saving the key index pays off. `isLast`: before a close or transfer. */
 export function recordsUntilCheckpoint(
   { keys, oldRevisions }: Pick<KeyIndex, "keys" | "oldRevisions">,
   isLast: boolean,
@@ -66,7 +66,7 @@ export interface CheckpointPlace {
   readonly directory: string;
 }
 
-/** The row in table `local` that describes the valid file. */
+/** The row in table `local` that describes the current checkpoint file. */
 interface CheckpointRecord {
   readonly file: string;
   /** The checkpoint's revision. Later revisions must be replayed from the store's records. */
@@ -82,7 +82,7 @@ export interface LoadedIndex {
 
 /** How a checkpoint shares the event loop with writes. */
 export interface Pacing {
-  /** Awaited after each slice, or only between blocks while writes outrun the checkpoint. */
+  /** Pauses the checkpoint for other work. Called less often while the store is written heavily. */
   rest(): Promise<void>;
   /** Records written to the store since the checkpoint began. */
   newRecords(): number;
@@ -92,7 +92,7 @@ export class CheckpointFile {
   readonly #backend: Backend;
   readonly #place: CheckpointPlace;
   readonly #yieldToLoop: () => Promise<void>;
-  /** Revision of the valid file; -1 = none. */
+  /** Revision of the current checkpoint file; -1 = none. */
   revision = -1;
   #file: string | undefined;
 
@@ -102,7 +102,7 @@ export class CheckpointFile {
     this.#yieldToLoop = yieldToLoop;
   }
 
-  /** Returns the index from the valid file, or the reason why it cannot be loaded. */
+  /** Returns the key index from the current checkpoint file, or why it cannot be loaded. */
   async load(): Promise<LoadedIndex | string> {
     const bytes = this.#backend.get("local", CHECKPOINT_KEY);
     if (bytes === undefined) return "no checkpoint";

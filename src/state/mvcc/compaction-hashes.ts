@@ -54,7 +54,7 @@ export class CompactionHashes {
       const outcome = { hash: hash.value, compactRevision, hashRevision };
       this.#kept = [...this.#kept, outcome].slice(-KEPT_MAX);
     } catch (error) {
-      // On a corrupt record, skip the hash: compaction removes the record or the scrubber finds it.
+      // Skip the hash on a corrupt record: compaction removes it or the background check finds it.
       if (!isStoreDamage(error)) throw error;
     }
     this.#job = undefined;

@@ -23,17 +23,17 @@ export class Compaction {
   /** -1 when never compacted. */
   revision = -1;
   isRunning = false;
-  /** Older revisions are unreadable. Lags `revision` while removal waits for readers. */
+  /** Records below this may be deleted. Lags the compact revision while readers delay deletion. */
   scrubbedRevision = -1;
-  /** Open cursors and pins, each reading at one revision. */
+  /** The open readers, each at one revision. Compaction waits a limited time for them. */
   readonly readers = new Set<{ readonly revision: number }>();
   /** Counters since the store was opened. */
   readonly work = { indexSteps: 0, droppedRecords: 0 };
-  /** Steps spent waiting for readers. */
+  /** Compaction steps spent waiting for readers of old revisions. */
   #waited = 0;
   /** Called before the record of a tombstone is deleted. */
   onTombstoneDropped: (main: number) => void = () => {};
-  /** Number of running hashes and checkpoints, which need superseded revisions to stay. */
+  /** Running HashKV calls and index checkpoints. Compaction deletes nothing while there are any. */
   #holds = 0;
   /** The last key visited by the walk over the index. */
   #after: Key | undefined;
@@ -72,7 +72,7 @@ export class Compaction {
   }
 
   schedule(revision: number): void {
-    // Skip the hash if a compaction is running, so frequent compactions cannot starve removal.
+    // Hash the history only if no compaction is running, or frequent ones would never delete.
     if (!this.isRunning) this.hashes.begin(revision, this.revision);
     this.revision = revision;
     this.isRunning = true;

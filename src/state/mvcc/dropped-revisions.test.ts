@@ -22,7 +22,7 @@ function releaseAll(dropped: DroppedRevisions, max: number): string[] {
   return order;
 }
 
-test("DroppedRevisions: releases the lists of several keys in revision order", () => {
+test("DroppedRevisions: the compacted revisions of several keys are deleted in revision order", () => {
   const history = new RevisionHistory();
   const dropped = new DroppedRevisions(history);
   dropped.add(
@@ -43,7 +43,7 @@ test("DroppedRevisions: releases the lists of several keys in revision order", (
   assert.equal(history.count, 0);
 });
 
-test("DroppedRevisions: releases a tombstone after the puts it hides, across two compactions (CP-04)", () => {
+test("DroppedRevisions: a tombstone is deleted after the earlier puts of its key, even across two compactions (CP-04)", () => {
   const history = new RevisionHistory();
   const dropped = new DroppedRevisions(history);
   dropped.add(list(history, [[5, false]]));

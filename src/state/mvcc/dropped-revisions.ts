@@ -29,7 +29,7 @@ export class DroppedRevisions {
   readonly #unsorted: number[] = [];
   /** The keys of `#heads`, highest first; empty while sorting. */
   #order: number[] = [];
-  /** Head of the nodes in the current bucket that are not in `#groups` yet. */
+  /** Linked list of the current bucket's revisions that are not sorted into `#groups` yet. */
   #ungrouped = 0;
   /** Maps each group of the current bucket to its first node. */
   readonly #groups = new Map<number, number>();

@@ -14,7 +14,7 @@ interface Row {
 }
 
 export interface RowsToHash {
-  /** Reads table `key` in ascending order, from the start on each call. Slices are borrowed. */
+  /** Reads table `key` from its start, in batches. A batch is valid only until the next is read. */
   readonly open: () => AsyncIterable<readonly Row[]>;
   /** 0 = the newest revision. */
   readonly revision: number;

@@ -32,7 +32,7 @@ function decode(blocks: readonly Buffer[]): KeyIndex {
   return index;
 }
 
-test("index codec: the slice size changes neither the bytes nor the decoded index", () => {
+test("index codec: the number of revisions encoded per call changes neither the bytes nor the decoded index", () => {
   for (let slice = 1; slice < 30; slice += 1) {
     const whole = Buffer.concat(encoded(new Prng(3), 1000));
     const blocks = encoded(new Prng(3), slice);
@@ -68,7 +68,7 @@ function blockOf(keys: readonly string[]): Buffer {
   return writer.take();
 }
 
-test("index codec: keys of any length round-trip, including those too long for a slot", () => {
+test("index codec: keys of any length round-trip, including those too long to be stored inline", () => {
   const keys = [0, 1, 8, 127, 128, 1000, 1001, 1023, 70_000].map((count) => "\xff".repeat(count));
   const found: string[] = [];
   decode([blockOf(keys)]).walk("", undefined, 2, (key) => found.push(key) > 0);

@@ -14,7 +14,7 @@ import type { KeyTreeLoader } from "./key-tree.ts";
 const LEASED = 2;
 const HAS_OLDER = 1;
 
-/** The index may change between slices: those changes are replayed from the records on load. */
+/** The index may change between `write` calls: loading replays those changes from the records. */
 export class IndexEncoder {
   readonly #index: KeyIndex;
   #after: Key | undefined;
@@ -85,7 +85,7 @@ export class IndexDecoder {
   #nodeMain = 0;
   /** Main revision and sub-revision (with the tombstone bit) of the current key, newest first. */
   #older: number[] = [];
-  /** The key read last: its slot, and its position in its block. */
+  /** The key decoded last: its address in KeySlots, and its position in the input block. */
   #slot = 0;
   #lastBlock: Buffer | undefined;
   #lastLo = 0;

@@ -65,7 +65,7 @@ const PREFIXES = [
   "/registry/pods/ns-10/",
   "\0\0\0",
   "\xff".repeat(6),
-  // With the number appended, some keys fit in a slot and some do not (key-slots.ts).
+  // With a number appended, some of these keys exceed the inline limit of key-slots.ts.
   "l".repeat(997),
 ];
 
@@ -171,7 +171,7 @@ function check(
 test("KeyIndex: keys can be inserted and found in the range of a removed leaf", () => {
   const index = new KeyIndex();
   let revision = 1;
-  // Appended in order, so that each family fills one leaf.
+  // Insert in order, so that the keys of each prefix fill one leaf.
   const families = ["a/", "b/x", "b/y", "c/", "d/"];
   const keyOf = (family: string, at: number): string => `${family}${String(at).padStart(3, "0")}`;
   for (const family of families) {

@@ -128,7 +128,7 @@ export class KeyIndex {
     return true;
   }
 
-  /** The slot of a key, -1 when unknown. Valid until the next compaction step. */
+  /** A key's slot (its address in KeySlots), or -1. Valid until the next compaction step. */
   slotOf(key: Key): number {
     return this.#tree.find(key);
   }
@@ -219,9 +219,9 @@ export class KeyIndex {
   }
 
   /**
-   * One slice of a pass over all keys, live or not: calls `visit` for those after `after`
-   * (undefined = from the first) in their order, `keysMax` times or until it returns false. Returns
-   * the key to resume after, or undefined at the end. `visit` must not add or remove keys.
+   * One step of a pass over all keys, live or not: calls `visit` for those after `after` (undefined
+   * = from the first) in their order, `keysMax` times or until it returns false. Returns the key to
+   * resume after, or undefined at the end. `visit` must not add or remove keys.
    */
   visitAfter(
     after: Key | undefined,
@@ -259,7 +259,7 @@ export class KeyIndex {
     return slot;
   }
 
-  /** Moves the newest revision of a slot into its history. */
+  /** Moves a key's newest revision to its list of older revisions. */
   #supersede(slot: number, main: number): void {
     const { slots } = this;
     const before = slots.main(slot);

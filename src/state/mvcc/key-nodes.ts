@@ -17,14 +17,14 @@ export const FANOUT = 64;
 const PAGE_WORDS = 2 * FANOUT;
 /** Maximum children of a branch. Wide branches mean fewer levels, and so fewer cache misses. */
 export const CHILDREN_MAX = PAGE_WORDS;
-/** Untouched pages use no physical memory, so a large chunk costs a small store little. */
+/** Node pages allocated at a time. Untouched ones use no physical memory, so this can be large. */
 const CHUNK_PAGES = 1_024;
-/** Heads are compared as signed numbers. Flipping this bit gives them unsigned byte order. */
+/** Cached key bytes are compared as signed integers. Flipping this bit gives them byte order. */
 const SIGN = 0x8000_0000;
 /** Value of `skip` while a node's heads (4 cached bytes of each key) are not computed. */
 const UNKNOWN = -1;
 
-/** Value of `liveBefore` when it is unknown. */
+/** Marks a node's cached count of live keys (`liveBefore`) as unknown. */
 export const UNCOUNTED = -1;
 
 /** Gives each node its page of typed memory. */
@@ -141,7 +141,7 @@ export function searchBranch(branch: Branch, key: Key): number {
   const { words, base, separators } = branch;
   const count = separators.length;
   const head = headOf(key, branch.skip);
-  // Fast path for ascending inserts. Rightmost nodes have `skip` 0, so their key heads often tie.
+  // Fast path for ascending inserts, whose 4 cached key bytes often tie in the rightmost nodes.
   if (head === words[base + count - 1] && (separators[count - 1] as Key) <= key) return count;
   let low = 0;
   let high = count;
@@ -204,7 +204,7 @@ export function insertSeparator(branch: Branch, position: number, separator: Key
   words[base + position] = headOf(separator, branch.skip);
 }
 
-/** Updates `skip` and the heads for new bounding separators (undefined = unbounded). */
+/** Recomputes a node's shared prefix and cached key bytes for new bounds (undefined = none). */
 export function setFences(node: Node, keys: KeySlots, lo: Key | undefined, hi: Key | undefined) {
   const skip = lo === undefined || hi === undefined ? 0 : sharedBytes(lo, hi);
   if (!node.isLeaf) {
@@ -212,7 +212,7 @@ export function setFences(node: Node, keys: KeySlots, lo: Key | undefined, hi: K
     refreshBranch(node);
     return;
   }
-  // A split rarely lengthens the shared prefix, so the heads usually stay valid.
+  // A split rarely lengthens the keys' shared prefix, so the cached key bytes usually stay valid.
   if (node.skip === skip) return;
   node.skip = skip;
   const { words, base, count } = node;
@@ -227,7 +227,7 @@ export function refreshBranch(branch: Branch): void {
   }
 }
 
-/** Checks the heads of a node between two separators; for tests. */
+/** Checks a node's cached key bytes, given the bounds of its key range; for tests. */
 export function verifyHeads(
   node: Node,
   keys: KeySlots,

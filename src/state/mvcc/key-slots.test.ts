@@ -75,7 +75,7 @@ test("KeySlots: 30 000 keys are all readable after allocation", () => {
   all.forEach((slot, at) => assert.equal(slots.key(slot), `key ${at}`));
 });
 
-test("KeySlots: the inline revision survives setting a lease, an older revision or a sub-revision", () => {
+test("KeySlots: a key's revision is preserved when a lease, an older revision or a sub-revision is added to it", () => {
   const slots = new KeySlots();
   const main = 2 ** 40 + 3;
   const all = (slot: number) => [

@@ -20,20 +20,20 @@ import { LongKeys } from "./long-keys.ts";
 const CHUNK_BITS = 17;
 const CHUNK_UNITS = 1 << CHUNK_BITS;
 const CHUNK_MASK = CHUNK_UNITS - 1;
-/** The second word of a run: upper bits of the revision, key length, and HAS_REST (sign bit). */
+/** A slot's second word: the revision's upper bits, the key length, and HAS_REST (sign bit). */
 const MAIN_MASK = (1 << 21) - 1;
 const LENGTH_SHIFT = 21;
 const LENGTH_MASK = (1 << 10) - 1;
 const HAS_REST = 1 << 31;
 const HIGH = 2 ** 32;
-/** Bytes of a run in front of its key. */
+/** Size of the header that precedes the key in a slot. */
 const HEAD_BYTES = 8;
 const INLINE_BYTES_MAX = 1_000;
 /** Length value that marks a key stored in `#long`. */
 const LONG = LENGTH_MASK;
-/** Offset of the handle in the run of a long key. */
+/** Where a long key's slot holds the key's handle in LongKeys. */
 const HANDLE = 1;
-/** Offsets in a slot's second run ("rest"): CREATE and VERSION in floats, the others in words. */
+/** Offsets of a key's extra fields: CREATE and VERSION in 8-byte units, others in 4-byte units. */
 const CREATE = 1;
 const VERSION = 2;
 const LEASE = 6;
@@ -234,7 +234,7 @@ export class KeySlots {
     return (words[at + 1] as number) < 0 ? (words[at] as number) : -1;
   }
 
-  /** Address of the slot's extra fields, which are created from the inline ones if missing. */
+  /** Address of the key's extra fields (lease, version and so on), allocated on first use. */
   #ensureRest(slot: number): number {
     const known = this.#rest(slot);
     if (known >= 0) return known;

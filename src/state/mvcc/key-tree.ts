@@ -128,7 +128,7 @@ export class KeyTree {
     const right = new Leaf(this.#pages.take());
     const isAllLive = leaf.live === leaf.count;
     moveEntries(leaf, middle, right);
-    // Avoid counting if possible: each entry read is a cache miss.
+    // Avoid counting the new leaf's live keys if possible: each entry read is a cache miss.
     right.live = isAllLive ? right.count : this.#countLeaf(right, right.count);
     leaf.live -= right.live;
     leaf.liveBefore = UNCOUNTED;
@@ -169,7 +169,7 @@ export class KeyTree {
     return this.#countAt(this.#root, lo, hi, revision);
   }
 
-  /** Where a walk over all entries by `next` starts. */
+  /** The leftmost leaf. Following `next` from it visits all entries. */
   firstLeaf(): Leaf {
     let node = this.#root;
     while (!node.isLeaf) node = node.children[0] as Node;
@@ -325,7 +325,7 @@ export class KeyTree {
     return undefined;
   }
 
-  /** Updates the key heads of a child of the branch at `depth`, after its separators changed. */
+  /** Recomputes the cached key bytes of a child of the branch at `depth`, for its new bounds. */
   #refenceChild(depth: number, position: number): void {
     const { separators, children } = this.#path[depth] as Branch;
     const low = position > 0 ? separators[position - 1] : this.#lowFence(depth);

@@ -17,24 +17,24 @@ export const READERS_STEPS_MAX = 1_000;
 export const NEXT_CHANGE_KEYS = 64;
 /** Index keys visited before yielding to the event loop. */
 export const SLICE_KEYS = 5_000;
-/** Minimum number of records written since the last checkpoint before another is due. */
+/** Minimum number of records written between two checkpoints of the key index. */
 export const CHECKPOINT_RECORDS = 100_000;
 /**
  * A checkpoint is due when the records written since the last one reach this share of the indexed
  * revisions. This bounds the replay after a crash, at a cost of ten revisions written per put.
  */
 export const CHECKPOINT_REVISIONS_SHARE = 0.1;
-/** A checkpoint is also due when the new records reach this share of the key count. */
+/** An index checkpoint is also due when the records since the last reach this share of the keys. */
 export const CHECKPOINT_KEYS_SHARE = 0.5;
 /**
- * Revisions that a running checkpoint must write per new record before it may pause. Otherwise
- * heavy writes would leave it far out of date by the time it is complete.
+ * Revisions that a running index checkpoint must save, per record written meanwhile, before it may
+ * pause. Otherwise heavy writes would leave it far out of date by the time it is complete.
  */
 export const CHECKPOINT_PACE = 20;
 /** Share of the free disk space that a checkpoint may use. A larger one is abandoned. */
 export const CHECKPOINT_SPACE_SHARE = 0.5;
 /**
- * At a clean shutdown, or for a joining member, a checkpoint is due at this share of the keys:
- * replaying a record takes as long as writing ten keys (docs/design/replication.md).
+ * Before a shutdown or transfer, save the key index if new records exceed this share of the keys:
+ * replaying a record takes as long as saving ten keys (docs/design/replication.md).
  */
 export const CHECKPOINT_LAST_SHARE = 0.1;

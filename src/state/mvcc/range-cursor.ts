@@ -20,8 +20,8 @@ interface Position {
 }
 
 /**
- * Holds only keys and a revision between slices. Compaction waits until it is closed, for at most
- * READERS_STEPS_MAX steps.
+ * Reads a range in batches, keeping only its bounds and revision in between. Compaction waits until
+ * it is closed, for at most READERS_STEPS_MAX steps.
  */
 export class StoreCursor implements RangeCursor {
   readonly revision: number;

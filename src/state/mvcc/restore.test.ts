@@ -154,7 +154,7 @@ function query(key: string, revision: number) {
   return { key, rangeEnd: "", revision, limit: 0, countOnly: false, keysOnly: false };
 }
 
-test("isCheckpointDue: counts records, not revisions (DB-01)", async () => {
+test("isCheckpointDue: saving the key index depends on the number of records written, not of revisions (DB-01)", async () => {
   // Regression: a million keys loaded in transactions of 100 puts are only ten thousand revisions,
   // so no checkpoint was ever due and each start read every record.
   const disk = new SimulatedDisk();
@@ -182,8 +182,8 @@ async function checkpointing() {
 }
 
 test("isCheckpointDue: a workload of only new keys keeps triggering checkpoints (DB-01)", async () => {
-  // Regression: the threshold was the key count, which grew as fast as the new records. A start
-  // after a crash then read all but the first hundred thousand.
+  // Regression: the checkpoint threshold was the key count, which grew as fast as the new records.
+  // A start after a crash then read all records but the first hundred thousand.
   const { store, keys } = await checkpointing();
   const dueAfter = (prefix: string): boolean => {
     put(store, ...keys.map((key) => prefix + key));
@@ -196,14 +196,14 @@ test("isCheckpointDue: a workload of only new keys keeps triggering checkpoints 
   assert.equal(dueAfter("b"), true);
 });
 
-test("recordsUntilCheckpoint: a tenth of the revisions or half of the keys, whichever is less", () => {
+test("recordsUntilCheckpoint: the key index is saved once new records reach a tenth of the revisions or half of the keys", () => {
   const due = (oldRevisions: number, isLast: boolean): number =>
     recordsUntilCheckpoint({ keys: 10e6, oldRevisions }, isLast);
   assert.deepEqual([due(0, false), due(10e6, false), due(90e6, false)], [1e6, 2e6, 5e6]);
   assert.equal(due(90e6, true), 1e6);
 });
 
-test("MvccStore.checkpoint: finishes before concurrent writes reach a tenth of the keys", async () => {
+test("MvccStore.checkpoint: the key index is saved before the writes made meanwhile reach a tenth of the key count", async () => {
   const { store, keys } = await checkpointing();
   let written = 0;
   await store.checkpoint(() => {
@@ -214,7 +214,7 @@ test("MvccStore.checkpoint: finishes before concurrent writes reach a tenth of t
   assert.ok(written > 0 && written < keys.length / 10, `${written} records`);
 });
 
-test("MvccStore.checkpoint: on a full disk it leaves no file, and is not due until more writes", async () => {
+test("MvccStore.checkpoint: on a full disk it leaves no file, and is retried only after more writes", async () => {
   // Regression: attempts left partial files every five seconds, which used up the disk space
   // reserved for deletes and compactions.
   const { disk, store, keys } = await checkpointing();
@@ -233,7 +233,7 @@ test("MvccStore.checkpoint: on a full disk it leaves no file, and is not due unt
 });
 
 test("isCheckpointDue: true after a compaction invalidates the checkpoint (DB-01)", async () => {
-  // Regression: only records since the invalid checkpoint counted, so the next start read them all.
+  // Regression: an invalidated checkpoint was not replaced, so the next start read every record.
   const { store } = await checkpointing();
   assert.equal(await store.checkpoint(), true);
   put(store, "gone");

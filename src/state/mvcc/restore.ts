@@ -12,7 +12,7 @@ import { MvccStore } from "./store.ts";
 const SLICE_BYTES = 4 * 1024 * 1024;
 
 export interface OpenStoreOptions {
-  /** Lets other work of the process run between slices. */
+  /** Called periodically while the index is built, to let the event loop run. */
   yieldToLoop(): Promise<void>;
   /** Where checkpoints of the key index are kept; without it every start reads every record. */
   readonly checkpoint?: CheckpointPlace;

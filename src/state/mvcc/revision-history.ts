@@ -113,7 +113,7 @@ export class RevisionHistory {
     if (last === 0) return;
     const isLastDropped = this.isTombstone(last) && this.main(last) < revision;
     const end = isLastDropped ? 0 : last;
-    // Fix jump pointers into the dropped part. Jumps nest, so all are on the search path to `last`.
+    // Redirect skip pointers that lead to dropped revisions. All lie on the search path to `last`.
     let node = head;
     while (node !== last) {
       const jump = this.#word(node, JUMP);

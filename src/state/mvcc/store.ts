@@ -194,7 +194,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   }
 
   compactStep(maxRecords: number): boolean {
-    // An open transaction holds slots of the index between its slices.
+    // Wait for an open transaction: it refers to index entries that compaction could free.
     if (this.#isWriting) return this.isCompacting;
     return this.compaction.step(maxRecords);
   }

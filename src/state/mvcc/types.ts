@@ -12,7 +12,7 @@ export interface RangeQuery {
   readonly key: Key;
   /** "" = only `key`; "\0" = from `key` on; else [key, rangeEnd). */
   readonly rangeEnd: Key;
-  /** 0 = current. */
+  /** The revision to read at; 0 = current. */
   readonly revision: number;
   /** 0 = unlimited; the store takes no more records than this. */
   readonly limit: number;
@@ -20,7 +20,7 @@ export interface RangeQuery {
   readonly countOnly: boolean;
   /** Records hold no value and no lease and are made from the index alone (KV-06). */
   readonly keysOnly: boolean;
-  /** With `keysOnly`: records hold their lease, as etcd answers up to 3.6. */
+  /** With `keysOnly`, still include each key's lease, as etcd does up to 3.6. */
   readonly keysOnlyWithLease?: boolean;
   /** From the last key to the first. Only for cursors and `locate`. */
   readonly isDescending?: boolean;
@@ -74,7 +74,7 @@ export interface RevisionChanges {
 export interface UnlistedChanges {
   readonly puts: number;
   readonly deletes: number;
-  /** Pins the revision until the cursor is closed. */
+  /** Opens a cursor over the changes. Compaction of the revision is delayed until it is closed. */
   open(): ChangeCursor;
 }
 
@@ -130,7 +130,7 @@ export interface RangeCursor {
 export interface StoreStats {
   /** Bytes of all keys and values put. */
   readonly putBytes: number;
-  /** Open cursors and pins. */
+  /** Open readers that delay compaction of the revision they read. */
   readonly pinnedReads: number;
   /** Compaction steps that worked on the index. */
   readonly indexSteps: number;
@@ -188,7 +188,7 @@ export interface Store {
   nextChange(key: Key, end: Key, lo: number): number;
   /** The hash that a recent compaction at `revision` took of the history before it. */
   compactionHash(revision: number): HashOutcome | undefined;
-  /** HashKV (MA-06) in slices that yield to the loop, or wait for `rest` in between. */
+  /** Computes HashKV (MA-06) in steps. Between them, awaits `rest` or yields to the event loop. */
   hashKv(
     revision: number,
     rest?: () => Promise<void>,

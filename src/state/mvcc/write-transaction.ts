@@ -138,7 +138,7 @@ export class StoreTransaction implements WriteTransaction {
     return true;
   }
 
-  /** Counts a change; false when the revision is too large for its changes to be listed. */
+  /** Counts a change. Returns false once there are too many to keep in memory for watchers. */
   #counted(): boolean {
     this.#count += 1;
     if (this.#count <= LISTED_CHANGES_MAX) return true;

@@ -31,7 +31,7 @@ function mayWrite(
 
 const both = (key: string): string[] => [`read ${key}`, `write ${key}`];
 
-test("v2 permissions: a directory needs its prefix, and a file its key", () => {
+test("v2 permissions: reading a directory needs permission on its prefix, and reading a file on its key", () => {
   const mayRead = (granted: string, key: string): boolean =>
     permissionsOf(granted).checkRead(ANONYMOUS, key) === undefined;
   assert.deepEqual([mayRead("read /d", "/d"), mayRead("read /d/", "/d")], [false, true]);
@@ -39,7 +39,7 @@ test("v2 permissions: a directory needs its prefix, and a file its key", () => {
   assert.deepEqual([mayRead("read /x/", "/x"), mayRead("read /f", "/x")], [true, false]);
 });
 
-test("v2 permissions: the key alone cannot delete a directory or give it a TTL", () => {
+test("v2 permissions: permission on the key /d but not the prefix /d/ does not allow deleting that directory or giving it a TTL", () => {
   assert.equal(mayWrite(both("/d"), "DELETE", { key: "/d", recursive: true }), false);
   assert.equal(mayWrite(both("/d"), "PUT", { key: "/d", prevExist: true, expiresAtMs: 1 }), false);
   assert.equal(mayWrite(both("/f"), "PUT", { key: "/f", dir: true, expiresAtMs: 1 }), false);

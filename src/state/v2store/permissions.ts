@@ -20,7 +20,7 @@ export class V2Permissions {
   checkRead(caller: Caller, key: Key): EtcdError | undefined {
     const kind = this.#store.kindOf(key);
     if (kind !== undefined) return this.check(caller, "read", key, kind);
-    // The key does not exist. Read permission for it as a file or as a directory may reveal that.
+    // To learn that a key is missing, read permission as either a file or a directory suffices.
     return this.check(caller, "read", key, "file") && this.check(caller, "read", key, "directory");
   }
 

@@ -1,4 +1,4 @@
-/** What the comparison with etcd cannot see: rows, reloading, expiry order and the JSON export. */
+/** Tests what comparing responses with etcd cannot: rows, reloading, expiry order, JSON export. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
@@ -106,7 +106,7 @@ test("v2 store: etcd's snapshot JSON has the keys below /1 and the cluster's fil
   assert.deepEqual([Root.Children["0"].Children.version.Value, CurrentIndex], ["3.5.0", 1]);
 });
 
-test("v2 store: writes between the slices of a large listing → it shows the state at its start", () => {
+test("v2 store: a large listing shows the tree as it was at its start, despite concurrent writes", () => {
   const prng = new Prng(2);
   const store = largeStore();
   const keysOf = (nodes: V2Node[]) => nodes.map(({ key }) => key);
@@ -128,7 +128,7 @@ test("v2 store: writes between the slices of a large listing → it shows the st
   }
 });
 
-test("v2 store: a large directory is deleted in slices, between which readers still see all of it", () => {
+test("v2 store: a large directory is deleted in steps, and readers see all of it until the last step", () => {
   const backend = new MemoryBackend();
   const store = largeStore(backend);
   const removed: number[] = [];

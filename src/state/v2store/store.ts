@@ -20,7 +20,7 @@ import { EVERYTHING, walk } from "./walk.ts";
 
 /** Nodes that one SYNC entry expires; the next takes the rest. The same on every member. */
 const EXPIRIES_PER_SYNC = 1_000;
-/** Digits of the name of an in-order key. */
+/** Digits in the name that a POST generates for an in-order key. */
 const IN_ORDER_DIGITS = 20;
 /** Work in one slice of a listing: a few milliseconds. */
 const LISTING_SLICE_UNITS = 1_024;
@@ -204,7 +204,7 @@ export class V2Store implements V2Reader {
 
   *#remove(action: V2Action, entry: Entry, budget: WorkBudget): Sliced<V2Event> {
     const descendants = new Set<Key>();
-    // The order of the deletions enters the state digest.
+    // All members must delete in the same order, because the state digest depends on it.
     for (const one of yield* walk(entry, EVERYTHING, budget)) {
       deleteNode(this.#backend, one.node);
       if (budget.spend(1)) yield;

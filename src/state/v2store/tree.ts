@@ -80,7 +80,7 @@ export class Tree {
     this.#track(entry);
   }
 
-  /** Takes the entry out of its directory. Its descendants must have been released. */
+  /** Removes the entry from its directory. Call `release` on its descendants first. */
   detach(entry: Entry): void {
     const siblings = entry.parent?.children;
     assert(siblings?.get(entry.name) === entry, "v2: a node to remove must be in its directory");
@@ -91,7 +91,7 @@ export class Tree {
     assert(this.#expiry.size === 0, "v2: an empty tree must have nothing to expire");
   }
 
-  /** Stops counting and expiring an entry that is about to be removed. Readers still find it. */
+  /** Drops an entry from the size total and expiry heap before removal. Readers still find it. */
   release(entry: Entry): void {
     this.sizeBytes -= sizeOf(entry.node);
     if (entry.heapPosition >= 0) this.#expiry.remove(entry);

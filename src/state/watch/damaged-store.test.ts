@@ -130,11 +130,11 @@ test("WatchHub: after a read error between fragments, the rest is sent from the 
   assert.deepEqual(revisionsOf(sink), [5, 5]);
 });
 
-test("WatchHub: a slice read before the store was replaced is not sent afterwards", () => {
+test("WatchHub: history that was read from a store is not sent after that store is replaced", () => {
   const { fragile, hub, watch, put, settle } = setUp();
   put("wrong");
   const sinks = [watch(2, false), watch(2, false)];
-  // One of the two watches is served from the slice that was already read.
+  // This step reads the old store's history, but serves only one of the two watches.
   hub.step(3);
   const right = new ModelStore();
   right.put("right", "v");

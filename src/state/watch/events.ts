@@ -54,7 +54,7 @@ export interface EventPart {
   encoded: Buffer | undefined;
 }
 
-/** The events that a set of watchers gets from a batch: one part, or several if large. */
+/** The events that a set of watchers gets from a batch, split into responses if large. */
 export interface EventList {
   readonly refs: readonly ChangeRef[];
   readonly hasPrevKv: boolean;
@@ -120,7 +120,7 @@ export function refsOf(revisions: readonly RevisionChanges[]): ChangeRef[] {
 }
 
 /**
- * Caches recent lists for the watches of a group, and for groups that see the same changes. The
+ * Caches recently encoded event lists, so that watches which see the same changes share them. The
  * cache is small because each list has its own copy of the bytes.
  */
 export class EventLists {

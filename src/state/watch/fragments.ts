@@ -11,7 +11,7 @@ import type { FragmentedResponse } from "./watch.ts";
 
 /** Maximum size of a response without its events: header, IDs and flags. */
 export const OVERHEAD_BYTES = 64;
-/** Changes read at once. A fragment never spans two such slices. */
+/** Changes read from history at a time. A fragment never spans two such reads. */
 const SLICE_CHANGES = 1_024;
 
 export class Fragments {

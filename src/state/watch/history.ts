@@ -11,7 +11,7 @@ import type { WatchedStore } from "./types.ts";
 /** Cache limits. Above them the oldest revisions are evicted, and must be read from the store. */
 const KEPT_REVISIONS_MAX = 20_000;
 export const KEPT_BYTES_MAX = 32 * 1024 * 1024;
-/** A slice ends at the first revision boundary after this many record bytes. */
+/** A read of history ends at the first revision boundary after this many record bytes. */
 const SLICE_BYTES = 4 * 1024 * 1024;
 
 export class History implements WatchedStore {
@@ -40,7 +40,7 @@ export class History implements WatchedStore {
     return this.#store.get(key, revision);
   }
 
-  /** Adjusts the count of lagging readers. The first one seeds the cache with `undelivered`. */
+  /** Adjusts the count of lagging watches. When it leaves 0, caches the `undelivered` changes. */
   readersChanged(by: number, undelivered: () => RevisionChanges[]): void {
     if (this.#readers === 0 && by > 0) for (const changes of undelivered()) this.#keep(changes);
     this.#readers += by;

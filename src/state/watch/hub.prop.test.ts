@@ -203,7 +203,7 @@ class Client {
     this.#checkBookmark(watching, revision);
   }
 
-  /** With everything delivered: nothing that any watch wants is missing. */
+  /** Asserts that no watch missed an event. Call after everything was delivered. */
   checkComplete(): void {
     assert.equal(this.asked, 0, "a progress request was never answered");
     for (const watching of this.watching.values()) {

@@ -244,7 +244,7 @@ test("WatchHub: a compaction right after the live queue overflows loses no event
   assert.equal(sent.length, PENDING_CHANGES_MAX + 1);
 });
 
-test("WatchHub: a watch is canceled once its next revision is both evicted and compacted (WA-06)", () => {
+test("WatchHub: a slow watch is canceled once its next revision is compacted and no longer in the history cache (WA-06)", () => {
   const { store, sink, stream, put, settle } = slowReader();
   for (let bytes = 0; bytes <= KEPT_BYTES_MAX; bytes += LARGE.length) put("b", LARGE);
   const revision = store.currentRevision;
@@ -526,7 +526,7 @@ test("WatchHub: the responses of a batch are not all built in advance", () => {
   assert.ok(most < 64 * 1024 * 1024, `${most} bytes`);
 });
 
-test("WatchHub: responses built from one slice of history are freed once sent", () => {
+test("WatchHub: the responses for watches that are catching up are freed once sent", () => {
   const { hub, sink, stream, put } = bench();
   const names = Array.from({ length: 40 }, (_, at) => `k${10 + at}`);
   for (const name of names) put(name, "v".repeat(25_000));
@@ -602,7 +602,7 @@ test("WatchHub: watchers that see the same events share one buffer", () => {
   assert.equal(sink.log.length, 0);
 });
 
-test("WatchHub: a full sink delays no other stream and misses no events", () => {
+test("WatchHub: a client that stops reading delays no other stream and misses no events", () => {
   const { hub, sink, stream, put, settle } = bench();
   const other = new WatchRecorder();
   hub.openStream(other, 0).create(watchOf({}));
@@ -726,7 +726,7 @@ test("WatchHub: a sink may cancel, create and close from inside its methods", ()
   assert.equal(hub.stats.watchers, 0);
 });
 
-test("WatchHub: onWork is called only once until a step finishes all work", () => {
+test("WatchHub: the onWork callback fires once, and not again until all pending work is done", () => {
   const { hub, sink, stream, put } = bench();
   let calls = 0;
   hub.onWork = () => {

@@ -88,7 +88,7 @@ class Hub implements WatchHub, StreamHost {
       this.#answerProgress();
     } finally {
       this.#isStepping = false;
-      // If the store threw, do not schedule another step: it is about to be replaced.
+      // If the store threw, do not schedule another step: the store is about to be replaced.
       this.#isWorkAnnounced = false;
     }
     const isMore = !this.#live.isEmpty || !this.#laggards.isEmpty;
@@ -178,7 +178,7 @@ class Hub implements WatchHub, StreamHost {
     this.#laggards.enqueue(stream);
   }
 
-  /** The live queue is over its limits: switches all watches to history. */
+  /** Too many new changes are queued: makes all watches catch up from history instead. */
   #overflow(): void {
     // Register a temporary history reader, so that the changes the live queue drops get cached.
     this.historyReadersChanged(1);

@@ -17,7 +17,7 @@ import { LargeRevision } from "./large-revision.ts";
 import type { HubStream } from "./stream.ts";
 import type { FragmentedResponse, Watch, WatchGroup } from "./watch.ts";
 
-/** Changes per slice, adapted to keep its size between the two byte limits. */
+/** Changes read per round, adapted to stay between SLICE_BYTES_LOW and SLICE_BYTES_HIGH. */
 const SLICE_CHANGES_MIN = 1;
 const SLICE_CHANGES_FIRST = 64;
 const SLICE_CHANGES_MAX = 1_024;
@@ -43,7 +43,7 @@ export interface LaggardsOptions {
   readonly index: GroupIndex;
   readonly delivery: Delivery;
   readonly fragments: Fragments;
-  /** `LiveQueue.handedRevision`. A watch whose cursor is past it can become synced. */
+  /** The last revision that live delivery has begun on. A watch past it can get live events. */
   readonly handedRevision: () => number;
 }
 
@@ -111,7 +111,7 @@ export class Laggards {
   #open(): number {
     const stream = this.#queue.shift();
     if (stream === undefined) {
-      // Shrink the history slice when idle: the next lagging watch may need only one change.
+      // When idle, reset the read size: the next lagging watch may need only one change.
       this.#sliceChanges = Math.min(this.#sliceChanges, SLICE_CHANGES_FIRST);
       return 0;
     }
@@ -153,7 +153,7 @@ export class Laggards {
   #openLarge(first: HubStream, lo: number): number {
     const slice = this.#history.changesWithin(lo, 0, 1);
     const revision = slice === "compacted" ? undefined : slice[0]?.revision;
-    // The stream's next turn cancels the watches that have lost their history.
+    // The history was compacted. The watches that need it are canceled when next served.
     if (revision === undefined) return 1;
     const watches = [first, ...this.#queue]
       .flatMap(({ behind }) => behind)
@@ -197,7 +197,7 @@ export class Laggards {
     }
   }
 
-  /** Serves the watches of one stream from the round's slice. */
+  /** Sends one stream's lagging watches their events from the history read for this round. */
   #serve(stream: HubStream, round: Round, workMax: number): number {
     let work = 1;
     const { behind } = stream;
@@ -207,7 +207,7 @@ export class Laggards {
       if (watch === undefined) continue;
       if (watch.nextRevision < round.lo || watch.nextRevision > round.hi) continue;
       if (round.large?.covers(watch) === false) continue;
-      // Safe to resume later: the cursors of served watches are already past this round.
+      // Safe to resume later: the watches already served have moved past this round's revisions.
       if (work >= workMax) return work;
       work += this.#serveWatch(watch, round);
     }
@@ -253,7 +253,7 @@ export class Laggards {
     this.enqueue(stream);
   }
 
-  /** Makes a watch synced if the live queue will deliver everything from its cursor on. */
+  /** Switches a lagging watch back to live delivery if that covers all its remaining events. */
   #settleWatch(watch: Watch): void {
     if (watch.nextRevision <= this.#handedRevision()) return;
     watch.stream.removeBehind(watch);

@@ -86,7 +86,7 @@ test("LargeRevision: a large delete is read once, in slices, and sent as one res
   assert.equal(hub.stats.slowWatchers, 0);
 });
 
-test("LargeRevision: a fragmenting watch from the past gets all events in order", async () => {
+test("LargeRevision: a watch with fragment=true and a past start revision gets all events in order", async () => {
   const { rows, step, watch, deleteAll } = await setUp();
   deleteAll();
   const sink = watch({ startRevision: 1, fragment: true });
@@ -113,7 +113,7 @@ test("LargeRevision: synced watches lose nothing to an immediate compaction", as
   assert.ok(steps < 100, "the compaction waits no longer");
 });
 
-test("LargeRevision: the watch is canceled once compaction stops waiting for it", async () => {
+test("LargeRevision: a watch is canceled if compaction times out waiting for its events to be read", async () => {
   const { store, step, watch, deleteAll, putLater } = await setUp();
   const sink = watch({});
   deleteAll();
@@ -125,7 +125,7 @@ test("LargeRevision: the watch is canceled once compaction stops waiting for it"
   assert.deepEqual(sink.log, [{ kind: "canceled", watchId: 0, revision: 4, compactRevision: 4 }]);
 });
 
-test("LargeRevision: groups beyond the memory limit are served by another pass", async () => {
+test("LargeRevision: if the events for all watches exceed the memory limit, the revision is read again for the rest", async () => {
   const valueBytes = Math.ceil(COLLECTED_BYTES_MAX / KEYS.length / 2.5);
   const { rows, step, watch, deleteAll } = await setUp("v".repeat(valueBytes));
   const sinks = ["l", "m", "n"].map((rangeEnd) => watch({ rangeEnd, prevKv: true }));

@@ -11,7 +11,7 @@ import type { Watch, WatchGroup } from "./watch.ts";
 
 /** Changes read at once. */
 const SLICE_CHANGES = 512;
-/** Limit on encoded events for all groups together. Above it the largest group is postponed. */
+/** Limit on all encoded events. Above it, the watch group with the most waits for a later pass. */
 export const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
 
 interface Collector {
@@ -21,7 +21,7 @@ interface Collector {
   count: number;
   /** Total size of `chunks` and `encodedEvents`. */
   bytes: number;
-  /** Events of earlier slices; undefined once it is clear that they go out in fragments. */
+  /** The events encoded so far; undefined once it is clear that they will be sent in fragments. */
   chunks: Buffer[] | undefined;
   /** Events of the current slice. */
   encodedEvents: Buffer[];
@@ -31,7 +31,7 @@ export interface LargeRevisionOptions {
   readonly store: WatchedStore;
   readonly index: GroupIndex;
   readonly revision: number;
-  /** Watches that wait for the revision. This pass always serves the first watch's group. */
+  /** Watches that wait for the revision. The first is never postponed to a later pass. */
   readonly watches: readonly Watch[];
   /** From this size on, a watch that accepts fragments gets them. */
   readonly fragmentedBytes: number;
@@ -78,7 +78,7 @@ export class LargeRevision {
     return work;
   }
 
-  /** Whether this pass has what `watch` needs. */
+  /** Whether this pass over the revision collects the events that `watch` needs. */
   covers(watch: Watch): boolean {
     const collector = this.#collectors.get(watch.group);
     return collector !== undefined && (collector.chunks !== undefined || watch.isFragmenting);
@@ -127,7 +127,7 @@ export class LargeRevision {
     let largest: WatchGroup | undefined;
     let largestBytes = 0;
     for (const [group, { bytes }] of this.#collectors) {
-      // Postponing a small group would free next to nothing and cost a whole pass.
+      // Postponing watches with few events would free little and cost rereading the revision.
       if (group === kept || bytes <= largestBytes || bytes < this.#fairShareBytes()) continue;
       largest = group;
       largestBytes = bytes;

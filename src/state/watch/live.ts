@@ -40,7 +40,7 @@ export class LiveQueue {
   #batch: Batch | undefined;
   /** Every synced watch has been sent its events up to here. */
   deliveredRevision: number;
-  /** Last revision of the newest batch in delivery. A watch whose cursor is past it can sync. */
+  /** The last revision whose delivery has begun. A lagging watch past it can get live events. */
   handedRevision: number;
 
   constructor(

@@ -100,9 +100,9 @@ export interface WatchHub {
    * catch up from the new store.
    */
   storeReplaced(): void;
-  /** Sends due progress notifications. Any period of 100 ms or so will do. */
+  /** Sends due progress notifications. Call about every 100 ms. */
   tick(nowMs: number): void;
-  /** `progressJitterMs`, up to a tenth of the progress interval, is added to it (WA-12). */
+  /** `progressJitterMs` lengthens the stream's progress interval, by at most a tenth (WA-12). */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;
   readonly stats: WatchStats;
   readonly hasWatchers: boolean;

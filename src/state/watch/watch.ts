@@ -38,7 +38,7 @@ export interface WatchOwner {
   fragmented: FragmentedResponse | undefined;
   beginFragments(watch: Watch, first: ChangeRef, count: number, revision: number): void;
   cancelCompacted(watch: Watch): void;
-  /** The watch gets its next events from the history. */
+  /** Marks the watch as lagging, so that it gets its next events from history. */
   fallBehind(watch: Watch): void;
   removeBehind(watch: Watch): void;
 }

@@ -106,7 +106,7 @@ function optionsOf(disk: Disk) {
   return { disk, paths, clock, timers, openBackend, openReadOnly: openBackend };
 }
 
-/** What a member does when it starts. */
+/** Runs the conversion steps of a member's startup. */
 async function start(disk: Disk): Promise<void> {
   const options = optionsOf(disk);
   await resumeConversion(options);
@@ -126,7 +126,7 @@ async function stateOf(disk: Disk) {
   for await (const batch of reader.batches()) indexes.push(...batch.map(({ index }) => index));
   const { metadata, hardState } = reader;
   const compat = await settleCompat(disk, ROOT, undefined);
-  // Only snapshots of 3.6 and later have this row.
+  // Ignore `storageVersion`: only snapshots of etcd 3.6 and later have it.
   backend.delete("meta", Buffer.from("storageVersion"));
   return { applied: backend.applied, rows: rowsOf(backend), indexes, metadata, hardState, compat };
 }
@@ -182,7 +182,7 @@ for (const [name, convert] of [
   });
 }
 
-test("importEtcd: if etcd ran after an interrupted import, takes its writes or refuses", async () => {
+test("importEtcd: if etcd ran after an interrupted import, the retry includes etcd's new writes or fails", async () => {
   const newer = await bboltAt(13);
   const seen = new Set<string>();
   for (let step = 1; ; step += 1) {
@@ -230,7 +230,7 @@ test("inspectEtcd: for 3.5, takes membership from the v2 store and the WAL, not 
   };
   const entries = [
     change(11, ConfChangeType.ADD_LEARNER, 8n, encodeMemberRecord(memberOf(8n, true))),
-    // Rejected: a second learner, and a member that was removed.
+    // The cluster rejected the next two changes: a second learner, and re-adding a removed member.
     change(12, ConfChangeType.ADD_LEARNER, 9n, encodeMemberRecord(memberOf(9n, true))),
     change(13, ConfChangeType.ADD_NODE, 5n, encodeMemberRecord(memberOf(5n))),
     change(14, ConfChangeType.ADD_NODE, 8n, '{"id":8,"peerURLs":null,"isPromote":true}'),
@@ -240,7 +240,7 @@ test("inspectEtcd: for 3.5, takes membership from the v2 store and the WAL, not 
   assert.deepEqual(membership, { ...MEMBERSHIP, members: [SELF, memberOf(8n)] });
 });
 
-test("settleCompat: a version given once replaces the imported one for later starts", async () => {
+test("settleCompat: an etcd compatibility version that is given once replaces the imported one for later starts", async () => {
   const { disk } = await Machine.with(await etcdFiles());
   await start(disk);
   assert.equal(await settleCompat(disk, ROOT, 7), 7);

@@ -1,6 +1,6 @@
 /**
- * Replaces the files of one program with those of the other, so that a crash at any point leaves
- * either the old files untouched or a conversion that the next start finishes.
+ * Replaces etcd's files with Holdfast's, or the reverse, so that a crash at any point leaves either
+ * the old files untouched or a conversion that the next start finishes.
  *
  * 1. The new files are written beside the old ones, as `<name>.converting`.
  * 2. `<data>/conversion.json` lists the renames to make.
@@ -112,7 +112,7 @@ export async function resumeConversion(place: ConversionPlace): Promise<boolean>
     done.push(rename);
   }
   if (done.length === 0) {
-    // The old program may have run since, so the staged files can be out of date.
+    // Nothing was renamed yet, so the old files may have changed and the new ones may be stale.
     await removeNote(place);
     return false;
   }

@@ -48,7 +48,7 @@ export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): 
   try {
     await stageStore(options, state);
     await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
-    // Peers may remember this member's boot epoch from before an export. A new `base` resets that.
+    // Peers may remember log positions from before an export. A new `base` makes them ignore those.
     const epoch = Math.floor(clock.wallMs() / 1_000);
     await writeBootEpoch(disk, stagedPath(paths, "member", "epoch"), {
       epoch,
@@ -103,7 +103,7 @@ async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise
 }
 
 function isRewritten(table: EtcdTable, key: Buffer): boolean {
-  // A digest row is left over from an export, and etcd did not keep it current.
+  // A state digest row can only be left over from an export, and etcd did not update it.
   if (table === "meta") return key.equals(META_DIGEST) || key.equals(META_CONF_STATE);
   // After an etcdutl restore, the `origin` row still describes the snapshot's old cluster.
   if (table === "cluster") return key.equals(CLUSTER_VERSION) || key.equals(CLUSTER_ORIGIN);
@@ -124,6 +124,6 @@ function describeCluster(backend: Backend, { membership, incarnation }: EtcdStat
     backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   }
   backend.put("meta", META_CONF_STATE, encodeConfStateRow(confStateOf(membership)));
-  // etcd enforced authentication, even if an earlier Holdfast had suspended it.
+  // etcd enforced authentication, so keep it on even if Holdfast had suspended it before an export.
   if (readAuthMode(backend) !== "off") writeAuthMode(backend, "on");
 }

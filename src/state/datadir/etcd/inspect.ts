@@ -22,7 +22,7 @@ import {
 export interface EtcdState {
   readonly metadata: WalMetadata;
   readonly storePath: string;
-  /** The bbolt file's applied point. At index 0 the file is ignored and `entries` is replayed. */
+  /** The last entry applied to the bbolt file. At index 0 only `entries` is used, not the file. */
   readonly point: AppliedPoint;
   /** The membership as of `point`. */
   readonly membership: Membership;
@@ -50,7 +50,7 @@ interface BboltState {
 }
 
 const NOBODY: Membership = { members: [], removed: [], version: undefined };
-/** Larger entries are not decoded in the search for those that describe the cluster. */
+/** Size limit of the entries that are decoded to find member attributes and cluster versions. */
 const CLUSTER_ENTRY_BYTES_MAX = 4096;
 /** Matches the start of a v2 write (etcdserverpb.Request): ID, PUT or POST, a path under `/1`. */
 const V2_WRITE = /^\cH.{1,10}\cR(?:\cCPUT|\cDPOST)\cZ.{1,3}\/1\//s;

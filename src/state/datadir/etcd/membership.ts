@@ -9,8 +9,8 @@ import { requestOf } from "../replay.ts";
 import type { Membership } from "./v2-store.ts";
 
 /**
- * `copy` is the bbolt file's. It tells whether a learner was admitted, which depends on a flag of
- * etcd that the WAL does not record.
+ * `copy` is the membership in the bbolt file. It tells whether etcd admitted a learner, which
+ * depends on a flag that the WAL does not record.
  */
 export function replayMembership(
   start: Membership,
