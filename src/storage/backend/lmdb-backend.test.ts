@@ -301,7 +301,7 @@ test("LmdbBackend: a read after close fails, but is not reported as corruption",
 });
 
 // Regression: a newly installed store was checked twice, which took two seconds for 1 GB.
-test("openLmdbBackend: isChecked skips the page check", async () => {
+test("openLmdbBackend: the isChecked option skips the validation of the file's pages", async () => {
   const directory = await filled();
   const file = storeFile(directory);
   const bytes = readFileSync(file);

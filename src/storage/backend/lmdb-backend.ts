@@ -46,7 +46,7 @@ import { WriterChannel } from "./writer-channel.ts";
 export interface LmdbBackendOptions {
   /** Created when missing; its parent must exist. Owned by this backend alone. */
   readonly directory: string;
-  /** Skips the page check, because this process has just opened and checked the file. */
+  /** Skips validating the file's pages, because this process has just done so. */
   readonly isChecked?: boolean;
 }
 
@@ -97,7 +97,7 @@ class LmdbBackend implements Backend {
   #file: OpenFile;
   #size: EnvironmentSize;
   readonly #overlay = new Overlay();
-  /** Sealed batches that are not yet durable, oldest first. */
+  /** Batches that `commit` has closed but that are not yet durable, oldest first. */
   readonly #waiting: Waiting[] = [];
   /** The subset of `#waiting` that is held back while the writer is paused. */
   readonly #unsent: Waiting[] = [];
@@ -242,7 +242,7 @@ class LmdbBackend implements Backend {
     const { root, tables } = file.environment;
     root.resetReadTxn();
     const transaction = root.useReadTransaction();
-    // Later reads on the backend must use a separate transaction.
+    // Reset again, so that later reads on the backend do not share this view's transaction.
     root.resetReadTxn();
     file.views += 1;
     let isOpen = true;
@@ -353,8 +353,8 @@ class LmdbBackend implements Backend {
   }
 
   /**
-   * Copies the live pages into a new file and switches to it. Batches wait in the overlay
-   * meanwhile, so the copy needs no catch-up. Reads use the old file until the switch.
+   * Copies the live pages into a new file and switches to it. Writes wait in memory meanwhile, so
+   * the copy needs no catch-up. Reads use the old file until the switch.
    */
   async defragment(): Promise<void> {
     if (this.failure !== undefined) throw this.failure;
@@ -441,7 +441,7 @@ class LmdbBackend implements Backend {
     const waiting = this.#waiting.shift();
     assert(waiting !== undefined, "a writer reply must belong to a pending batch");
     this.#size = reply.size;
-    // Reads must see the committed batch in LMDB before the overlay drops it.
+    // Reads must see the committed batch in LMDB before its in-memory copy is dropped.
     this.#file.environment.root.resetReadTxn();
     this.durable = waiting.batch.applied;
     this.#overlay.dropOldest();

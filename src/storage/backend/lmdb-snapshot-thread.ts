@@ -175,7 +175,7 @@ function handle(request: SnapshotRequest): void {
   try {
     sendChunk(reading, request.offset);
   } catch (error) {
-    // Requests that are already queued must not restart the read.
+    // Mark the failed read as ended, so that requests already queued do not restart it.
     readings.set(reading, [].values());
     port.postMessage({ kind: "failed", reading, fault: faultOf(error) } satisfies SnapshotReply);
   }

@@ -98,7 +98,7 @@ function writeSegment(bytes: Buffer, used: number): void {
     at = valueAt + marker + CHECKSUM_BYTES;
     const value = bytes.subarray(valueAt, at);
     if ((flags & FLAG_APPEND) !== 0) {
-      // Fills pages to the end instead of splitting them in halves.
+      // LMDB's append mode fills pages completely instead of splitting them in half.
       if (database.putSync(key, value, APPEND) as unknown as boolean) continue;
     }
     database.putSync(key, value);
@@ -106,7 +106,7 @@ function writeSegment(bytes: Buffer, used: number): void {
 }
 
 function writeBatch(segments: readonly SentSegment[]): void {
-  // Abortable and synchronous: returns when the file is synced, throws when it could not be.
+  // The transaction returns once the file is synced, and aborts and throws on failure.
   (environment as Environment).root.transactionSync(() => {
     for (const segment of segments) writeSegment(memoryOf(segment), segment.used);
     writeCommitRecord(environment as Environment);

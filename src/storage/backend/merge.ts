@@ -10,8 +10,8 @@ export interface TextRow extends Row {
 export type RowSource = () => TextRow | undefined;
 
 /**
- * Merges overlay cursors (newest first) with the stored rows. The newest operation on a key wins,
- * and a delete hides older values.
+ * Merges the writes still in memory (`cursors`, newest first) with the stored rows. The newest
+ * operation on a key wins, and a delete hides older values.
  */
 export function mergeRows(
   source: RowSource,

@@ -105,7 +105,7 @@ export class Batch {
     return checksum;
   }
 
-  /** The value at a location, copied; undefined = a delete. */
+  /** A copy of the value of the operation at `location`; undefined if it is a delete. */
   read(location: number): Buffer | undefined {
     const bytes = this.#bytesAt(location);
     const start = location & OFFSET_MASK;
@@ -117,7 +117,7 @@ export class Batch {
     return value;
   }
 
-  /** Bytes of the value at a location; undefined = a delete. */
+  /** The value size of the operation at `location`; undefined if it is a delete. */
   sizeAt(location: number): number | undefined {
     const valueBytes = this.#bytesAt(location).readUInt32LE(location & OFFSET_MASK);
     return valueBytes === DELETE_MARK ? undefined : valueBytes;
@@ -190,7 +190,7 @@ export class Batch {
   }
 }
 
-/** The growing batch and the sealed ones, oldest first. */
+/** Writes not yet durable: the open batch, and the batches being committed, oldest first. */
 export class Overlay {
   readonly #pool = new SegmentPool();
   readonly sealed: Batch[] = [];

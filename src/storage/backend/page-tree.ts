@@ -262,7 +262,7 @@ interface WalkedTree {
   /** Keys are 8-byte integers, compared numerically. */
   readonly isIntegerKey: boolean;
   readonly part?: Part;
-  /** The first key after the part, once it has been reached. */
+  /** The first key after the requested range (`part`), once the walk has reached it. */
   next?: Buffer;
 }
 
@@ -271,7 +271,7 @@ function isPageWanted({ hi }: Bounds, of: WalkedTree): boolean {
   return of.next === undefined && isAscending({ lo: of.part.lo, hi }, of);
 }
 
-/** Whether the row is in the part. Records the first key after the part in `of.next`. */
+/** Whether the row is in the requested range. Saves the first key after that in `of.next`. */
 function isRowWanted(bytes: Buffer, keyLo: number, keyHi: number, of: WalkedTree): boolean {
   const { part } = of;
   if (part === undefined) return true;

@@ -33,7 +33,7 @@ export function checkRecord(
     0;
   const found = recordChecksum(key, stored, valueBytes);
   if (found === wanted) return;
-  // Rows of older stores have a CRC-32C.
+  // Stores written by older versions use CRC-32C instead of xxHash.
   if (crc32c(crc32c(0, key), stored, 0, valueBytes) === wanted) return;
   throw new CorruptRecord(table, Buffer.from(key), found, wanted);
 }

@@ -11,7 +11,7 @@ export const SEGMENT_BYTES = 1 << SEGMENT_BITS;
 const FREE_MAX = 32;
 
 export interface Segment {
-  /** 0 for an unshared buffer that holds one large operation. */
+  /** The segment's ID in the pool; 0 for an unshared buffer that holds one large operation. */
   readonly id: number;
   readonly bytes: Buffer;
   used: number;
@@ -47,7 +47,7 @@ export class SegmentPool {
     else if (this.#sent.delete(segment.id)) this.#forgotten.push(segment.id);
   }
 
-  /** An unshared segment is copied, and the copy is added to the message's `transfer` list. */
+  /** Prepares a segment for the writer thread. Copies an unshared one into the `transfer` list. */
   send(segment: Segment, transfer: ArrayBuffer[]): SentSegment {
     const { id, bytes, used } = segment;
     if (id === 0) {

@@ -39,9 +39,9 @@ export const META_DIGEST = Buffer.from("holdfast_digest2");
  * store it, so it is left out of the state digest, or a mixed cluster would appear to diverge.
  */
 export const CLUSTER_FLEET = Buffer.from("fleet");
-/** Key of table `cluster`: the feature record. Not in the digest, as older members lack it. */
+/** Key in `cluster` of the enabled features. Not in the state digest: older members lack it. */
 export const CLUSTER_FEATURES = Buffer.from("features");
-/** Keys of table `cluster`: see apply/bootstrap-record.ts. Left out of the digest likewise. */
+/** Keys in `cluster` of apply/bootstrap-record.ts. The state digest skips these too. */
 export const CLUSTER_ORIGIN = Buffer.from("origin");
 export const CLUSTER_TOKENS = Buffer.from("tokens");
 
@@ -137,11 +137,11 @@ export interface Backend {
   readonly applied: AppliedPoint;
   /** The position up to which writes are on disk. Earlier WAL entries may be released. */
   readonly durable: AppliedPoint;
-  /** Operations waiting in the overlay and not yet given to a batch. */
+  /** Puts and deletes since the last `commit` call. */
   readonly pendingOperations: number;
-  /** The size of those operations, including keys and values. */
+  /** The size of the puts and deletes since the last `commit` call, including keys and values. */
   readonly pendingBytes: number;
-  /** Bytes that the overlay holds: waiting, and sealed but not yet durable. */
+  /** Bytes of all writes that are not yet durable, including those being committed. */
   readonly overlayBytes: number;
   /** Set after a disk failure. Nothing becomes durable from then on. */
   readonly failure: Error | undefined;
@@ -173,7 +173,7 @@ export interface Backend {
    * rows. Rejects if it finds corruption (`isStoreDamage`) or cannot run the check.
    */
   verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice>;
-  /** The table's row count on disk, excluding the overlay. */
+  /** The table's row count on disk, ignoring writes that are not yet durable. */
   storedRows(table: Table): number;
   /**
    * Size of the store on disk, with and without free pages. `fixed` is the part of `inUse` that no

@@ -32,7 +32,7 @@ test("markUse: counts consecutive unclean exits, and unmarkUse resets the count"
   assert.equal(markUse(directory).ends, 0);
 });
 
-test("unmarkUse: keeps the marker of a store that replaced this one", (t) => {
+test("unmarkUse: closing a replaced store leaves the new store's in-use file in place", (t) => {
   const root = temporary(t);
   const [place, aside] = [join(root, "store"), join(root, "store.old")];
   mkdirSync(place);
@@ -60,7 +60,7 @@ test("markUse: a corrupt marker still counts as an unclean exit and is rewritten
   }
 });
 
-test("checkAfter: the size limit for a whole check rises with each unclean exit", (t) => {
+test("checkAfter: after each further unclean exit, larger files have all their pages checked", (t) => {
   const path = join(temporary(t), "file");
   assert.equal(checkAfter({ ends: 0 }, path), "whole");
   const checks = (bytes: number): string[] => {

@@ -30,7 +30,7 @@ async function storeOf(t: TestContext, values: readonly Buffer[]) {
   return { backend, path: storeFileOf(directory, 1) };
 }
 
-/** Verifies the whole table and returns the size of each slice. */
+/** Verifies the whole table and returns the bytes checked by each `verify` call. */
 async function pass(backend: Backend, bytesMax = 128 * 1024): Promise<number[]> {
   const slices: number[] = [];
   let lo: Buffer | undefined = START;
@@ -72,7 +72,7 @@ test("LmdbBackend.verify: each pass reads every row once, across writes and defr
   }
 });
 
-test("LmdbBackend.verify: a slice can end between large values of one leaf page", async (t) => {
+test("LmdbBackend.verify: a call can stop at its byte limit between large values of one leaf page", async (t) => {
   const { backend } = await storeOf(t, Array(3).fill(Buffer.alloc(200_000)));
   assert.deepEqual(await pass(backend), Array(3).fill(KEY_BYTES + 200_000));
 });
@@ -119,7 +119,7 @@ test("LmdbBackend.verify: reports no corruption during defragmentation or after 
 
 // Regression: verification read through LMDB's memory map, which made the whole store resident on
 // every member even if no client read it.
-test("LmdbBackend.verify: does not make more of the file resident", async (t) => {
+test("LmdbBackend.verify: does not increase the resident memory of the mapped store file", async (t) => {
   const { backend, path } = await storeOf(t, Array(4_000).fill(Buffer.alloc(1_000)));
   const residentKib = (): number => {
     const maps = readFileSync("/proc/self/smaps", "utf8").split(`${path}\n`).slice(1);

@@ -47,7 +47,7 @@ test("BboltWriter: rows of every size round-trip (SN-03, DB-03)", async () => {
   assert.deepEqual(await readContent(memoryFile(bytes)), all);
 });
 
-test("BboltWriter: builds a finite tree from keys too long for two to share a page", async () => {
+test("BboltWriter: terminates and writes a valid tree even if each key is larger than a page", async () => {
   const rows = Array.from({ length: 300 }, (_, at) =>
     row(Buffer.concat([Buffer.alloc(5000, 1), Buffer.from([at >> 8, at & 255])]), "v"),
   );
@@ -65,7 +65,7 @@ test("BboltWriter: the output does not depend on the chunk size", async () => {
   }
 });
 
-test("BboltWriter: rejects rows that changed since planning", async () => {
+test("BboltWriter: fails if the rows changed after the pass that computed the file's layout", async () => {
   const few = content({ key: [put(2, "a", Buffer.alloc(10))] });
   const many = content({
     key: Array.from({ length: 100 }, (_, at) => put(at + 2, "a", Buffer.alloc(100))),

@@ -5,7 +5,7 @@
 import { crc32c } from "#base";
 import type { BucketSource } from "./types.ts";
 
-/** Keys that can differ between equal members. The Hash RPC skips them; offline tools do not. */
+/** `meta` keys that can differ between consistent members. Only the Hash RPC skips them. */
 const LOCAL_META = new Set(["consistent_index", "term", "storageVersion"]);
 
 export class DbHash {

@@ -43,7 +43,7 @@ export class TreeCounter {
   readonly #levels: CountedPage[] = [{ bytes: PAGE_HEADER_BYTES, count: 0, firstKeyBytes: 0 }];
   rowCount = 0;
 
-  /** `take` allocates a run of `pages` pages and returns its first ID. */
+  /** `take` allocates `pages` consecutive pages and returns the ID of the first. */
   constructor(take: (pages: number) => number) {
     this.#take = take;
   }

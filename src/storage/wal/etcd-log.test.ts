@@ -27,7 +27,7 @@ async function logAfter(write: (wal: Wal) => Promise<void>) {
   };
 }
 
-test("readEtcdLog: returns the wanted entries, without those that a later leader replaced", async () => {
+test("readEtcdLog: returns the entries that the caller selects, without those that a later leader replaced", async () => {
   const log = await logAfter((wal) => wal.append(entries(2, 3), { term: 2, vote: 0n, commit: 2 }));
   assert.deepEqual(log, { entries: ["2@1", "3@2"], snapshots: [0], range: [1, 3] });
 });

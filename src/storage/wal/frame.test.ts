@@ -24,7 +24,7 @@ function changed(at: number, value: number): Buffer {
   return bytes;
 }
 
-test("parseFrame: a frame is short until its last byte is available (WL-02)", () => {
+test("parseFrame: a frame is reported as incomplete until its last byte is available (WL-02)", () => {
   const bytes = sample();
   for (let hi = 0; hi < bytes.length; hi += 1) assert.equal(step(bytes, hi), "short");
   assert.equal(step(bytes), "record");

@@ -10,14 +10,14 @@ import { FRAME_BYTES, RecordType } from "./record.ts";
 export type FrameStep =
   /** A complete frame, described by the fields of the Frame. */
   | "record"
-  /** The window ends inside the frame; `frame.end` says how far it must reach. */
+  /** The buffer ends inside the frame; `frame.end` says how much data is needed. */
   | "short"
   /** A length word of zero: nothing was written here. */
   | "zero"
   /** Not a frame; `frame.found` and `frame.wanted` say why, `frame.faultAt` where. */
   | "bad";
 
-/** What `parseFrame` found; positions are in the window. Reused from call to call. */
+/** What `parseFrame` found; positions are offsets in its input buffer. Reused between calls. */
 export class Frame {
   type = 0;
   /** As stored: the running crc after this record. */

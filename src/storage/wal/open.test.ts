@@ -129,13 +129,13 @@ test("createWal: a crash leaves either a WAL with all bootstrap entries or no WA
   assert.ok(calls > 5);
 });
 
-test("resumeWal: the zeroing after the tail survives a crash", async () => {
+test("resumeWal: stale records after the WAL's end are zeroed durably, so a crash cannot revive them", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
     const { disk, wal } = await newLog({ segmentBytes: 8192, preallocateBytes: 0 });
     await wal.append(entries(1, 3), state(1));
     await wal.close();
     const { path, bytes } = await written(disk);
-    // A stale record from a batch that lost an earlier sector.
+    // Plant a record after the WAL's end, as if a crash had lost the sector before it.
     const behind = Buffer.alloc(8192);
     bytes.copy(behind);
     bytes.copy(behind, 1024, 64, 200);

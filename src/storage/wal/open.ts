@@ -28,7 +28,7 @@ export interface CreateWalOptions extends WalOptions {
   };
 }
 
-/** The rename that publishes a new WAL: its directory or, if that already exists, its segment. */
+/** A new WAL under a temporary name: a directory, or one segment if the directory exists. */
 interface Draft {
   readonly file: string;
   readonly from: string;

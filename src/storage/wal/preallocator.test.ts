@@ -29,7 +29,7 @@ function make(slow: SlowFile, failures: unknown[] = []): Preallocator {
   return new Preallocator(slow.file, options, (error) => failures.push(error));
 }
 
-test("Preallocator: writes one run at a time and stops at the end of the segment", async () => {
+test("Preallocator: has one write of zeros in flight at a time, and stops at the end of the segment", async () => {
   const slow = new SlowFile();
   const zeros = make(slow);
   zeros.advance(1000);
@@ -51,7 +51,7 @@ test("Preallocator: writes one run at a time and stops at the end of the segment
   );
 });
 
-test("Preallocator.claim: waits only for a run of zeros that overlaps the claimed range", async () => {
+test("Preallocator.claim: reserving space for records waits only if zeros are being written to that space", async () => {
   const slow = new SlowFile();
   const zeros = make(slow);
   zeros.advance(1000);
@@ -60,7 +60,7 @@ test("Preallocator.claim: waits only for a run of zeros that overlaps the claime
   assert.ok(wait !== undefined);
   slow.writes[0]?.finish();
   await wait;
-  // The next run starts where the records end.
+  // The next write of zeros starts after the space reserved for records.
   const other = new SlowFile();
   const later = make(other);
   assert.equal(later.claim(RUN), undefined);

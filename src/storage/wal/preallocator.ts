@@ -2,7 +2,7 @@
  * Preallocates a segment by writing zeros ahead of its tail, so that durable writes go to blocks
  * that are already allocated.
  *
- * Invariant: no run of zeros starts below a claimed offset, and at most one run is in flight.
+ * Invariant: no write of zeros starts in space reserved for records; at most one is in flight.
  * Offsets are page-aligned and zeros use O_DIRECT, like `PageWriter`: cached zeros would have to be
  * evicted for each record.
  */
@@ -19,7 +19,7 @@ export class Preallocator {
   readonly #limit: number;
   readonly #aheadBytes: number;
   readonly #onFailure: (error: unknown) => void;
-  /** Everything below this offset is written or claimed, with zeros or records. */
+  /** Everything below this offset is zeroed, being zeroed, or reserved for records. */
   #at: number;
   #run: { lo: number; done: Promise<void> } | undefined;
   #tail = 0;

@@ -50,11 +50,11 @@ interface Search {
 
 /** Bytes scanned without yielding to the event loop: about 5 ms with the smallest entries. */
 const WINDOW_BYTES = 256 * 1024;
-/** Minimum distance between marks, which limits them to about 64 per segment. */
+/** Minimum distance between saved read positions (marks): about 64 per segment. */
 const MARK_DISTANCE_BYTES = 1024 * 1024;
-/** Above this count, the mark earliest in the WAL is dropped. */
+/** Limit on saved read positions. Above it, the one earliest in the WAL is dropped. */
 const MARKS_MAX = 1024;
-/** Enough for one per lagging follower, with a margin. */
+/** How many end positions of recent reads are kept: one per lagging follower, with a margin. */
 const ENDS_MAX = 16;
 
 export class RangeReader {
@@ -108,7 +108,7 @@ export class RangeReader {
     });
   }
 
-  /** Returns the latest known position that precedes the current entries from `lo` on. */
+  /** The latest saved position from which a read finds the entries from index `lo` on. */
   #startFor(lo: number, segments: readonly Segment[]): Mark {
     const oldest = segments[0] as Segment;
     const segment = segments.findLast(({ firstIndex }) => firstIndex <= lo);

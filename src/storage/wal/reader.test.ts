@@ -136,7 +136,7 @@ test("WalReader: rejects gaps, decreasing terms, foreign metadata and a snapshot
 });
 
 test("WalReader: rejects a rewrite of entries that it already returned as committed", async () => {
-  // Large enough that committed entries are yielded after the first window, before the end.
+  // Large enough that the reader yields committed entries before it has read the whole file.
   const large = Array.from({ length: 8 }, (_, at) => entry(at + 1, Buffer.alloc(400_000)));
   const disk = await logOf([
     ...HEAD,

@@ -22,7 +22,7 @@ export interface TornTail {
 }
 
 interface BrokenFrame {
-  /** Window positions. The tail is torn if the file is all zeros from `tornBelow` on. */
+  /** Offsets in the read buffer. The tail is torn if the file is all zeros from `tornBelow` on. */
   readonly faultAt: number;
   readonly tornBelow: number;
   readonly found: string;
@@ -51,12 +51,12 @@ export class SegmentReader {
   #window: Buffer = Buffer.alloc(0);
   /** Offset in the file of the window's first byte. */
   #base = 0;
-  /** Window positions: the next frame, and the end of the data read. */
+  /** Offsets in the read buffer: the next frame, and the end of the data read. */
   #at = 0;
   #known = 0;
   /** Set when the next frame is invalid; `fill` then decides between torn tail and corruption. */
   #suspect: BrokenFrame | undefined;
-  /** The window position up to which the next step needs data. */
+  /** The offset in the read buffer up to which parsing the next frame needs data. */
   #needed = 0;
   /** The record that `next` last returned. Positions are relative to `window`. */
   readonly frame = new Frame();

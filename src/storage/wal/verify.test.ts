@@ -21,7 +21,7 @@ function verify({ disk, wal }: Awaited<ReturnType<typeof newLog>>, rests: number
   return verifyLog({ disk, log: wal, windowBytes: 2048, rest });
 }
 
-test("verifyLog: reads all of an intact, open WAL and pauses between windows", async () => {
+test("verifyLog: reads all of an intact, open WAL and pauses between reads", async () => {
   const made = await threeSegments();
   const rests: number[] = [];
   const bytes = await verify(made, rests);

@@ -95,7 +95,7 @@ class World {
   async run(wal: Wal, epoch: number): Promise<void> {
     const appends: Promise<void>[] = [];
     for (let round = 0; round < 40; round += 1) {
-      // The process does not survive a machine crash.
+      // Stop if the simulated machine has crashed, as a real process would.
       if (this.disk.epoch !== epoch) throw new DiskCrashed();
       const append = this.#append(wal);
       // Awaited below, unless the machine crashes first.

@@ -134,7 +134,7 @@ test("Wal: appends during a segment switch are all kept, in order", async () => 
   assert.equal((await readAll(disk)).entries.length, 200);
 });
 
-test("Wal.purge: removes the oldest released segments and keeps `max-wals` files (WL-09, WL-10)", async () => {
+test("Wal.purge: removes the oldest segments that are no longer needed, and keeps `max-wals` files (WL-09, WL-10)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
   const next = await fill(wal, 6);
   assert.deepEqual(await wal.purge(2), [], "nothing is released yet");
@@ -248,7 +248,7 @@ test("Wal: an append rejects if its new segment cannot be created", async () => 
     const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES, preallocateBytes: 0 });
     await wal.append([entry(1, Buffer.alloc(7000))]);
     disk.failNext(operation, "ENOSPC");
-    // A failed preallocation is retried when the segment is needed, so fail that too.
+    // Creating the next segment is retried when it is needed, so make the retry fail too.
     if (operation !== "rename") disk.failNext(operation, "ENOSPC");
     const outcome = async (): Promise<void> => {
       for (let index = 2; index < 40; index += 1) {
