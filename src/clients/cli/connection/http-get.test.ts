@@ -70,4 +70,5 @@ test("httpGet: fetches a unix:// URL from the server at that socket", async (t) 
   await once(server, "listening");
   const { status, body } = await httpGet(`unix://${path}/health`, options);
   assert.deepEqual({ status, body }, { status: 200, body: "/health" });
+  assert.equal((await httpGet(`unix://${path}/health/details`, options)).body, "/health/details");
 });

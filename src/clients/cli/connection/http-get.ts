@@ -80,9 +80,10 @@ interface Target {
   readonly socketPath: string | undefined;
 }
 
-/** In a `unix://` URL, the last path segment is the page and the rest is the socket path. */
+/** A `unix://` URL is a socket path followed by the page: one segment, or /health/details. */
 function targetOf(url: string): Target {
-  const [, tls, socketPath, page] = /^unix(s?):\/\/(.+)(\/[^/]*)$/.exec(url) ?? [];
+  const [, tls, socketPath, page] =
+    /^unix(s?):\/\/(.+?)(\/health\/details|\/[^/]*)$/.exec(url) ?? [];
   if (socketPath === undefined) return { page: new URL(url), socketPath };
   return { page: new URL(`http${tls}://localhost${page}`), socketPath };
 }
