@@ -82,9 +82,9 @@ export class Fields {
   }
 
   keys(name: string, lengthMax: number): Buffer[] {
-    const list = array(KEY).assert((keys) => keys.length <= lengthMax);
-    const keys = this.#read(name, list, `a list of at most ${lengthMax} keys`);
-    return keys.map((key) => Buffer.from(key, "latin1"));
+    const list = array().assert((keys) => keys.length <= lengthMax);
+    this.#read(name, list, `a list of at most ${lengthMax} keys`);
+    return this.#read(name, array(KEY), "a byte string").map((key) => Buffer.from(key, "latin1"));
   }
 
   #read<T>(name: string, schema: Schema<T>, wanted: string): T {
