@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { Fields } from "./request.ts";
 
 test("Fields.keys: the error tells a wrong list from a wrong key in it", () => {
-  const read = (prefixes: unknown) => () => new Fields({ prefixes }).keys("prefixes", 2);
+  const read = (prefixes: unknown) => () =>
+    new Fields(JSON.stringify({ prefixes })).keys("prefixes", 2);
   assert.deepEqual(read(["\xff"])(), [Buffer.of(0xff)]);
   assert.throws(read("a"), /must be a list of at most 2 keys/);
   assert.throws(read(["a", "b", "c"]), /must be a list of at most 2 keys/);
