@@ -3,6 +3,8 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 const STARTS_PROCESSES = /from "node:child_process"|\/harness\//;
+/** A top-level hook would apply to every file of a batch. */
+const HAS_HOOKS = /^(before|after)(Each)?\(/m;
 const BATCH_FILES = 16;
 
 function runsInProcess(path) {
@@ -22,7 +24,9 @@ export function isUnitTest(path) {
  * each generated file in `directory` imports several of them.
  */
 export function batchTests(paths, directory) {
-  const shared = paths.filter(runsInProcess);
+  const shared = paths.filter(
+    (path) => runsInProcess(path) && !HAS_HOOKS.test(readFileSync(path, "utf8")),
+  );
   const files = paths.filter((path) => !shared.includes(path));
   mkdirSync(directory, { recursive: true });
   for (let first = 0; first < shared.length; first += BATCH_FILES) {

@@ -14,14 +14,15 @@ import {
 import * as http2 from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
 import { test, type TestContext } from "node:test";
 import { listenAsSystemd, notifySocketMissing } from "../../../test/harness/notify-socket.ts";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 const run = promisify(execFile);
-const MAIN = fileURLToPath(new URL("../../main.ts", import.meta.url));
+const MAIN = resolvePath(
+  process.env["HOLDFAST_UNDER_TEST"] ?? join(import.meta.dirname, "../../main.ts"),
+);
 const ANY_PEER_PORT = ["--listen-peer-urls", "http://127.0.0.1:0"];
 const ANY_PORT = ["--listen-client-urls", "http://127.0.0.1:0", ...ANY_PEER_PORT];
 const ADVERTISED = ["--advertise-client-urls", "http://127.0.0.1:2379"];

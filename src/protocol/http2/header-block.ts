@@ -3,8 +3,7 @@
  *
  * Fields live in the decoder's tables and are shared by every block that refers to them, and whole
  * blocks are shared by every stream whose block had the same bytes. So all of it is immutable, but
- * for two slots in which the layer above keeps what it derived: `HeaderField.tag` and
- * `HeaderBlock.context`.
+ * for `HeaderBlock.context`, in which the layer above keeps what it derived.
  */
 
 /** What a field's name means to HTTP/2. Pseudo-header fields come before all others. */
@@ -28,8 +27,6 @@ export class HeaderField {
   /** The field's size as RFC 7541 4.1 defines it. */
   readonly sizeBytes: number;
   readonly kind: number;
-  /** A slot in which the layer above may cache its classification of this field; 0 = not set. */
-  tag = 0;
 
   constructor(name: string, value: string) {
     this.name = name;
