@@ -278,7 +278,7 @@ test("disk rollback: no live peer can detect it, but a witness file on another v
   await cluster.close();
 });
 
-test("disk rollback: strict mode, and no live peer can detect the rollback → no leader until the old one returns, the log says why, and nothing is lost", async () => {
+test("disk rollback: --rollback-protection=strict, and no live peer can detect the rollback → no leader until the old one returns, the log says why, and nothing is lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(301, { strict: true });
   await cluster.run(15_000);
   assert.equal(cluster.leader(), undefined);
@@ -295,7 +295,7 @@ test("disk rollback: strict mode, and no live peer can detect the rollback → n
   await cluster.close();
 });
 
-test("disk rollback: strict mode, all members restart gracefully or after a power loss → prompt recovery, no false detection", async () => {
+test("disk rollback: --rollback-protection=strict, all members restart gracefully or after a power loss → prompt recovery, no false detection", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 302, size: 3, settings });
   const workload = new Workload(cluster);
@@ -316,7 +316,7 @@ test("disk rollback: strict mode, all members restart gracefully or after a powe
  * Regression: two lagging members waited for a peer that they did not know had been removed, and
  * the others waited for their votes.
  */
-test("disk rollback: strict mode, a member is removed while two are down, then all restart → a leader is elected and writes succeed", async () => {
+test("disk rollback: --rollback-protection=strict, a member is removed while two are down, then all restart → a leader is elected and writes succeed", async () => {
   const settings = { rollbackProtection: "strict", strictReconfig: false } as const;
   const cluster = await Cluster.start({ seed: 304, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -340,7 +340,7 @@ test("disk rollback: strict mode, a member is removed while two are down, then a
  * Regression: the restarted member's Raft timers stood still until all peers had ruled out a disk
  * rollback. So its leader lease never expired, and it withheld the vote that the others needed.
  */
-test("disk rollback: strict mode, one of five is down, one has restarted, and the leader crashes → another member leads", async () => {
+test("disk rollback: --rollback-protection=strict, one of five is down, one has restarted, and the leader crashes → another member leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 305, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -361,7 +361,7 @@ test("disk rollback: strict mode, one of five is down, one has restarted, and th
  * that, it voted for the third member, which lacked them too. The writes were lost, and the member
  * that had them was replaced.
  */
-test("disk rollback: strict mode, the leader loses its last writes → they survive on the follower that has them", async () => {
+test("disk rollback: --rollback-protection=strict, the leader loses its last writes → they survive on the follower that has them", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   for (const seed of [308, 309, 310, 311]) {
     const cluster = await Cluster.start({ seed, size: 3, settings });
@@ -384,7 +384,7 @@ test("disk rollback: strict mode, the leader loses its last writes → they surv
 });
 
 /** Regression: the only member allowed to campaign lacked the last entry, so nobody was elected. */
-test("disk rollback: strict mode, one of five is down, the leader crashes, and only two restarted members have the last write → one of them leads", async () => {
+test("disk rollback: --rollback-protection=strict, one of five is down, the leader crashes, and only two restarted members have the last write → one of them leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 306, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -404,7 +404,7 @@ test("disk rollback: strict mode, one of five is down, the leader crashes, and o
 });
 
 /** Regression: no member took over, as each waited for the down member to rule out a rollback. */
-test("disk rollback: strict mode, one of five is down, and the rest restart in turn, the leader last → it transfers leadership (FR-13)", async () => {
+test("disk rollback: --rollback-protection=strict, one of five is down, and the rest restart in turn, the leader last → it transfers leadership (FR-13)", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 307, size: 5, settings });
   const leader = await cluster.untilLeader();

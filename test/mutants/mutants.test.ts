@@ -16,7 +16,7 @@ const HUNTED = [
 ];
 const SEEDS = 40;
 
-test(`mutants: the patches of all ${MUTANTS.length} → each matches the sources exactly once`, () => {
+test(`mutants: the patches of all ${MUTANTS.length} mutants → each matches the sources exactly once`, () => {
   const names = new Set(MUTANTS.map(({ name }) => name));
   assert.equal(names.size, MUTANTS.length, "names are unique");
   for (const { name, patches } of MUTANTS) {
