@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, describe, test } from "node:test";
+import { afterEach, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "#base";
 import { runUtl } from "#utl";
@@ -142,8 +142,8 @@ function flags(location: string, period = "1s", logPeriod = "300ms"): string[] {
 describe("backups", () => {
   const root = temporaryDirectory("backups");
   const disposals: (() => Promise<void> | void)[] = [];
-  after(async () => {
-    for (const dispose of disposals.toReversed()) await dispose();
+  afterEach(async () => {
+    for (const dispose of disposals.splice(0).reverse()) await dispose();
   });
 
   async function begin(...args: Parameters<typeof start>): Promise<Server> {

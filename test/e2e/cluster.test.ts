@@ -1,6 +1,6 @@
 /** Black-box tests of process clusters: bootstrap, joining, removal and shutdown. */
 import assert from "node:assert/strict";
-import { after, describe, test } from "node:test";
+import { afterEach, describe, test } from "node:test";
 import { deriveClusterId, deriveMemberId } from "#datadir";
 import { systemDigests } from "#host";
 import { METHODS, TestClient } from "../harness/client.ts";
@@ -46,9 +46,9 @@ function flagsOf(member: Wanted, all: readonly Wanted[], scheme = "http"): strin
 describe("cluster of processes", () => {
   const started: Server[] = [];
   const clusters: Cluster[] = [];
-  after(async () => {
-    for (const server of started) await server.dispose();
-    for (const cluster of clusters) await cluster.dispose();
+  afterEach(async () => {
+    for (const server of started.splice(0)) await server.dispose();
+    for (const cluster of clusters.splice(0)) await cluster.dispose();
   });
 
   async function begin(member: Wanted, options: StartOptions): Promise<Server> {

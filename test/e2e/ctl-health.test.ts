@@ -66,11 +66,12 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(brief.stdout, `${stdout.split("\n\n")[0]}\n`);
   });
 
-  test("health: a frozen member → unreachable within --timeout, and the others are reported healthy", async () => {
+  test("health: a frozen member → unreachable within --timeout, and the others are reported healthy", async (t) => {
     const watching = new Background(program, [
       ...MAIN,
       ...["health", "--endpoints", all(), "--watch", "--interval", "100ms", "--timeout", "1s"],
     ]);
+    t.after(() => watching.end("SIGKILL"));
     await watching.until((text) => text.includes("voters respond"), BEGIN_MS_MAX);
     follower.pause();
     try {
@@ -102,9 +103,10 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(await watching.end("SIGINT"), 0);
   });
 
-  test("cluster-health: --forever → prints the result and repeats until Ctrl-C", async () => {
+  test("cluster-health: --forever → prints the result and repeats until Ctrl-C", async (t) => {
     const words = [...MAIN, "ctl", "--endpoints", all(), "cluster-health", "--forever"];
     const forever = new Background(program, words);
+    t.after(() => forever.end("SIGKILL"));
     await forever.until((text) => text.endsWith("next check after 10 second...\n\n"), BEGIN_MS_MAX);
     assert.match(forever.stdout, /^cluster is healthy\n\nnext check/m);
     assert.equal(await forever.end("SIGINT"), 0);

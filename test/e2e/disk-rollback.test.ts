@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { after, describe, test } from "node:test";
+import { afterEach, describe, test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { poll } from "../harness/process.ts";
@@ -15,8 +15,8 @@ async function put(member: ClusterMember, key: string): Promise<void> {
 
 describe("disk rollback", () => {
   const clusters: Cluster[] = [];
-  after(async () => {
-    for (const cluster of clusters) await cluster.dispose();
+  afterEach(async () => {
+    for (const cluster of clusters.splice(0)) await cluster.dispose();
   });
 
   test("disk rollback: an old copy of a data directory is put back → the member logs the reason, and rejoins as a voter in the same process", async () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, describe, test } from "node:test";
+import { afterEach, describe, test } from "node:test";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { decode } from "../harness/proto.ts";
 import { lastWalFile, LogEntry, WalSnapshot } from "../robustness/wal-file.ts";
@@ -25,8 +25,8 @@ function holdfast(args: readonly string[], env: Record<string, string> = {}) {
 describe("lifecycle", () => {
   const started: Server[] = [];
   const directories: string[] = [];
-  after(async () => {
-    for (const server of started) await server.dispose();
+  afterEach(async () => {
+    for (const server of started.splice(0)) await server.dispose();
     for (const directory of directories) rmSync(directory, { recursive: true, force: true });
   });
 
