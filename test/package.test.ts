@@ -155,10 +155,10 @@ describe("package", () => {
       assert.deepEqual(new Set(listOf(root)), new Set(listOf(ROOT)));
     }
     const files = readdirSync(join(root, "dist"), { recursive: true, encoding: "utf8" });
-    const strange = files.filter((name) => /\.test\.|testing\/|(?<!\.d)\.ts$/.test(name));
+    const strange = files.filter((name) => /\.test\.|fakes\/|(?<!\.d)\.ts$/.test(name));
     assert.deepEqual(strange, []);
     assert.ok(files.includes("index.d.ts") && files.includes("index.js"));
-    assert.ok(files.includes("client/index.d.ts") && files.includes("client/index.js"));
+    assert.ok(files.includes("clients/client/index.d.ts") && files.includes("clients/client/index.js"));
   });
 
   test("package: installed under an old Node.js → command and library work", {
