@@ -158,7 +158,9 @@ describe("package", () => {
     const strange = files.filter((name) => /\.test\.|fakes\/|(?<!\.d)\.ts$/.test(name));
     assert.deepEqual(strange, []);
     assert.ok(files.includes("index.d.ts") && files.includes("index.js"));
-    assert.ok(files.includes("clients/client/index.d.ts") && files.includes("clients/client/index.js"));
+    assert.ok(
+      files.includes("clients/client/index.d.ts") && files.includes("clients/client/index.js"),
+    );
   });
 
   test("package: installed under an old Node.js → command and library work", {

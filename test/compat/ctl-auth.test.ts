@@ -14,7 +14,9 @@ describe("ctl auth, user and role: the same output as etcdctl", { skip }, () => 
   let theirs: Server;
   let ours: Server;
   before(async () => {
-    [theirs, ours] = await Promise.all([start("etcd"), start("etcd")]);
+    // On a busy machine, a login at the default cost can outlast the tools' dial timeout.
+    const options = { flags: ["--bcrypt-cost=4"] };
+    [theirs, ours] = await Promise.all([start("etcd", options), start("etcd", options)]);
   });
   after(async () => {
     await Promise.all([theirs?.dispose(), ours?.dispose()]);

@@ -57,7 +57,11 @@ async function growAndShrink(scenario: Scenario): Promise<void> {
   while (cluster.members.length > 1) await shrink(scenario, cluster.member(0));
 }
 
-test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, async (t) => {
+const skip = process.env["LONG_SUITE"] !== "1" && "in the long suite";
+
+test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, {
+  skip,
+}, async (t) => {
   // Use a new cluster for each run, since each new member's watch records the whole history.
   for (let run = 0; run < RUNS; run += 1) await runScenario(t, { members: 1 }, growAndShrink, 1);
 });

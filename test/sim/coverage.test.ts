@@ -14,6 +14,7 @@ const SEEDS_MAX = 6;
 /** Clock drift as on a virtual machine that is starved and then runs fast to catch up. */
 const DRIFT = 15;
 
+const skip = process.env["LONG_SUITE"] !== "1" && "in the long suite";
 const worker = new SimWorker();
 after(() => worker.close());
 
@@ -36,7 +37,7 @@ async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
 }
 
 for (const kind of kindsFor(3)) {
-  test(`sim: the ${kind} fault → has an observable effect`, async () => {
+  test(`sim: the ${kind} fault → has an observable effect`, { skip }, async () => {
     for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
       if ((await effectsOf(kind, seed)).length > 0) return;
     }
