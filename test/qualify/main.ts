@@ -47,10 +47,16 @@ const SOAK: Stage = {
   command: `test/qualify/soak.ts --hours ${hours} --seed ${seed}`,
   summary: /^(load|faults|memory|descriptors|disk|problem)\b/,
 };
+/** The stages with real processes come first: they depend on the machine, and fail most often. */
 const STAGES: readonly Stage[] = [
   {
     name: "upgrades",
     command: "tools/test.mjs --long --strict test/release/",
+    summary: TEST_SUMMARY,
+  },
+  {
+    name: "long-suite",
+    command: `tools/test.mjs --long --strict --scale ${scale} --seed ${seed}`,
     summary: TEST_SUMMARY,
   },
   {
@@ -65,11 +71,6 @@ const STAGES: readonly Stage[] = [
   },
   { name: "fleet", command: `test/fleet/sim-main.ts ${seed} ${runs}`, summary: /^seed / },
   { name: "mutants", command: "test/mutants/main.ts", summary: /^\d+ mutants|lives/ },
-  {
-    name: "long-suite",
-    command: `tools/test.mjs --long --strict --scale ${scale} --seed ${seed}`,
-    summary: TEST_SUMMARY,
-  },
 ];
 
 const names = [SOAK, ...STAGES].map(({ name }) => name);
