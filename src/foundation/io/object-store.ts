@@ -1,0 +1,32 @@
+/**
+ * Where backups are kept: a directory, or a prefix in a bucket. Names are relative to that root and
+ * separated by "/". An object is written once, and is either whole or absent.
+ *
+ * Errors are rejections whose message names the object and the remedy. Their `code` is "ENOENT" for
+ * a missing object and "EACCES" for denied access.
+ */
+export interface ObjectStore {
+  /** The path or URL of `name`, for messages. "" is the root. It holds no secret. */
+  describe(name: string): string;
+  /** The entries directly in `directory`, sorted by name. "" is the root. */
+  list(directory: string): Promise<ObjectListing>;
+  /** Streams an object from `offset` on. Ending the iteration early releases it. */
+  read(name: string, offset?: number): AsyncIterable<Uint8Array>;
+  /**
+   * Stores `chunks` durably, with bounded memory. If `chunks` throws, no object appears. A chunk
+   * is borrowed until the next one is requested. `expectedBytes` is an estimate of the total.
+   */
+  write(name: string, chunks: AsyncIterable<Uint8Array>, expectedBytes?: number): Promise<void>;
+  /** Removes an object. A missing one is no error. */
+  remove(name: string): Promise<void>;
+  /** Removes what interrupted writes left in `directory`. No write to it may be in progress. */
+  removeUnfinished(directory: string): Promise<void>;
+  /** Fails the calls in progress, and releases connections. */
+  close(): Promise<void>;
+}
+
+export interface ObjectListing {
+  /** Names are relative to the listed directory. */
+  readonly objects: readonly { readonly name: string; readonly bytes: number }[];
+  readonly directories: readonly string[];
+}
