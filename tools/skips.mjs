@@ -1,7 +1,7 @@
 /** Summarizes skipped tests, and decides which of them a fully equipped machine may skip. */
 
-/** Skips allowed anywhere: they need the Git history or a flanneld binary, which may be absent. */
-const OPTIONAL = /^commit \w+ is not in this checkout$|^set FLANNELD_BINARY /;
+/** Skips allowed anywhere: the Git history, flanneld and micromamba may be absent. */
+const OPTIONAL = /^commit \w+ is not in this checkout$|^set FLANNELD_BINARY | needs micromamba$/;
 const LONG_ONLY = /long suite/;
 const FILES_SHOWN = 3;
 
