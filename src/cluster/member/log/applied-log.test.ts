@@ -14,7 +14,7 @@ function setUp(files: Partial<LogFiles> = {}) {
     applied: 35,
     cachedFrom: 31,
     firstIndex: () => storage.first,
-    term: (index: number) => (index >= storage.first - 1 && index <= 40 ? 3 : undefined),
+    retainedTerm: (index: number) => (index < 4 || index > 40 ? undefined : index < 8 ? 2 : 3),
     entries: (lo: number, hi: number) => range(lo, hi),
   };
   const log = new AppliedLog(storage as AppliedStorage, {
@@ -30,8 +30,8 @@ function range(lo: number, hi: number): Entry[] {
 
 test("AppliedLog: reads recent entries from memory and older ones from the WAL", async () => {
   const { log } = setUp({ read: (lo) => Promise.resolve([{ ...entry(lo), term: 99 }]) });
-  assert.deepEqual(await log.read(31, 36, 1e6, 3), range(31, 36));
-  assert.deepEqual(await log.read(20, 36, 1e6, 3), [{ ...entry(20), term: 99 }]);
+  assert.deepEqual(await log.read(31, 36, 1e6), range(31, 36));
+  assert.deepEqual(await log.read(20, 36, 1e6), [{ ...entry(20), term: 99 }]);
 });
 
 test("AppliedLog: read returns 'released' for entries compacted from the log before or during the read", async () => {
@@ -41,30 +41,35 @@ test("AppliedLog: read returns 'released' for entries compacted from the log bef
       return Promise.reject(new Error("ENOENT"));
     },
   });
-  assert.equal(await log.read(10, 36, 1e6, 2), "released");
-  assert.equal(await log.read(20, 36, 1e6, 3), "released");
+  assert.equal(await log.read(10, 36, 1e6), "released");
+  assert.equal(await log.read(20, 36, 1e6), "released");
 });
 
-test("AppliedLog: reads compacted entries from WAL files that still exist, if the term has not changed since", async () => {
+test("AppliedLog: reads compacted entries from WAL files that still exist", async () => {
   const { log } = setUp();
-  assert.deepEqual(await log.read(5, 36, 1e6, 3), range(5, 10));
+  assert.deepEqual(await log.read(5, 36, 1e6), range(5, 10));
   const gone = setUp({ read: () => Promise.reject(new Error("ENOENT")) });
-  assert.equal(await gone.log.read(5, 36, 1e6, 3), "released");
+  assert.equal(await gone.log.read(5, 36, 1e6), "released");
 });
 
-test("AppliedLog: read returns 'released' for compacted entries if the term has changed since, even if their WAL files exist", async () => {
-  const { log } = setUp();
-  assert.equal(await log.read(5, 36, 1e6, 2), "released");
+test("AppliedLog: reads compacted entries across a change of term, but not those whose term is unknown", async () => {
+  const { log } = setUp({
+    read: (lo, _hi, _bytesMax, termOf) =>
+      Promise.resolve(range(lo, lo + 2).map((one) => ({ ...one, term: termOf(one.index) ?? 0 }))),
+  });
+  assert.deepEqual(await log.read(7, 36, 1e6), [{ ...entry(7), term: 2 }, entry(8)]);
+  assert.equal(await log.read(4, 36, 1e6), "released");
 });
 
 test("AppliedLog: rejects if a WAL file cannot be read", async () => {
   const { log } = setUp({ read: () => Promise.reject(new Error("damaged")) });
-  await assert.rejects(log.read(20, 36, 1e6, 3), /damaged/);
+  await assert.rejects(log.read(20, 36, 1e6), /damaged/);
 });
 
-test("AppliedLog: the term of an unapplied or released entry is unknown", () => {
+test("AppliedLog: the term of an unapplied entry, or of one before the WAL, is unknown", () => {
   const { log } = setUp();
   assert.equal(log.term(35), 3);
   assert.equal(log.term(36), undefined);
-  assert.equal(log.term(5), undefined);
+  assert.equal(log.term(5), 2);
+  assert.equal(log.term(3), undefined);
 });

@@ -10,7 +10,7 @@ import type { RaftStorage } from "./raft-storage.ts";
 /** The parts of RaftStorage and of RangeReader that are used. */
 export type AppliedStorage = Pick<
   RaftStorage,
-  "applied" | "cachedFrom" | "entries" | "firstIndex" | "term"
+  "applied" | "cachedFrom" | "entries" | "firstIndex" | "retainedTerm"
 >;
 export interface LogFiles {
   read(
@@ -30,34 +30,25 @@ export class AppliedLog {
     this.#files = files;
   }
 
-  /** The term of an applied entry; undefined if the entry is released or not applied. */
+  /** The term of an applied entry; undefined if it is not applied, or too old to be known. */
   term(index: number): number | undefined {
-    return index <= this.#storage.applied ? this.#storage.term(index) : undefined;
+    return index <= this.#storage.applied ? this.#storage.retainedTerm(index) : undefined;
   }
 
   /**
    * Returns at least one entry of [lo, hi), and beyond the first at most about `bytesMax`, or
-   * "released" if the log starts after `lo`. The entries are shared and must not be modified. `hi`
-   * is at most the applied index plus one. `termBefore` is the term of entry `lo - 1`. It allows
-   * released entries to be read while their files exist, provided the term has not changed since.
-   * Rejects if a WAL file is corrupt.
+   * "released" if the WAL files start after `lo`. The entries are shared and must not be modified.
+   * `hi` is at most the applied index plus one. Rejects if a WAL file is corrupt.
    */
-  async read(
-    lo: number,
-    hi: number,
-    bytesMax: number,
-    termBefore: number,
-  ): Promise<readonly Entry[] | "released"> {
+  async read(lo: number, hi: number, bytesMax: number): Promise<readonly Entry[] | "released"> {
     const storage = this.#storage;
     const first = storage.firstIndex();
-    if (lo < first && storage.term(first - 1) !== termBefore) return "released";
+    if (storage.retainedTerm(lo - 1) === undefined) return "released";
     if (lo >= first && lo >= storage.cachedFrom) {
       return storage.entries(lo, hi, bytesMax) as Entry[];
     }
-    const termOf = (index: number): number | undefined =>
-      index < first ? termBefore : storage.term(index);
     try {
-      return await this.#files.read(lo, hi, bytesMax, termOf);
+      return await this.#files.read(lo, hi, bytesMax, (index) => storage.retainedTerm(index));
     } catch (error) {
       // The file may have been purged during the read.
       if (lo < storage.firstIndex()) return "released";

@@ -159,12 +159,13 @@ test("RaftStorage: each batch of entries is read from the WAL only once, even if
   assert.equal(new Set(asked).size, asked.length, asked.join());
 });
 
-test("RaftStorage: released entries are compacted, and only the last one's term is kept (RA-05)", async () => {
+test("RaftStorage: released entries are compacted, and Raft sees only the last one's term (RA-05)", async () => {
   const { storage, loads, loaded, failures } = newWorld(100, 10);
   assert.equal(storage.entries(20, 101, 1e9), "pending");
   storage.release(50);
   assert.deepEqual([storage.firstIndex(), storage.lastIndex()], [51, 100]);
   assert.deepEqual([storage.term(49), storage.term(50)], [undefined, 1]);
+  assert.equal(storage.retainedTerm(49), 1, "backups may still read it from the WAL");
   assert.equal(storage.entries(50, 101, 1e9), "compacted");
   loads[0]?.answer(new Error("ENOENT: the segment was purged"));
   await settled();

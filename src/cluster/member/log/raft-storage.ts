@@ -84,6 +84,8 @@ const PAGE_BYTES_MAX = 2 * 1024 * 1024;
 const PAGES_MAX = 8;
 /** Queued page reads. Further requests are dropped; Raft asks again at the next heartbeat. */
 const WANTED_MAX = 8;
+/** How many released entries' terms are remembered: more than the retained WAL files can hold. */
+const RELEASED_TERMS_MAX = 10_000_000;
 const DROPPED: Entry = Object.freeze({
   type: EntryType.NORMAL,
   term: 0,
@@ -99,7 +101,10 @@ interface Page {
 
 export class RaftStorage implements Storage {
   readonly #options: RaftStorageOptions;
+  /** Reaches back before `#baseIndex`: see `retainedTerm`. */
   readonly #terms: TermRuns;
+  /** The index before the log's first entry. */
+  #baseIndex: number;
   readonly #cacheBytesMax: number;
   readonly #memoryBytesMax: number;
   readonly #cacheEntriesMax: number;
@@ -122,6 +127,7 @@ export class RaftStorage implements Storage {
     const { log } = options;
     this.#options = options;
     this.#terms = log.terms;
+    this.#baseIndex = log.terms.baseIndex;
     this.#cacheBytesMax = options.cacheBytesMax ?? CACHE_BYTES_MAX;
     this.#memoryBytesMax = options.memoryBytesMax ?? MEMORY_BYTES_MAX;
     this.#cacheEntriesMax = options.cacheEntriesMax ?? CACHE_ENTRIES_MAX;
@@ -142,7 +148,7 @@ export class RaftStorage implements Storage {
   }
 
   firstIndex(): number {
-    return this.#terms.baseIndex + 1;
+    return this.#baseIndex + 1;
   }
 
   lastIndex(): number {
@@ -150,6 +156,11 @@ export class RaftStorage implements Storage {
   }
 
   term(index: number): number | undefined {
+    return index < this.#baseIndex ? undefined : this.#terms.term(index);
+  }
+
+  /** Like `term`, but also for entries released in this run, which the WAL files may still hold. */
+  retainedTerm(index: number): number | undefined {
     return this.#terms.term(index);
   }
 
@@ -204,7 +215,7 @@ export class RaftStorage implements Storage {
 
   /** Appends or overwrites entries, and retains them. The file header says when to call it. */
   append(entries: readonly Entry[]): void {
-    const base = this.#terms.baseIndex;
+    const base = this.#baseIndex;
     let at = 0;
     while (at < entries.length && (entries[at] as Entry).index <= base) at += 1;
     const first = entries[at];
@@ -265,7 +276,8 @@ export class RaftStorage implements Storage {
   release(index: number): void {
     const last = Math.min(index, this.#applied);
     if (last < this.firstIndex()) return;
-    this.#terms.forget(last);
+    this.#baseIndex = last;
+    this.#terms.forget(last - RELEASED_TERMS_MAX);
     this.#pages = this.#pages.filter((page) => page.lo + page.entries.length > last + 1);
     this.#evict();
   }
@@ -277,6 +289,7 @@ export class RaftStorage implements Storage {
       "raft storage: a snapshot must be newer than the applied index",
     );
     this.#terms.reset(point.index, point.term);
+    this.#baseIndex = point.index;
     this.#cache = [];
     this.#head = 0;
     this.#cachedBytes = 0;
@@ -330,7 +343,7 @@ export class RaftStorage implements Storage {
   /** Treats everything that is not cached as compacted, so followers get a snapshot instead. */
   #compactUncached(error: Error): void {
     this.#pages = [];
-    if (this.#cachedFrom - 1 >= this.firstIndex()) this.#terms.forget(this.#cachedFrom - 1);
+    this.#baseIndex = Math.max(this.#baseIndex, this.#cachedFrom - 1);
     this.#options.onLoadFailed(error);
   }
 }
