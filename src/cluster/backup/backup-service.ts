@@ -6,28 +6,26 @@
  * Backups only read from the member, which never waits for them. A failed backup is logged, counted
  * in the metrics and retried; it does not affect the member.
  */
-import { errorText, parentOf } from "#base";
-import type { SnapshotSource, Timer } from "#io";
+import { errorText } from "#base";
+import type { Timer } from "#io";
 import { readChain } from "./chain.ts";
-import { BackupStopped, MemberQuarantined } from "./errors.ts";
+import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
 import { warnOfForeignBackups } from "./foreign-backups.ts";
-import { checkSnapshotFile, SnapshotMismatch, writeSnapshotFile } from "./snapshot-file.ts";
 import {
   CLOSE_MS,
   COLLECT_MS,
   GAP_SNAPSHOT_MS,
   INCARNATION_WAIT_MS,
-  REST_MS,
   RETRIES_MAX,
   RETRY_MS,
-  STALLED_MS,
-  WORK_MS,
 } from "./limits.ts";
+import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
-import { nameSnapshotFile, PART_SUFFIX } from "./names.ts";
 import { ownDirectory } from "./own-directory.ts";
 import { Pace } from "./pace.ts";
-import { expiredFiles } from "./retention.ts";
+import { prune } from "./prune.ts";
+import { SnapshotMismatch } from "./snapshot-file.ts";
+import { SnapshotUploader } from "./snapshot-upload.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 
 export class BackupService {
@@ -46,8 +44,8 @@ export class BackupService {
     archivedTimeMs: 0,
   };
   readonly #parts: BackupParts;
-  /** Separate rate limiters, so that WAL archiving never waits for a snapshot. */
-  readonly #snapshotPace: Pace;
+  readonly #uploader: SnapshotUploader;
+  /** Apart from the uploader's rate limiter, so that WAL archiving never waits for a snapshot. */
   readonly #logPace: Pace;
   readonly #collector: Timer;
   /** Applied index, revision and time when the member published its attributes; else undefined. */
@@ -62,7 +60,6 @@ export class BackupService {
   #snapshotDueMs = 0;
   #snapshotStartedMs = Number.NEGATIVE_INFINITY;
   #isGapOpen = false;
-  #lastPauseMs = 0;
   /** After a failure, WAL archiving is suspended until this time. */
   #collectFromMs = 0;
   #isCollectFailing = false;
@@ -72,7 +69,7 @@ export class BackupService {
 
   constructor(parts: BackupParts) {
     this.#parts = parts;
-    this.#snapshotPace = new Pace(parts);
+    this.#uploader = new SnapshotUploader(parts);
     this.#logPace = new Pace(parts);
     this.#collector = parts.timers.every(COLLECT_MS, () => this.#tick());
     void parts.source.published.then((isPublished) => {
@@ -97,12 +94,13 @@ export class BackupService {
     this.#isClosed = true;
     this.#collector.cancel();
     this.#snapshotTimer?.cancel();
-    this.#snapshotPace.stop();
+    this.#uploader.stop();
     const timer = Promise.withResolvers<void>();
     const deadline = this.#parts.timers.after(CLOSE_MS, timer.resolve);
     await Promise.race([this.#finishPendingWork(), timer.promise]);
     deadline.cancel();
     this.#logPace.stop();
+    await this.#parts.location.close();
     await this.#unlock();
   }
 
@@ -113,7 +111,6 @@ export class BackupService {
       await this.#archiver.collect().catch(() => undefined);
       await this.#archiver.finish().catch(() => undefined);
     }
-    await this.#archiver?.close();
     await this.#snapshotting;
   }
 
@@ -143,7 +140,7 @@ export class BackupService {
     if (error instanceof BackupStopped) return;
     const { clock, logger, settings } = this.#parts;
     // The disk may have been replaced: start over with a new archiver.
-    if ((error as { code?: string }).code === "ENOENT") this.#archiver = undefined;
+    if (codeOf(error) === "ENOENT") this.#archiver = undefined;
     this.metrics.segmentFailures += 1;
     this.#collectFromMs = clock.monotonicMs() + RETRY_MS;
     if (this.#isCollectFailing) return;
@@ -159,13 +156,14 @@ export class BackupService {
     const published = this.#published;
     // Until it has published its attributes, the member may not know the cluster's incarnation ID.
     if (this.#snapshotting !== undefined || published === undefined) return undefined;
-    const { source, clock, disk, settings, logger } = this.#parts;
+    const { source, clock, location, settings, logger } = this.#parts;
     const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
     if (source.incarnation === undefined && isWaiting) return undefined;
     const directory = await this.#chooseDirectory(published.index, published.revision);
     await this.#makeDirectory(directory);
-    await this.#removeLeftovers(directory);
-    const chain = await readChain(disk, directory);
+    // A killed process may have left a partial snapshot, and the next one may be hours away.
+    await location.store.removeUnfinished(directory);
+    const chain = await readChain(location.store, directory);
     const archiver = new LogArchiver({
       ...this.#parts,
       directory,
@@ -179,35 +177,34 @@ export class BackupService {
     const dueMs = newest === undefined ? 0 : newest.timeMs + settings.periodMs - clock.wallMs();
     this.#scheduleSnapshot(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
     logger.info("scheduled backups started", {
-      directory,
+      directory: chain.directory,
       "period-ms": settings.periodMs,
       "log-period-ms": settings.logPeriodMs,
       "retention-ms": settings.retentionMs,
       "newest-backup": newest?.name ?? "none",
     });
-    await archiver.resume(chain);
+    archiver.resume(chain);
     return archiver;
   }
 
   /** Chooses the backup directory once: the member's log can be rolled back only at a restart. */
   async #chooseDirectory(knownIndex: number, revision: number): Promise<string> {
     if (this.#directory !== undefined) return this.#directory;
-    const { source, disk, settings } = this.#parts;
-    const { location } = settings;
-    this.#directory = await ownDirectory({ disk, source, location, knownIndex });
+    const { source, location } = this.#parts;
+    this.#directory = await ownDirectory({ source, location, knownIndex });
     await warnOfForeignBackups(this.#parts, this.#directory, revision);
     return this.#directory;
   }
 
   async #makeDirectory(directory: string): Promise<void> {
-    const { disk, settings } = this.#parts;
+    const { local } = this.#parts.location;
+    if (local === undefined) return;
     // Drop the lock if its directory is gone, so that the recreated directory is locked too.
-    if (!(await disk.exists(directory))) await this.#unlock();
-    await disk.makeDirectory(directory, 0o700);
-    for (const made of [settings.location, directory]) await disk.syncDirectory(parentOf(made));
-    this.#lock ??= await this.#parts.lock?.(directory).catch((error: Error) => {
+    if (!(await local.exists(directory))) await this.#unlock();
+    await local.makeDirectory(directory);
+    this.#lock ??= await this.#parts.lock?.(local.describe(directory)).catch((error: Error) => {
       // If the file system has no locks (ENOLCK, as on some NFS mounts), back up without one.
-      if ((error.cause as { code?: string } | undefined)?.code !== "ENOLCK") throw error;
+      if (codeOf(error.cause) !== "ENOLCK") throw error;
       this.#parts.logger.warn("writing backups without a lock", { error: error.message });
       return { release: () => Promise.resolve() };
     });
@@ -220,18 +217,6 @@ export class BackupService {
     const lock = this.#lock;
     this.#lock = undefined;
     await lock?.release();
-  }
-
-  /**
-   * Removes partial files that a killed process left, since the next snapshot may be hours away.
-   */
-  async #removeLeftovers(directory: string): Promise<void> {
-    const { disk, logger } = this.#parts;
-    for (const name of await disk.list(directory)) {
-      if (!name.endsWith(PART_SUFFIX)) continue;
-      await disk.remove(`${directory}/${name}`);
-      logger.info("removed an incomplete backup", { path: `${directory}/${name}` });
-    }
   }
 
   /* Snapshots */
@@ -278,7 +263,7 @@ export class BackupService {
       this.#retries = this.#retries >= RETRIES_MAX ? 0 : this.#retries + 1;
       if (this.#retries > 0) nextMs = Math.min(nextMs, RETRY_MS);
       logger.error("cannot back up the store", {
-        directory,
+        directory: this.#parts.location.store.describe(directory),
         error: errorText(error),
         "next-attempt-ms": nextMs,
       });
@@ -291,125 +276,25 @@ export class BackupService {
   }
 
   async #takeSnapshot(directory: string): Promise<void> {
-    const { source, disk, digests, clock, logger } = this.#parts;
-    const path = `${directory}/image${PART_SUFFIX}`;
+    const { location, clock, logger } = this.#parts;
     const startMs = clock.monotonicMs();
     this.#snapshotStartedMs = startMs;
-    try {
-      if (source.isQuarantined) throw new MemberQuarantined();
-      const { revision: revisionBefore } = source.position;
-      const { snapshot, applied } = await source.maintenance.openBboltSnapshot();
-      // Date the file after opening the snapshot, so that it holds no write later than its date.
-      const timeMs = clock.wallMs();
-      // Start hashing now: by the time the file is verified, the revision may be compacted.
-      const hashing = source.maintenance
-        .hashKv(revisionBefore, () => this.#throttleHashing())
-        .catch((error: Error) => error);
-      const progress = this.#withStallTimeout(snapshot);
-      let bytes: number;
-      try {
-        bytes = await writeSnapshotFile(snapshot, { disk, digests, pace: progress, path });
-      } finally {
-        progress.end();
-        snapshot.close();
-        await hashing;
-      }
-      const reader = await this.#parts.openReader(path);
-      let revision: number;
-      try {
-        revision = await checkSnapshotFile({ path, reader, applied, wanted: await hashing });
-      } finally {
-        await reader.close();
-      }
-      // The member may have been quarantined while the snapshot was being written.
-      if (source.isQuarantined) throw new MemberQuarantined();
-      const named = nameSnapshotFile({ timeMs, revision, index: applied.index });
-      await disk.rename(path, `${directory}/${named.name}`);
-      await disk.syncDirectory(directory);
-      this.metrics.snapshots += 1;
-      this.metrics.bytesWritten += bytes;
-      this.metrics.lastSnapshot = named;
-      this.metrics.lastSnapshotBytes = bytes;
-      this.metrics.lastSnapshotSeconds = (clock.monotonicMs() - startMs) / 1000;
-      logger.info("created and verified a backup", {
-        path: `${directory}/${named.name}`,
-        revision,
-        "size-bytes": bytes,
-        "took-ms": Math.round(clock.monotonicMs() - startMs),
-      });
-    } catch (error) {
-      await disk.remove(path).catch(() => undefined);
-      throw error;
-    }
-  }
-
-  /**
-   * Rate-limits `snapshot`, and closes it if writes stall for STALLED_MS. While a snapshot is
-   * open the store cannot reuse pages, so it grows with every write.
-   */
-  #withStallTimeout(snapshot: SnapshotSource): Pick<Pace, "spend"> & { end(): void } {
-    const { timers } = this.#parts;
-    let isStalled = false;
-    const wait = (): Timer =>
-      timers.after(STALLED_MS, () => {
-        isStalled = true;
-        snapshot.close();
-      });
-    let timer = wait();
-    return {
-      spend: async (bytes) => {
-        timer.cancel();
-        if (isStalled)
-          throw new Error(`writes to the backup location stalled for ${STALLED_MS} ms`);
-        timer = wait();
-        await this.#snapshotPace.spend(bytes);
-      },
-      end: () => timer.cancel(),
-    };
-  }
-
-  /**
-   * Keeps HashKV from delaying client requests: yields to the event loop after each step, and
-   * pauses for REST_MS after every WORK_MS of work.
-   */
-  #throttleHashing(): Promise<void> {
-    if (this.#isClosed) return Promise.reject(new BackupStopped());
-    const { clock, timers } = this.#parts;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    if (clock.monotonicMs() - this.#lastPauseMs < WORK_MS) {
-      timers.soon(resolve);
-      return promise;
-    }
-    timers.after(REST_MS, () => {
-      this.#lastPauseMs = clock.monotonicMs();
-      resolve();
+    const { file, bytes } = await this.#uploader.upload(directory);
+    this.metrics.snapshots += 1;
+    this.metrics.bytesWritten += bytes;
+    this.metrics.lastSnapshot = file;
+    this.metrics.lastSnapshotBytes = bytes;
+    this.metrics.lastSnapshotSeconds = (clock.monotonicMs() - startMs) / 1000;
+    logger.info("created and verified a backup", {
+      path: location.store.describe(pathIn(directory, file.name)),
+      revision: file.revision,
+      "size-bytes": bytes,
+      "took-ms": Math.round(clock.monotonicMs() - startMs),
     });
-    return promise;
   }
 
   async #prune(directory: string): Promise<void> {
-    const { disk, clock, settings, logger } = this.#parts;
-    const chain = await readChain(disk, directory);
-    const names = expiredFiles(chain, {
-      nowMs: clock.wallMs(),
-      retentionMs: settings.retentionMs,
-    });
-    if (names.length === 0) return;
-    let failure: { readonly path: string; readonly error: string } | undefined;
-    for (const name of names) {
-      const path = `${directory}/${name}`;
-      await disk.remove(path).catch((error: unknown) => {
-        failure ??= { path, error: errorText(error) };
-      });
-    }
-    if (failure !== undefined) {
-      logger.warn("cannot remove an expired backup; it keeps using disk space", failure);
-    }
-    await disk.syncDirectory(directory);
-    const left = await readChain(disk, directory);
-    if (this.#archiver !== undefined) this.#archiver.segmentCount = left.segments.length;
-    const count =
-      chain.snapshots.length + chain.segments.length - left.snapshots.length - left.segments.length;
-    if (count > 0) logger.info("removed old backups", { directory, count, oldest: names[0] });
+    const segmentCount = await prune(this.#parts, directory);
+    if (this.#archiver !== undefined) this.#archiver.segmentCount = segmentCount;
   }
 }

@@ -4,8 +4,9 @@
  * Snapshots and archived WAL files form a chain: a snapshot covers the log up to
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
-import type { Disk } from "#io";
+import type { ObjectListing, ObjectStore } from "#io";
 import { BackupRefused } from "./errors.ts";
+import { pathIn } from "./location.ts";
 import {
   type SnapshotFileName,
   type SegmentFileName,
@@ -13,12 +14,23 @@ import {
   readName,
 } from "./names.ts";
 
+/** Where a backup file is. */
+interface Stored {
+  /** Its name in the ObjectStore, which includes the member's directory. */
+  readonly path: string;
+  /** Its stored size, if the listing has it. */
+  readonly bytes?: number;
+}
+export type SnapshotFile = SnapshotFileName & Stored;
+export type SegmentFile = SegmentFileName & Stored;
+
 export interface Chain {
+  /** The full path or URL of the member's directory. */
   readonly directory: string;
   /** Sorted by index. */
-  readonly snapshots: readonly SnapshotFileName[];
+  readonly snapshots: readonly SnapshotFile[];
   /** Sorted by first index, then longest first. */
-  readonly segments: readonly SegmentFileName[];
+  readonly segments: readonly SegmentFile[];
   /** Backup files that were compressed afterwards (such as `.gz`), which a restore cannot read. */
   readonly compressed?: readonly (SnapshotFileName | SegmentFileName)[];
 }
@@ -33,23 +45,34 @@ export interface RestoreTarget {
 
 export interface RestorePlan {
   readonly directory: string;
-  readonly snapshot: SnapshotFileName;
+  readonly snapshot: SnapshotFile;
   /** In log order. The first may overlap the snapshot. */
-  readonly segments: readonly SegmentFileName[];
+  readonly segments: readonly SegmentFile[];
   /** The highest revision in this member's backups; `locatePlan` widens it to all members'. */
   readonly newestRevision: number;
 }
 
-/** Rejects on disk errors. */
-export async function readChain(disk: Disk, directory: string): Promise<Chain> {
-  const names = await disk.list(directory);
-  const found = names.map(readName);
-  const compressed = names.flatMap((name) => readCompressedName(name) ?? []);
+/** Lists the backups in `directory`, a name in `store`. A missing directory has none. */
+export async function readChain(store: ObjectStore, directory: string): Promise<Chain> {
+  return chainOf(store, directory, await store.list(directory));
+}
+
+export function chainOf(store: ObjectStore, directory: string, { objects }: ObjectListing): Chain {
+  const found = objects.map((object) => {
+    const named = readName(object.name);
+    return named && { ...named, ...object, path: pathIn(directory, object.name) };
+  });
+  const compressed = objects.flatMap(({ name }) => readCompressedName(name) ?? []);
   const snapshots = found.filter((file) => file?.kind === "snapshot");
   const segments = found.filter((file) => file?.kind === "segment");
   snapshots.sort((a, b) => a.index - b.index);
   segments.sort((a, b) => a.first - b.first || b.last - a.last);
-  return { directory, snapshots, segments, ...(compressed.length > 0 && { compressed }) };
+  return {
+    directory: store.describe(directory),
+    snapshots,
+    segments,
+    ...(compressed.length > 0 && { compressed }),
+  };
 }
 
 /** Throws BackupRefused if the backups cannot reach the target, saying what they do cover. */
@@ -58,7 +81,7 @@ export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
   const isEnough = (revision: number): boolean =>
     target.revision !== undefined && revision >= target.revision;
   const isLater = ({ timeMs }: SegmentFileName): boolean => timeMs > (target.timeMs ?? Infinity);
-  const segments: SegmentFileName[] = [];
+  const segments: SegmentFile[] = [];
   const following = segmentsAfter(chain, snapshot.index);
   let index = snapshot.index;
   let revision = snapshot.revision;
@@ -83,7 +106,7 @@ function newestOf({ snapshots, segments }: Chain): number {
   return Math.max(...[...snapshots, ...segments].map(({ revision }) => revision));
 }
 
-function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): SnapshotFileName {
+function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): SnapshotFile {
   const fits = (snapshot: SnapshotFileName): boolean =>
     snapshot.revision <= (revision ?? Infinity) && snapshot.timeMs <= (timeMs ?? Infinity);
   const chosen = chain.snapshots.findLast(fits);
@@ -115,9 +138,9 @@ export function endOf(file: SnapshotFileName | SegmentFileName): number {
 }
 
 /** Yields the WAL files that follow `index` without a gap, preferring those that reach further. */
-function* segmentsAfter({ segments }: Chain, index: number): Generator<SegmentFileName, undefined> {
+function* segmentsAfter({ segments }: Chain, index: number): Generator<SegmentFile, undefined> {
   let end = index;
-  let best: SegmentFileName | undefined;
+  let best: SegmentFile | undefined;
   for (const segment of segments) {
     if (segment.first > end + 1) {
       if (best === undefined) return;

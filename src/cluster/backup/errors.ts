@@ -21,3 +21,8 @@ export class BackupStopped extends Error {
     this.name = "BackupStopped";
   }
 }
+
+/** The `code` of a disk or bucket error, such as "ENOENT". */
+export function codeOf(error: unknown): string | undefined {
+  return (error as { readonly code?: string } | undefined)?.code;
+}

@@ -8,13 +8,13 @@ import type { BackupParts } from "./types.ts";
  * which exceeds the earlier backups' if the cluster was restored from them. Never rejects.
  */
 export async function warnOfForeignBackups(
-  { disk, logger, settings: { location } }: BackupParts,
+  { location: opened, logger, settings: { location } }: BackupParts,
   directory: string,
   revision: number,
 ): Promise<void> {
   try {
-    if (await disk.exists(directory)) return;
-    for (const { id, lastRevision, lastMs } of await listIncarnations(disk, location)) {
+    if ((await opened.store.list("")).directories.includes(directory)) return;
+    for (const { id, lastRevision, lastMs } of await listIncarnations(opened)) {
       if (id === incarnationOf(directory) || lastRevision <= revision) continue;
       logger.warn(
         "this cluster started without the data in its backup location; if it lost its data, stop it and restore",

@@ -9,6 +9,7 @@ import type { Disk } from "#io";
 import { snapshotStatus } from "#snapshot";
 import type { Chain } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
+import type { BackupLocation } from "./location.ts";
 
 export interface Incarnation {
   readonly id: string;
@@ -59,7 +60,7 @@ export function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
 
 /** Describes each cluster incarnation in two lines, so that an operator can pick one to restore. */
 export async function describeIncarnations(
-  disk: Disk,
+  location: BackupLocation,
   incarnations: readonly Incarnation[],
 ): Promise<string> {
   const lines: string[] = [];
@@ -68,18 +69,23 @@ export async function describeIncarnations(
     const [first, last] = [firstMs, lastMs].map((ms) => new Date(ms).toISOString());
     lines.push(
       `  incarnation ${id}: backed up from ${first} to ${last}, revision ${lastRevision},`,
-      `    ${await describeKeys(disk, chain)}, in ${chain.directory}`,
+      `    ${await describeKeys(location, chain)}, in ${chain.directory}`,
     );
   }
   return lines.join("\n");
 }
 
-/** Describes the newest snapshot's key count. Replaying the WAL too would cost a full restore. */
-async function describeKeys(disk: Disk, chain: Chain): Promise<string> {
+/** Describes the newest snapshot: by its key count if that needs no download, else by its size. */
+async function describeKeys(location: BackupLocation, chain: Chain): Promise<string> {
   const snapshot = chain.snapshots.at(-1);
   if (snapshot === undefined) return "no snapshot";
+  const path = location.plainPathOf(snapshot.path);
+  if (location.local === undefined || path === undefined) {
+    const size = snapshot.bytes === undefined ? "" : ` of ${snapshot.bytes} stored bytes`;
+    return `newest snapshot${size} at revision ${snapshot.revision}`;
+  }
   try {
-    const totalKey = await countKeys(disk, `${chain.directory}/${snapshot.name}`);
+    const totalKey = await countKeys(location.local.disk, path);
     const later = lastRevisionOf(chain) - snapshot.revision;
     const keys = `${totalKey} ${totalKey === 1 ? "key" : "keys"}`;
     return later === 0

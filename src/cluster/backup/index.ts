@@ -2,6 +2,12 @@ export { BackupService } from "./backup-service.ts";
 export type { RestoreTarget } from "./chain.ts";
 export { readMeta } from "./snapshot-reader.ts";
 export { hasBackups } from "./locate.ts";
+export {
+  type BackupLocation,
+  type LocationAccess,
+  openLocation,
+  withLocation,
+} from "./location.ts";
 export { restoreBackups } from "./restore-backups.ts";
 export { ThreadSnapshotReader } from "./thread-reader.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";

@@ -10,7 +10,7 @@ export const COLLECT_MS = 1_000;
 /** Maximum size of one read from the log. */
 export const COLLECT_BYTES = 512 * 1024;
 /** An archived WAL file is completed at this size, even if its period has not ended. */
-export const ARCHIVED_SEGMENT_BYTES_MAX = 64 * 1024 * 1024;
+export const ARCHIVE_BUFFER_BYTES = 16 * 1024 * 1024;
 /** Delay and number of retries after a failed snapshot; after that it waits for the next period. */
 export const RETRY_MS = 15_000;
 export const RETRIES_MAX = 4;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { hostDisk } from "#host";
 import { SimulatedDisk } from "#fakes";
+import { locationAt } from "../../../test/fixtures/backup.ts";
 import { hasBackups, locatePlan } from "./locate.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
@@ -37,12 +38,15 @@ const MEMBERS = {
 test("locatePlan: picks the member whose backups reach furthest, or contain the target", async () => {
   const disk = await locationWith(MEMBERS);
   const chosen = async (target: object): Promise<string> =>
-    (await locatePlan(disk, "/b", target)).directory;
+    (await locatePlan(locationAt(disk, "/b"), target)).directory;
   assert.equal(await chosen({}), "/b/incarnation-1");
   assert.equal(await chosen({ revision: 105 }), "/b/incarnation-1");
   assert.equal(await chosen({ revision: 110 }), "/b/incarnation-1");
   assert.equal(await chosen({ timeMs: 127_000 }), "/b/incarnation-2");
-  assert.equal((await locatePlan(disk, "/b/incarnation-2", {})).directory, "/b/incarnation-2");
+  assert.equal(
+    (await locatePlan(locationAt(disk, "/b/incarnation-2"), {})).directory,
+    "/b/incarnation-2",
+  );
 });
 
 test("locatePlan: picks the member whose backups have the highest log index, even if another's have later timestamps", async () => {
@@ -51,7 +55,7 @@ test("locatePlan: picks the member whose backups have the highest log index, eve
     "/b/incarnation-1": [snapshot(100), segment(101, 900, 500_000)],
     "/b/incarnation-3": [snapshot(100), segment(101, 500, 510_000)],
   });
-  const { directory, segments } = await locatePlan(disk, "/b", {});
+  const { directory, segments } = await locatePlan(locationAt(disk, "/b"), {});
   assert.deepEqual([directory, segments.at(-1)?.last], ["/b/incarnation-1", 900]);
 });
 
@@ -63,18 +67,24 @@ test("locatePlan: lists unrelated incarnations for the operator to choose from",
   });
   const listing = /incarnation old: .*08:20.000Z, revision 900,[^]*incarnation new: .*revision 40,/;
   for (const target of [{}, { revision: 500 }, { timeMs: 550_000 }]) {
-    await assert.rejects(locatePlan(disk, "/b", target), listing);
+    await assert.rejects(locatePlan(locationAt(disk, "/b"), target), listing);
   }
-  assert.equal((await locatePlan(disk, "/b", { incarnation: "old" })).directory, "/b/old-1");
-  const plan = await locatePlan(disk, "/b", { incarnation: "new" });
+  assert.equal(
+    (await locatePlan(locationAt(disk, "/b"), { incarnation: "old" })).directory,
+    "/b/old-1",
+  );
+  const plan = await locatePlan(locationAt(disk, "/b"), { incarnation: "new" });
   assert.deepEqual([plan.directory, plan.newestRevision], ["/b/new-1", 900]);
-  await assert.rejects(locatePlan(disk, "/b", { incarnation: "x" }), /no backups of incarnation/);
+  await assert.rejects(
+    locatePlan(locationAt(disk, "/b"), { incarnation: "x" }),
+    /no backups of incarnation/,
+  );
 });
 
 test("locatePlan: backups of a restored cluster and of a later one that started empty are refused as unrelated", async () => {
   const restored = nameSnapshotFile({ timeMs: 1_000, revision: SAFE_BUMP + 9, index: 1 }).name;
   const disk = await locationWith({ "/b/old-1": [restored], "/b/new-1": [snapshot(1, 600_000)] });
-  await assert.rejects(locatePlan(disk, "/b", {}), /unrelated cluster incarnations/);
+  await assert.rejects(locatePlan(locationAt(disk, "/b"), {}), /unrelated cluster incarnations/);
 });
 
 /**
@@ -88,13 +98,16 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
     "/b/old-1": [snapshot(100), segment(101, 130), ...idle],
     "/b/new-1": [nameSnapshotFile({ timeMs: 600_000, revision: raised, index: 1 }).name],
   };
-  assert.equal((await locatePlan(await locationWith(files), "/b", {})).directory, "/b/new-1");
+  assert.equal(
+    (await locatePlan(locationAt(await locationWith(files), "/b"), {})).directory,
+    "/b/new-1",
+  );
   // Without the old cluster's early backups, nothing shows that the new cluster continues it.
   const pruned = { ...files, "/b/old-1": idle };
-  await assert.rejects(locatePlan(await locationWith(pruned), "/b", {}), /unrelated/);
+  await assert.rejects(locatePlan(locationAt(await locationWith(pruned), "/b"), {}), /unrelated/);
   // They also look unrelated if the new incarnation was restored without a revision bump.
   const same = { ...files, "/b/new-1": [snapshot(10, 600_000), segment(11, 40, 610_000)] };
-  await assert.rejects(locatePlan(await locationWith(same), "/b", {}), /unrelated/);
+  await assert.rejects(locatePlan(locationAt(await locationWith(same), "/b"), {}), /unrelated/);
 });
 
 /** Regression: all keys were deleted at second 155, and a restore to second 150 had no keys. */
@@ -109,7 +122,7 @@ test("locatePlan: a slow clock on one member does not admit entries from after t
     "/b/incarnation-2": archived(20_000),
   });
   const at = async (timeMs: number) =>
-    (await locatePlan(disk, "/b", { timeMs })).segments.at(-1)?.last;
+    (await locatePlan(locationAt(disk, "/b"), { timeMs })).segments.at(-1)?.last;
   assert.equal(await at(150_000), 150);
   assert.equal(await at(900_000), 180);
 });
@@ -125,34 +138,37 @@ test("locatePlan: finds an early target time among very many WAL files", async (
   });
   const list = disk.list.bind(disk);
   disk.list = (path) => (path.startsWith("/b/incarnation") ? Promise.resolve(names) : list(path));
-  const { segments } = await locatePlan(disk, "/b", { timeMs: 103_000 });
+  const { segments } = await locatePlan(locationAt(disk, "/b"), { timeMs: 103_000 });
   assert.equal(segments.at(-1)?.last, 103);
 });
 
 test("locatePlan: reports the highest revision of all backups, whichever one is restored", async () => {
   const disk = await locationWith(MEMBERS);
-  assert.equal((await locatePlan(disk, "/b", { revision: 110 })).newestRevision, 130);
-  assert.equal((await locatePlan(disk, "/b", { timeMs: 127_000 })).newestRevision, 130);
+  assert.equal((await locatePlan(locationAt(disk, "/b"), { revision: 110 })).newestRevision, 130);
+  assert.equal((await locatePlan(locationAt(disk, "/b"), { timeMs: 127_000 })).newestRevision, 130);
 });
 
 test("locatePlan: a revision outside the backups, or a location without backups, is refused with the reason", async () => {
   const disk = await locationWith(MEMBERS);
   await assert.rejects(
-    locatePlan(disk, "/b", { revision: 131 }),
+    locatePlan(locationAt(disk, "/b"), { revision: 131 }),
     /incarnation-1 reach revision 130/,
   );
   await assert.rejects(
-    locatePlan(disk, "/b", { revision: 99 }),
+    locatePlan(locationAt(disk, "/b"), { revision: 99 }),
     /oldest backup in \/b\/incarnation-1/,
   );
   await assert.rejects(
-    locatePlan(disk, "/b/incarnation-3", {}),
+    locatePlan(locationAt(disk, "/b/incarnation-3"), {}),
     /\/b\/incarnation-3 holds no backups/,
   );
-  await assert.rejects(locatePlan(disk, "/c", {}), /backup location \/c does not exist/);
-  assert.equal(await hasBackups(disk, "/b"), true);
-  assert.equal(await hasBackups(disk, "/b/incarnation-3"), false);
-  assert.equal(await hasBackups(disk, "/c"), false);
+  await assert.rejects(
+    locatePlan(locationAt(disk, "/c"), {}),
+    /backup location \/c does not exist/,
+  );
+  assert.equal(await hasBackups(locationAt(disk, "/b")), true);
+  assert.equal(await hasBackups(locationAt(disk, "/b/incarnation-3")), false);
+  assert.equal(await hasBackups(locationAt(disk, "/c")), false);
 });
 
 /**
@@ -167,12 +183,12 @@ test("locatePlan: an unreadable directory is refused with its path, not skipped"
     if (!unreadable.has(path)) return list(path);
     return Promise.reject(Object.assign(new Error("permission denied"), { code: "EACCES" }));
   };
-  assert.equal(await hasBackups(disk, "/b"), true);
+  assert.equal(await hasBackups(locationAt(disk, "/b")), true);
   unreadable.add("/b/incarnation-2");
   const message =
     /^\/b\/incarnation-2 cannot be read \(EACCES\), .*: run as its owner, give this user read/;
-  await assert.rejects(hasBackups(disk, "/b"), { name: "BackupRefused", message });
-  await assert.rejects(locatePlan(disk, "/b", {}), { name: "BackupRefused", message });
+  await assert.rejects(hasBackups(locationAt(disk, "/b")), { name: "BackupRefused", message });
+  await assert.rejects(locatePlan(locationAt(disk, "/b"), {}), { name: "BackupRefused", message });
 });
 
 /** Runs `change` once, between the listing of `directory` and whatever is done with the result. */
@@ -197,14 +213,17 @@ test("locatePlan: tolerates a file that is renamed or removed after the listing"
   for (const change of changes) {
     const disk = await locationWith({ [own]: [snapshot(90), ...MEMBERS[own], ".nfs0001"] });
     afterListing(disk, own, () => change(disk));
-    assert.equal((await locatePlan(disk, own, { revision: 120 })).snapshot.name, snapshot(110));
+    assert.equal(
+      (await locatePlan(locationAt(disk, own), { revision: 120 })).snapshot.name,
+      snapshot(110),
+    );
   }
 });
 
 test("locatePlan: uses the other members' backups if one member's directory is removed after it was listed", async () => {
   const disk = await locationWith(MEMBERS);
   afterListing(disk, "/b", () => disk.remove("/b/incarnation-1"));
-  assert.equal((await locatePlan(disk, "/b", {})).directory, "/b/incarnation-2");
+  assert.equal((await locatePlan(locationAt(disk, "/b"), {})).directory, "/b/incarnation-2");
 });
 
 test("locatePlan: a link to an unmounted volume is refused, not skipped", async (t) => {
@@ -212,5 +231,8 @@ test("locatePlan: a link to an unmounted volume is refused, not skipped", async 
   t.after(() => rmSync(location, { recursive: true }));
   symlinkSync(join(location, "volume", "incarnation-1"), join(location, "incarnation-1"));
   const message = /incarnation-1 cannot be read \(ENOENT\)/;
-  await assert.rejects(hasBackups(hostDisk, location), { name: "BackupRefused", message });
+  await assert.rejects(hasBackups(locationAt(hostDisk, location)), {
+    name: "BackupRefused",
+    message,
+  });
 });

@@ -2,17 +2,18 @@
  * Selects the backups that a restore uses. A location holds one directory for each member and
  * cluster incarnation (ID of a history). If incarnations are unrelated, the operator must choose.
  */
-import { LOST_AND_FOUND } from "#datadir";
-import type { Disk } from "#io";
+import type { ObjectStore } from "#io";
 import {
   type Chain,
+  chainOf,
   endOf,
   planRestore,
   readChain,
   type RestorePlan,
   type RestoreTarget,
 } from "./chain.ts";
-import { BackupRefused } from "./errors.ts";
+import { DirectoryStore } from "./directory-store.ts";
+import { BackupRefused, codeOf } from "./errors.ts";
 import {
   describeIncarnations,
   groupByIncarnation,
@@ -22,7 +23,8 @@ import {
   lastRevisionOf,
 } from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
-import { type SnapshotFileName, PART_SUFFIX, type SegmentFileName, readName } from "./names.ts";
+import type { BackupLocation } from "./location.ts";
+import type { SegmentFileName, SnapshotFileName } from "./names.ts";
 
 interface Candidate {
   readonly chain: Chain;
@@ -35,14 +37,13 @@ interface Candidate {
  * the target, rejects with the BackupRefused of the most recently written chain.
  */
 export async function locatePlan(
-  disk: Disk,
-  location: string,
+  location: BackupLocation,
   target: RestoreTarget,
 ): Promise<RestorePlan> {
-  const chains = await chainsIn(disk, location, target);
+  const chains = await chainsIn(location, target);
   const candidates: Candidate[] = [];
   let refusal: unknown;
-  for (const chain of await eligibleChains(disk, location, chains, target)) {
+  for (const chain of await eligibleChains(location, chains, target)) {
     try {
       candidates.push({ chain, plan: planRestore(chain, target) });
     } catch (error) {
@@ -57,39 +58,36 @@ export async function locatePlan(
 }
 
 async function eligibleChains(
-  disk: Disk,
-  location: string,
+  location: BackupLocation,
   chains: readonly Chain[],
   { incarnation }: RestoreTarget,
 ): Promise<readonly Chain[]> {
   const all = groupByIncarnation(chains);
+  const root = location.store.describe("");
   if (incarnation === undefined) {
     if (isOneHistory(all)) return chains;
     throw new BackupRefused(
-      `${location} holds backups of unrelated cluster incarnations, as after a cluster lost its ` +
-        `data and started empty:\n${await describeIncarnations(disk, all)}\n` +
+      `${root} holds backups of unrelated cluster incarnations, as after a cluster lost its ` +
+        `data and started empty:\n${await describeIncarnations(location, all)}\n` +
         "Choose one with --incarnation <id>, or give its directory as --from or --initial-restore-from",
     );
   }
   const chosen = chains.filter(({ directory }) => incarnationOf(directory) === incarnation);
   if (chosen.length > 0) return chosen;
   throw new BackupRefused(
-    `${location} holds no backups of incarnation "${incarnation}". It holds:\n` +
-      (await describeIncarnations(disk, all)),
+    `${root} holds no backups of incarnation "${incarnation}". It holds:\n` +
+      (await describeIncarnations(location, all)),
   );
 }
 
 /** The incarnations that have backups in `location`, oldest first. */
-export async function listIncarnations(disk: Disk, location: string): Promise<Incarnation[]> {
-  return (await disk.exists(location))
-    ? groupByIncarnation((await allChains(disk, location)).filter(hasFiles))
-    : [];
+export async function listIncarnations(location: BackupLocation): Promise<Incarnation[]> {
+  return groupByIncarnation((await allChains(location.store)).filter(hasFiles));
 }
 
 /** Whether `location` holds any backups. Rejects if that cannot be determined. */
-export async function hasBackups(disk: Disk, location: string): Promise<boolean> {
-  if (!(await disk.exists(location))) return false;
-  const chains = await allChains(disk, location);
+export async function hasBackups(location: BackupLocation): Promise<boolean> {
+  const chains = await allChains(location.store);
   return chains.some((chain) => hasFiles(chain) || chain.compressed !== undefined);
 }
 
@@ -97,30 +95,26 @@ function hasFiles({ snapshots, segments }: Chain): boolean {
   return snapshots.length + segments.length > 0;
 }
 
-async function allChains(disk: Disk, location: string): Promise<Chain[]> {
-  const chains = [await readChain(disk, location)];
-  for (const name of await disk.list(location)) {
-    // Running members rename and remove their files at any time, and reuse the temporary names.
-    if (name === LOST_AND_FOUND || readName(name) !== undefined || name.endsWith(PART_SUFFIX)) {
-      continue;
-    }
-    const chain = await readSubdirectory(disk, location, name);
-    if (chain !== undefined) chains.push(chain);
-  }
+/** The backups in the root of `store`, and those in each directory in it. */
+async function allChains(store: ObjectStore): Promise<Chain[]> {
+  const root = await store.list("");
+  const chains = [chainOf(store, "", root)];
+  for (const name of root.directories) chains.push(await readSubdirectory(store, name));
   return chains;
 }
 
 /** The backups of each member directory that holds any, most recently written first. */
-async function chainsIn(disk: Disk, location: string, target: RestoreTarget): Promise<Chain[]> {
-  if (!(await disk.exists(location))) {
-    throw new BackupRefused(`backup location ${location} does not exist`);
+async function chainsIn(location: BackupLocation, target: RestoreTarget): Promise<Chain[]> {
+  const root = location.store.describe("");
+  if ((await location.local?.exists("")) === false) {
+    throw new BackupRefused(`backup location ${root} does not exist`);
   }
-  const all = await allChains(disk, location);
+  const all = await allChains(location.store);
   const chains = all.filter(hasFiles);
   refuseCompressed(all, Math.max(...chains.map(newestMs)), target);
   if (chains.length === 0) {
     throw new BackupRefused(
-      `${location} holds no backups: expected files named <time>_etcd_r<revision>_i<index>.db in ` +
+      `${root} holds no backups: expected files named <time>_etcd_r<revision>_i<index>.db in ` +
         "it or in its subdirectories",
     );
   }
@@ -143,25 +137,16 @@ function refuseCompressed(chains: readonly Chain[], plainMs: number, target: Res
   }
 }
 
-/**
- * Lists the backups in a subdirectory; undefined if `name` is a file or was just removed. Throws
- * for an unreadable directory or a broken link, since it may hold the newest backups.
- */
-async function readSubdirectory(
-  disk: Disk,
-  location: string,
-  name: string,
-): Promise<Chain | undefined> {
-  const path = `${location}/${name}`;
+/** Throws for an unreadable directory or a broken link, since it may hold the newest backups. */
+async function readSubdirectory(store: ObjectStore, name: string): Promise<Chain> {
   try {
-    return await readChain(disk, path);
+    return await readChain(store, name);
   } catch (error) {
-    const { code } = error as { readonly code?: string };
-    if (code === "ENOTDIR") return undefined;
-    if (code === "ENOENT" && !(await disk.list(location)).includes(name)) return undefined;
+    // A bucket's errors already name the remedy.
+    if (!(store instanceof DirectoryStore)) throw error;
     throw new BackupRefused(
-      `${path} cannot be read (${code}), and may hold the newest backups: run as its owner, ` +
-        "give this user read access, or move it out of the backup location",
+      `${store.describe(name)} cannot be read (${codeOf(error)}), and may hold the newest ` +
+        "backups: run as its owner, give this user read access, or move it out of the backup location",
       { cause: error },
     );
   }

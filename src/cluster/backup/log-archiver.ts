@@ -5,24 +5,24 @@
  * slow, full or missing location costs the member nothing. If the log releases entries before they
  * are archived, the archive has a gap that only a new snapshot closes.
  *
- * A file is written under a temporary name that restores ignore, and is renamed once it has been
- * synced and read back.
+ * The open file waits in memory, since its name depends on its last entry. A backlog that exceeds
+ * ARCHIVE_BUFFER_BYTES is streamed from the log into one file.
  */
-import type { AppliedPoint } from "#backend";
-import type { Clock, Disk, Logger, OpenFile } from "#io";
-import { type LogPoint, ArchiveReader, ArchiveWriter } from "#wal";
-import type { Entry } from "#wire";
+import type { Clock, Logger, Timers } from "#io";
+import { type LogPoint, ArchiveWriter } from "#wal";
 import { type Chain, endOf, reachOf } from "./chain.ts";
-import { COLLECT_BYTES, ARCHIVED_SEGMENT_BYTES_MAX, SEGMENTS_MAX } from "./limits.ts";
-import { nameSegmentFile, PART_SUFFIX, type SegmentFileName } from "./names.ts";
+import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, SEGMENTS_MAX } from "./limits.ts";
+import { type BackupLocation, pathIn } from "./location.ts";
+import { nameSegmentFile, type SegmentFileName } from "./names.ts";
 import type { Pace } from "./pace.ts";
 import { encodeNote } from "./segment-note.ts";
 import type { BackupMetrics, BackupSource } from "./types.ts";
 
 export interface LogArchiverOptions {
   readonly source: BackupSource;
-  readonly disk: Disk;
+  readonly location: BackupLocation;
   readonly clock: Clock;
+  readonly timers: Timers;
   readonly logger: Logger;
   readonly pace: Pick<Pace, "spend">;
   readonly directory: string;
@@ -38,19 +38,21 @@ interface Archived extends LogPoint {
 }
 
 interface OpenSegment {
-  readonly file: OpenFile;
   readonly writer: ArchiveWriter;
   readonly first: number;
   readonly startedMs: number;
-  offset: number;
-  /** The time and revision at which `writer.last` was the last applied entry. */
-  timeMs: number;
-  revision: number;
+  /** The encoded entries up to `writer.last`. */
+  readonly chunks: Buffer[];
+  bufferedBytes: number;
+  /** Where the file ends: the entry that was the last applied one at `timeMs`. */
+  end: Archived & { readonly timeMs: number };
 }
+
+/** The log released entries before they were archived. */
+class EntriesReleased extends Error {}
 
 export class LogArchiver {
   readonly #options: LogArchiverOptions;
-  readonly #partPath: string;
   /** The number of completed WAL files in the directory. */
   #count = 0;
   #archived: Archived | undefined;
@@ -58,15 +60,14 @@ export class LogArchiver {
 
   constructor(options: LogArchiverOptions) {
     this.#options = options;
-    this.#partPath = `${options.directory}/log${PART_SUFFIX}`;
   }
 
   /**
    * Continues where the existing files end. Reports a gap if the log no longer has the entries
    * after them: the member was down for long, or was killed before the snapshot that would have
-   * closed an earlier gap. Rejects on disk errors.
+   * closed an earlier gap.
    */
-  async resume(chain: Chain): Promise<void> {
+  resume(chain: Chain): void {
     this.#count = chain.segments.length;
     const { source } = this.#options;
     const reach = reachOf(chain);
@@ -79,7 +80,7 @@ export class LogArchiver {
       this.#setArchived({ index, term, revision: file.revision }, file.timeMs);
       return;
     }
-    if (reach !== undefined && endOf(reach) < source.position.applied.index) await this.#gap();
+    if (reach !== undefined && endOf(reach) < source.position.applied.index) this.#gap();
   }
 
   /** Updates the count of archived WAL files after expired ones were removed. */
@@ -94,43 +95,74 @@ export class LogArchiver {
   async collect(): Promise<void> {
     try {
       await this.#collect();
-      if (this.#isDue) await this.#seal();
+      if (this.#isDue) await this.finish();
     } catch (error) {
-      await this.#drop();
-      throw error;
+      this.#open = undefined;
+      if (!(error instanceof EntriesReleased)) throw error;
+      this.#gap();
     }
   }
 
   /** Completes the open file, even if it is not due. */
   async finish(): Promise<void> {
-    if (this.#open !== undefined) await this.#seal();
-  }
-
-  /** Discards the WAL file that is still being written. */
-  async close(): Promise<void> {
-    await this.#drop();
+    const open = this.#open;
+    if (open === undefined) return;
+    this.#open = undefined;
+    const { location, directory, pace, metrics } = this.#options;
+    const { timeMs, ...last } = open.end;
+    const { revision, index } = last;
+    const { name } = nameSegmentFile({ timeMs, revision, first: open.first, last: index });
+    const chunks = this.#chunksOf(open);
+    let bytes = 0;
+    async function* paced(): AsyncGenerator<Uint8Array> {
+      for await (const chunk of chunks) {
+        bytes += chunk.length;
+        yield chunk;
+        await pace.spend(chunk.length);
+      }
+    }
+    await location.store.write(pathIn(directory, name), paced());
+    this.#count += 1;
+    metrics.segments += 1;
+    metrics.bytesWritten += bytes;
+    this.#setArchived(last, timeMs);
   }
 
   async #collect(): Promise<void> {
     const { source, clock } = this.#options;
     const { applied, revision } = source.position;
-    const timeMs = clock.wallMs();
     if (this.#archived === undefined) return this.#restartAtApplied();
-    let last: LogPoint = this.#open?.writer.last ?? this.#archived;
-    // A member restored from a disk copy may be behind the archive; then this loop does not run.
-    while (last.index < applied.index) {
-      const entries = await source.appliedLog.read(
-        last.index + 1,
-        applied.index + 1,
-        COLLECT_BYTES,
-        last.term,
-      );
-      if (entries === "released") return this.#gap();
-      last = await this.#add(entries, last);
+    // A member restored from a disk copy may be behind the archive.
+    if (applied.index <= this.#archived.index) return;
+    const end = { ...applied, revision, timeMs: clock.wallMs() };
+    this.#open ??= this.#begin(this.#archived, end);
+    const open = this.#open;
+    open.end = end;
+    while (open.writer.last.index < end.index && open.bufferedBytes < ARCHIVE_BUFFER_BYTES) {
+      const chunk = await this.#encodeNext(open);
+      open.chunks.push(chunk);
+      open.bufferedBytes += chunk.length;
     }
-    if (this.#open === undefined || last.index !== applied.index) return;
-    this.#open.timeMs = timeMs;
-    this.#open.revision = revision;
+  }
+
+  async *#chunksOf(open: OpenSegment): AsyncGenerator<Uint8Array> {
+    const { writer, chunks, end } = open;
+    for (let chunk = chunks.shift(); chunk !== undefined; chunk = chunks.shift()) yield chunk;
+    while (writer.last.index < end.index) yield await this.#encodeNext(open);
+    writer.end();
+    yield writer.take();
+  }
+
+  /** Reads and encodes the next entries of the open file. Throws EntriesReleased. */
+  async #encodeNext({ writer, end }: OpenSegment): Promise<Buffer> {
+    const { source, timers } = this.#options;
+    // Entries in memory arrive without I/O, so a long run of them would block the event loop.
+    await new Promise<void>((resolve) => timers.soon(resolve));
+    const { index, term } = writer.last;
+    const entries = await source.appliedLog.read(index + 1, end.index + 1, COLLECT_BYTES, term);
+    if (entries === "released") throw new EntriesReleased();
+    writer.add(entries);
+    return writer.take();
   }
 
   /** Archives from the current applied index on. The next snapshot covers earlier entries. */
@@ -141,10 +173,9 @@ export class LogArchiver {
     this.#setArchived({ ...applied, revision }, this.#options.clock.wallMs());
   }
 
-  async #gap(): Promise<void> {
+  #gap(): void {
     const { logger, metrics, onGap } = this.#options;
     const after = this.#archived?.index;
-    await this.#drop();
     this.#restartAtApplied();
     metrics.gaps += 1;
     logger.warn(
@@ -157,27 +188,13 @@ export class LogArchiver {
     onGap();
   }
 
-  async #add(entries: readonly Entry[], after: LogPoint): Promise<LogPoint> {
-    this.#open ??= await this.#begin(after);
-    const { writer, file } = this.#open;
-    writer.add(entries);
-    const bytes = writer.take();
-    const offset = this.#open.offset;
-    this.#open.offset += bytes.length;
-    await file.write(bytes, offset);
-    await this.#options.pace.spend(bytes.length);
-    return writer.last;
-  }
-
-  async #begin({ index, term }: LogPoint): Promise<OpenSegment> {
-    const { disk, clock, source } = this.#options;
+  #begin({ index, term, revision }: Archived, end: OpenSegment["end"]): OpenSegment {
+    const { clock, source } = this.#options;
     if (this.#count >= SEGMENTS_MAX) {
       throw new Error(
         `reached the limit of ${this.#count} archived WAL files without a newer snapshot`,
       );
     }
-    if (await disk.exists(this.#partPath)) await disk.remove(this.#partPath);
-    const revision = this.#archived?.revision ?? 0;
     const { incarnation = "" } = source;
     const writer = new ArchiveWriter({
       nodeId: source.id,
@@ -185,10 +202,8 @@ export class LogArchiver {
       after: { index, term },
       note: encodeNote({ incarnation, revision }),
     });
-    const file = await disk.open(this.#partPath, "create");
-    const timeMs = clock.wallMs();
     const startedMs = clock.monotonicMs();
-    return { file, writer, first: index + 1, startedMs, offset: 0, timeMs, revision };
+    return { writer, first: index + 1, startedMs, chunks: [], bufferedBytes: 0, end };
   }
 
   get #isDue(): boolean {
@@ -196,36 +211,8 @@ export class LogArchiver {
     if (open === undefined) return false;
     const { clock, periodMs } = this.#options;
     return (
-      open.offset >= ARCHIVED_SEGMENT_BYTES_MAX || clock.monotonicMs() - open.startedMs >= periodMs
+      open.bufferedBytes >= ARCHIVE_BUFFER_BYTES || clock.monotonicMs() - open.startedMs >= periodMs
     );
-  }
-
-  async #seal(): Promise<void> {
-    const { disk, directory, metrics } = this.#options;
-    const open = this.#open as OpenSegment;
-    const { writer, file, first, timeMs, revision } = open;
-    writer.end();
-    const bytes = writer.take();
-    await file.write(bytes, open.offset);
-    await file.sync();
-    await checkSegment(file, writer.last);
-    this.#open = undefined;
-    await file.close();
-    const { index, term } = writer.last;
-    const { name } = nameSegmentFile({ timeMs, revision, first, last: index });
-    await disk.rename(this.#partPath, `${directory}/${name}`);
-    await disk.syncDirectory(directory);
-    this.#count += 1;
-    metrics.segments += 1;
-    metrics.bytesWritten += open.offset + bytes.length;
-    this.#setArchived({ index, term, revision }, timeMs);
-  }
-
-  async #drop(): Promise<void> {
-    const open = this.#open;
-    this.#open = undefined;
-    await open?.file.close().catch(() => undefined);
-    await this.#options.disk.remove(this.#partPath).catch(() => undefined);
   }
 
   #setArchived(archived: Archived, timeMs: number): void {
@@ -239,13 +226,4 @@ function lastSegment({ segments }: Chain): SegmentFileName | undefined {
   let last: SegmentFileName | undefined;
   for (const segment of segments) if (segment.last > (last?.last ?? 0)) last = segment;
   return last;
-}
-
-/** Verifies an archived WAL file by reading it back. Throws WalCorrupt. */
-async function checkSegment(file: OpenFile, last: AppliedPoint): Promise<void> {
-  const reader = await ArchiveReader.open(file);
-  let { index } = reader.head.after;
-  for await (const entries of reader.batches()) index = entries.at(-1)?.index ?? index;
-  if (index !== last.index)
-    throw new Error(`${file.path} ends at entry ${index}, not ${last.index}`);
 }

@@ -17,17 +17,20 @@ import type { Digests, Disk, OpenFile, Timers } from "#io";
 import { verifySnapshotFile } from "#snapshot";
 import { type LogPoint, ArchiveReader } from "#wal";
 import { type Entry, EntryType, readEntryDigest } from "#wire";
-import type { RestorePlan, RestoreTarget } from "./chain.ts";
+import type { RestorePlan, RestoreTarget, SegmentFile } from "./chain.ts";
+import { writeChunks } from "./directory-store.ts";
 import { BackupRefused } from "./errors.ts";
-import { writeSnapshotFile } from "./snapshot-file.ts";
+import type { BackupLocation } from "./location.ts";
 import type { SegmentFileName } from "./names.ts";
 import { decodeNote } from "./segment-note.ts";
+import { withChecksum } from "./snapshot-file.ts";
 
 export interface MaterializeOptions {
   readonly disk: Disk;
   readonly timers: Timers;
   readonly digests: Digests;
   readonly openBackend: (directory: string) => Promise<Backend>;
+  readonly location: BackupLocation;
   readonly plan: RestorePlan;
   readonly target: RestoreTarget;
   /** Skips checking the rebuilt state against the digests in the log. */
@@ -51,8 +54,8 @@ export interface Materialized {
  * file, or with a disk error.
  */
 export async function materialize(options: MaterializeOptions): Promise<Materialized> {
-  const { disk, plan, scratch } = options;
-  const snapshotPath = `${plan.directory}/${plan.snapshot.name}`;
+  const { disk, location, plan, scratch } = options;
+  const snapshotPath = location.store.describe(plan.snapshot.path);
   await checkIntact(options, snapshotPath);
   if (plan.segments.length === 0) {
     return { path: snapshotPath, revision: plan.snapshot.revision, entries: 0, digestsCompared: 0 };
@@ -119,12 +122,7 @@ class Rebuild {
     const path = `${scratch}/snapshot.db`;
     const { snapshot } = await openBboltSnapshot({ backend: this.#backend, timers });
     try {
-      await writeSnapshotFile(snapshot, {
-        disk,
-        digests,
-        pace: { spend: () => Promise.resolve() },
-        path,
-      });
+      await writeChunks(disk, path, withChecksum(snapshot, digests));
     } finally {
       snapshot.close();
     }
@@ -137,9 +135,9 @@ class Rebuild {
     };
   }
 
-  async #apply(replay: Replay, segment: SegmentFileName, revisionBefore: number): Promise<void> {
-    const { disk, plan, target } = this.#options;
-    const file = await disk.open(`${plan.directory}/${segment.name}`, "read");
+  async #apply(replay: Replay, segment: SegmentFile, revisionBefore: number): Promise<void> {
+    const { disk, location, target } = this.#options;
+    const file = await disk.open(location.store.describe(segment.path), "read");
     try {
       const reader = await ArchiveReader.open(file);
       this.#checkHead(file, reader, segment, revisionBefore);

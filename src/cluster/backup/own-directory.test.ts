@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedDisk } from "#fakes";
-import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
+import {
+  DIRECTORY,
+  FakeMember,
+  Fixture,
+  locationAt,
+  SETTINGS,
+} from "../../../test/fixtures/backup.ts";
 import { locatePlan } from "./locate.ts";
 import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
 import { ownDirectory } from "./own-directory.ts";
@@ -39,7 +45,7 @@ test("ownDirectory: a member restored from a disk copy gets a new directory, whi
     await back.member.write(3);
     await back.pass(12_000);
     assert.deepEqual(await back.disk.list("/backups"), [DIRECTORY, SECOND].map(nameOf));
-    assert.equal((await locatePlan(back.disk, "/backups", {})).directory, SECOND);
+    assert.equal((await locatePlan(locationAt(back.disk, "/backups"), {})).directory, SECOND);
     back.killService();
     back.start();
     await back.pass(12_000);
@@ -70,7 +76,7 @@ test("ownDirectory: a restored member gets a new directory even if quorum return
   met.resolve(true);
   await member.write(3);
   await back.pass(24_000);
-  const plan = await locatePlan(back.disk, "/backups", {});
+  const plan = await locatePlan(locationAt(back.disk, "/backups"), {});
   assert.equal(plan.directory, SECOND);
   assert.equal(plan.segments.at(-1)?.last ?? plan.snapshot.index, member.position.applied.index);
 });
@@ -89,9 +95,10 @@ test("ownDirectory: a member that joins members restored from disk copies uses t
   await put(DIRECTORY, [snapshot(100, 100), segment(101, 900, 500)]);
   await put(SECOND, [snapshot(100, 600), segment(101, 300, 700)]);
   const source = Object.assign(await FakeMember.open(), { id: 0x4n });
-  const own = await ownDirectory({ disk, source, location: "/backups", knownIndex: 250 });
+  const location = locationAt(disk, "/backups");
+  const own = `/backups/${await ownDirectory({ source, location, knownIndex: 250 })}`;
   await put(own, [snapshot(250, 650), segment(251, 310, 710)]);
-  const { directory, segments } = await locatePlan(disk, "/backups", {});
+  const { directory, segments } = await locatePlan(locationAt(disk, "/backups"), {});
   assert.deepEqual([directory, segments.at(-1)?.last], [own, 310]);
 });
 

@@ -5,38 +5,38 @@
  * histories must never form one chain, so it continues in `<incarnation>.2-<member>` (then `.3`,
  * and so on), which a restore treats as a separate, later history.
  */
+import { buffer } from "node:stream/consumers";
 import { formatId } from "#datadir";
-import type { Disk } from "#io";
+import type { ObjectStore } from "#io";
 import { ArchiveReader, WalCorrupt } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, readChain } from "./chain.ts";
+import type { BackupLocation } from "./location.ts";
+import { MemoryFile } from "./memory-file.ts";
 import type { BackupSource } from "./types.ts";
 
 export interface OwnDirectoryOptions {
-  readonly disk: Disk;
   readonly source: Pick<BackupSource, "id" | "clusterId" | "incarnation" | "appliedLog">;
-  readonly location: string;
+  readonly location: BackupLocation;
   /** The applied index after startup replay: at least what this data directory applied before. */
   readonly knownIndex: number;
 }
 
-/** Returns the member's backup directory, which may not exist yet. Rejects on disk errors. */
+/** The name of the member's directory in the location. It may not exist yet. */
 export async function ownDirectory(options: OwnDirectoryOptions): Promise<string> {
-  const { disk, source, location, knownIndex } = options;
+  const { source, location, knownIndex } = options;
   const incarnation = source.incarnation ?? formatId(source.clusterId);
   const nth = (n: number): string =>
-    `${location}/${incarnation}${n === 1 ? "" : `.${n}`}-${formatId(source.id)}`;
-  const newest = await newestNth(disk, location, incarnation);
-  if (!(await disk.exists(nth(newest)))) return nth(newest);
-  const chain = await readChain(disk, nth(newest));
+    `${incarnation}${n === 1 ? "" : `.${n}`}-${formatId(source.id)}`;
+  const newest = await newestNth(location.store, incarnation);
+  const chain = await readChain(location.store, nth(newest));
   return nth((await isOwnHistory(chain, options, knownIndex)) ? newest : newest + 1);
 }
 
 /** The highest `<n>` in directory names `<incarnation>.<n>-<member>`, which a new member adopts. */
-async function newestNth(disk: Disk, location: string, incarnation: string): Promise<number> {
-  const names = (await disk.exists(location)) ? await disk.list(location) : [];
+async function newestNth(store: ObjectStore, incarnation: string): Promise<number> {
   let newest = 1;
-  for (const name of names) {
+  for (const name of (await store.list("")).directories) {
     const [, found, number] = /^(\w+)\.(\d+)-/.exec(name) ?? [];
     if (found === incarnation) newest = Math.max(newest, Number(number));
   }
@@ -45,7 +45,7 @@ async function newestNth(disk: Disk, location: string, incarnation: string): Pro
 
 async function isOwnHistory(
   chain: Chain,
-  { disk, source }: OwnDirectoryOptions,
+  { location, source }: OwnDirectoryOptions,
   knownIndex: number,
 ): Promise<boolean> {
   const ends = [...chain.snapshots, ...chain.segments].map(endOf);
@@ -56,15 +56,15 @@ async function isOwnHistory(
   const termBefore = appliedLog.term(last.last - 1) ?? 0;
   const own = await appliedLog.read(last.last, last.last + 1, 1, termBefore);
   if (own === "released") return true;
-  const archived = await lastEntry(disk, `${chain.directory}/${last.name}`);
+  const archived = await lastEntry(location, last.path);
   const [entry] = own;
   if (archived === undefined || entry === undefined) return true;
   return archived.term === entry.term && archived.data.equals(entry.data);
 }
 
 /** The last entry of an archived WAL file; undefined if it is corrupt, which a restore reports. */
-async function lastEntry(disk: Disk, path: string): Promise<Entry | undefined> {
-  const file = await disk.open(path, "read");
+async function lastEntry(location: BackupLocation, path: string): Promise<Entry | undefined> {
+  const file = new MemoryFile(path, await buffer(location.read(path)));
   try {
     const reader = await ArchiveReader.open(file);
     let last: Entry | undefined;
@@ -73,7 +73,5 @@ async function lastEntry(disk: Disk, path: string): Promise<Entry | undefined> {
   } catch (error) {
     if (error instanceof WalCorrupt) return undefined;
     throw error;
-  } finally {
-    await file.close();
   }
 }

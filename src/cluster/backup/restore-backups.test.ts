@@ -32,7 +32,7 @@ async function restore(fixture: Fixture, target: RestoreTarget, revisionBump?: n
     timers: systemTimers,
     digests: systemDigests,
     openBackend,
-    location: fixture.settings.location,
+    location: fixture.location,
     target,
     revisionBump,
     acceptsOpenAccess: false,

@@ -7,16 +7,18 @@
  */
 import type { RestoredMember, RestoreOptions } from "#datadir";
 import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
-import type { RestorePlan, RestoreTarget } from "./chain.ts";
+import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
+import { codeOf } from "./errors.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
+import type { BackupLocation } from "./location.ts";
 import { type Materialized, materialize } from "./materialize.ts";
 
 const ATTEMPTS_MAX = 3;
 
 export interface RestoreBackupsOptions
   extends Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump"> {
-  readonly location: string;
+  readonly location: BackupLocation;
   readonly target: RestoreTarget;
   /** Added to the restored revision. If undefined, the result is SAFE_BUMP above all backups. */
   readonly revisionBump: number | undefined;
@@ -31,20 +33,24 @@ export interface RestoreBackupsOptions
  * user may not be allowed to write to its parent.
  */
 export async function restoreBackups(options: RestoreBackupsOptions): Promise<RestoredMember> {
-  const { disk, location, target } = options;
+  const { location, target } = options;
   for (let attempt = 1; ; attempt += 1) {
-    const plan = await locatePlan(disk, location, target);
+    const plan = await locatePlan(location, target);
     await checkRestorePlace(options);
     options.onPlan(plan);
     try {
       return await restorePlan(options, plan);
     } catch (error) {
       // A running member may have pruned these files (snapshot first). If so, plan again.
-      const isMissing = (error as { readonly code?: string }).code === "ENOENT";
-      if (!isMissing || attempt === ATTEMPTS_MAX) throw error;
-      if (await disk.exists(`${plan.directory}/${plan.snapshot.name}`)) throw error;
+      if (codeOf(error) !== "ENOENT" || attempt === ATTEMPTS_MAX) throw error;
+      if (await isListed(location, plan.snapshot)) throw error;
     }
   }
+}
+
+async function isListed({ store }: BackupLocation, { path, name }: SnapshotFile): Promise<boolean> {
+  const directory = path.slice(0, Math.max(0, path.lastIndexOf("/")));
+  return (await store.list(directory)).objects.some((object) => object.name === name);
 }
 
 async function restorePlan(

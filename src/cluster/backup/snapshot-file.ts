@@ -10,9 +10,8 @@
  */
 import type { AppliedPoint } from "#backend";
 import type { HashOutcome } from "#mvcc";
-import type { Digests, Disk, SnapshotSource } from "#io";
+import type { Digests, SnapshotSource } from "#io";
 import type { SnapshotReader } from "./snapshot-reader.ts";
-import type { Pace } from "./pace.ts";
 
 /** The snapshot file's content does not match the running member. */
 export class SnapshotMismatch extends Error {
@@ -22,38 +21,17 @@ export class SnapshotMismatch extends Error {
   }
 }
 
-export interface WriteSnapshotOptions {
-  readonly disk: Disk;
-  readonly digests: Digests;
-  readonly pace: Pick<Pace, "spend">;
-  /** The file is replaced if it exists. */
-  readonly path: string;
-}
-
-/** Resolves with the byte count once the file is synced. The caller must close `snapshot`. */
-export async function writeSnapshotFile(
+/** Yields the snapshot and then its SHA-256. The caller must close `snapshot`. */
+export async function* withChecksum(
   snapshot: SnapshotSource,
-  options: WriteSnapshotOptions,
-): Promise<number> {
-  const { disk, digests, pace, path } = options;
-  if (await disk.exists(path)) await disk.remove(path);
-  const file = await disk.open(path, "create");
-  try {
-    const sha256 = digests.sha256();
-    let offset = 0;
-    for await (const chunk of snapshot.read(0)) {
-      sha256.update(chunk);
-      await file.write(chunk, offset);
-      offset += chunk.length;
-      await pace.spend(chunk.length);
-    }
-    const checksum = sha256.digest();
-    await file.write(checksum, offset);
-    await file.sync();
-    return offset + checksum.length;
-  } finally {
-    await file.close();
+  digests: Digests,
+): AsyncGenerator<Uint8Array> {
+  const sha256 = digests.sha256();
+  for await (const chunk of snapshot.read(0)) {
+    sha256.update(chunk);
+    yield chunk;
   }
+  yield sha256.digest();
 }
 
 export interface CheckSnapshotOptions {
@@ -61,21 +39,26 @@ export interface CheckSnapshotOptions {
   readonly reader: SnapshotReader;
   /** The applied index and term at which the snapshot was taken. */
   readonly applied: AppliedPoint;
+  /** The revision in the file's name. */
+  readonly revision: number;
   /** The member's HashKV at a revision that the snapshot contains, or the error from hashing. */
   readonly wanted: HashOutcome | Error;
 }
 
 /**
- * Verifies a snapshot file and returns its revision. Throws SnapshotMismatch if it does not match
+ * Verifies a snapshot file. Throws SnapshotMismatch if it does not match
  * the member, and rethrows errors from the reader and from the member's HashKV.
  */
-export async function checkSnapshotFile(options: CheckSnapshotOptions): Promise<number> {
-  const { path, reader, applied, wanted } = options;
+export async function checkSnapshotFile(options: CheckSnapshotOptions): Promise<void> {
+  const { path, reader, applied, revision, wanted } = options;
   if (wanted instanceof Error) throw wanted;
   const found = await reader.facts();
   if (found.applied.index !== applied.index || found.applied.term !== applied.term) {
     const shown = (at: AppliedPoint): string => `index ${at.index} of term ${at.term}`;
     throw new SnapshotMismatch(path, shown(found.applied), shown(applied));
+  }
+  if (found.revision !== revision) {
+    throw new SnapshotMismatch(path, `revision ${found.revision}`, `revision ${revision}`);
   }
   const { hashRevision } = wanted;
   const hash = await reader.hash(hashRevision, wanted.compactRevision);
@@ -83,5 +66,4 @@ export async function checkSnapshotFile(options: CheckSnapshotOptions): Promise<
     const shown = (value: number): string => `HashKV ${value} at revision ${hashRevision}`;
     throw new SnapshotMismatch(path, shown(hash), shown(wanted.hash));
   }
-  return found.revision;
 }

@@ -2,8 +2,9 @@
 import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
 import type { HashOutcome } from "#mvcc";
-import type { Clock, Digests, Disk, Logger, SnapshotSource, Timers } from "#io";
+import type { Clock, Digests, Logger, SnapshotSource, Timers } from "#io";
 import type { Entry } from "#wire";
+import type { BackupLocation } from "./location.ts";
 import type { SnapshotReader } from "./snapshot-reader.ts";
 
 /** The part of a member that backups use. RaftMember implements it. */
@@ -33,6 +34,7 @@ export interface BackupSource {
     openBboltSnapshot(): Promise<{
       readonly snapshot: SnapshotSource;
       readonly applied: AppliedPoint;
+      readonly revision: number;
     }>;
     hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError>;
   };
@@ -52,7 +54,8 @@ export interface BackupSettings {
 export interface BackupParts {
   readonly source: BackupSource;
   readonly settings: BackupSettings;
-  readonly disk: Disk;
+  /** The opened `settings.location`. The service closes it. */
+  readonly location: BackupLocation;
   readonly digests: Digests;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -8,7 +8,7 @@
 export interface ObjectStore {
   /** The path or URL of `name`, for messages. "" is the root. It holds no secret. */
   describe(name: string): string;
-  /** The entries directly in `directory`, sorted by name. "" is the root. */
+  /** The entries in `directory`, sorted by name. "" is the root. A missing one is empty. */
   list(directory: string): Promise<ObjectListing>;
   /** Streams an object from `offset` on. Ending the iteration early releases it. */
   read(name: string, offset?: number): AsyncIterable<Uint8Array>;
@@ -26,7 +26,7 @@ export interface ObjectStore {
 }
 
 export interface ObjectListing {
-  /** Names are relative to the listed directory. */
-  readonly objects: readonly { readonly name: string; readonly bytes: number }[];
+  /** Names are relative to the listed directory. Only a bucket's listing has sizes. */
+  readonly objects: readonly { readonly name: string; readonly bytes?: number }[];
   readonly directories: readonly string[];
 }

@@ -1,6 +1,6 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
 import { openLmdbBackend } from "#backend";
-import { restoreBackups } from "#backup";
+import { type BackupLocation, restoreBackups, withLocation } from "#backup";
 import {
   badArgs,
   CliError,
@@ -110,7 +110,14 @@ export const restore: UtlCommand = {
               revisionBump: revisionBump ?? 0,
             }),
           )
-        : restoreFrom(member, backups, { revisionBump, skipDigests: skipHashCheck }, log),
+        : withLocation(backups.location, { disk: hostDisk }, (location) =>
+            restoreFrom(
+              member,
+              { ...backups, location },
+              { revisionBump, skipDigests: skipHashCheck },
+              log,
+            ),
+          ),
     );
     logMembers(restored, log);
     for (const alarm of restored.droppedAlarms) {
@@ -176,7 +183,7 @@ function readBump(flags: Flags): number | undefined {
 
 function restoreFrom(
   member: ReturnType<typeof newMemberOf>,
-  backups: BackupTarget,
+  backups: Pick<BackupTarget, "target"> & { readonly location: BackupLocation },
   how: { readonly revisionBump: number | undefined; readonly skipDigests: boolean },
   log: LogLine,
 ): Promise<RestoredMember> {

@@ -3,7 +3,7 @@ import { createReadStream, createWriteStream, statSync, type WriteStream } from 
 import { writeFile } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createZstdDecompress } from "node:zlib";
-import { hasBackups } from "#backup";
+import { hasBackups, withLocation } from "#backup";
 import { CliError } from "#cli";
 import { RESTORE_SCRATCH } from "#datadir";
 import { hostDisk } from "#host";
@@ -38,7 +38,7 @@ export async function refuseDirectory(path: string): Promise<void> {
     );
   }
   throw refusal(
-    (await hasBackups(hostDisk, path))
+    (await withLocation(path, { disk: hostDisk }, hasBackups))
       ? "it is a directory of scheduled backups; restore it with `snapshot restore --from`, or " +
           "name one of its .db files"
       : "it is a directory, and holds no scheduled backups; name a snapshot file",

@@ -17,16 +17,16 @@ export interface BboltSnapshotOptions {
  */
 export async function openBboltSnapshot(
   options: BboltSnapshotOptions,
-): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
+): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint; revision: number }> {
   const { backend, timers } = options;
   await backend.commit();
   if (backend.openBboltSnapshot !== undefined) {
     const snapshot = await backend.openBboltSnapshot();
-    return { snapshot, applied: snapshot.applied };
+    return { snapshot, applied: snapshot.applied, revision: snapshot.revision };
   }
   const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
   const snapshot = await snapshotOfView(backend.openReadView(), yieldToLoop);
-  return { snapshot, applied: snapshot.applied };
+  return { snapshot, applied: snapshot.applied, revision: snapshot.revision };
 }
 
 /** As `openBboltSnapshot`, for an etcd member: without the alarms that concern one member only. */
@@ -46,7 +46,7 @@ export async function openSnapshotForEtcd(
   await backend.commit();
   const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
   const snapshot = await snapshotOfView(withoutHiddenAlarms(backend.openReadView()), yieldToLoop);
-  return { snapshot, applied: snapshot.applied };
+  return { snapshot, applied: snapshot.applied, revision: snapshot.revision };
 }
 
 function withoutHiddenAlarms(view: ReadView): ReadView {

@@ -25,15 +25,20 @@ export async function snapshotOfView(
 ): Promise<BboltSnapshot> {
   try {
     const planner = new BboltPlanner();
+    let revision = 1;
     for (const table of BUCKETS) {
       planner.beginBucket(table);
       for await (const rows of slices(view, table, yieldToLoop)) {
-        for (const { key, value } of rows) planner.row(key.length, value.length);
+        for (const { key, value } of rows) {
+          planner.row(key.length, value.length);
+          revision = Math.max(revision, revisionIn(table, key, value));
+        }
       }
     }
     const plan = planner.finish();
     return {
       applied: view.applied,
+      revision,
       sizeBytes: plan.sizeBytes,
       read: (offset) => chunksFrom(offset, fileOf(view, plan, yieldToLoop)),
       close: () => view.close(),
@@ -42,6 +47,13 @@ export async function snapshotOfView(
     view.close();
     throw error;
   }
+}
+
+/** The revision that a row shows the store to have reached, or 0. Only `meta` needs `value`. */
+export function revisionIn(table: Table, key: Buffer, value: Buffer = NOTHING): number {
+  const isCompaction = table === "meta" && key.latin1Slice().endsWith("CompactRev");
+  const bytes = table === "key" ? key : isCompaction ? value : NOTHING;
+  return bytes.length < 8 ? 0 : bytes.readUInt32BE(0) * 2 ** 32 + bytes.readUInt32BE(4);
 }
 
 async function* fileOf(

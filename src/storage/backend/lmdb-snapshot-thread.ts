@@ -9,7 +9,7 @@ import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import { toError } from "#base";
 import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
-import { BUCKETS, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
+import { BUCKETS, revisionIn, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
 import { type BinaryDatabase, keyEncoder, openEnvironment } from "./lmdb-env.ts";
 import { readApplied, readRecord } from "./lmdb-rows.ts";
 import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
@@ -38,7 +38,7 @@ export interface ThreadFault {
 export type SnapshotReply =
   /** The read transaction is open: later writes are not in the snapshot. */
   | { readonly kind: "viewed"; readonly applied: AppliedPoint }
-  | { readonly kind: "planned"; readonly sizeBytes: number }
+  | { readonly kind: "planned"; readonly sizeBytes: number; readonly revision: number }
   /** `bytes` is undefined at the end of the file. */
   | { readonly kind: "chunk"; readonly reading: number; readonly bytes: Uint8Array | undefined }
   | { readonly kind: "failed"; readonly reading: number | undefined; readonly fault: ThreadFault };
@@ -100,20 +100,25 @@ function metaRows(): Row[] {
   return withStorageVersion(rows, view.read("cluster", CLUSTER_VERSION_KEY));
 }
 
-function planFile(): BboltPlan {
+function planFile(): BboltPlan & { readonly revision: number } {
   const planner = new BboltPlanner();
+  let revision = 1;
   for (const table of BUCKETS) {
     planner.beginBucket(table);
     if (table === "meta") {
-      for (const { key, value } of metaRows()) planner.row(key.length, value.length);
+      for (const { key, value } of metaRows()) {
+        planner.row(key.length, value.length);
+        revision = Math.max(revision, revisionIn(table, key, value));
+      }
       continue;
     }
     const rows = rowsOf(table);
     for (let step = rows.next(); step.done !== true; step = rows.next()) {
       planner.row(step.value.key.length, valueBytesOf(table, step.value));
+      revision = Math.max(revision, revisionIn(table, step.value.key));
     }
   }
-  return planner.finish();
+  return { ...planner.finish(), revision };
 }
 
 /** Rows written between two checks for full chunks. */
@@ -149,7 +154,8 @@ const plan = (() => {
   port.postMessage({ kind: "viewed", applied: view.applied } satisfies SnapshotReply);
   try {
     const planned = planFile();
-    port.postMessage({ kind: "planned", sizeBytes: planned.sizeBytes } satisfies SnapshotReply);
+    const { sizeBytes, revision } = planned;
+    port.postMessage({ kind: "planned", sizeBytes, revision } satisfies SnapshotReply);
     return planned;
   } catch (error) {
     port.postMessage({ kind: "failed", reading: undefined, fault: faultOf(error) });

@@ -38,6 +38,7 @@ export interface StartedSnapshot {
 
 class SnapshotThread implements BboltSnapshot, StartedSnapshot {
   applied: AppliedPoint = { index: 0, term: 0 };
+  revision = 0;
   sizeBytes = 0;
   readonly viewed: Promise<void>;
   readonly snapshot: Promise<BboltSnapshot>;
@@ -151,6 +152,7 @@ class SnapshotThread implements BboltSnapshot, StartedSnapshot {
         this.#settle.viewed();
         return;
       case "planned":
+        this.revision = reply.revision;
         this.sizeBytes = reply.sizeBytes;
         // An idle snapshot must not keep the process alive.
         this.#worker.unref();

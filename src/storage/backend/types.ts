@@ -97,6 +97,8 @@ export interface StoreFile {
 export interface BboltSnapshot {
   /** The last entry that the snapshot includes. */
   readonly applied: AppliedPoint;
+  /** The revision of the newest record, or the compaction revision if that is higher. */
+  readonly revision: number;
   readonly sizeBytes: number;
   /**
    * Yields the file from `offset` on, with the same bytes each time, in chunks of any size that the

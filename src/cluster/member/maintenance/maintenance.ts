@@ -1,8 +1,7 @@
 /** Operations on the store as a whole: hashes, defragmentation and snapshots. */
-import type { AppliedPoint } from "#backend";
 import { openBboltSnapshot } from "#datadir";
 import type { EtcdError } from "#errors";
-import type { Digests, SnapshotSource, Timers } from "#io";
+import type { Digests, Timers } from "#io";
 import type { HashOutcome } from "#mvcc";
 import type { MemberMaintenance, SnapshotStream } from "../types.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -54,7 +53,7 @@ export class Maintenance implements MemberMaintenance {
   }
 
   /** The store as a bbolt file, with its applied index. The caller closes it. */
-  openBboltSnapshot(): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
+  openBboltSnapshot(): ReturnType<typeof openBboltSnapshot> {
     const { state, timers } = this.#options;
     return openBboltSnapshot({ backend: state.current.backend, timers });
   }

@@ -11,7 +11,7 @@ import {
   standbyRoutes,
   type Start,
 } from "#fleet";
-import { hasBackups } from "#backup";
+import { hasBackups, withLocation } from "#backup";
 import { isRestoreUnfinished } from "#datadir";
 import { withAccessControl } from "#gateway";
 import { hostDisk, systemEntropy } from "#host";
@@ -130,7 +130,7 @@ export class ProcessHost implements MemberHost {
   async findBackups(): Promise<"none" | "found" | "restorable"> {
     const { flags } = this.#options.config;
     const has = async (location: string) =>
-      location !== "" && (await hasBackups(hostDisk, location));
+      location !== "" && (await withLocation(location, { disk: hostDisk }, hasBackups));
     if (await has(flags["initial-restore-from"])) return "restorable";
     return (await has(flags["backup-location"])) ? "found" : "none";
   }

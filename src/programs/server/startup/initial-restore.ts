@@ -3,7 +3,7 @@
  * empty. This lets a new host recover unattended after all members were lost.
  */
 import { openLmdbBackend } from "#backend";
-import { hasBackups, restoreBackups } from "#backup";
+import { type BackupLocation, hasBackups, restoreBackups, withLocation } from "#backup";
 import { discardRestore, isRestoreUnfinished } from "#datadir";
 import { hostDisk, systemClock, systemDigests, systemEntropy, systemTimers } from "#host";
 import type { Logger } from "#io";
@@ -19,15 +19,29 @@ import { isBootstrapped } from "../config/bootstrap-checks.ts";
  * different states. The others join it afterwards.
  */
 export async function restoreInitially(config: ServerConfig, logger: Logger): Promise<void> {
-  const { initialCluster, dataDirectory } = config;
-  const location = config.flags["initial-restore-from"];
-  if (location === "" || config.initialClusterState === "existing") return;
+  const { dataDirectory } = config;
+  const from = config.flags["initial-restore-from"];
+  if (from === "" || config.initialClusterState === "existing") return;
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
   if (isBootstrapped(dataDirectory) && !isUnfinished) return;
-  if (!(await hasBackups(hostDisk, location))) {
+  await withLocation(from, { disk: hostDisk }, (location) =>
+    restoreFrom(location, config, logger, isUnfinished),
+  );
+}
+
+async function restoreFrom(
+  location: BackupLocation,
+  config: ServerConfig,
+  logger: Logger,
+  isUnfinished: boolean,
+): Promise<void> {
+  const { initialCluster, dataDirectory } = config;
+  if (!(await hasBackups(location))) {
     // A partial restore must not become a new cluster. Opening the data directory will reject it.
     if (isUnfinished) return;
-    logger.info("no backups found; bootstrapping a new cluster", { location });
+    logger.info("no backups found; bootstrapping a new cluster", {
+      location: location.store.describe(""),
+    });
     return;
   }
   if (initialCluster.length > 1) {

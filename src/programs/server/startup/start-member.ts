@@ -1,5 +1,5 @@
 /** Starts and stops a member with its directories, ports and backups, for every kind of caller. */
-import { BackupService, ThreadSnapshotReader } from "#backup";
+import { type BackupLocation, BackupService, openLocation, ThreadSnapshotReader } from "#backup";
 import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "#datadir";
 import { type Finding, findingText } from "#runbook";
 import {
@@ -104,6 +104,8 @@ async function start(
   supervisor: SupervisingAgent | undefined,
 ): Promise<StartedMember> {
   const auth = await openAuthSettings(given, logger);
+  const location = given.backup && (await openLocation(given.backup.location, { disk: hostDisk }));
+  undo.push(async () => location?.close());
   const lock = await prepareDirectories(given, logger, undo, supervisor);
   const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
   undo.push(() => peerPorts.close());
@@ -127,7 +129,7 @@ async function start(
   const startMode = supervisor?.startMode ?? options.startMode;
   const member = await openMember({ ...options, startMode, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
-  const backups = startBackups(config, logger, member);
+  const backups = startBackups(config, logger, member, location);
   const warnings = checkSettings(config, logger, member, ports, peerPorts);
   const parts = { peers: network.peers, warnings, backups, extension: supervisor };
   const api = serveClientApi(config, logger, member, ports, parts);
@@ -209,12 +211,13 @@ function startBackups(
   config: ServerConfig,
   logger: Logger,
   member: RaftMember,
+  location: BackupLocation | undefined,
 ): BackupService | undefined {
-  if (config.backup === undefined) return undefined;
+  if (config.backup === undefined || location === undefined) return undefined;
   return new BackupService({
     source: member,
     settings: config.backup,
-    disk: hostDisk,
+    location,
     digests: systemDigests,
     clock: systemClock,
     timers: systemTimers,

@@ -1,0 +1,175 @@
+/**
+ * A directory as an ObjectStore. A file is written under a temporary name that listings omit, and
+ * is renamed once it has been synced and read back.
+ */
+import { crc32 } from "node:zlib";
+import { parentOf } from "#base";
+import { LOST_AND_FOUND } from "#datadir";
+import type { Disk, ObjectListing, ObjectStore } from "#io";
+import { codeOf } from "./errors.ts";
+import { PART_SUFFIX, readCompressedName, readName } from "./names.ts";
+
+const READ_BYTES = 1024 * 1024;
+
+export class DirectoryStore implements ObjectStore {
+  readonly disk: Disk;
+  readonly #root: string;
+
+  constructor(disk: Disk, root: string) {
+    this.disk = disk;
+    this.#root = root;
+  }
+
+  describe(name: string): string {
+    return name === "" ? this.#root : `${this.#root}/${name}`;
+  }
+
+  exists(name: string): Promise<boolean> {
+    return this.disk.exists(this.describe(name));
+  }
+
+  /** Creates `directory` durably. Files can only be written to a directory that exists. */
+  async makeDirectory(directory: string): Promise<void> {
+    const path = this.describe(directory);
+    await this.disk.makeDirectory(path, 0o700);
+    for (const made of [this.#root, path]) await this.disk.syncDirectory(parentOf(made));
+  }
+
+  /** A missing directory is empty, but a broken link rejects: its volume may not be mounted. */
+  async list(directory: string): Promise<ObjectListing> {
+    const objects: { name: string }[] = [];
+    const directories: string[] = [];
+    for (const name of await this.#namesIn(directory)) {
+      if (name === LOST_AND_FOUND || name.endsWith(PART_SUFFIX)) continue;
+      const isBackup = (readName(name) ?? readCompressedName(name)) !== undefined;
+      if (isBackup || (await this.#isFile(`${this.describe(directory)}/${name}`))) {
+        objects.push({ name });
+      } else {
+        directories.push(name);
+      }
+    }
+    return { objects, directories };
+  }
+
+  async #namesIn(directory: string): Promise<string[]> {
+    const path = this.describe(directory);
+    try {
+      return await this.disk.list(path);
+    } catch (error) {
+      if (codeOf(error) !== "ENOENT") throw error;
+      if (directory === "") return [];
+      const slash = directory.lastIndexOf("/");
+      const siblings = await this.#namesIn(directory.slice(0, Math.max(0, slash)));
+      if (siblings.includes(directory.slice(slash + 1))) throw error;
+      return [];
+    }
+  }
+
+  /** An unreadable entry counts as a directory, so that listing it reports the error. */
+  #isFile(path: string): Promise<boolean> {
+    return this.disk.list(path).then(
+      () => false,
+      (error: unknown) => codeOf(error) === "ENOTDIR",
+    );
+  }
+
+  read(name: string, offset = 0): AsyncIterable<Uint8Array> {
+    return readChunks(this.disk, this.describe(name), offset);
+  }
+
+  /** `verify` gets the path of the synced temporary file, and replaces the default check. */
+  async write(
+    name: string,
+    chunks: AsyncIterable<Uint8Array>,
+    _expectedBytes?: number,
+    verify?: (path: string) => Promise<void>,
+  ): Promise<void> {
+    const disk = this.disk;
+    const path = this.describe(name);
+    const part = partPathOf(path);
+    let checksum = 0;
+    async function* summed(): AsyncGenerator<Uint8Array> {
+      for await (const chunk of chunks) {
+        checksum = crc32(chunk, checksum);
+        yield chunk;
+      }
+    }
+    try {
+      await writeChunks(disk, part, verify === undefined ? summed() : chunks);
+      await (verify === undefined ? this.#readBack(part, checksum) : verify(part));
+      await disk.rename(part, path);
+      await disk.syncDirectory(parentOf(path));
+    } catch (error) {
+      // Report the first error. If the file stays, the next write or start removes it.
+      await disk.remove(part).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  async #readBack(path: string, wanted: number): Promise<void> {
+    let found = 0;
+    for await (const chunk of readChunks(this.disk, path, 0)) found = crc32(chunk, found);
+    if (found === wanted) return;
+    throw new Error(`${path} differs from what was written to it; check the disk`);
+  }
+
+  async remove(name: string): Promise<void> {
+    await this.disk.remove(this.describe(name)).catch((error: unknown) => {
+      if (codeOf(error) !== "ENOENT") throw error;
+    });
+  }
+
+  async removeUnfinished(directory: string): Promise<void> {
+    for (const name of await this.#namesIn(directory)) {
+      if (name.endsWith(PART_SUFFIX)) await this.disk.remove(`${this.describe(directory)}/${name}`);
+    }
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve();
+  }
+}
+
+/** Snapshots share one temporary name and WAL files another, so that leftovers never pile up. */
+function partPathOf(path: string): string {
+  const kind = readName(path.slice(path.lastIndexOf("/") + 1))?.kind;
+  if (kind === undefined) return path + PART_SUFFIX;
+  return `${parentOf(path)}/${kind === "snapshot" ? "image" : "log"}${PART_SUFFIX}`;
+}
+
+/** Streams a file, in chunks that the caller owns. */
+async function* readChunks(disk: Disk, path: string, offset: number): AsyncGenerator<Uint8Array> {
+  const file = await disk.open(path, "read");
+  try {
+    const sizeBytes = await file.size();
+    for (let at = offset; at < sizeBytes; ) {
+      const bytes = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, sizeBytes - at));
+      const count = await file.read(bytes, at);
+      if (count === 0) return;
+      at += count;
+      yield bytes.subarray(0, count);
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+/** Writes and syncs a file, replacing one that exists. */
+export async function writeChunks(
+  disk: Disk,
+  path: string,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  if (await disk.exists(path)) await disk.remove(path);
+  const file = await disk.open(path, "create");
+  try {
+    let offset = 0;
+    for await (const chunk of chunks) {
+      await file.write(chunk, offset);
+      offset += chunk.length;
+    }
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
