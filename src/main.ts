@@ -37,6 +37,7 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
   },
   guard: async (parts) => (await import("#guard")).runGuard(parts, await stdio()),
   health: (parts) => PROGRAMS.ctl(["health", ...parts]),
+  pki: async (parts) => (await import("#pki")).runPki(parts, await stdio()),
   subnet: async (parts) => {
     const { runSubnet } = await import("#subnet");
     const { HOLDFAST_VERSION: version } = await import("#server/version");

@@ -85,6 +85,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   // The console's browser/ has its own tsconfig.json, and imports only api.ts and humanBytes.
   console: { only: ["base", "schema", "clients"], ...PROCESS },
   guard: { only: ["base", "errors", "io", "host", "prometheus", "clients"], ...PROCESS },
+  pki: { only: ["base", "schema", "io", "host", "clients"], ...PROCESS },
   subnet: { only: ["base", "errors", "io", "host", "prometheus", "clients"], usesNode: true },
 };
 
@@ -149,6 +150,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   host: "src/foundation/host/",
   "health-report": "src/programs/ctl/health/",
   "key-view": "src/programs/ctl/keys/",
+  pki: "src/programs/pki/",
   peer: "src/cluster/peer/",
   backend: "test/contract/",
   prometheus: "test/service/",

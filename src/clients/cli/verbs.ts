@@ -6,6 +6,7 @@ const NAMES = [
   "disaster",
   "guard",
   "health",
+  "pki",
   "subnet",
   "utl",
 ] as const;

@@ -8,7 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { createServer } from "node:tls";
-import { makeSelfSigned, TlsMaterial, type TlsOptions } from "#host";
+import { TlsMaterial, type TlsOptions } from "#host";
+import { makeSelfSigned } from "#host/pki";
 import { emptyConfState, MessageType } from "#wire";
 import {
   connected,

@@ -21,6 +21,8 @@ export interface HttpClientOptions {
   readonly serverName?: string | undefined;
 }
 
+/** Node checks the host only after the chain has been verified. */
+const HOST_MISMATCH = "ERR_TLS_CERT_ALTNAME_INVALID";
 const KEEP_ALIVE_DELAY_MS = 10_000;
 /**
  * Idle connections kept per peer; further ones are closed after use. A follower forwards each lease
@@ -117,7 +119,8 @@ class PeerAgent extends Agent {
       ...(tls && { secureContext: isUnverified === true ? tls.serverContext : tls.clientContext }),
       ...where,
       ...serverNameOf(address),
-      rejectUnauthorized: isUnverified !== true,
+      // With a cluster secret the verdict is read below, where the refusal can be explained.
+      rejectUnauthorized: isUnverified !== true && tls?.secret === undefined,
       // Node's name check accepts a common name and partial wildcards. Go's is applied below.
       ...(address.kind === "tcp" && { checkServerIdentity: () => undefined }),
     });
@@ -126,12 +129,13 @@ class PeerAgent extends Agent {
     const host = address.kind === "tcp" ? (serverName ?? address.host) : undefined;
     const refusal = refusalOfServer(socket, tls, host);
     if (refusal === undefined) return socket;
-    socket.destroy();
+    // Send the end of the handshake first, so that the other side can log its own reason.
+    socket.on("error", () => socket.destroy()).destroySoon();
     throw new HostError(`${address.url}: ${refusal}`);
   }
 }
 
-/** Why a server whose chain was verified is still not the right one, or undefined. */
+/** Why a server that completed the handshake is not the right one, or undefined. */
 function refusalOfServer(
   socket: TLSSocket,
   tls: TlsMaterial,
@@ -139,6 +143,12 @@ function refusalOfServer(
 ): string | undefined {
   const leaf = socket.getPeerX509Certificate();
   if (leaf === undefined) return "server didn't provide a certificate";
+  if (tls.secret !== undefined) {
+    // The host is not checked: every holder of the secret can issue a certificate for any name.
+    const failure = socket.authorizationError as unknown as string | null;
+    if (failure === null || failure === HOST_MISMATCH) return tls.secret.admit(socket, leaf);
+    return tls.secret.mismatchOf(leaf) ?? `failed to verify certificate: ${failure}`;
+  }
   if (host !== undefined && !isValidForHost(leaf, host)) {
     const names = leaf.subjectAltName ?? "no subject alternative name";
     return `certificate is not valid for ${host}: it has ${names}`;

@@ -26,6 +26,6 @@ export { giveOwner } from "./owner.ts";
 export { IS_LINUX } from "./platform.ts";
 export { openDescriptors, virtualMemoryBytes } from "./process-stats.ts";
 export { withSocketPath } from "./socket-path.ts";
-export { keepSelfSigned, makeSelfSigned } from "./self-signed.ts";
+export { keepSelfSigned } from "./self-signed.ts";
 export { TlsMaterial, type TlsOptions } from "./tls-material.ts";
 export { JWT_METHODS, type JwtOptions, openJwtSigner } from "./jwt.ts";

@@ -68,7 +68,10 @@ export async function acceptTls(
   if (refusal === undefined) return socket.destroyed ? undefined : socket;
   // Port probes, and clients that abandon a connection before using it, send nothing at all.
   const fields = { "remote-addr": remoteAddress, error: refusal };
-  const isWarning = raw.bytesRead > 0 && material.rejectionWarnings.take(performance.now());
+  const isWarning =
+    raw.bytesRead > 0 &&
+    material.secret?.isNewRefusal(remoteAddress ?? "", refusal) !== false &&
+    material.rejectionWarnings.take(performance.now());
   logger[isWarning ? "warn" : "debug"]("rejected connection", fields);
   socket.destroy();
   return undefined;
@@ -89,8 +92,13 @@ async function verifyClient(
   const chain = presentedChain(socket);
   const [leaf] = chain;
   if (leaf === undefined) return "client didn't provide a certificate";
-  if (failure !== null) return `failed to verify certificate: ${failure.message}`;
-  const refusal = material.revocationIn(chain) ?? material.disallowedName(leaf);
+  if (failure !== null) {
+    return material.secret?.mismatchOf(leaf) ?? `failed to verify certificate: ${failure.message}`;
+  }
+  const refusal =
+    material.revocationIn(chain) ??
+    material.disallowedName(leaf) ??
+    material.secret?.admit(socket, leaf);
   if (refusal !== undefined) return refusal;
   // A unix socket has no address to check.
   if (material.checksClientAddress && remoteAddress !== undefined) {

@@ -4,7 +4,8 @@
  *
  * Before each handshake the files are checked with one asynchronous stat each, shared by concurrent
  * handshakes, and reloaded if one has changed (TL-01, TL-02). Files that do not match, as in the
- * middle of a rotation, are reported once and leave the last good ones in use.
+ * middle of a rotation, are reported once and leave the last good ones in use. With a cluster
+ * secret, they come from its `PortCredentials` instead of files.
  */
 import { constants, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
@@ -20,6 +21,7 @@ import { warnOfExpiry } from "./certificate-expiry.ts";
 import { commonNameOf, isValidForHost } from "./certificate-names.ts";
 import { readPem } from "./der.ts";
 import { failureOf, HostError } from "./host-error.ts";
+import type { Credentials, PortCredentials } from "./pki/port-credentials.ts";
 import { readRevokedSerials, serialKey } from "./revocations.ts";
 import { protocolOptions, type TlsProtocol } from "./tls-names.ts";
 import { refuseEncryptedKey, trusting } from "./trust-store.ts";
@@ -43,7 +45,8 @@ export interface TlsOptions extends TlsProtocol {
 }
 
 interface Loaded {
-  readonly stamp: string;
+  /** Changes when the files do, or the credentials of the cluster secret. */
+  readonly stamp: string | Credentials;
   /** TLS options without the trusted CAs. */
   readonly identity: SecureContextOptions;
   readonly ca: Buffer | undefined;
@@ -60,6 +63,8 @@ export class TlsMaterial {
   readonly checksClientAddress: boolean;
   /** Limits the warnings about rejected connections. The rest are logged at debug level. */
   readonly rejectionWarnings = new LogBudget();
+  /** Set if the certificates come from the cluster secret. */
+  readonly secret: PortCredentials | undefined;
   readonly #options: TlsOptions;
   readonly #logger: Logger;
   readonly #protocol: SecureContextOptions;
@@ -73,7 +78,9 @@ export class TlsMaterial {
     logger: Logger,
     protocol: SecureContextOptions,
     loaded: Loaded,
+    secret?: PortCredentials,
   ) {
+    this.secret = secret;
     this.#options = options;
     this.#logger = logger;
     this.#protocol = protocol;
@@ -93,11 +100,18 @@ export class TlsMaterial {
     return new TlsMaterial(options, logger, protocol, loaded);
   }
 
+  /** Mutual TLS from the cluster secret. Throws HostError if `options` are invalid. */
+  static ofSecret(secret: PortCredentials, options: TlsProtocol, logger: Logger): TlsMaterial {
+    const protocol = protocolOptions(options, logger);
+    const loaded = loadedFrom(secret.credentials, protocol);
+    return new TlsMaterial({ certFile: "", keyFile: "" }, logger, protocol, loaded, secret);
+  }
+
   /** The TLS context for accepted connections. */
   get serverContext(): SecureContext {
     const loaded = this.#loaded;
     // A resumed session has no certificate chain, so it would escape the revocation check.
-    const secureOptions = this.#options.crlFile ? constants.SSL_OP_NO_TICKET : 0;
+    const secureOptions = this.#options.crlFile || this.secret ? constants.SSL_OP_NO_TICKET : 0;
     loaded.serverContext ??= createSecureContext({
       ...loaded.identity,
       ...(this.asksForCertificate && trusting(loaded.ca)),
@@ -126,13 +140,15 @@ export class TlsMaterial {
     return allowedCommonNames.length + allowedHostnames.length > 0;
   }
 
-  /** When our own certificate expires, in Unix milliseconds. */
-  get expiresAtMs(): number {
+  /** When our own certificate expires, in Unix milliseconds. Undefined if it renews itself. */
+  get expiresAtMs(): number | undefined {
+    if (this.secret !== undefined) return undefined;
     return Date.parse((this.#loaded.chain[0] as X509Certificate).validTo);
   }
 
   /** Logs a warning for each certificate in the files that has expired or soon will. */
   warnOfExpiry(nowMs: number): void {
+    if (this.secret !== undefined) return;
     const { certFile, trustedCaFile = "" } = this.#options;
     for (const own of this.#loaded.chain) warnOfExpiry(own, certFile, nowMs, this.#logger);
     for (const ca of this.#loaded.anchors) warnOfExpiry(ca, trustedCaFile, nowMs, this.#logger);
@@ -152,6 +168,13 @@ export class TlsMaterial {
   }
 
   async #reload(): Promise<void> {
+    if (this.secret !== undefined) {
+      await this.secret.refresh();
+      const { credentials } = this.secret;
+      if (credentials !== this.#loaded.stamp)
+        this.#loaded = loadedFrom(credentials, this.#protocol);
+      return;
+    }
     let stamp = "";
     try {
       stamp = await stampOf(this.#options);
@@ -248,6 +271,18 @@ async function load(
     ? attempt(`revocation list ${crlFile}`, () => readRevokedSerials(crl))
     : new Set<string>();
   return { stamp, identity, ca, chain, anchors, revokedSerials };
+}
+
+function loadedFrom(credentials: Credentials, protocol: SecureContextOptions): Loaded {
+  const [cert, ca] = [Buffer.from(credentials.cert), Buffer.from(credentials.ca)];
+  return {
+    stamp: credentials,
+    identity: { ...protocol, cert, key: credentials.key },
+    ca,
+    chain: certificatesIn(cert),
+    anchors: certificatesIn(ca),
+    revokedSerials: new Set(),
+  };
 }
 
 /** Returns at least one certificate. */

@@ -25,10 +25,10 @@ import {
   keepSelfSigned,
   listen,
   type ListenOptions,
-  makeSelfSigned,
   TlsMaterial,
   type TlsOptions,
 } from "./index.ts";
+import { makeSelfSigned } from "#host/pki";
 
 const run = promisify(execFile);
 

@@ -35,7 +35,9 @@ export async function withAgentDefaults(
   fill("data-dir", existsSync(former) ? former : AGENT_DATA_DIRECTORY);
   fill("name", hostname());
   const schemeOf = (prefix: string): string =>
-    isSet(`${prefix}cert-file`) || readBool(given.get(`${prefix}auto-tls`) ?? "")
+    isSet("cluster-secret-file") ||
+    isSet(`${prefix}cert-file`) ||
+    readBool(given.get(`${prefix}auto-tls`) ?? "")
       ? "https"
       : "http";
   const needsPeer = !isSet("initial-advertise-peer-urls");

@@ -108,10 +108,13 @@ export class ProcessHost implements MemberHost {
 
   async standBy(): Promise<void> {
     if (this.#standbyPorts !== undefined) return;
-    const { config, logger, agent } = this.#options;
+    const { config, logger, agent, peerPorts } = this.#options;
     // HTTP/2 connections are closed before their handshake, so that a gRPC client never takes this
     // host for ready and sends it a write. Monitors that offer both protocols must get HTTP/1.1.
-    this.#standbyPorts = await bindClientPorts(config, logger, { prefersHttp1: true });
+    this.#standbyPorts = await bindClientPorts(config, logger, {
+      secret: peerPorts.secret,
+      prefersHttp1: true,
+    });
     const { clientListener, metricsListener } = this.#standbyPorts;
     const etcdserver = serverVersionOf(config.minorVersion);
     const routes = standbyRoutes(agent(), publicHostId, { etcdserver, holdfast: HOLDFAST_VERSION });

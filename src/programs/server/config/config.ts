@@ -5,12 +5,14 @@ import type { Flags } from "./flag-table.ts";
 
 /** The TLS settings of the client listeners, or of the peer listeners and connections. */
 export interface TlsSide {
-  /** The certificate files. If there are none, https URLs need auto TLS (`isAuto`). */
+  /** The certificate files. If there are none, https URLs need `isAuto` or `usesSecret`. */
   readonly files: TlsOptions | undefined;
   /** For outgoing peer connections, which may present another certificate than the listeners. */
   readonly dialling: TlsOptions | undefined;
   /** Generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
   readonly isAuto: boolean;
+  /** The certificates come from --cluster-secret-file, since no flag gives this side others. */
+  readonly usesSecret: boolean;
   /** The name that a dialed member's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
   /** Cipher suites and TLS versions. They apply with a generated certificate too. */

@@ -18,7 +18,8 @@ export function applyFileRules(settings: Settings, warn: Warn): void {
   // As a flag, listen-client-urls requires this one. In a file, etcd uses its default instead.
   const advertised = "advertise-client-urls";
   if (settings.has("listen-client-urls") && !settings.has(advertised)) {
-    const url = CLUSTERING_FLAGS[advertised].default;
+    const scheme = settings.get("cluster-secret-file") ? "https:" : "http:";
+    const url = CLUSTERING_FLAGS[advertised].default.replace("http:", scheme);
     settings.set(advertised, url);
     warn(`advertising ${url} because the configuration file lacks this key`, advertised);
   }

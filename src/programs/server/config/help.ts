@@ -28,6 +28,9 @@ export const USAGE = `Usage:
   holdfast disaster DIR...
     After a permanent loss of quorum, compare the surviving members and rebuild from the best.
 
+  holdfast pki
+    Set up TLS for a whole cluster from one secret, issue client certificates, and rotate it.
+
   holdfast guard
     Run a command only while its configuration is fresh, and switch over safely.
 

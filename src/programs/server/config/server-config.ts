@@ -13,7 +13,7 @@ import { CLUSTERING_FLAGS } from "./flags/clustering.ts";
 import { readInitialCluster } from "./initial-cluster.ts";
 import { logOf } from "./log-config.ts";
 import { type ParsedFlags, parseFlags } from "./parse-flags.ts";
-import { checkTls, tlsOf } from "./tls-config.ts";
+import { checkTls, tlsOf, withSecretDefaults } from "./tls-config.ts";
 import { advertiseUrlsOf, listenUrlsOf } from "./url-flags.ts";
 import { minorVersionOf } from "./versions.ts";
 
@@ -35,7 +35,7 @@ const KEEPALIVE_TIME_MS_MIN = 1_000;
  */
 export function resolveConfig(given: Settings): Resolved {
   const warnings: string[] = [];
-  const parsed = parseFlags(given, warnings);
+  const parsed = withSecretDefaults(parseFlags(given, warnings));
   const { flags, isSet } = parsed;
   const config: ServerConfig = {
     flags,

@@ -3,12 +3,51 @@ import type { TlsOptions } from "#host";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig, TlsSide } from "./config.ts";
 import type { Flags } from "./flag-table.ts";
+import type { ParsedFlags } from "./parse-flags.ts";
 
 type Prefix = "" | "peer-";
 
 /** Throws ConfigError. */
 export function tlsOf(flags: Flags): { clientTls: TlsSide; peerTls: TlsSide } {
   return { clientTls: sideOf(flags, ""), peerTls: sideOf(flags, "peer-") };
+}
+
+const URL_FLAGS = {
+  "": ["listen-client-urls", "advertise-client-urls"],
+  "peer-": ["listen-peer-urls", "initial-advertise-peer-urls"],
+} as const;
+
+/** Adds what --cluster-secret-file implies: https in the default URLs, and certificate users. */
+export function withSecretDefaults(parsed: ParsedFlags): ParsedFlags {
+  const flags = { ...parsed.flags };
+  if (flags["cluster-secret-file"] === "") return parsed;
+  for (const name of Object.values(URL_FLAGS).flat()) {
+    if (!parsed.isSet(name)) flags[name] = flags[name].map((url) => url.replace("http:", "https:"));
+  }
+  if (usesSecret(flags, "")) flags["client-cert-auth"] = true;
+  return { ...parsed, flags };
+}
+
+function usesSecret(flags: Flags, prefix: Prefix): boolean {
+  const hasOwn = flags[`${prefix}cert-file`] !== "" || flags[`${prefix}auto-tls`];
+  return flags["cluster-secret-file"] !== "" && !hasOwn;
+}
+
+/** Rejects flags that restrict or extend trust, which would otherwise be ignored silently. */
+function checkSecretSide(flags: Flags, prefix: Prefix): void {
+  const side = prefix === "" ? "client" : "peer";
+  const names = [
+    `${prefix}trusted-ca-file`,
+    `${side}-crl-file`,
+    `${side}-cert-allowed-hostname`,
+    ...(side === "peer" ? (["peer-cert-allowed-cn", "peer-client-cert-file"] as const) : []),
+  ] as const;
+  const given = names.find((name) => flags[name].length > 0);
+  if (given === undefined) return;
+  throw new ConfigError(
+    `--${given} does not apply to certificates from --cluster-secret-file; remove it, or give ` +
+      `the ${side} port its own certificate with --${prefix}cert-file and --${prefix}key-file`,
+  );
 }
 
 function keyPairOf(
@@ -43,7 +82,9 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
     minVersion: flags["tls-min-version"],
     maxVersion: flags["tls-max-version"],
   };
-  if (serving === undefined) return { files: undefined, dialling: undefined, isAuto, protocol };
+  const common = { isAuto, usesSecret: usesSecret(flags, prefix), protocol };
+  if (common.usesSecret) checkSecretSide(flags, prefix);
+  if (serving === undefined) return { files: undefined, dialling: undefined, ...common };
   const files: TlsOptions = {
     ...serving,
     trustedCaFile: flags[`${prefix}trusted-ca-file`],
@@ -54,13 +95,16 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
     checksClientAddress: isPeer && !flags["peer-skip-client-san-verification"],
     ...protocol,
   };
-  return { files, dialling: { ...files, ...dialling }, isAuto, protocol };
+  return { files, dialling: { ...files, ...dialling }, ...common };
 }
 
 /** Rejects https URLs without a certificate, and warns of http URLs beside one. */
 export function checkTls(config: ServerConfig, warnings: string[]): void {
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPeerUrls } = config;
   const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];
+  if (config.flags["tls-san"].length > 0 && !config.clientTls.usesSecret) {
+    warnings.push("--tls-san has no effect unless the client port uses --cluster-secret-file");
+  }
   checkSide("", clientUrls, config, warnings);
   checkSide("peer-", listenPeerUrls, config, warnings);
 }
@@ -90,13 +134,14 @@ function checkSide(
   }
   for (const url of urls) {
     const isSecure = /^(https|unixs):/.test(url);
-    if (isSecure && tls.files === undefined && !tls.isAuto) {
+    const hasCertificate = tls.files !== undefined || tls.usesSecret;
+    if (isSecure && !hasCertificate && !tls.isAuto) {
       throw new ConfigError(
         `TLS key/cert (--${prefix}cert-file, --${prefix}key-file) must be provided for ${what} url ` +
           `${url} with HTTPS scheme, or --${prefix}auto-tls`,
       );
     }
-    if (isSecure || tls.files === undefined) continue;
+    if (isSecure || !hasCertificate) continue;
     warnings.push(
       `the scheme of ${url} is http: it is served without TLS, and --${prefix}client-cert-auth does not apply to it`,
     );

@@ -7,6 +7,7 @@ import {
   type ListenOptions,
   type TlsMaterial,
 } from "#host";
+import type { ClusterSecret } from "#host/pki";
 import type { Listener, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
@@ -32,12 +33,15 @@ export interface ClientPorts {
 export async function bindClientPorts(
   config: ServerConfig,
   logger: Logger,
-  { prefersHttp1 = false } = {},
+  {
+    secret,
+    prefersHttp1 = false,
+  }: { secret?: ClusterSecret | undefined; prefersHttp1?: boolean } = {},
 ): Promise<ClientPorts> {
   const { clients, metrics } = connectionsMaxOf(descriptorLimit());
   const gate = new ConnectionGate(clients.open, logger, clients.waiting);
   const metricsGate = new ConnectionGate(metrics.open, logger, metrics.waiting);
-  const pair = await loadTls(config, "client", logger);
+  const pair = await loadTls(config, "client", logger, secret);
   const tls = pair?.listening;
   const clientListener = new ClientListener();
   const metricsListener = new ClientListener();

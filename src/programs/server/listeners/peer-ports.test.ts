@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "node:tls";
-import { makeSelfSigned } from "#host";
+import { makeSelfSigned } from "#host/pki";
 import type { HttpClient, Logger } from "#io";
 import { bindPeerPorts } from "./peer-ports.ts";
 import { resolveConfig } from "../config/server-config.ts";

@@ -10,10 +10,11 @@ import {
   openHttpClient,
   type TlsMaterial,
 } from "#host";
+import type { ClusterSecret } from "#host/pki";
 import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
-import { loadTls } from "./tls-files.ts";
+import { loadTls, openClusterSecret } from "./tls-files.ts";
 
 /** A connection that sends nothing for this long is closed, to free its slot for real peers. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
@@ -25,6 +26,8 @@ export interface PeerPorts {
   /** Opens another HTTP client with the peer certificates. The caller must close it. */
   openClient(): HttpClient;
   readonly tls: TlsMaterial | undefined;
+  /** The client ports use it too. It is kept here because the peer ports outlive them. */
+  readonly secret: ClusterSecret | undefined;
   /** Starts to serve peer requests with `handle`. */
   open(handle: HttpStreamHandler): void;
   /** Ends all connections, in both directions. */
@@ -36,7 +39,8 @@ const NOT_READY = "503 the member is starting\n";
 export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promise<PeerPorts> {
   // Peer ports are the first to be bound.
   checkListenOverlap(config);
-  const pair = await loadTls(config, "peer", logger);
+  const secret = await openClusterSecret(config, logger);
+  const pair = await loadTls(config, "peer", logger, secret);
   const share = connectionsMaxOf(descriptorLimit()).peers;
   const gate = new ConnectionGate(share.open, logger, share.waiting);
   let handle: HttpStreamHandler = (_request, response) =>
@@ -64,6 +68,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     http,
     openClient,
     tls: pair?.listening,
+    secret,
     open: (opened) => {
       handle = opened;
     },

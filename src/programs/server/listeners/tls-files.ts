@@ -1,6 +1,8 @@
 /** Loads the certificates of the client side or the peer side, and watches their expiry. */
 import { keepSelfSigned, parseListenUrl, systemClock, systemTimers, TlsMaterial } from "#host";
+import type { ClusterSecret } from "#host/pki";
 import type { Logger } from "#io";
+import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 
 const HOUR_MS = 3_600_000;
@@ -16,17 +18,31 @@ export interface TlsPair {
   close(): void;
 }
 
-/** Undefined if this side has neither certificate files nor auto TLS. Throws HostError. */
+/** Undefined without --cluster-secret-file. Both sides share it. Throws HostError. */
+export async function openClusterSecret(
+  { flags }: ServerConfig,
+  logger: Logger,
+): Promise<ClusterSecret | undefined> {
+  const path = flags["cluster-secret-file"];
+  if (path === "") return undefined;
+  const secret = await (await import("#host/pki")).ClusterSecret.open(path, logger);
+  logger.info("using the cluster secret", { path, current: secret.file.current.id });
+  return secret;
+}
+
+/** Undefined if this side has no certificate files, auto TLS or secret. Throws HostError. */
 export async function loadTls(
   config: ServerConfig,
   side: "client" | "peer",
   logger: Logger,
+  secret: ClusterSecret | undefined,
 ): Promise<TlsPair | undefined> {
-  const { files, dialling, isAuto, protocol } = config[`${side}Tls`];
+  const { files, dialling, isAuto, usesSecret, protocol } = config[`${side}Tls`];
+  if (usesSecret && secret !== undefined) return await tlsOfSecret(config, side, logger, secret);
   if (files === undefined && !isAuto) return undefined;
   const generate = (): ReturnType<typeof keepSelfSigned> =>
     keepSelfSigned(`${config.dataDirectory}/fixtures/${side}`, {
-      hosts: hostsOf(config, side),
+      hosts: hostsOf(listenUrlsOf(config, side)),
       validYears: config.flags["self-signed-cert-validity"],
       now: new Date(systemClock.wallMs()),
       logger,
@@ -56,9 +72,42 @@ export async function loadTls(
   };
 }
 
-function hostsOf(config: ServerConfig, side: "client" | "peer"): string[] {
+async function tlsOfSecret(
+  config: ServerConfig,
+  port: "client" | "peer",
+  logger: Logger,
+  secret: ClusterSecret,
+): Promise<TlsPair> {
+  const { certificateHostOf, ownHosts, PortCredentials } = await import("#host/pki");
+  const extra = config.flags["tls-san"];
+  const invalid = extra.find((host) => certificateHostOf(host) === undefined);
+  if (invalid !== undefined) {
+    throw new ConfigError(
+      `--tls-san: "${invalid}" is neither an IP address nor a host name in ASCII, without scheme or port`,
+    );
+  }
+  const { advertiseClientUrls = [], advertisePeerUrls, listenMetricsUrls, name } = config;
+  const urls = [...advertiseClientUrls, ...advertisePeerUrls, ...listenUrlsOf(config, port)];
+  const configured = [...hostsOf([...urls, ...listenMetricsUrls]), ...extra];
+  const credentials = new PortCredentials({
+    secret,
+    port,
+    name,
+    hosts: () => ownHosts(configured),
+    clock: systemClock,
+    timers: systemTimers,
+    logger,
+  });
+  const tls = TlsMaterial.ofSecret(credentials, config[`${port}Tls`].protocol, logger);
+  return { listening: tls, dialling: tls, isSelfSigned: false, close: () => credentials.close() };
+}
+
+function listenUrlsOf(config: ServerConfig, side: "client" | "peer"): readonly string[] {
   const { listenClientUrls, listenClientHttpUrls, listenPeerUrls } = config;
-  const urls = side === "client" ? [...listenClientUrls, ...listenClientHttpUrls] : listenPeerUrls;
+  return side === "client" ? [...listenClientUrls, ...listenClientHttpUrls] : listenPeerUrls;
+}
+
+function hostsOf(urls: readonly string[]): string[] {
   const hosts = urls.map(parseListenUrl).map((address) => {
     if (address.kind === "tcp") return address.host || "localhost";
     // A client of unixs://name:1 expects the certificate of "name".

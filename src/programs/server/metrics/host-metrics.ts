@@ -37,13 +37,15 @@ export function connectionMetrics(gate: { readonly refused: number }): MetricSou
 }
 
 /** Empty without TLS. `expiresAtMs` changes when the certificate is reloaded. */
-export function tlsMetrics(tls: { readonly expiresAtMs: number } | undefined): MetricSource[] {
-  if (tls === undefined) return [];
+export function tlsMetrics(
+  tls: { readonly expiresAtMs: number | undefined } | undefined,
+): MetricSource[] {
+  if (tls?.expiresAtMs === undefined) return [];
   return [
     gauge(
       "holdfast_tls_certificate_expiry_seconds",
       "Unix time at which the serving certificate expires.",
-      () => tls.expiresAtMs / 1000,
+      () => (tls.expiresAtMs ?? 0) / 1000,
     ),
   ];
 }

@@ -112,7 +112,7 @@ async function start(
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(given, peerPorts.http, logger);
   await refuseClone(config, peerPorts);
-  const ports = await bindClientPorts(config, logger);
+  const ports = await bindClientPorts(config, logger, { secret: peerPorts.secret });
   undo.push(() => ports.close());
 
   const failure = Promise.withResolvers<Error>();

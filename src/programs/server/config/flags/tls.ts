@@ -2,6 +2,14 @@
 import type { FlagSpecs } from "./spec.ts";
 
 export const TLS_FLAGS = {
+  "cluster-secret-file": {
+    kind: "string",
+    help: "Path of the secret from `holdfast pki init`. It turns on mutual TLS on the peer and client ports, except on one that has its own certificate flags, and makes the default URLs https. It is reread when it changes.",
+  },
+  "tls-san": {
+    kind: "list",
+    help: "Further host names and IP addresses for the certificate from --cluster-secret-file, such as a load balancer's. The host's own, and those in its URLs, are always included.",
+  },
   "cert-file": {
     kind: "string",
     help: "Path of the PEM certificate, with its chain, presented to clients. It is reloaded when it changes.",

@@ -1,0 +1,156 @@
+/** One port's CAs, one for each secret in the file: issues certificates and checks them. */
+import { createPublicKey, type KeyObject, randomBytes, type X509Certificate } from "node:crypto";
+import { commonNameOf } from "../certificate-names.ts";
+import { authorityKeyOf, type Port } from "./derivation.ts";
+import { type SecretFile, secretsIn } from "./secret-format.ts";
+import {
+  type KeyPair,
+  keyPem,
+  newKey,
+  type Party,
+  type Purpose,
+  writeCertificate,
+} from "./x509.ts";
+
+const DAY_MS = 86_400_000;
+/** Certificates are valid from this long before their issue, for hosts whose clocks are behind. */
+export const CLOCK_SKEW_MS_MAX = 7 * DAY_MS;
+/** A CA is valid at any time. RFC 5280 reserves this end for "no expiry". */
+const CA_VALIDITY = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") };
+const CA_NAME = /^CN=holdfast (client|peer) CA ([\da-f]{8})$/m;
+
+/**
+ * The first byte of a serial number. A certificate is "issued" if it was written to files, and
+ * "transient" if a holder of the secret made it for itself. The next two bytes are the count of
+ * `SecretFile.revokedNames`, and the other 13 are random.
+ */
+const SERIAL_KINDS = { issued: 0x11, transient: 0x12 } as const;
+
+interface Ca extends Party {
+  readonly secretId: string;
+  readonly publicKey: KeyObject;
+}
+
+export interface LeafSpec {
+  readonly kind: keyof typeof SERIAL_KINDS;
+  readonly name: string;
+  readonly purposes: readonly Purpose[];
+  readonly hosts?: readonly string[];
+  readonly nowMs: number;
+  /** By default as long as the tolerated clock skew. */
+  readonly validForMs?: number;
+}
+
+/** What a certificate of one of these CAs says about its holder. */
+export interface Holder {
+  readonly secretId: string;
+  readonly name: string;
+  /** In lower-case hex. */
+  readonly serial: string;
+  /** It comes from `holdfast pki client`, so it is not renewed when the secret changes. */
+  readonly isIssued: boolean;
+}
+
+export class Authority {
+  readonly file: SecretFile;
+  readonly port: Port;
+  /** That of the current secret first. */
+  readonly #cas: readonly [Ca, ...Ca[]];
+
+  constructor(file: SecretFile, port: Port) {
+    this.file = file;
+    this.port = port;
+    this.#cas = secretsIn(file).map(({ id, bytes }): Ca => {
+      const key = authorityKeyOf(bytes, port);
+      const commonName = `holdfast ${port} CA ${id}`;
+      return { secretId: id, commonName, key, publicKey: createPublicKey(key) };
+    }) as [Ca, ...Ca[]];
+  }
+
+  /** The current CA's certificate. Only its signature differs from one call to the next. */
+  currentCa(): string {
+    return caCertificate(this.#cas[0], this.#cas[0]);
+  }
+
+  /** The certificates of all CAs. */
+  trustedCas(): string {
+    return this.#cas.map((ca) => caCertificate(ca, ca)).join("");
+  }
+
+  /**
+   * Each CA's certificate signed by the following CA. Sent after a server's own certificate, they
+   * let a client verify it with the ca.pem of any secret in the file.
+   */
+  crossCertificates(): string {
+    const signers = this.#cas.slice(1);
+    return signers.map((signer, at) => caCertificate(this.#cas[at] as Ca, signer)).join("");
+  }
+
+  /** A new key with a certificate from the current CA. */
+  issue(spec: LeafSpec): KeyPair {
+    const { kind, name, purposes, hosts = [], nowMs, validForMs = CLOCK_SKEW_MS_MAX } = spec;
+    const serial = randomBytes(16);
+    serial.writeUInt8(SERIAL_KINDS[kind]);
+    serial.writeUInt16BE(this.file.revokedNames.get(name) ?? 0, 1);
+    const subject = { commonName: name, key: newKey() };
+    const cert = writeCertificate({
+      subject,
+      issuer: this.#cas[0],
+      serial,
+      notBefore: new Date(nowMs - CLOCK_SKEW_MS_MAX),
+      notAfter: new Date(nowMs + validForMs),
+      purposes,
+      hosts,
+    });
+    return { cert, key: keyPem(subject.key) };
+  }
+
+  /** Undefined unless one of these CAs signed the certificate. Checks neither dates nor purpose. */
+  holderOf(leaf: X509Certificate): Holder | undefined {
+    const secretId = claimedIssuerOf(leaf)?.secretId;
+    const ca = this.#cas.find((one) => one.secretId === secretId);
+    if (ca === undefined || !leaf.verify(ca.publicKey)) return undefined;
+    const serial = leaf.serialNumber.toLowerCase();
+    const isIssued = Number.parseInt(serial.slice(0, 2), 16) !== SERIAL_KINDS.transient;
+    return { secretId: ca.secretId, name: commonNameOf(leaf), serial, isIssued };
+  }
+
+  /** Says why the holder is no longer accepted, or returns undefined. */
+  refusalOf({ secretId, name, serial, isIssued }: Holder): string | undefined {
+    if (!this.#cas.some((ca) => ca.secretId === secretId)) {
+      return `cluster secret ${secretId} is no longer in the secret file`;
+    }
+    if (!isIssued) return undefined;
+    const { revokedSerials, revokedNames } = this.file;
+    const isNameRevoked = Number.parseInt(serial.slice(2, 6), 16) < (revokedNames.get(name) ?? 0);
+    if (!isNameRevoked && !revokedSerials.has(serial)) return undefined;
+    return `certificate ${serial} of "${name}" is revoked`;
+  }
+
+  /** Explains a certificate of the other port or of another secret. Undefined for all others. */
+  mismatchOf(leaf: X509Certificate): string | undefined {
+    const claimed = claimedIssuerOf(leaf);
+    if (claimed === undefined) return undefined;
+    if (claimed.port !== this.port) {
+      return `its certificate is for the ${claimed.port} port, not for the ${this.port} port`;
+    }
+    const own = this.#cas.map(({ secretId }) => secretId);
+    if (own.includes(claimed.secretId)) return undefined;
+    const remedy =
+      this.port === "peer"
+        ? "give every host the same --cluster-secret-file"
+        : 'issue a new certificate with "holdfast pki client"';
+    return `it uses cluster secret ${claimed.secretId}, but this host has ${own.join(" and ")}; ${remedy}`;
+  }
+}
+
+/** The CA that a certificate names as its issuer, if that is one of a cluster secret. */
+function claimedIssuerOf(leaf: X509Certificate): { port: string; secretId: string } | undefined {
+  const [, port, secretId] = CA_NAME.exec(leaf.issuer) ?? [];
+  return port === undefined || secretId === undefined ? undefined : { port, secretId };
+}
+
+function caCertificate(subject: Ca, issuer: Ca): string {
+  const serial = Buffer.from(`01${subject.secretId}`, "hex");
+  return writeCertificate({ subject, issuer, serial, ...CA_VALIDITY, purposes: "ca" });
+}

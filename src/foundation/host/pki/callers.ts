@@ -1,0 +1,69 @@
+/** Which certificates the open connections of a port were made with, and recent ones too. */
+import type { Socket } from "node:net";
+import type { Holder } from "./authority.ts";
+
+/** Certificates remembered beyond their connections. The least recently used is forgotten first. */
+export const RECENT_MAX = 1_000;
+
+/** The use of one issued certificate. */
+export interface Caller extends Holder {
+  /** Where it last connected from. */
+  readonly address: string;
+  readonly connections: number;
+  /** The time since it last connected. */
+  readonly idleMs: number;
+}
+
+interface Use {
+  readonly holder: Holder;
+  readonly address: string;
+  readonly atMs: number;
+}
+
+export class Callers {
+  /** As large as the port's connection limit allows. */
+  readonly #open = new Map<Socket, Use>();
+  /** By serial number, the oldest first. */
+  readonly #recent = new Map<string, Use>();
+
+  add(socket: Socket, holder: Holder, atMs: number): void {
+    if (socket.destroyed) return;
+    const use = { holder, address: socket.remoteAddress?.replace(/^::ffff:/, "") ?? "unix", atMs };
+    this.#open.set(socket, use);
+    socket.once("close", () => this.#open.delete(socket));
+    if (!holder.isIssued) return;
+    this.#recent.delete(holder.serial);
+    this.#recent.set(holder.serial, use);
+    if (this.#recent.size > RECENT_MAX) {
+      this.#recent.delete(this.#recent.keys().next().value as string);
+    }
+  }
+
+  /** Disconnects and forgets those that are refused. Returns the connections ended, by reason. */
+  end(refusalOf: (holder: Holder) => string | undefined): Map<string, number> {
+    const ended = new Map<string, number>();
+    for (const [socket, { holder }] of this.#open) {
+      const reason = refusalOf(holder);
+      if (reason === undefined) continue;
+      ended.set(reason, (ended.get(reason) ?? 0) + 1);
+      this.#open.delete(socket);
+      socket.destroy();
+    }
+    for (const [serial, { holder }] of this.#recent) {
+      if (refusalOf(holder) !== undefined) this.#recent.delete(serial);
+    }
+    return ended;
+  }
+
+  list(nowMs: number): Caller[] {
+    const callers = new Map<string, Caller>();
+    const note = ({ holder, address, atMs }: Use, open: number): void => {
+      const connections = (callers.get(holder.serial)?.connections ?? 0) + open;
+      const idleMs = Math.max(0, nowMs - atMs);
+      callers.set(holder.serial, { ...holder, address, connections, idleMs });
+    };
+    for (const use of this.#open.values()) if (use.holder.isIssued) note(use, 1);
+    for (const use of this.#recent.values()) note(use, 0);
+    return [...callers.values()];
+  }
+}

@@ -1,0 +1,70 @@
+/** The cluster secret of a running process, kept up to date with its file. */
+import type { Logger } from "#io";
+import { readSecretFile, secretFileStamp } from "./secret-file.ts";
+import { formatSecretFile, type SecretFile } from "./secret-format.ts";
+
+export class ClusterSecret {
+  readonly path: string;
+  readonly #logger: Pick<Logger, "info" | "error">;
+  #file: SecretFile;
+  #stamp: string;
+  #refreshing: Promise<void> | undefined;
+  /** The last failure that was logged, so that it is not logged at every check. */
+  #loggedFailure = "";
+
+  private constructor(
+    path: string,
+    logger: Pick<Logger, "info" | "error">,
+    stamp: string,
+    file: SecretFile,
+  ) {
+    this.path = path;
+    this.#logger = logger;
+    this.#stamp = stamp;
+    this.#file = file;
+  }
+
+  /** Throws HostError. */
+  static async open(path: string, logger: Pick<Logger, "info" | "error">): Promise<ClusterSecret> {
+    const stamp = await secretFileStamp(path);
+    return new ClusterSecret(path, logger, stamp, await readSecretFile(path));
+  }
+
+  /** The last valid contents. It stays the same object until they change. */
+  get file(): SecretFile {
+    return this.#file;
+  }
+
+  /** Rereads the file if it has changed. Never rejects. */
+  refresh(): Promise<void> {
+    this.#refreshing ??= this.#reload().finally(() => {
+      this.#refreshing = undefined;
+    });
+    return this.#refreshing;
+  }
+
+  async #reload(): Promise<void> {
+    try {
+      const stamp = await secretFileStamp(this.path);
+      if (stamp === this.#stamp) return;
+      const file = await readSecretFile(this.path);
+      this.#stamp = stamp;
+      this.#loggedFailure = "";
+      if (formatSecretFile(file) === formatSecretFile(this.#file)) return;
+      this.#file = file;
+      this.#logger.info("reloaded the cluster secret file", {
+        current: file.current.id,
+        next: file.next?.id,
+        previous: file.previous?.id,
+        revocations: file.revokedSerials.size + file.revokedNames.size,
+      });
+    } catch (error) {
+      const { message } = error as Error;
+      if (message === this.#loggedFailure) return;
+      this.#loggedFailure = message;
+      this.#logger.error("the cluster secret file cannot be used; keeping its previous contents", {
+        error: message,
+      });
+    }
+  }
+}

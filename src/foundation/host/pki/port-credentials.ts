@@ -1,0 +1,130 @@
+/**
+ * What one port of a host gets from the cluster secret: a certificate that is renewed in memory,
+ * the trusted CAs, and the check of the other side for as long as a connection is open.
+ */
+import type { X509Certificate } from "node:crypto";
+import type { Socket } from "node:net";
+import type { Clock, Logger, Timer, Timers } from "#io";
+import { Authority } from "./authority.ts";
+import { type Caller, Callers } from "./callers.ts";
+import type { ClusterSecret } from "./cluster-secret.ts";
+import type { Port } from "./derivation.ts";
+import type { KeyPair } from "./x509.ts";
+
+/** How often the secret file and the host's names are checked. */
+const CHECK_PERIOD_MS = 1_000;
+const RENEWAL_PERIOD_MS = 3_600_000;
+/** Refusals that are remembered as logged. Beyond this, the oldest may be logged again. */
+const LOGGED_REFUSALS_MAX = 1_000;
+
+export interface Credentials extends KeyPair {
+  /** The trusted CAs, as PEM. */
+  readonly ca: string;
+}
+
+export interface PortCredentialsOptions {
+  readonly secret: ClusterSecret;
+  readonly port: Port;
+  /** The member's name, for the certificate's common name. */
+  readonly name: string;
+  /** The host's present names and addresses. */
+  readonly hosts: () => readonly string[];
+  readonly clock: Pick<Clock, "wallMs">;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export class PortCredentials {
+  readonly #options: PortCredentialsOptions;
+  readonly #callers = new Callers();
+  readonly #loggedRefusals = new Set<string>();
+  readonly #timer: Timer;
+  #authority: Authority;
+  #hosts: readonly string[];
+  #issued: { readonly credentials: Credentials; readonly atMs: number } | undefined;
+
+  /** Call `close` when done. */
+  constructor(options: PortCredentialsOptions) {
+    this.#options = options;
+    this.#authority = new Authority(options.secret.file, options.port);
+    this.#hosts = options.hosts();
+    this.#timer = options.timers.every(CHECK_PERIOD_MS, () => {
+      this.#checkHosts();
+      void this.refresh();
+    });
+  }
+
+  /** It stays the same object until the certificate is renewed. */
+  get credentials(): Credentials {
+    const { port, name, clock } = this.#options;
+    const nowMs = clock.wallMs();
+    // The clock may also have been set back.
+    if (this.#issued !== undefined && Math.abs(nowMs - this.#issued.atMs) < RENEWAL_PERIOD_MS) {
+      return this.#issued.credentials;
+    }
+    const authority = this.#authority;
+    const purposes = port === "peer" ? (["server", "client"] as const) : (["server"] as const);
+    const own = authority.issue({ kind: "transient", name, purposes, hosts: this.#hosts, nowMs });
+    const cert = port === "client" ? own.cert + authority.crossCertificates() : own.cert;
+    this.#issued = { credentials: { cert, key: own.key, ca: authority.trustedCas() }, atMs: nowMs };
+    return this.#issued.credentials;
+  }
+
+  /** Follows a change of the secret file, and ends the connections it excludes. Never rejects. */
+  async refresh(): Promise<void> {
+    const { secret, port, logger } = this.#options;
+    await secret.refresh();
+    if (secret.file === this.#authority.file) return;
+    this.#authority = new Authority(secret.file, port);
+    this.#issued = undefined;
+    this.#loggedRefusals.clear();
+    for (const [reason, count] of this.#callers.end((one) => this.#authority.refusalOf(one))) {
+      logger.info(`closed ${port} connections`, { reason, count });
+    }
+  }
+
+  #checkHosts(): void {
+    const hosts = this.#options.hosts();
+    if (hosts.join() === this.#hosts.join()) return;
+    this.#hosts = hosts;
+    this.#issued = undefined;
+  }
+
+  /**
+   * Call it after TLS has verified the other side's certificate. Returns the reason for a refusal.
+   * Otherwise the socket is destroyed as soon as the secret file no longer allows the certificate.
+   */
+  admit(socket: Socket, leaf: X509Certificate): string | undefined {
+    const holder = this.#authority.holderOf(leaf);
+    if (holder === undefined) {
+      return this.mismatchOf(leaf) ?? "its certificate was not issued from the cluster secret";
+    }
+    const refusal = this.#authority.refusalOf(holder);
+    if (refusal === undefined) this.#callers.add(socket, holder, this.#options.clock.wallMs());
+    return refusal;
+  }
+
+  /** Explains a certificate of the other port or of another secret. Undefined for all others. */
+  mismatchOf(leaf: X509Certificate): string | undefined {
+    return this.#authority.mismatchOf(leaf);
+  }
+
+  /** True only once for each address and reason, since a refused host keeps trying. */
+  isNewRefusal(address: string, reason: string): boolean {
+    const logged = this.#loggedRefusals;
+    const key = `${address} ${reason}`;
+    if (logged.has(key)) return false;
+    if (logged.size >= LOGGED_REFUSALS_MAX) logged.delete(logged.values().next().value as string);
+    logged.add(key);
+    return true;
+  }
+
+  /** The holders of issued certificates that are connected, or were recently. */
+  callers(): Caller[] {
+    return this.#callers.list(this.#options.clock.wallMs());
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+}

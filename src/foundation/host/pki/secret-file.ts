@@ -1,0 +1,105 @@
+/** Reads and writes the cluster secret file, and checks who else can. */
+import { randomBytes } from "node:crypto";
+import { link, open, readFile, realpath, rename, rm, stat } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { userText } from "#base";
+import { failureOf, HostError } from "../host-error.ts";
+import { formatSecretFile, parseSecretFile, type SecretFile } from "./secret-format.ts";
+
+/** The limit of a Kubernetes Secret, and enough for 20 000 revocations. */
+const FILE_BYTES_MAX = 1024 * 1024;
+/** Docker and Podman mount secrets here with mode 0444, for one container's processes only. */
+const CONTAINER_SECRETS = "/run/secrets/";
+const OTHERS_READ_WRITE = 0o006;
+
+const REMEDIES: Readonly<Record<string, string>> = {
+  ENOENT: 'it does not exist; copy it from another host, or create it with "holdfast pki init"',
+  EACCES: "permission denied; give the file to the user that runs Holdfast, or use sudo",
+};
+
+function unreadable(path: string): (error: unknown) => never {
+  return (error) => {
+    const reason = REMEDIES[failureOf(error)] ?? (error as Error).message;
+    throw new HostError(`cluster secret file ${path} cannot be read: ${reason}`, error);
+  };
+}
+
+/** Changes whenever the file is modified or replaced, also behind a link. Throws HostError. */
+export async function secretFileStamp(path: string): Promise<string> {
+  const file = await stat(path, { bigint: true }).catch(unreadable(path));
+  return `${file.ino}.${file.size}.${file.mtimeNs}.${file.ctimeNs}`;
+}
+
+/** The file's group may read it, as with Kubernetes' fsGroup. Throws HostError. */
+export async function readSecretFile(path: string): Promise<SecretFile> {
+  const what = `cluster secret file ${path}`;
+  const found = await stat(path).catch(unreadable(path));
+  if (!found.isFile()) throw new HostError(`${what} is not a regular file`);
+  if (found.size > FILE_BYTES_MAX) throw new HostError(`${what} is larger than 1 MiB`);
+  if ((found.mode & OTHERS_READ_WRITE) !== 0 && !resolve(path).startsWith(CONTAINER_SECRETS)) {
+    const mode = (found.mode & 0o777).toString(8).padStart(4, "0");
+    throw new HostError(
+      `${what} is open to every user of this host (mode ${mode}); run "chmod 600 ${path}", ` +
+        "or set defaultMode: 0440 on a Kubernetes Secret volume",
+    );
+  }
+  const text = await readFile(path)
+    .then((bytes) => userText(bytes, "it", { replacesInvalid: true }))
+    .catch(unreadable(path));
+  return parseSecretFile(text, path);
+}
+
+/** Creates the file with mode 0600. Never overwrites one. Throws HostError. */
+export async function createSecretFile(path: string, file: SecretFile): Promise<void> {
+  await writeThrough(path, file, { mode: 0o600 }, link).catch((error: unknown) => {
+    if (failureOf(error) !== "EEXIST") return unwritable(path, error);
+    throw new HostError(
+      `${path} already exists and is left unchanged; to replace a secret, run "holdfast pki rotate"`,
+    );
+  });
+}
+
+/** Replaces the file atomically, and keeps its owner and mode. Throws HostError. */
+export async function replaceSecretFile(path: string, file: SecretFile): Promise<void> {
+  try {
+    const target = await realpath(path);
+    await writeThrough(target, file, await stat(target), rename);
+  } catch (error) {
+    unwritable(path, error);
+  }
+}
+
+function unwritable(path: string, error: unknown): never {
+  const reasons: Readonly<Record<string, string>> = {
+    ENOENT: `the directory ${dirname(path)} does not exist`,
+    EACCES: `permission denied in ${dirname(path)}`,
+    EROFS: "it is mounted read-only; change the file that it was made from",
+  };
+  const reason = reasons[failureOf(error)] ?? (error as Error).message;
+  throw new HostError(`cluster secret file ${path} cannot be written: ${reason}`, error);
+}
+
+/** Writes and syncs a temporary file, which `publish` then gives its name. */
+async function writeThrough(
+  path: string,
+  file: SecretFile,
+  { mode, uid = -1, gid = -1 }: { mode: number; uid?: number; gid?: number },
+  publish: (from: string, to: string) => Promise<void>,
+): Promise<void> {
+  const text = formatSecretFile(file);
+  if (Buffer.byteLength(text) > FILE_BYTES_MAX) throw new Error("it would be larger than 1 MiB");
+  const temporary = `${path}.${randomBytes(4).toString("hex")}.tmp`;
+  const handle = await open(temporary, "wx", 0o600);
+  try {
+    await handle.writeFile(text);
+    await handle.chown(uid, gid);
+    await handle.chmod(mode & 0o777);
+    await handle.sync();
+    await publish(temporary, path);
+  } finally {
+    await handle.close();
+    await rm(temporary, { force: true });
+  }
+  const directory = await open(dirname(path));
+  await directory.sync().finally(() => directory.close());
+}

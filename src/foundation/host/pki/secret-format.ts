@@ -1,0 +1,134 @@
+/** The text of a cluster secret file (docs/operating/cluster-secret.md#the-secret-file). */
+import { createHash, randomBytes } from "node:crypto";
+import { HostError } from "../host-error.ts";
+import { SECRET_BYTES, secretIdOf } from "./derivation.ts";
+
+export interface Secret {
+  readonly id: string;
+  readonly bytes: Buffer;
+}
+
+export interface SecretFile {
+  /** Signs new certificates. Those of the next and the previous secret are accepted too. */
+  readonly current: Secret;
+  readonly next?: Secret | undefined;
+  readonly previous?: Secret | undefined;
+  /** Serial numbers of revoked client certificates, in lower-case hex. */
+  readonly revokedSerials: ReadonlySet<string>;
+  /**
+   * How often each name has been revoked. A client certificate records the count at its issue, and
+   * is revoked once the count is higher. So a name can be issued again, and no clock is involved.
+   */
+  readonly revokedNames: ReadonlyMap<string, number>;
+}
+
+export const REVOCATIONS_PER_NAME_MAX = 0xffff;
+const SECRET_DIGITS = 2 * SECRET_BYTES;
+const SECRET = /^(?:([\da-f]{8})-)?([\da-f]+)$/;
+const SERIAL = /^[\da-f]{32}$/;
+const HEADER = `# Holdfast cluster secret. Whoever has this file has the cluster.
+# Keep the same file on every host. Change it with "holdfast pki".`;
+
+export function newSecret(): Secret {
+  const bytes = randomBytes(SECRET_BYTES);
+  return { id: secretIdOf(bytes), bytes };
+}
+
+export function newSecretFile(): SecretFile {
+  return { current: newSecret(), revokedSerials: new Set(), revokedNames: new Map() };
+}
+
+/** The current secret first. */
+export function secretsIn({ current, previous, next }: SecretFile): Secret[] {
+  return [current, previous, next].filter((secret) => secret !== undefined);
+}
+
+/** The current secret comes last, so that a file that was cut off is never valid. */
+export function formatSecretFile(file: SecretFile): string {
+  const secrets = (["previous", "next", "current"] as const).flatMap((role) => {
+    const secret = file[role];
+    return secret === undefined ? [] : `${role} ${secret.id}-${secret.bytes.toString("hex")}`;
+  });
+  return `${[HEADER, ...revocationLines(file), ...secrets].join("\n")}\n`;
+}
+
+function revocationLines({ revokedSerials, revokedNames }: SecretFile): string[] {
+  const escaped = (name: string): string => name.replaceAll(/[\s%#]/g, encodeURIComponent);
+  return [
+    ...[...revokedSerials].map((serial) => `revoked-serial ${serial}`),
+    ...[...revokedNames].map(([name, count]) => `revoked-name ${escaped(name)} ${count}`),
+  ].sort();
+}
+
+/** Equal for two files exactly if they revoke the same certificates. */
+export function revocationDigestOf(file: SecretFile): string {
+  return createHash("sha256").update(revocationLines(file).join("\n")).digest("hex").slice(0, 16);
+}
+
+/** Throws HostError, which never quotes the text, since any part of it may be a secret. */
+export function parseSecretFile(text: string, path: string): SecretFile {
+  const secrets = new Map<string, Secret>();
+  const revokedSerials = new Set<string>();
+  const revokedNames = new Map<string, number>();
+  const readLine = (words: readonly string[]): void => {
+    // A line with nothing but a secret, as `openssl rand -hex 32` prints, is the current one.
+    const [first = "", value = "", count = ""] = words.length === 1 ? ["current", ...words] : words;
+    const keyword = first.toLowerCase();
+    if (["current", "next", "previous"].includes(keyword) && words.length <= 2) {
+      const secret = secretOf(value);
+      if (secrets.has(keyword)) throw new Error(`there is a second ${keyword} secret`);
+      if ([...secrets.values()].some(({ id }) => id === secret.id)) {
+        throw new Error(`secret ${secret.id} is listed twice`);
+      }
+      secrets.set(keyword, secret);
+    } else if (keyword === "revoked-serial" && words.length === 2) {
+      if (!SERIAL.test(value.toLowerCase())) throw new Error("a serial number has 32 hex digits");
+      revokedSerials.add(value.toLowerCase());
+    } else if (keyword === "revoked-name" && words.length === 3) {
+      const name = decodeURIComponent(value);
+      revokedNames.set(name, Math.max(countOf(count), revokedNames.get(name) ?? 0));
+    } else {
+      throw new Error(
+        'expected "current", "next" or "previous" and a secret, "revoked-serial SERIAL" or "revoked-name NAME COUNT"',
+      );
+    }
+  };
+  const advice = 'copy the whole file from another host, or create one with "holdfast pki init"';
+  for (const [index, line] of text.split("\n").entries()) {
+    const content = line
+      .replace(/#.*/, "")
+      .replaceAll(/[\u200b\ufeff]/g, "")
+      .trim();
+    try {
+      if (content !== "") readLine(content.split(/\s+/));
+    } catch (error) {
+      const { message } = error as Error;
+      throw new HostError(`cluster secret file ${path}, line ${index + 1}: ${message}; ${advice}`);
+    }
+  }
+  const [current, next, previous] = ["current", "next", "previous"].map((key) => secrets.get(key));
+  if (current === undefined) {
+    throw new HostError(`cluster secret file ${path} has no current secret; ${advice}`);
+  }
+  return { current, next, previous, revokedSerials, revokedNames };
+}
+
+function secretOf(word: string): Secret {
+  const [, given, digits] = SECRET.exec(word.toLowerCase()) ?? [];
+  if (digits?.length !== SECRET_DIGITS) {
+    const isShort = (digits ?? word).length < SECRET_DIGITS;
+    const fault = isShort ? "too short" : digits === undefined ? "not hexadecimal" : "too long";
+    throw new Error(`the secret is ${fault} (it must have ${SECRET_DIGITS} hex digits)`);
+  }
+  const bytes = Buffer.from(digits, "hex");
+  const id = secretIdOf(bytes);
+  if (given !== undefined && given !== id) {
+    throw new Error("the secret does not match the ID before it, so one of them was altered");
+  }
+  return { id, bytes };
+}
+
+function countOf(word: string): number {
+  if (/^[1-9]\d*$/.test(word) && Number(word) <= REVOCATIONS_PER_NAME_MAX) return Number(word);
+  throw new Error(`the count must be from 1 to ${REVOCATIONS_PER_NAME_MAX}`);
+}

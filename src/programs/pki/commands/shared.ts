@@ -1,0 +1,26 @@
+/** What the commands of `holdfast pki` have in common. */
+import { applyEnvironment, badArgs, type CliIo, type Flags, pathFlag } from "#cli";
+
+export const SECRET_FILE_FLAG = pathFlag(
+  "cluster-secret-file",
+  "",
+  "the cluster secret file; by default ETCDCTL_CLUSTER_SECRET_FILE",
+);
+
+/** Throws CliError if neither the flag nor its variable is set. */
+export function secretPathOf(flags: Flags, io: CliIo): string {
+  applyEnvironment(flags, io.env, "ETCDCTL", [SECRET_FILE_FLAG]);
+  const path = flags.text(SECRET_FILE_FLAG.name);
+  if (path === "") throw badArgs("set --cluster-secret-file or ETCDCTL_CLUSTER_SECRET_FILE");
+  return path;
+}
+
+/** Throws CliError for a name that cannot be an etcd user in a certificate. */
+export function checkUserName(name: string): void {
+  // RFC 5280 limits a common name to 64 characters.
+  if (/^\P{Cc}{1,64}$/u.test(name) && name.trim() === name) return;
+  throw badArgs(
+    `${JSON.stringify(name)} cannot be a certificate's name: use 1 to 64 characters, without ` +
+      "control characters or spaces at either end",
+  );
+}

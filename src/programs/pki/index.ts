@@ -1,0 +1,1 @@
+export { runPki } from "./program.ts";
