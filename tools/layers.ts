@@ -37,6 +37,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   host: { uses: ["base", "errors", "io"], ...PROCESS },
   prometheus: { uses: ["base"] },
   schema: { uses: ["base"] },
+  s3: { uses: ["base", "io", "host"], ...PROCESS },
 
   raft: { only: ["base", "errors", "wire", "io"] },
   http2: { only: ["base", "errors", "io"] },
@@ -102,6 +103,7 @@ export const ENTRY_POINTS: readonly string[] = [
   "src/index.ts",
   "src/clients/client/index.ts",
   "src/main.ts",
+  "src/foundation/s3/index.ts",
   "src/programs/guard/process/exec.ts",
   "src/programs/guard/process/watchdog.ts",
 ];

@@ -6,5 +6,7 @@ export { bootClock } from "./boot-clock.ts";
 export { systemClock } from "./clock.ts";
 export { connect, type ConnectOptions } from "./connect.ts";
 export { systemEntropy } from "./entropy.ts";
+export { NameLookup } from "./name-lookup.ts";
 export { lookupSrv } from "./srv-lookup.ts";
 export { holdingTimers, systemTimers } from "./timers.ts";
+export { trusting } from "./trust-store.ts";

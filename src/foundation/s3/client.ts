@@ -1,0 +1,240 @@
+/** Signed requests to one bucket, with retries and corrections of region, clock and credentials. */
+import { createHash } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
+import aws4 from "aws4";
+import type { Clock, Logger } from "#io";
+import type { Credentials } from "./credential-services.ts";
+import type { CredentialCache } from "./credentials.ts";
+import {
+  explain,
+  invalidResponse,
+  isTransient,
+  rejectsCredentials,
+  sanitize,
+  type ServiceError,
+} from "./failure.ts";
+import { bucketUrl, REGION, type Settings } from "./settings.ts";
+import { type HttpResponse, readDocument, type Transport } from "./transport.ts";
+import { afterAttempts, backoffMs, nextIteration, sleep, unlessAborted } from "./waiting.ts";
+import { type Element, rootOf, textOf } from "./xml.ts";
+
+/** Hashing this much takes 1 to 3 ms. */
+const HASH_SLICE_BYTES = 512 * 1024;
+/** Services reject a signature that is 5 or 15 minutes off. */
+const SKEW_MS_MAX = 4 * 60_000;
+/** One each for region, clock and credentials. */
+const CORRECTIONS_MAX = 3;
+
+export interface Timing {
+  /** A request fails if no byte moves for this long. */
+  readonly stallMs: number;
+  /** The longest delay before the first retry. It doubles with each attempt. */
+  readonly backoffMs: number;
+}
+
+export interface ClientParts {
+  readonly bucket: string;
+  readonly settings: Settings;
+  readonly transport: Transport;
+  readonly credentials: CredentialCache;
+  readonly clock: Clock;
+  readonly timing: Timing;
+  readonly log: Logger | undefined;
+}
+
+export interface S3Request {
+  readonly method: "GET" | "PUT" | "POST" | "DELETE";
+  /** "" is the bucket itself. */
+  readonly key: string;
+  readonly query?: Readonly<Record<string, string>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  /** The IAM action that it needs, for the error when access is denied. */
+  readonly permission: string;
+  /** Part of a long transfer, which is costly to repeat: it gets twice the attempts. */
+  readonly isLongTransfer?: boolean;
+  /** The service may work on it silently for minutes. */
+  readonly isSlow?: boolean;
+  readonly signal: AbortSignal;
+}
+
+export interface Reply {
+  readonly headers: IncomingHttpHeaders;
+  readonly root: Element | undefined;
+}
+
+/** What one attempt was signed with. */
+interface Signing {
+  readonly credentials: Credentials;
+  readonly region: string;
+  readonly timeMs: number;
+}
+
+export class S3Client {
+  readonly #parts: ClientParts;
+  #region: string;
+  #clockOffsetMs = 0;
+
+  constructor(parts: ClientParts) {
+    this.#parts = parts;
+    this.#region = parts.settings.region;
+  }
+
+  /** Sends a request whose response is a document or empty. `parse` may throw to cause a retry. */
+  async call<T>(request: S3Request, parse: (reply: Reply) => T): Promise<T> {
+    const bodyHeaders = await headersOfBody(request);
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        const { response, root } = await this.#send(request, bodyHeaders, false);
+        return parse({ headers: response.headers, root });
+      } catch (error) {
+        await this.backOff(request, error, attempt);
+      }
+    }
+  }
+
+  /** Makes one attempt to get an object. The caller reads the body, and retries with `backOff`. */
+  async open(request: S3Request): Promise<HttpResponse> {
+    return (await this.#send(request, {}, true)).response;
+  }
+
+  /** Waits before the next attempt, or throws if there should be none. */
+  async backOff(request: S3Request, error: unknown, attempt: number): Promise<void> {
+    const { settings, timing, log } = this.#parts;
+    const { method, key, signal } = request;
+    signal.throwIfAborted();
+    if (!isTransient(error)) throw error;
+    const attemptsMax = settings.attemptsMax * (request.isLongTransfer === true ? 2 : 1);
+    if (attempt >= attemptsMax) throw afterAttempts(error, attempt);
+    log?.debug("retrying an S3 request", { method, key, attempt, error: error.message });
+    await sleep(backoffMs(error, attempt, timing.backoffMs, Math.random()), signal);
+  }
+
+  async #send(
+    request: S3Request,
+    bodyHeaders: Readonly<Record<string, string>>,
+    isStreamed: boolean,
+  ): Promise<{ response: HttpResponse; root?: Element | undefined }> {
+    const { bucket, settings, transport, clock, timing } = this.#parts;
+    const { method, body, permission, signal } = request;
+    const stallMs = timing.stallMs * (request.isSlow === true ? 10 : 1);
+    for (let corrections = 0; ; corrections += 1) {
+      const credentials = await unlessAborted(this.#parts.credentials.get(), signal);
+      const timeMs = clock.wallMs() + this.#clockOffsetMs;
+      const signing = { credentials, region: this.#region, timeMs };
+      const url = bucketUrl(settings, bucket, signing.region);
+      const { path, headers, signature } = sign(request, bodyHeaders, url, signing);
+      const response = await transport.send({ method, url, path, headers, body, stallMs, signal });
+      const isSuccess = response.status >= 200 && response.status < 300;
+      if (isSuccess && isStreamed) return { response };
+
+      // A slow request gets its status early, so an error may come in a 200 response.
+      const root = rootOf(await readDocument(response));
+      if (isSuccess && root?.name !== "Error") return { response, root };
+
+      const { accessKeyId, secretAccessKey, sessionToken, source } = credentials;
+      const secrets = [sessionToken, secretAccessKey, accessKeyId, signature];
+      const error: ServiceError = {
+        status: response.status,
+        code: /^[\w.]{1,64}$/.exec(textOf(root, "Code"))?.[0] ?? "",
+        message: sanitize(textOf(root, "Message"), secrets),
+        retryAfter: response.headers["retry-after"],
+      };
+      const isCorrected =
+        corrections < CORRECTIONS_MAX &&
+        (this.#correctRegion(response, root, signing) ||
+          this.#correctClock(response, signing) ||
+          (rejectsCredentials(error) &&
+            (await unlessAborted(this.#parts.credentials.replace(credentials), signal))));
+      if (isCorrected) continue;
+      throw explain(error, { permission, credentialSource: source, origin: url.origin });
+    }
+  }
+
+  /** Only the region is taken from a redirect. Requests never go to a host that a server names. */
+  #correctRegion(response: HttpResponse, root: Element | undefined, signing: Signing): boolean {
+    if (![301, 307, 400].includes(response.status)) return false;
+    const region = textOf(root, "Region") || String(response.headers["x-amz-bucket-region"] ?? "");
+    if (!REGION.test(region) || region === signing.region) return false;
+    if (region !== this.#region) this.#parts.log?.info("using the bucket's region", { region });
+    this.#region = region;
+    return true;
+  }
+
+  #correctClock({ status, headers }: HttpResponse, signing: Signing): boolean {
+    const serverMs = Date.parse(headers.date ?? "");
+    if (![400, 401, 403].includes(status) || Number.isNaN(serverMs)) return false;
+    if (Math.abs(serverMs - signing.timeMs) < SKEW_MS_MAX) return false;
+    this.#clockOffsetMs = serverMs - this.#parts.clock.wallMs();
+    this.#parts.log?.warn(
+      "this host's clock differs from the S3 service's; signing with the service's time",
+      {
+        "offset-seconds": Math.round(this.#clockOffsetMs / 1000),
+      },
+    );
+    return true;
+  }
+}
+
+/**
+ * The signature covers SHA-256. Buckets with Object Lock also require a checksum, and Content-MD5
+ * is the only one that every service knows. GCS requires the length even when it is 0.
+ */
+async function headersOfBody(request: S3Request): Promise<Record<string, string>> {
+  const { method, body, signal } = request;
+  if (body === undefined) return method === "POST" ? { "content-length": "0" } : {};
+  const [sha256, md5] = [createHash("sha256"), createHash("md5")];
+  for (let at = 0; at < body.length; at += HASH_SLICE_BYTES) {
+    if (at > 0) await nextIteration();
+    signal.throwIfAborted();
+    const slice = body.subarray(at, at + HASH_SLICE_BYTES);
+    sha256.update(slice);
+    md5.update(slice);
+  }
+  return {
+    "content-length": String(body.length),
+    "x-amz-content-sha256": sha256.digest("hex"),
+    ...(method === "PUT" ? { "content-md5": md5.digest("base64") } : {}),
+  };
+}
+
+function sign(
+  request: S3Request,
+  bodyHeaders: Readonly<Record<string, string>>,
+  url: URL,
+  { credentials, region, timeMs }: Signing,
+): { path: string; headers: Record<string, string>; signature: string | undefined } {
+  const query = Object.entries(request.query ?? {})
+    .map(([name, value]) => `${name}=${encode(value)}`)
+    .join("&");
+  const path = `${url.pathname}${request.key.split("/").map(encode).join("/")}${query && `?${query}`}`;
+  const date = new Date(timeMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  const signed = aws4.sign(
+    {
+      service: "s3",
+      region,
+      method: request.method,
+      host: url.host,
+      path,
+      headers: { ...request.headers, ...bodyHeaders, "x-amz-date": date },
+    },
+    credentials,
+  ).headers as Record<string, string>;
+  // Not signed, because proxies and GCS's front end rewrite them.
+  const headers = { ...signed, "accept-encoding": "identity", "user-agent": "holdfast" };
+  return { path, headers, signature: signed["Authorization"]?.split("Signature=")[1] };
+}
+
+/** Percent-encodes all but RFC 3986's unreserved characters, as the signature does. */
+function encode(text: string): string {
+  return encodeURIComponent(text).replaceAll(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+}
+
+/** The reply's root element, which must be `name`. Throws a transient Failure. */
+export function documentOf({ root }: Reply, name: string): Element {
+  if (root?.name === name) return root;
+  throw invalidResponse(`expected the XML document ${name}`);
+}

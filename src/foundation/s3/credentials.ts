@@ -1,0 +1,157 @@
+/** Finds credentials in the order of the AWS SDKs, and renews them before they expire. */
+import { errorText } from "#base";
+import type { Clock, Logger } from "#io";
+import {
+  assumeRoleWithWebIdentity,
+  containerUrl,
+  type Credentials,
+  fromContainer,
+  fromInstanceMetadata,
+  instanceMetadataUrl,
+  type ServiceAccess,
+} from "./credential-services.ts";
+import { Failure } from "./failure.ts";
+import { type Env, readProfile, variable } from "./settings.ts";
+
+/** How often keys without an expiry are read again, and a failed renewal is repeated. */
+const RECHECK_MS = 10_000;
+const RENEW_BEFORE_MS = 5 * 60_000;
+/** Ignoring one of these would silently use another identity than the profile's. */
+const UNSUPPORTED = ["role_arn", "credential_process", "sso_session", "sso_start_url"];
+
+export interface CredentialSources {
+  readonly env: Env;
+  readonly access: ServiceAccess;
+  readonly stsEndpoint: URL;
+  readonly allowsInstanceMetadata: boolean;
+  /** How the user allows instance metadata, for the error when nothing else is found. */
+  readonly instanceMetadataFlag: string | undefined;
+}
+
+export async function findCredentials(sources: CredentialSources): Promise<Credentials> {
+  const { env, access } = sources;
+  const fromEnv = await fromSettings(sources, "the environment", (key) =>
+    variable(env, variableFor(key)),
+  );
+  if (fromEnv !== undefined) return fromEnv;
+
+  const { name, values, files } = await readProfile(env);
+  const source = `profile "${name}"`;
+  const unsupported = UNSUPPORTED.find((key) => values.has(key));
+  if (unsupported !== undefined && !values.has("web_identity_token_file")) {
+    throw new Failure(
+      `${source} uses ${unsupported}, which is not supported; use access keys or a web identity token, or run: eval "$(aws configure export-credentials --format env)"`,
+    );
+  }
+  const fromProfile = await fromSettings(sources, source, (key) => values.get(key));
+  if (fromProfile !== undefined) return fromProfile;
+
+  const container = containerUrl(env);
+  if (container !== undefined) return fromContainer(access, container, env);
+
+  const isDisabled = variable(env, "AWS_EC2_METADATA_DISABLED")?.toLowerCase() === "true";
+  if (sources.allowsInstanceMetadata && !isDisabled) {
+    return fromInstanceMetadata(access, instanceMetadataUrl(env));
+  }
+  const toAllow = isDisabled ? "unset AWS_EC2_METADATA_DISABLED" : sources.instanceMetadataFlag;
+  const hint = toAllow === undefined ? "" : `; for an EC2 instance's role: ${toAllow}`;
+  throw new Failure(
+    `no credentials found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put keys for ${source} in ${files}${hint}`,
+    { code: "EACCES" },
+  );
+}
+
+function variableFor(key: string): string {
+  return `AWS_${key.replace(/^aws_/, "").toUpperCase()}`;
+}
+
+/** Keys or a web identity. The environment and a profile have the same settings for them. */
+async function fromSettings(
+  { access, stsEndpoint }: CredentialSources,
+  source: string,
+  get: (key: string) => string | undefined,
+): Promise<Credentials | undefined> {
+  const required = (key: string): string => {
+    const value = get(key);
+    const name = source === "the environment" ? variableFor(key) : key;
+    if (value === undefined) throw new Failure(`${name} is missing in ${source}; set it too`);
+    if (key === "web_identity_token_file" || /^[ -~]+$/.test(value)) return value;
+    throw new Failure(`${name} in ${source} is not one line of ASCII text; copy it again`);
+  };
+  if ((get("aws_access_key_id") ?? get("aws_secret_access_key")) !== undefined) {
+    return {
+      accessKeyId: required("aws_access_key_id"),
+      secretAccessKey: required("aws_secret_access_key"),
+      sessionToken: get("aws_session_token") === undefined ? "" : required("aws_session_token"),
+      source,
+      lifetimeMs: Infinity,
+    };
+  }
+  if (get("web_identity_token_file") === undefined) return undefined;
+  return assumeRoleWithWebIdentity(access, stsEndpoint, {
+    tokenPath: required("web_identity_token_file"),
+    roleArn: required("role_arn"),
+    sessionName: get("role_session_name") ?? "holdfast",
+  });
+}
+
+interface Cached {
+  readonly credentials: Credentials;
+  /** Both are monotonic times. */
+  readonly renewAtMs: number;
+  readonly expiresAtMs: number;
+}
+
+export class CredentialCache {
+  readonly #find: () => Promise<Credentials>;
+  readonly #clock: Clock;
+  readonly #log: Logger | undefined;
+  #cached: Cached | undefined;
+  #renewal: Promise<Credentials> | undefined;
+
+  constructor(find: () => Promise<Credentials>, clock: Clock, log: Logger | undefined) {
+    this.#find = find;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** Concurrent callers share one renewal. */
+  async get(): Promise<Credentials> {
+    const cached = this.#cached;
+    if (cached && this.#clock.monotonicMs() < cached.renewAtMs) return cached.credentials;
+    this.#renewal ??= this.#renew().finally(() => (this.#renewal = undefined));
+    return this.#renewal;
+  }
+
+  /** Call this when the service rejects `rejected`. Returns whether there are others now. */
+  async replace(rejected: Credentials): Promise<boolean> {
+    if (this.#cached?.credentials === rejected) this.#cached = undefined;
+    const { accessKeyId, secretAccessKey, sessionToken } = await this.get();
+    return (
+      accessKeyId !== rejected.accessKeyId ||
+      secretAccessKey !== rejected.secretAccessKey ||
+      sessionToken !== rejected.sessionToken
+    );
+  }
+
+  async #renew(): Promise<Credentials> {
+    const startMs = this.#clock.monotonicMs();
+    try {
+      const credentials = await this.#find();
+      const { lifetimeMs } = credentials;
+      const usableMs = Math.max(lifetimeMs - RENEW_BEFORE_MS, lifetimeMs / 2);
+      const renewAtMs = startMs + (lifetimeMs === Infinity ? RECHECK_MS : usableMs);
+      this.#cached = { credentials, renewAtMs, expiresAtMs: startMs + lifetimeMs };
+      return credentials;
+    } catch (error) {
+      const cached = this.#cached;
+      const nowMs = this.#clock.monotonicMs();
+      if (cached === undefined || nowMs >= cached.expiresAtMs) throw error;
+      this.#log?.warn("cannot renew S3 credentials; using the current ones", {
+        error: errorText(error),
+      });
+      this.#cached = { ...cached, renewAtMs: Math.min(nowMs + RECHECK_MS, cached.expiresAtMs) };
+      return cached.credentials;
+    }
+  }
+}

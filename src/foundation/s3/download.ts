@@ -1,0 +1,69 @@
+/** Streams an object, and resumes where a connection was cut or went silent. */
+import type { S3Client, S3Request } from "./client.ts";
+import { Failure, hasServiceCode, invalidResponse } from "./failure.ts";
+import type { HttpResponse } from "./transport.ts";
+
+export async function* download(
+  client: S3Client,
+  key: string,
+  offset: number,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  let position = offset;
+  /** Set once bytes were delivered. The rest must come from the same version of the object. */
+  let etag: string | undefined;
+  for (let attempt = 1; ; attempt += 1) {
+    const request: S3Request = {
+      method: "GET",
+      key,
+      headers: {
+        ...(position > 0 ? { range: `bytes=${position}-` } : {}),
+        ...(etag === undefined ? {} : { "if-match": etag }),
+      },
+      permission: "s3:GetObject",
+      isLongTransfer: etag !== undefined,
+      signal,
+    };
+    let response: HttpResponse | undefined;
+    let size: number | undefined;
+    try {
+      response = await client.open(request);
+      size = checkedSize(response, position, etag);
+      for await (const chunk of response.body) {
+        etag = response.headers.etag;
+        position += chunk.length;
+        attempt = 1;
+        yield chunk;
+      }
+      response = undefined;
+      if (size === undefined || position === size) return;
+      throw invalidResponse(`the object ends after ${position} of ${size} bytes`);
+    } catch (error) {
+      response?.discard();
+      if (position === size) return;
+      // As with a file, there is nothing to read at or beyond the end.
+      if (etag === undefined && hasServiceCode(error, "InvalidRange")) return;
+      await client.backOff(request, error, attempt);
+    }
+  }
+}
+
+/** The object's size. Undefined for a chunked response, whose framing reveals a truncation. */
+function checkedSize(
+  { status, headers }: HttpResponse,
+  position: number,
+  etag: string | undefined,
+): number | undefined {
+  if (headers.etag === undefined) throw invalidResponse("the object has no ETag");
+  if (etag !== undefined && headers.etag !== etag) {
+    throw new Failure("the object was replaced while it was being read; try again");
+  }
+  if (position > 0 || status === 206) {
+    const [, first, size] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers["content-range"] ?? "") ?? [];
+    if (Number(first) === position) return Number(size);
+    throw invalidResponse(`the requested range from byte ${position} was ignored`);
+  }
+  if (headers["content-length"] !== undefined) return Number(headers["content-length"]);
+  if (headers["transfer-encoding"] === "chunked") return undefined;
+  throw invalidResponse("the object has no length");
+}

@@ -1,0 +1,127 @@
+/** Why a request failed, whether to retry it, and what the operator can do about it. */
+
+export interface FailureTraits {
+  /** "ENOENT", "EACCES" or "ECANCELED". The default is "EIO". */
+  readonly code?: string;
+  /** The same request may succeed later. */
+  readonly isTransient?: boolean;
+  readonly isThrottled?: boolean;
+  readonly retryAfterMs?: number;
+  /** The `Code` of the service's error document. */
+  readonly serviceCode?: string;
+}
+
+/** The message gives the cause and the remedy, and holds no secret. The store adds the object. */
+export class Failure extends Error {
+  override readonly name = "Failure";
+  readonly traits: FailureTraits;
+
+  constructor(message: string, traits: FailureTraits = {}) {
+    super(message);
+    this.traits = traits;
+  }
+}
+
+export function isTransient(error: unknown): error is Failure {
+  return error instanceof Failure && error.traits.isTransient === true;
+}
+
+export function hasServiceCode(error: unknown, serviceCode: string): boolean {
+  return error instanceof Failure && error.traits.serviceCode === serviceCode;
+}
+
+/** For a response that no S3 service would send. A proxy may have damaged it, so it is retried. */
+export function invalidResponse(problem: string): Failure {
+  const remedy = "check that AWS_ENDPOINT_URL is the address of an S3 API";
+  return new Failure(`invalid response: ${problem}; ${remedy}`, { isTransient: true });
+}
+
+const QUOTED_CHARACTERS_MAX = 400;
+
+/** Makes a server's text safe for one line of a log. Servers may echo parts of the request. */
+export function sanitize(text: string, secrets: readonly (string | undefined)[]): string {
+  let result = text;
+  for (const secret of secrets) {
+    if (!secret) continue;
+    for (const form of [secret, encodeURIComponent(secret)]) {
+      result = result.replaceAll(form, "[redacted]");
+    }
+  }
+  return result
+    .replaceAll(/[\s\p{Cc}]+/gu, " ")
+    .slice(0, QUOTED_CHARACTERS_MAX)
+    .replace(/[. ]+$/, "");
+}
+
+export function isTransientStatus(status: number): boolean {
+  return status === 408 || status === 429 || (status >= 500 && status !== 501 && status !== 507);
+}
+
+export interface ServiceError {
+  readonly status: number;
+  /** Both are empty if the response had no error document. */
+  readonly code: string;
+  readonly message: string;
+  readonly retryAfter: string | undefined;
+}
+
+export interface RequestContext {
+  /** The IAM action that the request needs, such as "s3:PutObject". */
+  readonly permission: string;
+  readonly credentialSource: string;
+  readonly origin: string;
+}
+
+const BAD_KEY = /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidSecurity|Unauthorized)$/;
+const BAD_TOKEN = /^(ExpiredToken|InvalidToken|InvalidTokenId|TokenRefreshRequired)$/;
+const FULL = /QuotaExceeded|StorageFull|InsufficientCapacity/;
+const LOCKED = /^(ObjectLocked|RetentionPolicyNotMet|ObjectUnderActiveHold)/;
+const THROTTLED = /^(SlowDown|Throttl|TooManyRequests|RequestLimitExceeded)/;
+/** Transient, although their status is below 500. The last three mean damage in transit. */
+const TRANSIENT =
+  /^(InternalError|ServiceUnavailable|RequestTimeout|OperationAborted|IncompleteBody|BadDigest|XAmzContentSHA256Mismatch)$/;
+
+export function rejectsCredentials(error: ServiceError): boolean {
+  return BAD_KEY.test(error.code) || BAD_TOKEN.test(error.code) || error.status === 401;
+}
+
+export function explain(error: ServiceError, context: RequestContext): Failure {
+  const { status, code, message } = error;
+  const [remedy, traits] = classify(error, context);
+  const cause = `HTTP ${status}${code && ` ${code}`}${message && ` (${message})`}`;
+  const retryAfterMs = 1000 * (Number(error.retryAfter) || 0);
+  return new Failure(`${cause}; ${remedy}`, { ...traits, retryAfterMs, serviceCode: code });
+}
+
+function classify(error: ServiceError, context: RequestContext): [string, FailureTraits] {
+  const { status, code } = error;
+  const { permission, credentialSource, origin } = context;
+  // Any other 404 says nothing about the object, and must not look like "there is no backup".
+  if (code === "NoSuchKey") {
+    return ["check the location, and the bucket's lifecycle rules", { code: "ENOENT" }];
+  }
+  if (code === "NoSuchBucket") return [`create the bucket at ${origin}, or correct its name`, {}];
+  if (code === "NoSuchUpload") {
+    return ["the upload was aborted; check that no other cluster uses this prefix", {}];
+  }
+  if (code === "InvalidObjectState") return ["restore the object from its archive tier first", {}];
+  if (code === "RequestTimeTooSkewed") return ["set this host's clock", {}];
+  if (status === 412) return ["the object was replaced while it was being read; try again", {}];
+  if (FULL.test(code) || status === 507) return ["free space in the bucket or raise its quota", {}];
+  if (LOCKED.test(code)) return ["wait until the object's retention ends", { code: "EACCES" }];
+  if (rejectsCredentials(error)) {
+    const what = BAD_TOKEN.test(code) ? "renew the session token" : "check the access key";
+    return [`${what} from ${credentialSource}, which ${origin} rejects`, { code: "EACCES" }];
+  }
+  if (THROTTLED.test(code) || status === 429 || status === 503) {
+    const remedy = `${origin} is overloaded or limits the request rate; try again later`;
+    return [remedy, { isTransient: true, isThrottled: true }];
+  }
+  if (TRANSIENT.test(code) || isTransientStatus(status)) {
+    return [`check the service at ${origin}, and try again`, { isTransient: true }];
+  }
+  if (status === 403) {
+    return [`allow ${permission} for the credentials from ${credentialSource}`, { code: "EACCES" }];
+  }
+  return [`check AWS_ENDPOINT_URL and AWS_REGION (the request went to ${origin})`, {}];
+}

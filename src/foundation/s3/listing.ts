@@ -1,0 +1,117 @@
+/** Paged listings of objects and of unfinished uploads. A listing is complete, or it fails. */
+import type { ObjectListing } from "#io";
+import { documentOf, type S3Client } from "./client.ts";
+import { invalidResponse } from "./failure.ts";
+import { childrenOf, type Element, textOf } from "./xml.ts";
+
+/** Half of what services allow, so that parsing a page takes less than 10 ms. */
+const PAGE_KEYS = 500;
+
+type Query = Readonly<Record<string, string>>;
+
+/** The parameters that continue a listing, or undefined after its last page, empty or not. */
+function nextPage(root: Element, markers: Query, seen: Set<string>): Query | undefined {
+  if (textOf(root, "IsTruncated").trim() !== "true") return undefined;
+  const position = Object.values(markers).join("");
+  if (position === "" || seen.has(position)) {
+    throw invalidResponse("a truncated listing has no new continuation token");
+  }
+  seen.add(position);
+  return markers;
+}
+
+/** What is left of the keys that begin with `prefix`, up to the next "/". */
+export async function listObjects(
+  client: S3Client,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<ObjectListing> {
+  const sizes = new Map<string, number>();
+  const directories = new Set<string>();
+  const seen = new Set<string>();
+  const base = {
+    "list-type": "2",
+    prefix,
+    delimiter: "/",
+    // XML cannot hold every character that a key can.
+    "encoding-type": "url",
+    "max-keys": String(PAGE_KEYS),
+  };
+  for (let page: Query | undefined = {}; page !== undefined; ) {
+    const query: Query = { ...base, ...page };
+    const request = { method: "GET", key: "", query, permission: "s3:ListBucket", signal } as const;
+    page = await client.call(request, (reply) => {
+      const root = documentOf(reply, "ListBucketResult");
+      const isEncoded = textOf(root, "EncodingType") === "url";
+      const relative = (text: string): string => {
+        const key = isEncoded ? decodeKey(text) : text;
+        if (key.startsWith(prefix)) return key.slice(prefix.length);
+        throw invalidResponse("a listing has a key outside the requested prefix");
+      };
+      for (const entry of childrenOf(root, "Contents")) {
+        const size = textOf(entry, "Size");
+        if (!/^\d+$/.test(size)) throw invalidResponse("a listing has an object without a size");
+        sizes.set(relative(textOf(entry, "Key")), Number(size));
+      }
+      for (const entry of childrenOf(root, "CommonPrefixes")) {
+        directories.add(relative(textOf(entry, "Prefix")).replace(/\/$/, ""));
+      }
+      return nextPage(root, { "continuation-token": textOf(root, "NextContinuationToken") }, seen);
+    });
+  }
+  return {
+    objects: [...sizes]
+      .map(([name, bytes]) => ({ name, bytes }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1)),
+    directories: [...directories].sort(),
+  };
+}
+
+function decodeKey(text: string): string {
+  try {
+    return decodeURIComponent(text.replaceAll("+", " "));
+  } catch {
+    throw invalidResponse("a listing has a key that is not URL-encoded");
+  }
+}
+
+export interface UnfinishedUpload {
+  readonly key: string;
+  readonly uploadId: string;
+}
+
+/** The multipart uploads directly under `prefix` that were neither completed nor aborted. */
+export async function listUploads(
+  client: S3Client,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<UnfinishedUpload[]> {
+  const uploads = new Map<string, UnfinishedUpload>();
+  const seen = new Set<string>();
+  const permission = "s3:ListBucketMultipartUploads";
+  let filter = prefix;
+  for (let page: Query | undefined = {}; page !== undefined; ) {
+    const query: Query = { uploads: "", prefix: filter, ...page };
+    page = await client.call({ method: "GET", key: "", query, permission, signal }, (reply) => {
+      const root = documentOf(reply, "ListMultipartUploadsResult");
+      // MinIO takes the prefix for a whole key, and lists other uploads only without one.
+      if (filter !== "" && /^MinIO/.test(String(reply.headers["server"]))) {
+        filter = "";
+        return {};
+      }
+      for (const entry of childrenOf(root, "Upload")) {
+        const [key, uploadId] = [textOf(entry, "Key"), textOf(entry, "UploadId")];
+        // Without an ID, the request to abort the upload would delete the object.
+        if (uploadId === "") throw invalidResponse("a listing has an upload without an ID");
+        const isInside = key.startsWith(prefix) && !key.includes("/", prefix.length);
+        if (isInside) uploads.set(uploadId, { key, uploadId });
+      }
+      const markers = {
+        "key-marker": textOf(root, "NextKeyMarker"),
+        "upload-id-marker": textOf(root, "NextUploadIdMarker"),
+      };
+      return nextPage(root, markers, seen);
+    });
+  }
+  return [...uploads.values()];
+}

@@ -1,0 +1,160 @@
+/** Endpoints, region and profile, from the `AWS_*` variables or else from the shared files. */
+import { readFile } from "node:fs/promises";
+import { userInfo } from "node:os";
+import { errorText, userPem } from "#base";
+import { Failure } from "./failure.ts";
+import { readSharedFile, type Section, unreadable } from "./shared-files.ts";
+
+export type Env = Readonly<Record<string, string | undefined>>;
+
+const ATTEMPTS_DEFAULT = 6;
+export const REGION = /^[\w-]{1,63}$/;
+
+/** An empty variable is unset. A value from a Kubernetes secret often ends with a line break. */
+export function variable(env: Env, name: string): string | undefined {
+  return env[name]?.trim() || undefined;
+}
+
+export interface Profile {
+  readonly name: string;
+  readonly values: Section;
+  /** The `[services NAME]` section that the profile refers to. */
+  readonly services: Section | undefined;
+  /** The files that were consulted, for messages. */
+  readonly files: string;
+}
+
+/** Reads the selected profile. The credentials file overrides the config file. */
+export async function readProfile(env: Env): Promise<Profile> {
+  const read = (name: string, fallback: string): ReturnType<typeof readSharedFile> => {
+    const path = variable(env, name);
+    return readSharedFile(expandHome(path ?? fallback, env), path !== undefined);
+  };
+  const config = await read("AWS_CONFIG_FILE", "~/.aws/config");
+  const credentials = await read("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials");
+  const files = `${credentials.description} or ${config.description}`;
+  const name = variable(env, "AWS_PROFILE") ?? variable(env, "AWS_DEFAULT_PROFILE") ?? "default";
+  const [base, override] = [config.sections.get(name), credentials.sections.get(name)];
+  if (name !== "default" && base === undefined && override === undefined) {
+    throw new Failure(`there is no profile "${name}" in ${files}; correct AWS_PROFILE`);
+  }
+  const values = new Map([...(base ?? []), ...(override ?? [])]);
+  const servicesName = values.get("services");
+  const services = config.sections.get(`services ${servicesName}`);
+  if (servicesName !== undefined && services === undefined) {
+    throw new Failure(`there is no [services ${servicesName}] in ${config.description}; add it`);
+  }
+  return { name, values, services, files };
+}
+
+function expandHome(path: string, env: Env): string {
+  if (!path.startsWith("~/")) return path;
+  try {
+    return (variable(env, "HOME") ?? userInfo().homedir) + path.slice(1);
+  } catch {
+    // A container's user may have no entry in /etc/passwd. The file is then reported as absent.
+    return path;
+  }
+}
+
+export interface Settings {
+  readonly region: string;
+  /** Undefined means AWS. */
+  readonly s3Endpoint: URL | undefined;
+  readonly stsEndpoint: URL;
+  readonly addressingStyle: string;
+  readonly attemptsMax: number;
+  readonly caBundlePath: string | undefined;
+}
+
+export function settingsOf(env: Env, profile: Profile): Settings {
+  const { values, services } = profile;
+  const setting = (name: string, key: string): string | undefined =>
+    variable(env, name) ?? values.get(key);
+  const endpoint = (service: string): URL | undefined => {
+    for (const name of [`AWS_ENDPOINT_URL_${service.toUpperCase()}`, "AWS_ENDPOINT_URL"]) {
+      const text = variable(env, name);
+      if (text !== undefined) return parseEndpoint(text, name);
+    }
+    const key = `${service}.endpoint_url`;
+    const text = services?.get(key) ?? values.get(key) ?? values.get("endpoint_url");
+    if (text === undefined) return undefined;
+    return parseEndpoint(text, `endpoint_url of profile "${profile.name}"`);
+  };
+
+  const region =
+    variable(env, "AWS_REGION") ?? setting("AWS_DEFAULT_REGION", "region") ?? "us-east-1";
+  if (!REGION.test(region)) {
+    throw new Failure("the region is not valid; set AWS_REGION to a name such as eu-central-1");
+  }
+  const attemptsMax = Number(setting("AWS_MAX_ATTEMPTS", "max_attempts") ?? ATTEMPTS_DEFAULT);
+  if (!Number.isInteger(attemptsMax) || attemptsMax < 1) {
+    throw new Failure("AWS_MAX_ATTEMPTS (max_attempts) must be a whole number, 1 or more");
+  }
+  const addressingStyle = (
+    setting("AWS_S3_ADDRESSING_STYLE", "s3.addressing_style") ?? "auto"
+  ).toLowerCase();
+  if (!["auto", "path", "virtual"].includes(addressingStyle)) {
+    throw new Failure("AWS_S3_ADDRESSING_STYLE (addressing_style) must be auto, path or virtual");
+  }
+  const caBundle = setting("AWS_CA_BUNDLE", "ca_bundle");
+  return {
+    region,
+    s3Endpoint: endpoint("s3"),
+    stsEndpoint: endpoint("sts") ?? awsEndpoint("sts", region),
+    addressingStyle,
+    attemptsMax,
+    caBundlePath: caBundle && expandHome(caBundle, env),
+  };
+}
+
+/** `source` names the setting. The error does not quote `text`, which may hold a password. */
+export function parseEndpoint(text: string, source: string): URL {
+  const url = /^https?:\/\//i.test(text) ? URL.parse(text) : null;
+  if (url !== null && url.username === "" && url.password === "") return url;
+  throw new Failure(`${source} is not valid; write https://HOST[:PORT], without credentials`);
+}
+
+function awsEndpoint(service: string, region: string): URL {
+  const domain = region.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
+  return new URL(`https://${service}.${region}.${domain}`);
+}
+
+export function isLoopback({ hostname }: URL): boolean {
+  return /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/.test(hostname);
+}
+
+/**
+ * The URL of a bucket's root, ending with "/". AWS gets the bucket in the host name, unless its
+ * wildcard certificate would not match. Other services get it in the path, which needs no DNS.
+ */
+export function bucketUrl(settings: Settings, bucket: string, region: string): URL {
+  const { s3Endpoint, addressingStyle } = settings;
+  const { protocol, host, pathname } = s3Endpoint ?? awsEndpoint("s3", region);
+  const path = pathname.replace(/\/*$/, "/");
+  const isVirtual =
+    addressingStyle === "auto"
+      ? s3Endpoint === undefined && /^[a-z0-9-]{3,63}$/.test(bucket)
+      : addressingStyle === "virtual";
+  const url = URL.parse(
+    isVirtual ? `${protocol}//${bucket}.${host}${path}` : `${protocol}//${host}${path}${bucket}/`,
+  );
+  if (url !== null) return url;
+  throw new Failure(
+    'the addressing style "virtual" needs an endpoint with a host name; use "path"',
+  );
+}
+
+export async function readCaBundle(path: string): Promise<Buffer> {
+  const bytes = await readFile(path).catch((error: unknown) => {
+    throw unreadable(`the CA bundle ${path}`, error);
+  });
+  let pem: Buffer;
+  try {
+    pem = userPem(bytes, path);
+  } catch (error) {
+    throw new Failure(errorText(error));
+  }
+  if (pem.includes("-----BEGIN CERTIFICATE-----")) return pem;
+  throw new Failure(`${path} holds no certificate; set AWS_CA_BUNDLE to a PEM file`);
+}

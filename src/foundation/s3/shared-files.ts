@@ -1,0 +1,81 @@
+/** AWS's shared `config` and `credentials` files. Errors give a line's number, never its text. */
+import { readFile } from "node:fs/promises";
+import { errorText, userText } from "#base";
+import { Failure } from "./failure.ts";
+
+/** Lowercase keys. A nested one is "parent.key", such as "s3.addressing_style". */
+export type Section = ReadonlyMap<string, string>;
+
+/** Sections by name. "[profile NAME]" and "[NAME]" are both "NAME". */
+export function parseSharedFile(bytes: Uint8Array, path: string): Map<string, Section> {
+  const sections = new Map<string, Map<string, string>>();
+  let section: Map<string, string> | undefined;
+  let parent: { key: string; indent: number } | undefined;
+  for (const [index, raw] of decode(bytes, path).split("\n").entries()) {
+    const invalid = (problem: string): Failure =>
+      new Failure(`${path}, line ${index + 1}: ${problem}`);
+    const line = raw.replace(/(^|[\s\]])[#;].*/s, "$1").trim();
+    if (line === "") continue;
+    if (line.includes("\ufffd")) throw invalid("not valid UTF-8; save the file as UTF-8");
+
+    const header = /^\[\s*(?:profile\s+)?(.+?)\s*\]$/.exec(line)?.[1];
+    if (header !== undefined) {
+      const name = unquote(header).replaceAll(/\s+/g, " ");
+      section = sections.get(name) ?? new Map();
+      sections.set(name, section);
+      parent = undefined;
+      continue;
+    }
+
+    const [, name, value = ""] = /^([\w.-]+)\s*[=:]\s*(.*)$/.exec(line) ?? [];
+    if (name === undefined) throw invalid('expected "[profile]" or "name = value"');
+    if (section === undefined)
+      throw invalid('a setting outside any profile; put "[default]" above it');
+    const key = name.toLowerCase();
+    const indent = raw.length - raw.trimStart().length;
+    if (parent !== undefined && indent > parent.indent) {
+      section.set(`${parent.key}.${key}`, unquote(value));
+    } else {
+      parent = value === "" ? { key, indent } : undefined;
+      if (unquote(value) !== "") section.set(key, unquote(value));
+    }
+  }
+  return sections;
+}
+
+function decode(bytes: Uint8Array, path: string): string {
+  try {
+    return userText(bytes, path, { replacesInvalid: true });
+  } catch (error) {
+    throw new Failure(errorText(error));
+  }
+}
+
+function unquote(text: string): string {
+  return /^(["'“‘])(.*)["'”’]$/.exec(text)?.[2] ?? text;
+}
+
+export interface SharedFile {
+  readonly sections: ReadonlyMap<string, Section>;
+  /** The path, and why the file was not read. For messages. */
+  readonly description: string;
+}
+
+/** A file may be absent. One that nobody named may also be hidden, as by systemd's ProtectHome. */
+export async function readSharedFile(path: string, isNamed: boolean): Promise<SharedFile> {
+  let bytes: Buffer;
+  try {
+    bytes = await readFile(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "ENOENT" && isNamed) throw unreadable(path, error);
+    const reason = code === "ENOENT" ? "no such file" : `cannot be read: ${code}`;
+    return { sections: new Map(), description: `${path} (${reason})` };
+  }
+  return { sections: parseSharedFile(bytes, path), description: path };
+}
+
+export function unreadable(path: string, error: unknown): Failure {
+  const { code } = error as NodeJS.ErrnoException;
+  return new Failure(`cannot read ${path} (${code}); check its path and permissions`);
+}

@@ -1,0 +1,211 @@
+/** One HTTP exchange: pooled connections, TLS trust, proxies, and a limit on silence. */
+import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
+import { createSecureContext } from "node:tls";
+import { errorText } from "#base";
+import { NameLookup, trusting } from "#host/outbound";
+import { Failure, invalidResponse } from "./failure.ts";
+import { type Env, isLoopback, variable } from "./settings.ts";
+import { nextIteration, unlessAborted } from "./waiting.ts";
+
+// Importing node:http would load all of fetch.
+const http = process.getBuiltinModule("node:http");
+const https = process.getBuiltinModule("node:https");
+
+/** A body is written in slices, so that TLS encrypts little at a time and progress is visible. */
+const SLICE_BYTES = 256 * 1024;
+/** Above the largest page of a listing: 1 000 keys of 1 024 percent-encoded bytes. */
+const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
+/** Idle connections are closed before a server or a NAT gateway drops them silently. */
+const IDLE_MS = 15_000;
+
+export interface HttpRequest {
+  readonly method: string;
+  /** Only the scheme, host and port are used. */
+  readonly url: URL;
+  /** Path and query, encoded. */
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array | undefined;
+  /** The exchange fails if no byte moves for this long. */
+  readonly stallMs: number;
+  /** Bypasses any proxy. */
+  readonly isDirect?: boolean;
+  readonly signal: AbortSignal;
+}
+
+export interface HttpResponse {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  /** Must be iterated, or else the response must be discarded. */
+  readonly body: AsyncIterable<Buffer>;
+  readonly discard: () => void;
+}
+
+export class Transport {
+  readonly #env: Env;
+  readonly #ca: Buffer | undefined;
+  readonly #agents = new Map<string, Agent>();
+  readonly #names = new NameLookup();
+
+  /** `ca` replaces the system's trust store. */
+  constructor(env: Env, ca: Buffer | undefined) {
+    this.#env = env;
+    this.#ca = ca;
+  }
+
+  /** Resolves when the response's headers have arrived. Rejects with a Failure. */
+  async send(request: HttpRequest): Promise<HttpResponse> {
+    const { method, url, path, headers, signal } = request;
+    signal.throwIfAborted();
+    const agent = this.#agentFor(url, request.isDirect === true || isLoopback(url));
+    const { request: open } = url.protocol === "https:" ? https : http;
+    return new Exchange(open(url.origin, { method, path, headers, agent }), request).response();
+  }
+
+  close(): void {
+    for (const agent of this.#agents.values()) agent.destroy();
+  }
+
+  #agentFor({ protocol }: URL, isDirect: boolean): Agent {
+    const key = `${protocol}${isDirect}`;
+    let agent = this.#agents.get(key);
+    if (agent !== undefined) return agent;
+    const options = {
+      keepAlive: true,
+      timeout: IDLE_MS,
+      lookup: this.#names.lookup,
+      proxyEnv: isDirect ? undefined : proxyVariables(this.#env, protocol),
+    };
+    agent =
+      protocol === "https:"
+        ? new https.Agent({ ...options, secureContext: createSecureContext(trusting(this.#ca)) })
+        : new http.Agent(options);
+    this.#agents.set(key, agent);
+    return agent;
+  }
+}
+
+/** The proxy for `protocol`, in the form that Node.js takes. As in Go, the scheme is optional. */
+function proxyVariables(env: Env, protocol: string): Record<string, string> | undefined {
+  const either = (name: string): string | undefined =>
+    variable(env, name) ?? variable(env, name.toLowerCase());
+  const name = protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
+  const value = either(name);
+  if (value === undefined) return undefined;
+  const url = URL.parse(value.includes("://") ? value : `http://${value}`);
+  if (url === null || !/^https?:$/.test(url.protocol)) {
+    throw new Failure(`${name} is not valid; set it to http://HOST:PORT`);
+  }
+  return { [name]: url.href, NO_PROXY: either("NO_PROXY") ?? "" };
+}
+
+class Exchange {
+  readonly #call: ClientRequest;
+  readonly #request: HttpRequest;
+  /** Aborted with the first reason for which the exchange cannot go on. */
+  readonly #failed = new AbortController();
+  #stall: NodeJS.Timeout | undefined;
+  #hasResponse = false;
+
+  constructor(call: ClientRequest, request: HttpRequest) {
+    this.#call = call;
+    this.#request = request;
+    // Once there is a response, its stream reports the errors that matter.
+    call.on("error", (error) => this.#hasResponse || this.#failed.abort(error));
+    request.signal.addEventListener("abort", this.#cancel);
+  }
+
+  async response(): Promise<HttpResponse> {
+    const arrived = new Promise<IncomingMessage>((resolve) => this.#call.on("response", resolve));
+    this.#writeBody().catch((error: unknown) => this.#failed.abort(error));
+    const message = await this.#wait(arrived);
+    this.#hasResponse = true;
+    return {
+      status: message.statusCode ?? 0,
+      headers: message.headers,
+      body: this.#chunks(message),
+      discard: () => this.#release(false),
+    };
+  }
+
+  async #writeBody(): Promise<void> {
+    const { body = new Uint8Array() } = this.#request;
+    let at = 0;
+    for (; body.length - at > SLICE_BYTES; at += SLICE_BYTES) {
+      const slice = body.subarray(at, at + SLICE_BYTES);
+      await new Promise((resolve) => this.#call.write(slice, resolve));
+      await nextIteration();
+      // A server may reject a request before it has read the body.
+      if (this.#hasResponse || this.#call.destroyed) return;
+      this.#stall?.refresh();
+    }
+    this.#call.end(body.length === 0 ? undefined : body.subarray(at));
+  }
+
+  async *#chunks(message: IncomingMessage): AsyncGenerator<Buffer> {
+    const chunks = message[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
+    try {
+      for (;;) {
+        const next = await this.#wait(chunks.next());
+        if (next.done === true) return;
+        yield next.value;
+      }
+    } finally {
+      this.#release(message.readableEnded && this.#call.writableEnded);
+    }
+  }
+
+  /** Only time spent waiting for the server counts as a stall. The consumer may be slow. */
+  async #wait<T>(event: Promise<T>): Promise<T> {
+    const { stallMs, signal, url } = this.#request;
+    const stalled = (): void => this.#failed.abort(new Error(`silent for ${stallMs / 1000} s`));
+    this.#stall = setTimeout(stalled, stallMs);
+    try {
+      return await unlessAborted(event, this.#failed.signal);
+    } catch (error) {
+      this.#release(false);
+      signal.throwIfAborted();
+      throw connectionFailure(error, url);
+    } finally {
+      clearTimeout(this.#stall);
+      this.#stall = undefined;
+    }
+  }
+
+  readonly #cancel = (): void => {
+    this.#failed.abort();
+    this.#release(false);
+  };
+
+  #release(isReusable: boolean): void {
+    this.#request.signal.removeEventListener("abort", this.#cancel);
+    if (!isReusable) this.#call.destroy();
+  }
+}
+
+function connectionFailure(error: unknown, { origin }: URL): Failure {
+  const { code = "" } = error as NodeJS.ErrnoException;
+  if (code === "EPROTO" || code === "ERR_SSL_WRONG_VERSION_NUMBER") {
+    return new Failure(`TLS handshake with ${origin} failed; check that this port serves HTTPS`);
+  }
+  // An error of a proxy tunnel quotes the proxy's URL, which may hold a password.
+  const cause = (errorText(error) || code).replaceAll(/\/\/\S*@/g, "//").trim();
+  if (/CERT|UNABLE_TO_VERIFY/.test(code)) {
+    const remedy = "check the endpoint's name, or set AWS_CA_BUNDLE to its CA certificate";
+    return new Failure(`the certificate of ${origin} is not trusted: ${cause}; ${remedy}`);
+  }
+  const message = `connection to ${origin} failed: ${cause}; check the address and the network`;
+  return new Failure(message, { isTransient: true });
+}
+
+/** Reads a body that is a document, not an object. */
+export async function readDocument(response: HttpResponse): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response.body) {
+    bytes += chunk.length;
+    if (bytes > DOCUMENT_BYTES_MAX) throw invalidResponse("the document is too large");
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
