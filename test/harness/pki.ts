@@ -1,6 +1,7 @@
 /** A certificate authority for a test, built with the openssl command. */
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { temporaryDirectory } from "./process.ts";
 
@@ -9,6 +10,10 @@ const KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
 export interface Pair {
   readonly certFile: string;
   readonly keyFile: string;
+}
+
+function alternativeName(address: string): string {
+  return `${isIP(address) === 0 ? "DNS" : "IP"}:${address}`;
 }
 
 export class Pki {
@@ -34,7 +39,7 @@ export class Pki {
       ...files,
     );
     const extensions = join(this.#directory, `${commonName}.ext`);
-    const names = ["IP:127.0.0.1", "DNS:localhost", ...addresses.map((address) => `IP:${address}`)];
+    const names = ["IP:127.0.0.1", "DNS:localhost", ...addresses.map(alternativeName)];
     writeFileSync(extensions, `subjectAltName=${names.join(",")}\n`);
     const [request, certificate] = [`${commonName}.csr`, `${commonName}.pem`];
     this.#openssl(

@@ -67,7 +67,7 @@ export interface Reply {
 interface Signing {
   readonly credentials: Credentials;
   readonly region: string;
-  readonly timeMs: number;
+  readonly clockOffsetMs: number;
 }
 
 export class S3Client {
@@ -120,10 +120,9 @@ export class S3Client {
     const stallMs = timing.stallMs * (request.isSlow === true ? 10 : 1);
     for (let corrections = 0; ; corrections += 1) {
       const credentials = await unlessAborted(this.#parts.credentials.get(), signal);
-      const timeMs = clock.wallMs() + this.#clockOffsetMs;
-      const signing = { credentials, region: this.#region, timeMs };
+      const signing = { credentials, region: this.#region, clockOffsetMs: this.#clockOffsetMs };
       const url = bucketUrl(settings, bucket, signing.region);
-      const { path, headers, signature } = sign(request, bodyHeaders, url, signing);
+      const { path, headers, signature } = sign(request, bodyHeaders, url, signing, clock);
       const response = await transport.send({ method, url, path, headers, body, stallMs, signal });
       const isSuccess = response.status >= 200 && response.status < 300;
       if (isSuccess && isStreamed) return { response };
@@ -164,8 +163,9 @@ export class S3Client {
   #correctClock({ status, headers }: HttpResponse, signing: Signing): boolean {
     const serverMs = Date.parse(headers.date ?? "");
     if (![400, 401, 403].includes(status) || Number.isNaN(serverMs)) return false;
-    if (Math.abs(serverMs - signing.timeMs) < SKEW_MS_MAX) return false;
-    this.#clockOffsetMs = serverMs - this.#parts.clock.wallMs();
+    const offsetMs = serverMs - this.#parts.clock.wallMs();
+    if (Math.abs(offsetMs - signing.clockOffsetMs) < SKEW_MS_MAX) return false;
+    this.#clockOffsetMs = offsetMs;
     this.#parts.log?.warn(
       "this host's clock differs from the S3 service's; signing with the service's time",
       {
@@ -202,13 +202,15 @@ function sign(
   request: S3Request,
   bodyHeaders: Readonly<Record<string, string>>,
   url: URL,
-  { credentials, region, timeMs }: Signing,
+  { credentials, region, clockOffsetMs }: Signing,
+  clock: Clock,
 ): { path: string; headers: Record<string, string>; signature: string | undefined } {
   const query = Object.entries(request.query ?? {})
     .map(([name, value]) => `${name}=${encode(value)}`)
     .join("&");
   const path = `${url.pathname}${request.key.split("/").map(encode).join("/")}${query && `?${query}`}`;
-  const date = new Date(timeMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  const now = new Date(clock.wallMs() + clockOffsetMs);
+  const date = now.toISOString().replaceAll(/[-:]|\.\d+/g, "");
   const signed = aws4.sign(
     {
       service: "s3",

@@ -98,7 +98,7 @@ async function fromSettings(
 interface Cached {
   readonly credentials: Credentials;
   /** Both are monotonic times. */
-  readonly renewAtMs: number;
+  renewAtMs: number;
   readonly expiresAtMs: number;
 }
 
@@ -115,12 +115,20 @@ export class CredentialCache {
     this.#log = log;
   }
 
-  /** Concurrent callers share one renewal. */
+  /** Callers share one renewal, and wait for it only if there are no valid credentials. */
   async get(): Promise<Credentials> {
     const cached = this.#cached;
-    if (cached && this.#clock.monotonicMs() < cached.renewAtMs) return cached.credentials;
-    this.#renewal ??= this.#renew().finally(() => (this.#renewal = undefined));
-    return this.#renewal;
+    const nowMs = this.#clock.monotonicMs();
+    if (cached === undefined || nowMs >= cached.expiresAtMs) return this.#renew();
+    if (nowMs >= cached.renewAtMs && this.#renewal === undefined) {
+      cached.renewAtMs = nowMs + RECHECK_MS;
+      this.#renew().catch((error: unknown) => {
+        if (error instanceof Failure && error.traits.code === "ECANCELED") return;
+        const fields = { error: errorText(error) };
+        this.#log?.warn("cannot renew S3 credentials; using the current ones", fields);
+      });
+    }
+    return cached.credentials;
   }
 
   /** Call this when the service rejects `rejected`. Returns whether there are others now. */
@@ -134,24 +142,18 @@ export class CredentialCache {
     );
   }
 
-  async #renew(): Promise<Credentials> {
+  #renew(): Promise<Credentials> {
+    this.#renewal ??= this.#fetch().finally(() => (this.#renewal = undefined));
+    return this.#renewal;
+  }
+
+  async #fetch(): Promise<Credentials> {
     const startMs = this.#clock.monotonicMs();
-    try {
-      const credentials = await this.#find();
-      const { lifetimeMs } = credentials;
-      const usableMs = Math.max(lifetimeMs - RENEW_BEFORE_MS, lifetimeMs / 2);
-      const renewAtMs = startMs + (lifetimeMs === Infinity ? RECHECK_MS : usableMs);
-      this.#cached = { credentials, renewAtMs, expiresAtMs: startMs + lifetimeMs };
-      return credentials;
-    } catch (error) {
-      const cached = this.#cached;
-      const nowMs = this.#clock.monotonicMs();
-      if (cached === undefined || nowMs >= cached.expiresAtMs) throw error;
-      this.#log?.warn("cannot renew S3 credentials; using the current ones", {
-        error: errorText(error),
-      });
-      this.#cached = { ...cached, renewAtMs: Math.min(nowMs + RECHECK_MS, cached.expiresAtMs) };
-      return cached.credentials;
-    }
+    const credentials = await this.#find();
+    const { lifetimeMs } = credentials;
+    const usableMs = Math.max(lifetimeMs - RENEW_BEFORE_MS, lifetimeMs / 2);
+    const renewAtMs = startMs + (lifetimeMs === Infinity ? RECHECK_MS : usableMs);
+    this.#cached = { credentials, renewAtMs, expiresAtMs: startMs + lifetimeMs };
+    return credentials;
   }
 }

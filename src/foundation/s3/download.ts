@@ -20,7 +20,8 @@ export async function* download(
         ...(position > 0 ? { range: `bytes=${position}-` } : {}),
         ...(etag === undefined ? {} : { "if-match": etag }),
       },
-      permission: "s3:GetObject",
+      // Without the right to list, AWS reports a missing object as denied access.
+      permission: "s3:GetObject and s3:ListBucket",
       isLongTransfer: etag !== undefined,
       signal,
     };

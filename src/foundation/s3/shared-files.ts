@@ -6,6 +6,9 @@ import { Failure } from "./failure.ts";
 /** Lowercase keys. A nested one is "parent.key", such as "s3.addressing_style". */
 export type Section = ReadonlyMap<string, string>;
 
+/** A whole line, or its end after a header or a space. A password may begin with "#". */
+const COMMENT = /^\s*[#;].*|(?<=^\s*\[[^\]]*\])\s*[#;].*|(?<=[^\s=])\s+[#;].*|\s[#;]\s.*/s;
+
 /** Sections by name. "[profile NAME]" and "[NAME]" are both "NAME". */
 export function parseSharedFile(bytes: Uint8Array, path: string): Map<string, Section> {
   const sections = new Map<string, Map<string, string>>();
@@ -14,7 +17,7 @@ export function parseSharedFile(bytes: Uint8Array, path: string): Map<string, Se
   for (const [index, raw] of decode(bytes, path).split("\n").entries()) {
     const invalid = (problem: string): Failure =>
       new Failure(`${path}, line ${index + 1}: ${problem}`);
-    const line = raw.replace(/(^|[\s\]])[#;].*/s, "$1").trim();
+    const line = raw.replace(COMMENT, "").trim();
     if (line === "") continue;
     if (line.includes("\ufffd")) throw invalid("not valid UTF-8; save the file as UTF-8");
 

@@ -1,9 +1,10 @@
 /** The store against a real S3 server, through a proxy that injects faults. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { chunksOf, openStore, readAll } from "../../../test/fixtures/s3-store.ts";
-import { poll } from "../../../test/harness/process.ts";
+import { poll, ROOT } from "../../../test/harness/process.ts";
 import { type S3Server, skipWithoutS3, startS3, startS3Proxy } from "../../../test/harness/s3.ts";
 import type { S3Options } from "./store.ts";
 
@@ -12,6 +13,7 @@ const MIB = 1024 * 1024;
 const LARGE = randomBytes(8 * MIB + 1000);
 const SMALL = LARGE.subarray(0, 200_000);
 const PART = /^PUT .*partNumber=/;
+const LONG = { skip: process.env["LONG_SUITE"] !== "1" && "only in the long suite" };
 const COMPLETE = /^POST .*uploadId=/;
 
 describe("s3 store", { skip: skipWithoutS3 }, () => {
@@ -118,10 +120,13 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
     proxy.inject(COMPLETE, { kind: "lose-response" });
     await store.write("o", chunksOf(LARGE));
     assert.deepEqual([count(PART), count(COMPLETE)], [5, 4]);
+    assert.ok(
+      proxy.requests.every(({ method, headers }) => method !== "PUT" || headers["content-md5"]),
+    );
     assert.ok((await readAll(store, "o")).equals(LARGE));
   });
 
-  test("write: the upload was aborted by someone else → an error", async (t) => {
+  test("write: the upload was aborted by someone else → an error", LONG, async (t) => {
     const { store, proxy } = await setUp(t);
     proxy.inject(COMPLETE, { kind: "error", status: 404, code: "NoSuchUpload" });
     await assert.rejects(store.write("o", chunksOf(LARGE)), { code: "EIO", message: /aborted/ });
@@ -155,7 +160,7 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
     assert.deepEqual([isReleased, await unfinished()], [true, []]);
   });
 
-  test("write: a silent service → at most four parts are taken; close aborts", async (t) => {
+  test("write: a silent service → at most four parts are taken; close aborts", LONG, async (t) => {
     const { store, proxy, count, unfinished } = await setUp(t);
     proxy.inject(PART, { kind: "hang" }, Infinity);
     let takenMib = 0;
@@ -253,7 +258,7 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
     assert.equal(String(await readAll(store, "a/1")), "kept");
   });
 
-  test("Object Lock: writes carry the checksum that it requires", async (t) => {
+  test("Object Lock: writes carry the checksum that it requires", LONG, async (t) => {
     const { store, proxy } = await setUp(t, {}, await server.createBucket({ isLocked: true }));
     await store.write("small", chunksOf(SMALL));
     await store.write("large", chunksOf(LARGE));
@@ -263,6 +268,23 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
       puts.map(({ headers }) => headers["content-md5"]?.length),
       [24, 24, 24],
     );
+  });
+
+  test("the manual's IAM policy → every operation works, under its prefix only", async (t) => {
+    const page = readFileSync(`${ROOT}/docs/operating/backup-s3.md`, "utf8");
+    const [policy = ""] = /(?<=```json\n)[^`]*"Statement"[^`]*/.exec(page) ?? [];
+    const ours = policy.replaceAll("my-backups", bucket).replace("/prod/", "/allowed/");
+    const env = { ...server.env, ...(await server.credentialsFor(JSON.parse(ours) as object)) };
+    const store = openStore(t, `s3://${bucket}/allowed`, { env });
+    await server.call("POST", `/${bucket}/allowed/unfinished?uploads=`);
+    await store.removeUnfinished("");
+    assert.doesNotMatch(String(await server.call("GET", `/${bucket}?uploads=`)), /allowed/);
+    await store.write("o", chunksOf("x"));
+    assert.equal(String(await readAll(store, "o")), "x");
+    await store.remove("o");
+    assert.deepEqual((await store.list("")).objects, []);
+    const outside = openStore(t, `s3://${bucket}/other`, { env });
+    await assert.rejects(outside.write("o", chunksOf("x")), { code: "EACCES" });
   });
 
   test("a session whose policy forbids deletion → only remove fails, with EACCES", async (t) => {
