@@ -15,6 +15,7 @@ const ENTRIES = [
   "storage/backend/lmdb-writer.js",
   "storage/backend/lmdb-snapshot-thread.js",
   "cluster/backup/reader-thread.js",
+  "cluster/backup/codec-thread.js",
 ];
 
 /** V8 keeps the source text in memory, so comments are dropped and the rest is made ASCII. */

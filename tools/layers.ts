@@ -63,7 +63,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   integrity: { never: ["http2", "grpc"] },
   member: { uses: ["integrity"], never: ["http2", "grpc"] },
   peer: { never: ["backend"] },
-  // The backup module verifies a finished backup on a thread of its own.
+  // The backup module compresses, encrypts and verifies backups on threads of its own.
   backup: { uses: ["integrity"], never: ["protocol"], usesNode: true },
   fleet: { uses: ["member", "peer"], never: ["storage"] },
 
@@ -128,6 +128,9 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "test/e2e/disk-rollback.test.ts has it start a member again",
   "src/foundation/host/print.ts": "src/programs/server/program.test.ts reads what it writes",
   "src/foundation/io/http.ts": "the HTTP tests of host and grpc read the responses that it builds",
+  "src/cluster/backup/codec-thread.ts": "src/cluster/backup/thread-codec.test.ts runs it",
+  "src/programs/server/startup/backup-access.ts": "test/e2e/backup-bucket.test.ts uses it",
+  "src/clients/cli/backup-flags.ts": "test/e2e/backup-bucket.test.ts gives the flags",
   "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",

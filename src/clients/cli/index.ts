@@ -2,6 +2,7 @@
  * The command-line framework that all subcommands use. It does not load the client library; the
  * second entry point, connection/open-client.ts, does.
  */
+export { BACKUP_ACCESS_FLAGS, readBackupAccess } from "./backup-flags.ts";
 export { completionCommands } from "./completion/commands.ts";
 export { CONNECTION_FLAGS } from "./connection/flags.ts";
 export { applyEnvironment, variableOf } from "./environment.ts";

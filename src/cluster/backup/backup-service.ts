@@ -279,13 +279,13 @@ export class BackupService {
     const { location, clock, logger } = this.#parts;
     const startMs = clock.monotonicMs();
     this.#snapshotStartedMs = startMs;
-    const { file, bytes } = await this.#uploader.upload(directory);
+    const { file, bytes, isVerified } = await this.#uploader.upload(directory);
     this.metrics.snapshots += 1;
     this.metrics.bytesWritten += bytes;
     this.metrics.lastSnapshot = file;
     this.metrics.lastSnapshotBytes = bytes;
     this.metrics.lastSnapshotSeconds = (clock.monotonicMs() - startMs) / 1000;
-    logger.info("created and verified a backup", {
+    logger.info(isVerified ? "created and verified a backup" : "created a backup", {
       path: location.store.describe(pathIn(directory, file.name)),
       revision: file.revision,
       "size-bytes": bytes,

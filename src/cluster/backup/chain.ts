@@ -10,6 +10,7 @@ import { pathIn } from "./location.ts";
 import {
   type SnapshotFileName,
   type SegmentFileName,
+  plainNameOf,
   readCompressedName,
   readName,
 } from "./names.ts";
@@ -58,7 +59,11 @@ export async function readChain(store: ObjectStore, directory: string): Promise<
 }
 
 export function chainOf(store: ObjectStore, directory: string, { objects }: ObjectListing): Chain {
+  const names = new Set(objects.map(({ name }) => name));
   const found = objects.map((object) => {
+    // Someone is compressing the plain file, or has decrypted it for a restore.
+    const plainName = plainNameOf(object.name);
+    if (plainName !== object.name && names.has(plainName)) return undefined;
     const named = readName(object.name);
     return named && { ...named, ...object, path: pathIn(directory, object.name) };
   });

@@ -154,11 +154,12 @@ async function* readChunks(disk: Disk, path: string, offset: number): AsyncGener
   }
 }
 
-/** Writes and syncs a file, replacing one that exists. */
+/** Writes a file, replacing one that exists. A scratch file needs no sync. */
 export async function writeChunks(
   disk: Disk,
   path: string,
   chunks: AsyncIterable<Uint8Array>,
+  { syncs = true } = {},
 ): Promise<void> {
   if (await disk.exists(path)) await disk.remove(path);
   const file = await disk.open(path, "create");
@@ -168,7 +169,7 @@ export async function writeChunks(
       await file.write(chunk, offset);
       offset += chunk.length;
     }
-    await file.sync();
+    if (syncs) await file.sync();
   } finally {
     await file.close();
   }

@@ -4,7 +4,8 @@ export { readMeta } from "./snapshot-reader.ts";
 export { hasBackups } from "./locate.ts";
 export {
   type BackupLocation,
-  type LocationAccess,
+  checkLocation,
+  type LocationOptions,
   openLocation,
   withLocation,
 } from "./location.ts";

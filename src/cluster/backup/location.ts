@@ -1,6 +1,13 @@
-/** Opens a backup location, and reads the files in it. */
-import type { Disk, ObjectStore } from "#io";
+/** Opens a backup location, and reads and encodes the files in it. */
+import { errorText } from "#base";
+import type { Disk, Logger, ObjectStore } from "#io";
+import { isS3Url, parseS3Url } from "#s3/location";
+import { checkRecipients, readIdentities } from "./age-keys.ts";
+import { type Codec, Undecodable } from "./codec.ts";
 import { DirectoryStore } from "./directory-store.ts";
+import { BackupRefused } from "./errors.ts";
+import { type Encoding, encodingOf, isPlain } from "./names.ts";
+import { ThreadCodec } from "./thread-codec.ts";
 
 /** What the user gave for access to a location. */
 export interface LocationAccess {
@@ -8,45 +15,149 @@ export interface LocationAccess {
   readonly identityFiles?: readonly string[];
   /** Lets a bucket's credentials come from the instance metadata service. */
   readonly allowsInstanceMetadata?: boolean;
+  /** The `AWS_*` variables. Without them, a bucket has no credentials. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  /** The flags to name in errors, if they are not those of the tools. */
+  readonly flagNames?: FlagNames;
+}
+
+interface FlagNames {
+  readonly identity: string;
+  readonly instanceMetadata: string;
+}
+
+const TOOL_FLAGS: FlagNames = { identity: "--identity", instanceMetadata: "--instance-metadata" };
+
+export interface LocationOptions extends LocationAccess {
+  readonly disk: Disk;
+  readonly logger?: Logger;
+  /** For new files. The default, "auto", is zstd in a bucket and none in a directory. */
+  readonly compression?: "auto" | "zstd" | "none";
+  /** The age recipients of new files. */
+  readonly recipients?: readonly string[];
+}
+
+export interface CodingOptions {
+  readonly codec?: Codec;
+  readonly isCompressed?: boolean;
+  readonly recipients?: readonly string[];
+  readonly identities?: readonly string[];
+  readonly identityFlag?: string;
 }
 
 export class BackupLocation {
   readonly store: ObjectStore;
   /** The same as `store` if the location is a directory. */
   readonly local: DirectoryStore | undefined;
+  /** The encoding of new files. */
+  readonly encoding: Encoding;
+  readonly #codec: Codec;
+  readonly #recipients: readonly string[];
+  readonly #identities: readonly string[];
+  readonly #identityFlag: string;
 
-  constructor(store: ObjectStore) {
+  constructor(store: ObjectStore, options: CodingOptions = {}) {
+    const { isCompressed = false, recipients = [] } = options;
     this.store = store;
     this.local = store instanceof DirectoryStore ? store : undefined;
+    this.encoding = { isCompressed, isEncrypted: recipients.length > 0 };
+    this.#codec = options.codec ?? new ThreadCodec();
+    this.#recipients = recipients;
+    this.#identities = options.identities ?? [];
+    this.#identityFlag = options.identityFlag ?? TOOL_FLAGS.identity;
   }
 
-  /** Streams the plain content of the backup file at `path`, in chunks that the caller owns. */
-  read(path: string): AsyncIterable<Uint8Array> {
-    return this.store.read(path);
+  /** Turns plain chunks, which it takes ownership of, into those of a new file. */
+  encode(chunks: AsyncIterable<Uint8Array>, addsChecksum = false): AsyncIterable<Uint8Array> {
+    if (isPlain(this.encoding) && !addsChecksum) return chunks;
+    const { isCompressed } = this.encoding;
+    return this.#codec.encode(chunks, { addsChecksum, isCompressed, recipients: this.#recipients });
+  }
+
+  /** Throws BackupRefused if the file at `path` is encrypted and no identity was given. */
+  requireIdentity(path: string): void {
+    if (!encodingOf(path).isEncrypted || this.#identities.length > 0) return;
+    throw new BackupRefused(
+      `backup ${this.store.describe(path)} is encrypted; give the file with its age identity ` +
+        `as ${this.#identityFlag}`,
+    );
+  }
+
+  /**
+   * Streams the plain content of the backup file at `path`, in chunks that the caller owns. Throws
+   * BackupRefused if it cannot be decrypted or decompressed.
+   */
+  async *read(path: string): AsyncGenerator<Uint8Array> {
+    const { isCompressed, isEncrypted } = encodingOf(path);
+    if (!isCompressed && !isEncrypted) return yield* this.store.read(path);
+    this.requireIdentity(path);
+    const identities = isEncrypted ? this.#identities : undefined;
+    try {
+      yield* this.#codec.decode(this.store.read(path), { isCompressed, identities });
+    } catch (error) {
+      if (!(error instanceof Undecodable)) throw error;
+      const problem = error.isWrongKey
+        ? `is encrypted to another key; give the matching ${this.#identityFlag}`
+        : `is corrupt, truncated or not a backup (${error.message}); move it out of the ` +
+          "location, or choose an earlier --to-revision";
+      throw new BackupRefused(`backup ${this.store.describe(path)} ${problem}`, { cause: error });
+    }
   }
 
   /** The file system path of a backup file that can be read in place; else undefined. */
   plainPathOf(path: string): string | undefined {
-    return this.local?.describe(path);
+    return isPlain(encodingOf(path)) ? this.local?.describe(path) : undefined;
   }
 
-  close(): Promise<void> {
-    return this.store.close();
+  async close(): Promise<void> {
+    await Promise.all([this.store.close(), this.#codec.close()]);
   }
 }
 
-/** Makes no request, so it succeeds for a location that is missing or unreachable. */
-export function openLocation(
+/**
+ * Opens a directory or `s3://BUCKET/PREFIX`. Makes no request, so it succeeds for a location that
+ * is missing or unreachable. Rejects with BackupRefused for an invalid URL or key.
+ */
+export async function openLocation(
   text: string,
-  options: LocationAccess & { readonly disk: Disk },
+  options: LocationOptions,
 ): Promise<BackupLocation> {
-  return Promise.resolve(new BackupLocation(new DirectoryStore(options.disk, text)));
+  const { disk, recipients = [], compression = "auto", flagNames = TOOL_FLAGS } = options;
+  checkLocation(text);
+  await checkRecipients(recipients);
+  const identities = await readIdentities(disk, options.identityFiles ?? []);
+  const isCompressed = compression === "auto" ? isS3Url(text) : compression === "zstd";
+  const coding = { isCompressed, recipients, identities, identityFlag: flagNames.identity };
+  if (!isS3Url(text)) return new BackupLocation(new DirectoryStore(disk, text), coding);
+  const { openS3Store } = await import("#s3");
+  const { env = {}, logger: log, allowsInstanceMetadata } = options;
+  const instanceMetadataFlag = flagNames.instanceMetadata;
+  const store = openS3Store(text, { env, log, allowsInstanceMetadata, instanceMetadataFlag });
+  return new BackupLocation(store, coding);
+}
+
+/** Throws BackupRefused for a URL that is no location. It is not quoted: it may hold a secret. */
+export function checkLocation(text: string): void {
+  if (isS3Url(text)) {
+    try {
+      parseS3Url(text);
+    } catch (error) {
+      throw new BackupRefused(`invalid backup location: ${errorText(error)}`);
+    }
+    return;
+  }
+  const scheme = /^[a-z][a-z\d+]*:\/\//i.exec(text)?.[0];
+  if (scheme === undefined) return;
+  throw new BackupRefused(
+    `invalid backup location: ${scheme} is not supported; give a directory, or ` +
+      "s3://BUCKET/PREFIX with the service's URL in AWS_ENDPOINT_URL",
+  );
 }
 
 /** Opens a location for the duration of `use`. */
 export async function withLocation<T>(
   text: string,
-  options: LocationAccess & { readonly disk: Disk },
+  options: LocationOptions,
   use: (location: BackupLocation) => Promise<T>,
 ): Promise<T> {
   const location = await openLocation(text, options);

@@ -10,12 +10,13 @@
  */
 import type { Clock, Logger, Timers } from "#io";
 import { type LogPoint, ArchiveWriter } from "#wal";
+import type { Entry } from "#wire";
 import { type Chain, endOf, reachOf } from "./chain.ts";
 import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, SEGMENTS_MAX } from "./limits.ts";
 import { type BackupLocation, pathIn } from "./location.ts";
 import { nameSegmentFile, type SegmentFileName } from "./names.ts";
 import type { Pace } from "./pace.ts";
-import { encodeNote } from "./segment-note.ts";
+import { encodeNote, fingerprintOf } from "./segment-note.ts";
 import type { BackupMetrics, BackupSource } from "./types.ts";
 
 export interface LogArchiverOptions {
@@ -111,8 +112,11 @@ export class LogArchiver {
     const { location, directory, pace, metrics } = this.#options;
     const { timeMs, ...last } = open.end;
     const { revision, index } = last;
-    const { name } = nameSegmentFile({ timeMs, revision, first: open.first, last: index });
-    const chunks = this.#chunksOf(open);
+    const { encoding } = location;
+    const mark = encoding.isEncrypted && { fingerprint: await this.#fingerprintAt(last) };
+    const range = { first: open.first, last: index };
+    const { name } = nameSegmentFile({ timeMs, revision, ...range, ...mark }, encoding);
+    const chunks = location.encode(this.#chunksOf(open));
     let bytes = 0;
     async function* paced(): AsyncGenerator<Uint8Array> {
       for await (const chunk of chunks) {
@@ -145,6 +149,12 @@ export class LogArchiver {
     }
   }
 
+  async #fingerprintAt({ index }: LogPoint): Promise<string> {
+    const entries = await this.#options.source.appliedLog.read(index, index + 1, 1);
+    if (entries === "released") throw new EntriesReleased();
+    return fingerprintOf(entries[0] as Entry);
+  }
+
   async *#chunksOf(open: OpenSegment): AsyncGenerator<Uint8Array> {
     const { writer, chunks, end } = open;
     for (let chunk = chunks.shift(); chunk !== undefined; chunk = chunks.shift()) yield chunk;
@@ -158,8 +168,8 @@ export class LogArchiver {
     const { source, timers } = this.#options;
     // Entries in memory arrive without I/O, so a long run of them would block the event loop.
     await new Promise<void>((resolve) => timers.soon(resolve));
-    const { index, term } = writer.last;
-    const entries = await source.appliedLog.read(index + 1, end.index + 1, COLLECT_BYTES, term);
+    const { index } = writer.last;
+    const entries = await source.appliedLog.read(index + 1, end.index + 1, COLLECT_BYTES);
     if (entries === "released") throw new EntriesReleased();
     writer.add(entries);
     return writer.take();

@@ -14,16 +14,17 @@ import type { Backend } from "#backend";
 import { DigestingBackend } from "#integrity";
 import { importStore, openBboltSnapshot, Replay, requestOf } from "#datadir";
 import type { Digests, Disk, OpenFile, Timers } from "#io";
-import { verifySnapshotFile } from "#snapshot";
 import { type LogPoint, ArchiveReader } from "#wal";
 import { type Entry, EntryType, readEntryDigest } from "#wire";
 import type { RestorePlan, RestoreTarget, SegmentFile } from "./chain.ts";
 import { writeChunks } from "./directory-store.ts";
 import { BackupRefused } from "./errors.ts";
+import { fetchSegments, withAlias } from "./fetch-files.ts";
 import type { BackupLocation } from "./location.ts";
 import type { SegmentFileName } from "./names.ts";
 import { decodeNote } from "./segment-note.ts";
 import { withChecksum } from "./snapshot-file.ts";
+import { FileSnapshotReader } from "./snapshot-reader.ts";
 
 export interface MaterializeOptions {
   readonly disk: Disk;
@@ -53,22 +54,27 @@ export interface Materialized {
  * Rejects with BackupRefused, SnapshotCorrupt, SnapshotRefused or WalCorrupt, each of which names a
  * file, or with a disk error.
  */
-export async function materialize(options: MaterializeOptions): Promise<Materialized> {
-  const { disk, location, plan, scratch } = options;
+export async function materialize(given: MaterializeOptions): Promise<Materialized> {
+  const { disk, location, plan, scratch } = given;
+  for (const { path } of [plan.snapshot, ...plan.segments]) location.requireIdentity(path);
+  const inPlace = location.plainPathOf(plan.snapshot.path);
+  if (inPlace === undefined || plan.segments.length > 0) {
+    if (await disk.exists(scratch)) await disk.remove(scratch);
+    await disk.makeDirectory(scratch, 0o700);
+  }
+  const path = inPlace ?? `${scratch}/fetched.db`;
+  if (inPlace === undefined) {
+    await writeChunks(disk, path, location.read(plan.snapshot.path), { syncs: false });
+  }
   const snapshotPath = location.store.describe(plan.snapshot.path);
+  const options = { ...given, disk: withAlias(disk, snapshotPath, path) };
   await checkIntact(options, snapshotPath);
   if (plan.segments.length === 0) {
-    return { path: snapshotPath, revision: plan.snapshot.revision, entries: 0, digestsCompared: 0 };
+    return { path, revision: plan.snapshot.revision, entries: 0, digestsCompared: 0 };
   }
-  if (await disk.exists(scratch)) await disk.remove(scratch);
-  await disk.makeDirectory(scratch, 0o700);
   const directory = `${scratch}/store`;
-  const point = await importStore({ ...options, snapshotPath, directory });
-  if (point.index !== plan.snapshot.index) {
-    throw new BackupRefused(
-      `backup ${snapshotPath} holds index ${point.index}, its name says ${plan.snapshot.index}`,
-    );
-  }
+  await importStore({ ...options, snapshotPath, directory });
+  if (inPlace === undefined) await disk.remove(path);
   const backend = await options.openBackend(directory);
   try {
     return await new Rebuild(options, new DigestingBackend(backend)).run(snapshotPath);
@@ -77,14 +83,23 @@ export async function materialize(options: MaterializeOptions): Promise<Material
   }
 }
 
-async function checkIntact({ disk, digests }: MaterializeOptions, path: string): Promise<void> {
-  const file = await disk.open(path, "read");
+/** Checks the snapshot's SHA-256, and that it is the one that its name describes. */
+async function checkIntact(
+  { disk, digests, plan }: MaterializeOptions,
+  path: string,
+): Promise<void> {
+  const reader = new FileSnapshotReader(await disk.open(path, "read"), digests.sha256());
   try {
-    const { hasChecksum } = await verifySnapshotFile(file, digests.sha256());
-    if (hasChecksum) return;
-    throw new BackupRefused(`backup ${path} has no checksum: the file may be truncated`);
+    const { applied, revision } = await reader.facts();
+    if (applied.index !== plan.snapshot.index) {
+      throw new BackupRefused(
+        `backup ${path} holds index ${applied.index}, its name says ${plan.snapshot.index}; ` +
+          "move it out of the location",
+      );
+    }
+    checkRevision(path, revision, plan.snapshot.revision);
   } finally {
-    await file.close();
+    await reader.close();
   }
 }
 
@@ -108,8 +123,8 @@ class Rebuild {
     const replay = await Replay.open(this.#backend, yieldToLoop);
     checkRevision(snapshotPath, replay.revision, plan.snapshot.revision);
     let revision = plan.snapshot.revision;
-    for (const segment of plan.segments) {
-      await this.#apply(replay, segment, revision);
+    for await (const { segment, file } of fetchSegments(this.#options, plan.segments)) {
+      await this.#apply(replay, segment, file, revision);
       revision = segment.revision;
     }
     if (target.revision !== undefined) {
@@ -122,7 +137,7 @@ class Rebuild {
     const path = `${scratch}/snapshot.db`;
     const { snapshot } = await openBboltSnapshot({ backend: this.#backend, timers });
     try {
-      await writeChunks(disk, path, withChecksum(snapshot, digests));
+      await writeChunks(disk, path, withChecksum(snapshot, digests), { syncs: false });
     } finally {
       snapshot.close();
     }
@@ -135,32 +150,32 @@ class Rebuild {
     };
   }
 
-  async #apply(replay: Replay, segment: SegmentFile, revisionBefore: number): Promise<void> {
-    const { disk, location, target } = this.#options;
-    const file = await disk.open(location.store.describe(segment.path), "read");
-    try {
-      const reader = await ArchiveReader.open(file);
-      this.#checkHead(file, reader, segment, revisionBefore);
-      let last: LogPoint = reader.head.after;
-      this.#checkSameTerm(file, last);
-      for await (const entries of reader.batches()) {
-        for (const entry of entries) this.#checkSameTerm(file, entry);
-        last = entries.at(-1) ?? last;
-        const before = this.#backend.applied.index;
-        await replay.apply(entries, target.revision);
-        this.#entries += this.#backend.applied.index - before;
-        for (const entry of entries) this.#checkDigest(file, entry);
-      }
-      if (last.index !== segment.last) {
-        throw new BackupRefused(
-          `backup ${file.path} ends at entry ${last.index}, its name says ${segment.last}`,
-        );
-      }
-      if (replay.revision === target.revision) return;
-      checkRevision(file.path, replay.revision, segment.revision);
-    } finally {
-      await file.close();
+  async #apply(
+    replay: Replay,
+    segment: SegmentFile,
+    file: OpenFile,
+    revisionBefore: number,
+  ): Promise<void> {
+    const { target } = this.#options;
+    const reader = await ArchiveReader.open(file);
+    this.#checkHead(file, reader, segment, revisionBefore);
+    let last: LogPoint = reader.head.after;
+    this.#checkSameTerm(file, last);
+    for await (const entries of reader.batches()) {
+      for (const entry of entries) this.#checkSameTerm(file, entry);
+      last = entries.at(-1) ?? last;
+      const before = this.#backend.applied.index;
+      await replay.apply(entries, target.revision);
+      this.#entries += this.#backend.applied.index - before;
+      for (const entry of entries) this.#checkDigest(file, entry);
     }
+    if (last.index !== segment.last) {
+      throw new BackupRefused(
+        `backup ${file.path} ends at entry ${last.index}, its name says ${segment.last}`,
+      );
+    }
+    if (replay.revision === target.revision) return;
+    checkRevision(file.path, replay.revision, segment.revision);
   }
 
   #checkHead(

@@ -7,6 +7,9 @@
  *
  * The time and revision (r) are those of the state at the end of the file. The log indices (i) are
  * the last one in a snapshot, or the first and last in a WAL file.
+ *
+ * `.zst` and then `.age` are appended for compression and encryption. An encrypted WAL file has
+ * a fingerprint of its last entry (`_e1a2b3c4d`), since the member cannot read the file back.
  */
 export interface SnapshotFileName {
   readonly kind: "snapshot";
@@ -24,6 +27,32 @@ export interface SegmentFileName {
   readonly revision: number;
   readonly first: number;
   readonly last: number;
+  readonly fingerprint?: string;
+}
+
+export interface Encoding {
+  readonly isCompressed: boolean;
+  readonly isEncrypted: boolean;
+}
+
+const PLAIN: Encoding = { isCompressed: false, isEncrypted: false };
+const ENCODING_SUFFIX = /(\.zst)?(\.age)?$/;
+
+export function isPlain({ isCompressed, isEncrypted }: Encoding): boolean {
+  return !isCompressed && !isEncrypted;
+}
+
+export function encodingOf(name: string): Encoding {
+  return { isCompressed: /\.zst(\.age)?$/.test(name), isEncrypted: name.endsWith(".age") };
+}
+
+/** The name that `age -d` and `zstd -d` leave. */
+export function plainNameOf(name: string): string {
+  return name.replace(ENCODING_SUFFIX, "");
+}
+
+function suffixOf({ isCompressed, isEncrypted }: Encoding): string {
+  return (isCompressed ? ".zst" : "") + (isEncrypted ? ".age" : "");
 }
 
 /** Ends the name of a file that is being written. */
@@ -31,17 +60,24 @@ export const PART_SUFFIX = ".part";
 
 const TIME = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)_/;
 const SNAPSHOT = /^_etcd_r(\d{1,16})_i(\d{1,16})\.db$/;
-const SEGMENT = /^_log_r(\d{1,16})_i(\d{1,16})-(\d{1,16})\.wal$/;
+const SEGMENT = /^_log_r(\d{1,16})_i(\d{1,16})-(\d{1,16})(?:_e([0-9a-f]{8}))?\.wal$/;
 
-export function nameSnapshotFile(given: Omit<SnapshotFileName, "kind" | "name">): SnapshotFileName {
+export function nameSnapshotFile(
+  given: Omit<SnapshotFileName, "kind" | "name">,
+  encoding = PLAIN,
+): SnapshotFileName {
   const name = `${formatTime(given.timeMs)}_etcd_r${given.revision}_i${given.index}.db`;
-  return { kind: "snapshot", name, ...given };
+  return { kind: "snapshot", name: name + suffixOf(encoding), ...given };
 }
 
-export function nameSegmentFile(given: Omit<SegmentFileName, "kind" | "name">): SegmentFileName {
-  const { timeMs, revision, first, last } = given;
-  const name = `${formatTime(timeMs)}_log_r${revision}_i${first}-${last}.wal`;
-  return { kind: "segment", name, ...given };
+export function nameSegmentFile(
+  given: Omit<SegmentFileName, "kind" | "name">,
+  encoding = PLAIN,
+): SegmentFileName {
+  const { timeMs, revision, first, last, fingerprint } = given;
+  const tail = fingerprint === undefined ? "" : `_e${fingerprint}`;
+  const name = `${formatTime(timeMs)}_log_r${revision}_i${first}-${last}${tail}.wal`;
+  return { kind: "segment", name: name + suffixOf(encoding), ...given };
 }
 
 /** Parses a backup's file name. Returns undefined for any other name. */
@@ -49,7 +85,7 @@ export function readName(name: string): SnapshotFileName | SegmentFileName | und
   const time = TIME.exec(name)?.[1];
   const timeMs = time === undefined ? Number.NaN : Date.parse(time);
   if (time === undefined || Number.isNaN(timeMs)) return undefined;
-  const rest = name.slice(time.length);
+  const rest = plainNameOf(name).slice(time.length);
   const snapshot = SNAPSHOT.exec(rest);
   if (snapshot !== null)
     return {
@@ -62,7 +98,17 @@ export function readName(name: string): SnapshotFileName | SegmentFileName | und
   const segment = SEGMENT.exec(rest);
   if (segment === null) return undefined;
   const [revision, first, last] = segment.slice(1).map(Number) as [number, number, number];
-  return first <= last ? { kind: "segment", name, timeMs, revision, first, last } : undefined;
+  if (first > last) return undefined;
+  const fingerprint = segment[4];
+  return {
+    kind: "segment",
+    name,
+    timeMs,
+    revision,
+    first,
+    last,
+    ...(fingerprint && { fingerprint }),
+  };
 }
 
 function formatTime(timeMs: number): string {
@@ -71,7 +117,7 @@ function formatTime(timeMs: number): string {
 
 /** Parses a backup file name with a suffix such as `.gz`. The result's `name` keeps the suffix. */
 export function readCompressedName(name: string): SnapshotFileName | SegmentFileName | undefined {
-  const plain = /^(.+)\.(?:gz|zst|xz|bz2|lz4|zip)$/.exec(name)?.[1];
+  const plain = /^(.+)\.(?:gz|xz|bz2|lz4|zip)$/.exec(name)?.[1];
   const found = plain === undefined ? undefined : readName(plain);
   return found && { ...found, name };
 }

@@ -12,7 +12,9 @@ import { ArchiveReader, WalCorrupt } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, readChain } from "./chain.ts";
 import type { BackupLocation } from "./location.ts";
+import { BackupRefused } from "./errors.ts";
 import { MemoryFile } from "./memory-file.ts";
+import { fingerprintOf } from "./segment-note.ts";
 import type { BackupSource } from "./types.ts";
 
 export interface OwnDirectoryOptions {
@@ -53,25 +55,26 @@ async function isOwnHistory(
   const last = chain.segments.toSorted((a, b) => a.last - b.last).at(-1);
   if (last === undefined) return true;
   const { appliedLog } = source;
-  const termBefore = appliedLog.term(last.last - 1) ?? 0;
-  const own = await appliedLog.read(last.last, last.last + 1, 1, termBefore);
+  const own = await appliedLog.read(last.last, last.last + 1, 1);
   if (own === "released") return true;
-  const archived = await lastEntry(location, last.path);
   const [entry] = own;
-  if (archived === undefined || entry === undefined) return true;
+  if (entry === undefined) return true;
+  if (last.fingerprint !== undefined) return last.fingerprint === fingerprintOf(entry);
+  const archived = await lastEntry(location, last.path);
+  if (archived === undefined) return true;
   return archived.term === entry.term && archived.data.equals(entry.data);
 }
 
 /** The last entry of an archived WAL file; undefined if it is corrupt, which a restore reports. */
 async function lastEntry(location: BackupLocation, path: string): Promise<Entry | undefined> {
-  const file = new MemoryFile(path, await buffer(location.read(path)));
   try {
+    const file = new MemoryFile(path, await buffer(location.read(path)));
     const reader = await ArchiveReader.open(file);
     let last: Entry | undefined;
     for await (const entries of reader.batches()) last = entries.at(-1) ?? last;
     return last;
   } catch (error) {
-    if (error instanceof WalCorrupt) return undefined;
+    if (error instanceof WalCorrupt || error instanceof BackupRefused) return undefined;
     throw error;
   }
 }

@@ -1,5 +1,8 @@
 /** Holdfast's own metadata in the header of an archived WAL file, stored as JSON. */
+import { createHash } from "node:crypto";
 import { parseJsonObject } from "#base";
+import { requestOf } from "#datadir";
+import { type Entry, EntryType } from "#wire";
 
 export interface SegmentNote {
   /** The cluster's incarnation, or "" if it had none. */
@@ -18,4 +21,14 @@ export function decodeNote(text: string): SegmentNote | undefined {
   if (format !== 1 || typeof incarnation !== "string") return undefined;
   if (typeof revision !== "number" || !Number.isSafeInteger(revision)) return undefined;
   return { incarnation, revision };
+}
+
+/**
+ * Tells apart the entries of two histories at one index, by term, request ID and size. It leaves
+ * out the content, because it is stored unencrypted and would allow guessing a short value.
+ */
+export function fingerprintOf(entry: Entry): string {
+  const header = entry.type === EntryType.NORMAL ? requestOf(entry)?.header : undefined;
+  const facts = [entry.term, header?.memberPrefix, header?.sequence, entry.data.length];
+  return createHash("sha256").update(facts.join()).digest("hex").slice(0, 8);
 }

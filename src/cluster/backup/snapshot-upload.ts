@@ -1,12 +1,26 @@
-/** Takes one snapshot of the store, writes it to the backup location and verifies it. */
+/**
+ * Takes one snapshot of the store and streams it to the backup location.
+ *
+ * A plain file in a directory is read back and compared with the running store (snapshot-file.ts).
+ * Any other cannot be, without a download, a local copy or a key. Its rows are checked against
+ * their checksums as they are read, and the ObjectStore checks that the bytes arrive.
+ */
 import type { SnapshotSource, Timer } from "#io";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { REST_MS, STALLED_MS, WORK_MS } from "./limits.ts";
 import { pathIn } from "./location.ts";
-import { nameSnapshotFile, type SnapshotFileName } from "./names.ts";
+import { isPlain, nameSnapshotFile, type SnapshotFileName } from "./names.ts";
 import { Pace } from "./pace.ts";
-import { checkSnapshotFile, withChecksum } from "./snapshot-file.ts";
+import { checkSnapshotFile, type CheckSnapshotOptions, withChecksum } from "./snapshot-file.ts";
 import type { BackupParts } from "./types.ts";
+
+export interface Uploaded {
+  readonly file: SnapshotFileName;
+  /** The stored size. */
+  readonly bytes: number;
+  /** It was read back and compared with the running store. */
+  readonly isVerified: boolean;
+}
 
 export class SnapshotUploader {
   readonly #parts: BackupParts;
@@ -25,44 +39,58 @@ export class SnapshotUploader {
     this.#pace.stop();
   }
 
-  /** Resolves with the new file and its stored size. If it rejects, no file has appeared. */
-  async upload(directory: string): Promise<{ file: SnapshotFileName; bytes: number }> {
+  /** If it rejects, no file has appeared. */
+  async upload(directory: string): Promise<Uploaded> {
     const { source, location, digests, clock } = this.#parts;
+    const { local, store, encoding } = location;
     this.#refuseQuarantined();
     const { revision: revisionBefore } = source.position;
     const { snapshot, applied, revision } = await source.maintenance.openBboltSnapshot();
     // Date the file after opening the snapshot, so that it holds no write later than its date.
-    const file = nameSnapshotFile({ timeMs: clock.wallMs(), revision, index: applied.index });
-    // Start hashing now: by the time the file is verified, the revision may be compacted.
-    const hashing = source.maintenance
-      .hashKv(revisionBefore, () => this.#throttleHashing())
-      .catch((error: Error) => error);
-    const verify = async (path: string): Promise<void> => {
-      const wanted = await hashing;
-      const reader = await this.#parts.openReader(path);
-      try {
-        await checkSnapshotFile({ path, reader, applied, revision, wanted });
-      } finally {
-        await reader.close();
-      }
-      this.#refuseQuarantined();
-    };
-    const sent = { bytes: 0 };
-    const chunks = this.#paced(withChecksum(snapshot, digests), sent);
+    const timeMs = clock.wallMs();
+    const file = nameSnapshotFile({ timeMs, revision, index: applied.index }, encoding);
     const path = pathIn(directory, file.name);
+    const isVerified = local !== undefined && isPlain(encoding);
+    const sent = { bytes: 0 };
     const watchdog = this.#watch(snapshot);
+    // Start hashing now: by the time the file is verified, the revision may be compacted.
+    const hashing = isVerified ? this.#hash(revisionBefore) : undefined;
     try {
-      const guarded = watchdog.guard(chunks);
-      await (location.local === undefined
-        ? location.store.write(path, guarded, snapshot.sizeBytes)
-        : location.local.write(path, guarded, snapshot.sizeBytes, verify));
+      if (local !== undefined && hashing !== undefined) {
+        const chunks = this.#paced(watchdog.guard(withChecksum(snapshot, digests)), sent);
+        await local.write(path, chunks, snapshot.sizeBytes, async (written) =>
+          this.#verify({ path: written, applied, revision, wanted: await hashing }),
+        );
+      } else {
+        const encoded = location.encode(watchdog.guard(snapshot.read(0)), true);
+        await store.write(path, this.#paced(encoded, sent), snapshot.sizeBytes);
+      }
+    } catch (error) {
+      throw this.#isStopped ? new BackupStopped() : error;
     } finally {
       watchdog.end();
       await hashing;
     }
-    return { file, bytes: sent.bytes };
+    return { file, bytes: sent.bytes, isVerified };
   }
 
+  #hash(revision: number): Promise<CheckSnapshotOptions["wanted"]> {
+    return this.#parts.source.maintenance
+      .hashKv(revision, () => this.#throttleHashing())
+      .catch((error: Error) => error);
+  }
+
+  async #verify(options: Omit<CheckSnapshotOptions, "reader">): Promise<void> {
+    const reader = await this.#parts.openReader(options.path);
+    try {
+      await checkSnapshotFile({ ...options, reader });
+    } finally {
+      await reader.close();
+    }
+    this.#refuseQuarantined();
+  }
+
+  /** Limits the rate of stored bytes. */
   async *#paced(
     chunks: AsyncIterable<Uint8Array>,
     sent: { bytes: number },

@@ -23,12 +23,7 @@ export interface BackupSource {
   readonly position: { readonly applied: AppliedPoint; readonly revision: number };
   readonly appliedLog: {
     term(index: number): number | undefined;
-    read(
-      lo: number,
-      hi: number,
-      bytesMax: number,
-      termBefore: number,
-    ): Promise<readonly Entry[] | "released">;
+    read(lo: number, hi: number, bytesMax: number): Promise<readonly Entry[] | "released">;
   };
   readonly maintenance: {
     openBboltSnapshot(): Promise<{

@@ -1,13 +1,15 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
 import { openLmdbBackend } from "#backend";
-import { type BackupLocation, restoreBackups, withLocation } from "#backup";
+import { type BackupLocation, checkLocation, restoreBackups, withLocation } from "#backup";
 import {
+  BACKUP_ACCESS_FLAGS,
   badArgs,
   CliError,
   type Flags,
   parseInitialCluster,
   parsePeerUrls,
   pathFlag,
+  readBackupAccess,
   switchFlag,
   textFlag,
 } from "#cli";
@@ -37,6 +39,10 @@ export const restore: UtlCommand = {
       says: "restore the latest state in the scheduled backups",
     },
     {
+      line: "etcdutl snapshot restore --from s3://backups/prod --identity key.txt --data-dir m1",
+      says: "restore encrypted backups from a bucket",
+    },
+    {
       line: "etcdutl snapshot restore --from /backups --to-revision 300450 --data-dir m1",
       says: "restore the state at a revision",
     },
@@ -57,6 +63,7 @@ export const restore: UtlCommand = {
     ),
     textFlag("initial-advertise-peer-urls", "http://localhost:2380", "peer URLs of this member"),
     ...BACKUP_FLAGS,
+    ...BACKUP_ACCESS_FLAGS,
     switchFlag(
       "without-auth",
       "restore a snapshot that has authentication enabled, and disable it",
@@ -110,13 +117,16 @@ export const restore: UtlCommand = {
               revisionBump: revisionBump ?? 0,
             }),
           )
-        : withLocation(backups.location, { disk: hostDisk }, (location) =>
-            restoreFrom(
-              member,
-              { ...backups, location },
-              { revisionBump, skipDigests: skipHashCheck },
-              log,
-            ),
+        : withLocation(
+            backups.location,
+            { disk: hostDisk, ...readBackupAccess(flags, io) },
+            (location) =>
+              restoreFrom(
+                member,
+                { ...backups, location },
+                { revisionBump, skipDigests: skipHashCheck },
+                log,
+              ),
           ),
     );
     logMembers(restored, log);
@@ -130,6 +140,7 @@ export const restore: UtlCommand = {
 /** Throws a specific error if a file was given in place of a directory, or the reverse. */
 async function checkInput(location: string | undefined, snapshotPath: string): Promise<void> {
   if (location === undefined) return refuseDirectory(snapshotPath);
+  checkLocation(location);
   if (isDirectory(location) || !(await hostDisk.exists(location))) return;
   throw new CliError(
     `--from takes a directory of scheduled backups, and ${location} is a file; to restore a ` +

@@ -21,6 +21,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
+import { backupAccess } from "../startup/backup-access.ts";
 import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
 import { publicHostId } from "./host-id.ts";
 
@@ -133,7 +134,12 @@ export class ProcessHost implements MemberHost {
   async findBackups(): Promise<"none" | "found" | "restorable"> {
     const { flags } = this.#options.config;
     const has = async (location: string) =>
-      location !== "" && (await withLocation(location, { disk: hostDisk }, hasBackups));
+      location !== "" &&
+      (await withLocation(
+        location,
+        backupAccess(this.#options.config, this.#options.logger),
+        hasBackups,
+      ));
     if (await has(flags["initial-restore-from"])) return "restorable";
     return (await has(flags["backup-location"])) ? "found" : "none";
   }

@@ -18,7 +18,7 @@ export interface CommandLine {
   readonly isHelpWanted: boolean;
 }
 
-/** If a flag is repeated, the last value wins. Throws FlagError or ConfigError. */
+/** A repeated flag has its last value, unless it accumulates. Throws FlagError or ConfigError. */
 export function readCommandLine(parts: readonly string[]): CommandLine {
   const settings: Settings = new Map();
   const find = (name: string) => FLAG_BY_NAME.get(name);
@@ -29,7 +29,8 @@ export function readCommandLine(parts: readonly string[]): CommandLine {
         `invalid ${what} ${JSON.stringify(value)} for flag -${flag.name}: parse error`,
       );
     }
-    settings.set(flag.name, value);
+    const before = flag.accumulates ? settings.get(flag.name) : undefined;
+    settings.set(flag.name, before === undefined ? value : `${before},${value}`);
   });
   const [rest] = args;
   if (rest !== undefined) {

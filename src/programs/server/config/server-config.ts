@@ -2,7 +2,7 @@
  * Builds the server's configuration: the rules that involve more than one flag. Error messages are
  * etcd's where it has one.
  */
-import type { BackupSettings } from "#backup";
+import { type BackupSettings, checkLocation } from "#backup";
 import type { Retention } from "#member";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
@@ -180,6 +180,16 @@ function retentionOf(flags: Flags, warnings: string[]): Retention {
 }
 
 function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSettings | undefined {
+  for (const name of ["backup-location", "initial-restore-from"] as const) {
+    try {
+      checkLocation(flags[name]);
+    } catch (error) {
+      throw new ConfigError(`--${name}: ${(error as Error).message}`);
+    }
+  }
+  if (isSet("backup-encrypt-to") && flags["backup-encrypt-to"].length === 0) {
+    warnings.push("--backup-encrypt-to is empty, so backups are not encrypted");
+  }
   if (flags["backup-location"] !== "") {
     return {
       location: flags["backup-location"],
@@ -188,7 +198,13 @@ function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSett
       logPeriodMs: flags["backup-log-period"],
     };
   }
-  for (const name of ["backup-period", "backup-retention", "backup-log-period"] as const) {
+  for (const name of [
+    "backup-period",
+    "backup-retention",
+    "backup-log-period",
+    "backup-compression",
+    "backup-encrypt-to",
+  ] as const) {
     if (isSet(name)) warnings.push(`--${name} has no effect without --backup-location`);
   }
   return undefined;

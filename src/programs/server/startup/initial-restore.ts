@@ -10,6 +10,7 @@ import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isBootstrapped } from "../config/bootstrap-checks.ts";
+import { backupAccess } from "./backup-access.ts";
 
 /**
  * Does nothing if the member already has data, joins an existing cluster, or finds no backups.
@@ -24,7 +25,16 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   if (from === "" || config.initialClusterState === "existing") return;
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
   if (isBootstrapped(dataDirectory) && !isUnfinished) return;
-  await withLocation(from, { disk: hostDisk }, (location) =>
+  const access = backupAccess(config, logger);
+  if (!(await withLocation(from, access, hasBackups))) {
+    // A partial restore must not become a new cluster. Opening the data directory will reject it.
+    if (isUnfinished) return;
+    logger.info("no backups found; bootstrapping a new cluster", { location: from });
+    return;
+  }
+  const identity = config.flags["initial-restore-identity"];
+  const identityFiles = identity === "" ? [] : [identity];
+  await withLocation(from, { ...access, identityFiles }, (location) =>
     restoreFrom(location, config, logger, isUnfinished),
   );
 }
@@ -36,14 +46,6 @@ async function restoreFrom(
   isUnfinished: boolean,
 ): Promise<void> {
   const { initialCluster, dataDirectory } = config;
-  if (!(await hasBackups(location))) {
-    // A partial restore must not become a new cluster. Opening the data directory will reject it.
-    if (isUnfinished) return;
-    logger.info("no backups found; bootstrapping a new cluster", {
-      location: location.store.describe(""),
-    });
-    return;
-  }
   if (initialCluster.length > 1) {
     throw new ConfigError(
       `--initial-restore-from needs a cluster of this member alone, --initial-cluster names ` +

@@ -16,6 +16,7 @@ import {
 } from "#host";
 import { openMember, type RaftMember, type StartMode } from "#member";
 import type { Logger } from "#io";
+import { backupAccess } from "./backup-access.ts";
 import { announce, announceVersion } from "./announcement.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -104,7 +105,8 @@ async function start(
   supervisor: SupervisingAgent | undefined,
 ): Promise<StartedMember> {
   const auth = await openAuthSettings(given, logger);
-  const location = given.backup && (await openLocation(given.backup.location, { disk: hostDisk }));
+  const location =
+    given.backup && (await openLocation(given.backup.location, backupAccess(given, logger)));
   undo.push(async () => location?.close());
   const lock = await prepareDirectories(given, logger, undo, supervisor);
   const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));

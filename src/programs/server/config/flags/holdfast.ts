@@ -4,7 +4,23 @@ import type { FlagSpecs } from "./spec.ts";
 export const HOLDFAST_FLAGS = {
   "backup-location": {
     kind: "string",
-    help: "Directory for scheduled backups. Backups are disabled unless it is set.",
+    help: "Directory or s3://BUCKET/PREFIX for scheduled backups. Backups are disabled unless it is set.",
+  },
+  "backup-compression": {
+    kind: "string",
+    default: "auto",
+    help: "Compression of new backups. auto is zstd in a bucket and none in a directory.",
+    choices: ["auto", "zstd", "none"],
+  },
+  "backup-encrypt-to": {
+    kind: "list",
+    help: "age recipients (public keys) to encrypt new backups to. Any one of their identities decrypts them. The flag may be repeated.",
+    accumulates: true,
+  },
+  "backup-instance-metadata": {
+    kind: "bool",
+    default: "false",
+    help: "Let the credentials for a backup bucket come from EC2 instance metadata.",
   },
   "backup-period": {
     kind: "duration",
@@ -26,7 +42,11 @@ export const HOLDFAST_FLAGS = {
   },
   "initial-restore-from": {
     kind: "string",
-    help: "Backup directory to restore from when the first member of a cluster starts with an empty data directory.",
+    help: "Backup location to restore from when the first member of a cluster starts with an empty data directory.",
+  },
+  "initial-restore-identity": {
+    kind: "string",
+    help: "File with the age identity that decrypts the backups in --initial-restore-from. It is read only for a restore.",
   },
   "join-incarnation": {
     kind: "string",

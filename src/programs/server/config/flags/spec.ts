@@ -21,6 +21,8 @@ export interface FlagSpec {
   /** The field of the member's settings that receives the value. */
   readonly setting?: keyof MemberSettings;
 
+  /** For a list: on the command line, a repeated flag adds to it instead of replacing it. */
+  readonly accumulates?: true;
   /** The only values allowed. The consumer's type is their union. */
   readonly choices?: readonly string[];
   /** Zero and negative values are rejected. */

@@ -1,0 +1,154 @@
+/**
+ * Compression (zstd) and encryption (age) of backup files, as streams. The stock `age` and `zstd`
+ * programs reverse both. Members and tools run this in a worker thread (thread-codec.ts).
+ */
+import { createHash } from "node:crypto";
+import type { Transform } from "node:stream";
+import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
+import { errorText } from "#base";
+
+export interface EncodeOptions {
+  /** Appends the content's SHA-256 first, as a snapshot needs. */
+  readonly addsChecksum: boolean;
+  readonly isCompressed: boolean;
+  /** age recipients. Without any, the file is not encrypted. */
+  readonly recipients: readonly string[];
+}
+
+export interface DecodeOptions {
+  readonly isCompressed: boolean;
+  /** age identities, if the file is encrypted. */
+  readonly identities: readonly string[] | undefined;
+}
+
+type Chunks = AsyncIterable<Uint8Array>;
+
+/** The caller owns the output chunks. An error of the input is rethrown as it is. */
+export interface Codec {
+  /** Takes ownership of the input chunks. */
+  encode(chunks: Chunks, options: EncodeOptions): Chunks;
+  /** Throws Undecodable for bad input. */
+  decode(chunks: Chunks, options: DecodeOptions): Chunks;
+  /** Fails the streams in progress. */
+  close(): Promise<void>;
+}
+
+export class Undecodable extends Error {
+  /** No identity fits, as opposed to corrupt content. */
+  readonly isWrongKey: boolean;
+
+  constructor(message: string, isWrongKey: boolean) {
+    super(message);
+    this.name = "Undecodable";
+    this.isWrongKey = isWrongKey;
+  }
+}
+
+const OUTPUT_BYTES = 256 * 1024;
+const COMPRESSION = {
+  chunkSize: OUTPUT_BYTES,
+  params: { [constants.ZSTD_c_compressionLevel]: 3, [constants.ZSTD_c_checksumFlag]: 1 },
+};
+
+/** Works on the calling thread. */
+export const inlineCodec: Codec = { encode, decode, close: () => Promise.resolve() };
+
+function encode(input: Chunks, { addsChecksum, isCompressed, recipients }: EncodeOptions): Chunks {
+  let chunks = addsChecksum ? withSha256(input) : input;
+  if (isCompressed) chunks = through(createZstdCompress(COMPRESSION), freeing(chunks));
+  return recipients.length > 0 ? encrypt(chunks, recipients) : chunks;
+}
+
+async function* decode(input: Chunks, { isCompressed, identities }: DecodeOptions): Chunks {
+  let inputError: unknown;
+  async function* watched(): Chunks {
+    try {
+      yield* input;
+    } catch (error) {
+      inputError = error;
+      throw error;
+    }
+  }
+  try {
+    const chunks = identities === undefined ? watched() : decrypt(watched(), identities);
+    yield* isCompressed ? decompress(chunks) : chunks;
+  } catch (error) {
+    if (inputError !== undefined) throw inputError;
+    const message = errorText(error);
+    throw new Undecodable(message, message.startsWith("no identity matched"));
+  }
+}
+
+async function* withSha256(chunks: Chunks): Chunks {
+  const sha256 = createHash("sha256");
+  for await (const chunk of chunks) {
+    sha256.update(chunk);
+    yield chunk;
+  }
+  yield sha256.digest();
+}
+
+/** Frees each large chunk after use. The garbage collector would let tens of MiB pile up first. */
+async function* freeing(chunks: Chunks): Chunks {
+  for await (const chunk of chunks) {
+    yield chunk;
+    const { buffer, length } = chunk;
+    if (length >= OUTPUT_BYTES && length === buffer.byteLength) (buffer as ArrayBuffer).transfer(0);
+  }
+}
+
+/** Requests an input chunk only when `stream` has consumed the one before. */
+async function* through(stream: Transform, chunks: Chunks): Chunks {
+  const feed = async (): Promise<void> => {
+    for await (const chunk of chunks) {
+      await new Promise<void>((resolve, reject) => {
+        stream.write(chunk, (error) => (error ? reject(error) : resolve()));
+      });
+    }
+    stream.end();
+  };
+  feed().catch((error: Error) => stream.destroy(error));
+  yield* stream;
+}
+
+async function* decompress(chunks: Chunks): Chunks {
+  const stream = createZstdDecompress({ chunkSize: OUTPUT_BYTES });
+  let inputBytes = 0;
+  async function* counted(): Chunks {
+    for await (const chunk of chunks) {
+      inputBytes += chunk.length;
+      yield chunk;
+    }
+  }
+  yield* through(stream, counted());
+  // Node.js stops silently at the end of a frame.
+  if (stream.bytesWritten < inputBytes) throw new Error("data follows the first zstd frame");
+}
+
+async function* encrypt(chunks: Chunks, recipients: readonly string[]): Chunks {
+  const { Encrypter } = await import("age-encryption");
+  const encrypter = new Encrypter();
+  for (const recipient of recipients) encrypter.addRecipient(recipient);
+  yield* await encrypter.encrypt(ReadableStream.from(chunks));
+}
+
+/** The library buffers a header without limit, so other formats are refused by their start. */
+const AGE_START = Buffer.from("age-encryption.org/v1\n");
+
+async function* decrypt(chunks: Chunks, identities: readonly string[]): Chunks {
+  const { Decrypter } = await import("age-encryption");
+  const decrypter = new Decrypter();
+  for (const identity of identities) decrypter.addIdentity(identity);
+  async function* checked(): Chunks {
+    let wanted = AGE_START;
+    for await (const chunk of chunks) {
+      const count = Math.min(wanted.length, chunk.length);
+      if (!wanted.subarray(0, count).equals(chunk.subarray(0, count))) {
+        throw new Error("not an age file");
+      }
+      wanted = wanted.subarray(count);
+      yield chunk;
+    }
+  }
+  yield* await decrypter.decrypt(ReadableStream.from(checked()));
+}

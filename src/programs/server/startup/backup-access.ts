@@ -1,0 +1,21 @@
+/** How the server opens --backup-location and --initial-restore-from. */
+import type { LocationOptions } from "#backup";
+import { hostDisk } from "#host";
+import type { Logger } from "#io";
+import type { ServerConfig } from "../config/config.ts";
+
+/** Has no identity: a member cannot read its encrypted backups. */
+export function backupAccess({ flags }: ServerConfig, logger: Logger): LocationOptions {
+  return {
+    disk: hostDisk,
+    env: process.env,
+    logger: logger.child("backup"),
+    allowsInstanceMetadata: flags["backup-instance-metadata"],
+    compression: flags["backup-compression"],
+    recipients: flags["backup-encrypt-to"],
+    flagNames: {
+      identity: "--initial-restore-identity",
+      instanceMetadata: "--backup-instance-metadata",
+    },
+  };
+}
