@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { SKIP_UNLESS_LONG } from "./harness/long-suite.ts";
 import { ROOT, run, temporaryDirectory } from "./harness/process.ts";
 
 const EMBEDDING = `
@@ -105,7 +106,7 @@ test("package: the installed runtime is that of the lock file, on x64 and arm64"
 });
 
 test("package: installed from git under an old Node.js → command and library work", {
-  skip: skipOldNode || (process.env.LONG_SUITE !== "1" && "long suite only"),
+  skip: skipOldNode || SKIP_UNLESS_LONG,
 }, async () => {
   const head = await run("git", ["rev-parse", "HEAD"], { cwd: ROOT });
   await assertServesOnOldNode(`git+file://${ROOT}#${head.stdout.trim()}`);

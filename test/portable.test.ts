@@ -4,6 +4,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseSource } from "../tools/source.ts";
+import { SKIP_UNLESS_LONG } from "./harness/long-suite.ts";
 import { holdfastCommand, http, ROOT, run, start } from "./harness/process.ts";
 
 const PORTABLE = { HOLDFAST_PORTABLE: "1" };
@@ -76,7 +77,7 @@ test("portable: the tests of the fallbacks pass", () => assertPass(FALLBACK_TEST
 test(
   "portable: the core tests pass",
   {
-    skip: process.env.LONG_SUITE !== "1" && "long suite only",
+    skip: SKIP_UNLESS_LONG,
   },
   () => assertPass(CORE_TESTS),
 );

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { feed } from "../harness/feed.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import {
   type ByteOf,
   filesOf,
@@ -21,7 +22,6 @@ import {
 } from "./bytes-flips.ts";
 
 const SEED = Number(process.env["SEED"] ?? 1);
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 const STRIDE = Number(process.env["BYTES_STRIDE"] ?? 1);
 const FLIPS_PER_PROCESS = 5_000;
 const CHILD = join(import.meta.dirname, "bytes-process.ts");

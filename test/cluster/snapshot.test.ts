@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
 /** The long suite uses finer time steps. */
-const STEP = process.env["LONG_SUITE"] === undefined ? 4 : 1;
+const STEP = IS_LONG ? 1 : 4;
 const SMALL = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
 
 /** A cluster in which one member is so far behind that the log no longer has what it needs. */

@@ -7,6 +7,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   Background,
@@ -21,7 +22,6 @@ import {
 } from "../harness/process.ts";
 
 const { etcd: ETCD, etcdctl: ETCDCTL, etcdutl: ETCDUTL, skip } = etcdBinaries();
-const isLong = process.env.LONG_SUITE === "1";
 const LEASE = /[0-9a-f]{16}/;
 
 interface Place {
@@ -382,7 +382,7 @@ describe("etcdctl", { skip }, () => {
   });
 
   test("etcdctl: check perf → the small load passes (a minute)", {
-    skip: !isLong && "in the long suite",
+    skip: !IS_LONG && "in the long suite",
   }, async () => {
     const [, ours] = places;
     assert.ok(ours !== undefined);

@@ -4,9 +4,9 @@ import { test, type TestContext } from "node:test";
 import { Prng } from "#base";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { base64, fetchJson, gateway, type Json, openLines } from "../harness/http-api.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { numberFromEnv, start } from "../harness/process.ts";
 
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 const REQUESTS = numberFromEnv("GATEWAY_REQUESTS", IS_LONG ? 10_000 : 600);
 const SEED = numberFromEnv("GATEWAY_SEED", 1);
 const LEASES = ["11", "12", "7587848875341262341"];

@@ -5,6 +5,7 @@ import { AlarmAction, AlarmType } from "#wire";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import type { AlarmRequest } from "../harness/messages.ts";
 import { poll } from "../harness/process.ts";
 import { field, schema } from "../harness/proto.ts";
@@ -16,8 +17,7 @@ const PATIENCE_MS = 120_000;
 const memberId = 0xbadn;
 const action = AlarmAction.ACTIVATE;
 const flags = ["--strict-reconfig-check=false"];
-const skipUnlessLong =
-  process.env.LONG_SUITE === "1" ? etcdBinaries("3.7").skip : "long suite only";
+const skipUnlessLong = IS_LONG ? etcdBinaries("3.7").skip : "long suite only";
 const SCOPED_ALARM = {
   ...METHODS.alarm,
   request: schema<AlarmRequest & { isScoped: boolean }>([

@@ -5,11 +5,11 @@ import { AuthClient, DENIED, grant, READWRITE, type Request, request } from "../
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { etcdctl, http, poll } from "../harness/process.ts";
 import { SWAPPED_SERIES, swapTo, Traffic } from "../harness/swap.ts";
 
 const PATIENCE_MS = 120_000;
-const LONG = process.env.LONG_SUITE === "1";
 
 async function idsOf({ client }: ClusterMember): Promise<string> {
   const { header, members } = await client.must(METHODS.memberList, { linearizable: true });
@@ -104,7 +104,7 @@ for (const series of SWAPPED_SERIES) {
   });
 
   test(`mixed: etcd ${series} with users → both programs enforce them, and expire a lease alike`, {
-    skip: skip || (!LONG && "long suite"),
+    skip: skip || (!IS_LONG && "long suite"),
   }, async (t) => {
     const flags = ["--bcrypt-cost", "4"];
     const cluster = await Cluster.start("etcd", { members: 3, series, flags });
@@ -150,7 +150,7 @@ for (const series of SWAPPED_SERIES) {
 }
 
 test("swap: etcd 3.4 → refused beside running members, converted and back when all are stopped (DB-05)", {
-  skip: etcdBinaries("3.4").skip || (!LONG && "long suite"),
+  skip: etcdBinaries("3.4").skip || (!IS_LONG && "long suite"),
 }, async (t) => {
   const cluster = await Cluster.start("etcd", { members: 3, series: "3.4" });
   const traffic = await Traffic.start(cluster);

@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bulkPut } from "../harness/bulk-put.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { start } from "../harness/process.ts";
 import { consoleOf, launch, SKIP, WAIT_MS, WIDE } from "./browser.ts";
 
 const KEYS = 1_000_000;
 const GROWTH_BYTES_MAX = 2_000_000;
-const skip = process.env.LONG_SUITE === "1" ? SKIP : "part of the long suite";
+const skip = IS_LONG ? SKIP : "part of the long suite";
 
 test("console: a million keys scroll in constant memory", { skip }, async (t) => {
   const server = await start("holdfast", { flags: ["--max-txn-ops", "5000"] });

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { BULK_TXN_PUTS, bulkPut } from "../harness/bulk-put.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
+import { IS_LONG, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   cleanEnv,
@@ -20,7 +21,6 @@ import {
   temporaryDirectory,
 } from "../harness/process.ts";
 
-const IS_LONG = process.env["LONG_SUITE"] !== undefined;
 const SLOW = { deadlineMs: 1_200_000 };
 
 async function started(t: TestContext, options: StartOptions = {}) {
@@ -57,7 +57,7 @@ test("signals: SIGUSR1 and SIGUSR2 → ignored, and no inspector is opened", asy
 });
 
 test("leased keys: more than the V8 heap could hold → stored, restored and revoked", {
-  skip: IS_LONG ? false : "in the long suite",
+  skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   const [count, heapMiB] = IS_LONG ? [10_000_000, 512] : [200_000, 48];
   const env = { NODE_OPTIONS: `--max-old-space-size=${heapMiB}` };
@@ -98,7 +98,7 @@ test("leased keys: more than the V8 heap could hold → stored, restored and rev
 });
 
 test("external memory of over twice the heap limit → writes do not cause one major GC after another", {
-  skip: IS_LONG ? false : "in the long suite",
+  skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   // The buffers simulate the index of 10 million keys. Unwritten, they take no physical memory.
   const preload = `import { constants, PerformanceObserver } from "node:perf_hooks";

@@ -14,6 +14,7 @@ import { PAGE_BYTES } from "#backend";
 import { Prng } from "#base";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { numberFromEnv, poll } from "../harness/process.ts";
 import { flipBit, storeFileOf } from "../harness/store-file.ts";
 
@@ -53,7 +54,7 @@ function pick(prng: Prng, member: ClusterMember): Flip {
   return { path: store, at: page * PAGE_BYTES + prng.below(headBytes), bit };
 }
 
-describe(`bit flips in a member's files, seed ${SEED}`, () => {
+describe(`bit flips in a member's files, seed ${SEED}`, { skip: SKIP_UNLESS_LONG }, () => {
   let cluster: Cluster;
   before(async () => {
     cluster = await Cluster.start("holdfast", { members: 3, flags: ["--snapshot-count", "200"] });

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { advice, keysOf, page, put, untilVoters } from "../harness/diagnosis.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { holdfastCommand, poll, run, temporaryDirectory } from "../harness/process.ts";
 import { writeCompat } from "#datadir";
 import { hostDisk } from "#host";
@@ -14,7 +15,7 @@ type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 const WAIT_MS = 60_000;
 const TOKEN = "first";
 const OTHER_TOKEN = "--initial-cluster-token=second";
-const skip = process.env["LONG_SUITE"] === "1" ? false : "in the long suite";
+const skip = SKIP_UNLESS_LONG;
 
 async function cluster(t: TestContext): Promise<Cluster> {
   const options = { members: 3, heartbeatMs: 50, electionMs: 500, token: TOKEN };

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   Background,
@@ -84,7 +85,9 @@ describe("holdfast dev", () => {
     assert.equal(existsSync(directory), false);
   });
 
-  test("--hosts 4 --size 3: the standby replaces a killed voter", async () => {
+  test("--hosts 4 --size 3: the standby replaces a killed voter", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
     const child = dev("--hosts", "4", "--size", "3", "--base-port", String(await basePort(8)));
     await child.until((text) => /^ready; pids: /m.test(text), 4 * START_MS_MAX);
     // The host with the lowest id creates the cluster, so it votes.

@@ -7,12 +7,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { HealthWatch, page, put } from "../harness/diagnosis.ts";
 import { FrozenDisk } from "../harness/frozen-disk.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
 import { start } from "../harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 const CLOCK_AHEAD = "const now = Date.now; Date.now = () => now() + 60_000;";
 
 test("health: clock skew, a starved leader, few file descriptors, or a foreign member at an address → each is reported", async (t) => {

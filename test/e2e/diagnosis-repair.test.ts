@@ -7,13 +7,14 @@ import { type TestContext, test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, ClusterMember } from "../harness/cluster.ts";
 import { HealthWatch, keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
 import { flipBit, storeFileOf } from "../harness/store-file.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
-const skip = process.env["LONG_SUITE"] === "1" ? false : "in the long suite";
+const skip = SKIP_UNLESS_LONG;
 
 async function cluster(t: TestContext, flags: string[] = []): Promise<Cluster> {
   const three = await Cluster.start("holdfast", { members: 3, electionMs: 500, flags });

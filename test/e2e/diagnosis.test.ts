@@ -5,11 +5,12 @@ import { type TestContext, test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { health, keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll } from "../harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
-const skip = process.env["LONG_SUITE"] === "1" ? false : "in the long suite";
+const skip = SKIP_UNLESS_LONG;
 const [ACTIVATE, DEACTIVATE] = [1, 2];
 const [NOSPACE, CORRUPT] = [1, 2];
 

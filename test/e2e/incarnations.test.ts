@@ -5,12 +5,13 @@ import { type TestContext, test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { advice, health, keysOf, page, put, untilVoters } from "../harness/diagnosis.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll } from "../harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
 const WAIT_MS = 60_000;
-const skip = process.env["LONG_SUITE"] === "1" ? false : "in the long suite";
+const skip = SKIP_UNLESS_LONG;
 
 async function cluster(t: TestContext, members = 3): Promise<Cluster> {
   const started = await Cluster.start("holdfast", { members, heartbeatMs: 50, electionMs: 500 });

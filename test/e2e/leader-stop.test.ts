@@ -8,9 +8,9 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { connect } from "#client";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { hasEtcd, type Kind, poll } from "../harness/process.ts";
 
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 const RUNS = IS_LONG ? 9 : 1;
 const TRY_MS = 300;
 const START_MS_MAX = 60_000;

@@ -9,6 +9,7 @@ import { readBootEpoch, writeBootEpoch } from "#datadir";
 import { hostDisk } from "#host";
 import { METHODS } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll, start } from "../harness/process.ts";
 
 test("cluster: a copy of a running member is started elsewhere → it exits, and says why", async () => {
@@ -44,7 +45,7 @@ test("cluster: a copy of a running member is started elsewhere → it exits, and
 });
 
 test("cluster: a copy of a running member starts without knowing the original's peer URL → the peers refuse the copy, and keep the original", {
-  skip: process.env["LONG_SUITE"] !== "1" && "in the long suite",
+  skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 3 });
   t.after(() => cluster.dispose());

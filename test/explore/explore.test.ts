@@ -1,10 +1,10 @@
 /** A part of what `npm run explore` covers. LONG_SUITE=1 searches deeper. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { explore } from "./explorer.ts";
 import { SCOPES } from "./scopes.ts";
 
-const IS_LONG = process.env["LONG_SUITE"] !== undefined;
 /** Search depth by scope: [default suite, long suite]. */
 const DEPTHS: Readonly<Record<string, readonly [number, number]>> = {
   votes: [7, 10],

@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { ctl } from "../harness/ctl.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { holdfastCommand, poll } from "../harness/process.ts";
 import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 import { Fleet, type Host, Load, withRole } from "./harness.ts";
 
 function skipRelease(): string | false {
-  return process.env["LONG_SUITE"] === "1" ? skipWithoutRelease("0.1.0") : "part of the long suite";
+  return IS_LONG ? skipWithoutRelease("0.1.0") : "part of the long suite";
 }
 
 function ready(host: Host): Promise<void> {

@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { ctl } from "../harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { Fleet, Load, withRole } from "./harness.ts";
 
-const skip = process.env["LONG_SUITE"] !== "1" && "part of the long suite";
+const skip = SKIP_UNLESS_LONG;
 const DEAD_AFTER_MS = 5_000;
 
 test("fleet: resize and restart under 1 000 writes a second", { skip }, async (t) => {

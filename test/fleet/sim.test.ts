@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { run } from "../harness/process.ts";
 import { FAULTS } from "./sim-world.ts";
 
-const SEEDS = process.env["LONG_SUITE"] === "1" ? 1_000 : 20;
+const SEEDS = IS_LONG ? 1_000 : 20;
 
 test("fleet simulation: keeps one cluster and a quorum with data, changes one member at a time, and converges", async () => {
   const args = [join(import.meta.dirname, "sim-main.ts"), "1", String(SEEDS)];

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { IS_LONG, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
 import { freePort } from "../harness/ports.ts";
 import {
@@ -30,7 +31,6 @@ import {
 
 const EXAMPLES = join(ROOT, "docs", "examples", "guard");
 const SYNC = join(EXAMPLES, "sync.sh");
-const IS_LONG_SUITE = process.env.LONG_SUITE === "1";
 const MAX_STALE_MS = 6_000;
 const LADDER_MS = 400;
 const RUN = [
@@ -141,11 +141,11 @@ test("partition: only the guards on the minority side stop their commands, and a
   t.diagnostic(`the member served reads ${shown([await rejoining])} ms after the heal`);
   // The stop time limit holds only on a machine that is not overloaded. The restart time is
   // reported, not asserted: it depends on how soon the member reconnects to its peers.
-  if (IS_LONG_SUITE) assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
+  if (IS_LONG) assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
 });
 
 test("example: switchover.sh loses a file only without the guard", {
-  skip: !IS_LONG_SUITE && "part of the long suite",
+  skip: SKIP_UNLESS_LONG,
 }, async () => {
   const { program, args } = holdfastCommand();
   const ports = await Promise.all(Array.from({ length: 6 }, () => freePort()));

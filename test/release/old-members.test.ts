@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ctl } from "../harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../harness/release.ts";
 import { startMembers } from "./cluster.ts";
 
 for (const release of Object.keys(RELEASES) as Release[]) {
-  const skip = process.env.LONG_SUITE !== "1" ? "in the long suite" : skipWithoutRelease(release);
+  const skip = SKIP_UNLESS_LONG || skipWithoutRelease(release);
 
   test(`health and repair log: work against a member of ${release}`, { skip }, async (t) => {
     const [directory, checkout] = [temporaryDirectory("old-member"), checkOutRelease(release)];

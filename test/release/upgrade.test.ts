@@ -6,6 +6,7 @@ import { connect } from "#client";
 import { ClusterMember } from "../harness/cluster.ts";
 import { ctl } from "../harness/ctl.ts";
 import { fetchJson, v2 } from "../harness/http-api.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../harness/release.ts";
@@ -13,7 +14,7 @@ import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../
 const NAMES = ["a", "b", "c"] as const;
 
 for (const release of Object.keys(RELEASES) as Release[]) {
-  const skip = process.env.LONG_SUITE !== "1" ? "in the long suite" : skipWithoutRelease(release);
+  const skip = SKIP_UNLESS_LONG || skipWithoutRelease(release);
 
   test(`upgrade from ${release}: no write is lost, and no member diverges`, { skip }, async (t) => {
     const hasAuthAndV2 = release !== "0.1.0";

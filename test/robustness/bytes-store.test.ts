@@ -16,11 +16,11 @@ import { MemoryPageFile } from "../fakes/memory-page-file.ts";
 import { DamagedPages } from "../../src/storage/backend/page-tree.ts";
 import { Prng } from "#base";
 import { feed } from "../harness/feed.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import { numberFromEnv } from "../harness/process.ts";
 import { storeFileIn } from "../harness/store-file.ts";
 
 const SEED = numberFromEnv("SEED", 1);
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 const STRIDE = numberFromEnv("BYTES_STRIDE", 1);
 /** In the short suite: how many bytes are flipped, and how many of those files LMDB opens. */
 const WALKED = 4_000;

@@ -11,6 +11,7 @@ import { basename, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { Prng } from "#base";
 import { METHODS, TestClient } from "../harness/client.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import {
   numberFromEnv,
   type Server,
@@ -23,7 +24,6 @@ import { Workload } from "./workload.ts";
 
 const RUNS = numberFromEnv("CRASH_RUNS", 5);
 const SEED = numberFromEnv("SEED", 1);
-const IS_LONG = process.env.LONG_SUITE === "1";
 const WRITERS = 6;
 
 test(

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember } from "../harness/cluster.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { RUNS, SEED, type Scenario, runScenario } from "./scenario.ts";
 
 const times = `${RUNS} times under load (seed ${SEED})`;
@@ -57,7 +58,7 @@ async function growAndShrink(scenario: Scenario): Promise<void> {
   while (cluster.members.length > 1) await shrink(scenario, cluster.member(0));
 }
 
-const skip = process.env["LONG_SUITE"] !== "1" && "in the long suite";
+const skip = SKIP_UNLESS_LONG;
 
 test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, {
   skip,

@@ -1,6 +1,7 @@
 /** A short version of `npm run robustness`, and tests of `chronicleOf`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { UNDER_TEST } from "../harness/process.ts";
 import { type HistoryEvent, kv, range, Recorder } from "../model/history.ts";
 import { chronicleOf } from "./chronicle.ts";
@@ -12,12 +13,14 @@ const SECONDS = 4;
 /** Faults that need neither root nor namespaces. */
 const RUNS = [
   { profile: "put", faults: ["kill", "freeze"], what: "killed and frozen" },
-  { profile: "delete", faults: ["failpoint"], what: "ended at places inside themselves" },
+  { profile: "delete", faults: ["failpoint"], what: "crashed at failpoints" },
 ];
 
 for (const { profile, faults, what } of RUNS) {
   const isMissing = UNDER_TEST === "etcd" && faults.includes("failpoint");
-  const skip = isMissing && "etcd is not built with failpoints";
+  const skip = isMissing
+    ? "etcd is not built with failpoints"
+    : profile !== "put" && SKIP_UNLESS_LONG;
   test(`profile: ${profile} on three members, ${what} one after the other (seed ${SEED}) → all checks pass`, {
     skip,
   }, async (t) => {

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { SimWorker } from "./sim-worker.ts";
 import { FAULT_EFFECTS, type FaultKind, kindsFor } from "./faults/kinds.ts";
 import { makePlan } from "./plan.ts";
@@ -14,7 +15,7 @@ const SEEDS_MAX = 6;
 /** Clock drift as on a virtual machine that is starved and then runs fast to catch up. */
 const DRIFT = 15;
 
-const skip = process.env["LONG_SUITE"] !== "1" && "in the long suite";
+const skip = SKIP_UNLESS_LONG;
 const worker = new SimWorker();
 after(() => worker.close());
 

@@ -1,6 +1,7 @@
 /** The agent's decisions and the watchdog's findings, one case each, in the simulation. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { cidr } from "./sim/kernel.ts";
 import { HOUR_MS, type SimulatedHost, STATE_FILE, SUBNET_FILE, World } from "./sim/world.ts";
 
@@ -317,7 +318,7 @@ test("watchdog: a route that the kernel refuses → unhealthy after 5 s, but the
   await world.join([fresh], 2_000);
 });
 
-const skip = process.env.LONG_SUITE !== "1" && "only in the long suite";
+const skip = SKIP_UNLESS_LONG;
 
 test("agent: 200 agents start at once on 255 subnets → each gets a distinct subnet within 5 s", {
   skip,

@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { Lab, type LabHost, labMissing, STORE_ADDRESS } from "./lab.ts";
 
 const VXLAN = { Network: "10.255.0.0/16", Backend: { Type: "vxlan" } };
 const DUAL = { ...VXLAN, EnableIPv6: true, IPv6Network: "fc00::/48" };
-const skip = labMissing() || (process.env.LONG_SUITE !== "1" && "only in the long suite");
+const skip = labMissing() || SKIP_UNLESS_LONG;
 
 async function network(
   t: TestContext,

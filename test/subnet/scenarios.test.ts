@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import type { Kind } from "../harness/process.ts";
 import { Lab, type LabHost, labMissing } from "./lab.ts";
 
@@ -135,7 +136,7 @@ async function runScenarios(t: TestContext, kind: Kind): Promise<void> {
 }
 
 const missing = labMissing();
-const notLong = process.env.LONG_SUITE !== "1" && "only in the long suite";
+const notLong = SKIP_UNLESS_LONG;
 
 test("subnet on Holdfast", { skip: missing }, (t) => runScenarios(t, "holdfast"));
 test("subnet on etcd", { skip: missing || notLong || etcdBinaries("3.4").skip }, (t) =>

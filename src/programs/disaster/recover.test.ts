@@ -10,12 +10,12 @@ import {
   recordsOf,
   temporary,
 } from "../../../test/fixtures/disaster.ts";
+import { IS_LONG } from "../../../test/harness/long-suite.ts";
 import { finishRecovery, recover, REVISION_BUMP } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, assessSurvivors } from "./verdict.ts";
 
 const PUTS = 20;
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 /** A kill is tested at each of this many final disk operations; earlier ones are sampled. */
 const LAST_CHANGES = 16;
 

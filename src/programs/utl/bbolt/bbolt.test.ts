@@ -8,10 +8,10 @@ import { snapshotOfView } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
 import { PAGE_BYTES, PAGE_HEADER_BYTES } from "#snapshot";
+import { IS_LONG } from "../../../../test/harness/long-suite.ts";
 import { runUtl } from "../registry.ts";
 
-const RUNS =
-  Number(process.env["FUZZ_RUNS"] ?? "60") / (process.env["LONG_SUITE"] === "1" ? 40 : 1);
+const RUNS = Number(process.env["FUZZ_RUNS"] ?? "60") / (IS_LONG ? 40 : 1);
 /** bbolt's own tool, if installed: go install go.etcd.io/bbolt/cmd/bbolt@v1.4.3 */
 const THEIRS = process.env["BBOLT"] ?? "bbolt";
 const HAS_THEIRS = spawnSync(THEIRS, ["version"]).status === 0;
