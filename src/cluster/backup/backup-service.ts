@@ -1,19 +1,21 @@
 /**
  * Scheduled backups of one member: takes a snapshot of the store every period, archives
- * the WAL in between, and removes expired files. Each member backs up to
- * its own directory, so losing one disk or member does not stop backups.
+ * the WAL in between, and removes expired files. Each member writes to its own directory. With
+ * `hasOneUploader`, it does so only while no other member does (takeover.ts).
  *
  * Backups only read from the member, which never waits for them. A failed backup is logged, counted
  * in the metrics and retried; it does not affect the member.
  */
 import { errorText } from "#base";
 import type { Timer } from "#io";
-import { readChain } from "./chain.ts";
+import { type Chain, readChain } from "./chain.ts";
+import { coverageOf } from "./coverage.ts";
 import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
 import { warnOfForeignBackups } from "./foreign-backups.ts";
+import { joinChains, readHistory } from "./history.ts";
 import {
   CLOSE_MS,
-  COLLECT_MS,
+  collectMsFor,
   GAP_SNAPSHOT_MS,
   INCARNATION_WAIT_MS,
   RETRIES_MAX,
@@ -23,10 +25,11 @@ import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { ownDirectory } from "./own-directory.ts";
 import { Pace } from "./pace.ts";
-import { prune } from "./prune.ts";
+import { Pruner } from "./prune.ts";
 import { SnapshotMismatch } from "./snapshot-file.ts";
 import { SnapshotUploader } from "./snapshot-upload.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
+import { UploadRole } from "./upload-role.ts";
 
 export class BackupService {
   readonly metrics: BackupMetrics = {
@@ -42,11 +45,16 @@ export class BackupService {
     lastSnapshotBytes: 0,
     archivedIndex: 0,
     archivedTimeMs: 0,
+    isUploading: false,
+    restorable: undefined,
   };
   readonly #parts: BackupParts;
   readonly #uploader: SnapshotUploader;
   /** Apart from the uploader's rate limiter, so that WAL archiving never waits for a snapshot. */
   readonly #logPace: Pace;
+  readonly #pruner: Pruner;
+  /** Undefined if this member always uploads. */
+  readonly #role: UploadRole | undefined;
   readonly #collector: Timer;
   /** Applied index, revision and time when the member published its attributes; else undefined. */
   #published:
@@ -71,7 +79,12 @@ export class BackupService {
     this.#parts = parts;
     this.#uploader = new SnapshotUploader(parts);
     this.#logPace = new Pace(parts);
-    this.#collector = parts.timers.every(COLLECT_MS, () => this.#tick());
+    this.#pruner = new Pruner(parts);
+    if (parts.settings.hasOneUploader === true) {
+      this.#role = new UploadRole(parts, this.metrics, () => this.#snapshotting !== undefined);
+    }
+    const collectMs = collectMsFor(parts.settings.logPeriodMs);
+    this.#collector = parts.timers.every(collectMs, () => this.#tick());
     void parts.source.published.then((isPublished) => {
       const { applied, revision } = parts.source.position;
       const atMs = parts.clock.monotonicMs();
@@ -115,6 +128,7 @@ export class BackupService {
   }
 
   #tick(): void {
+    this.#role?.tick();
     if (this.#isClosed || this.#collecting !== undefined) return;
     if (this.#parts.clock.monotonicMs() < this.#collectFromMs) return;
     this.#collecting = this.#collect().finally(() => {
@@ -126,9 +140,17 @@ export class BackupService {
   async #collect(): Promise<void> {
     try {
       if (this.#parts.source.isQuarantined) throw new MemberQuarantined();
-      this.#archiver ??= await this.#begin();
-      if (this.#archiver === undefined) return;
-      await this.#archiver.collect();
+      const directory = await this.#chooseDirectory();
+      if (directory === undefined) return;
+      const listed = await this.#role?.update(directory, this.#isCollectFailing);
+      this.metrics.isUploading = this.#role?.isUploading ?? true;
+      if (this.metrics.isUploading) {
+        this.#archiver ??= await this.#begin(directory, listed);
+        if (this.#archiver === undefined) return;
+        await this.#archiver.collect();
+      } else {
+        this.#standBy();
+      }
       if (this.#isCollectFailing) this.#parts.logger.info("WAL archiving resumed");
       this.#isCollectFailing = false;
     } catch (error) {
@@ -151,19 +173,24 @@ export class BackupService {
     });
   }
 
+  /** No snapshot is in progress, and the other member archives the entries of the open file. */
+  #standBy(): void {
+    this.#snapshotTimer?.cancel();
+    this.#archiver = undefined;
+    this.#isGapOpen = false;
+    this.#retries = 0;
+    this.metrics.restorable = undefined;
+  }
+
   /** Starts archiving and schedules the first snapshot. Returns undefined if it is too early. */
-  async #begin(): Promise<LogArchiver | undefined> {
-    const published = this.#published;
-    // Until it has published its attributes, the member may not know the cluster's incarnation ID.
-    if (this.#snapshotting !== undefined || published === undefined) return undefined;
-    const { source, clock, location, settings, logger } = this.#parts;
-    const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
-    if (source.incarnation === undefined && isWaiting) return undefined;
-    const directory = await this.#chooseDirectory(published.index, published.revision);
+  async #begin(directory: string, listed: Chain | undefined): Promise<LogArchiver | undefined> {
+    if (this.#snapshotting !== undefined) return undefined;
+    const { clock, location, settings, logger } = this.#parts;
     await this.#makeDirectory(directory);
     // A killed process may have left a partial snapshot, and the next one may be hours away.
     await location.store.removeUnfinished(directory);
-    const chain = await readChain(location.store, directory);
+    const chain = listed ?? (await this.#readChain(directory));
+    this.#reportRestorable(chain);
     const archiver = new LogArchiver({
       ...this.#parts,
       directory,
@@ -177,7 +204,7 @@ export class BackupService {
     const dueMs = newest === undefined ? 0 : newest.timeMs + settings.periodMs - clock.wallMs();
     this.#scheduleSnapshot(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
     logger.info("scheduled backups started", {
-      directory: chain.directory,
+      directory: location.store.describe(directory),
       "period-ms": settings.periodMs,
       "log-period-ms": settings.logPeriodMs,
       "retention-ms": settings.retentionMs,
@@ -187,12 +214,28 @@ export class BackupService {
     return archiver;
   }
 
-  /** Chooses the backup directory once: the member's log can be rolled back only at a restart. */
-  async #chooseDirectory(knownIndex: number, revision: number): Promise<string> {
-    if (this.#directory !== undefined) return this.#directory;
-    const { source, location } = this.#parts;
-    this.#directory = await ownDirectory({ source, location, knownIndex });
-    await warnOfForeignBackups(this.#parts, this.#directory, revision);
+  /** The backups that this member continues. */
+  async #readChain(directory: string): Promise<Chain> {
+    const { store } = this.#parts.location;
+    if (this.#role === undefined) return readChain(store, directory);
+    return joinChains((await readHistory(store, directory)).map(({ chain }) => chain));
+  }
+
+  /**
+   * Chooses the backup directory once: the member's log can be rolled back only at a restart.
+   * Returns undefined if it is too early.
+   */
+  async #chooseDirectory(): Promise<string | undefined> {
+    const published = this.#published;
+    // Until it has published its attributes, the member may not know the cluster's incarnation ID.
+    if (this.#directory !== undefined || published === undefined) return this.#directory;
+    const { source, clock, location, settings } = this.#parts;
+    const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
+    if (source.incarnation === undefined && isWaiting) return undefined;
+    const { hasOneUploader } = settings;
+    const knownIndex = published.index;
+    this.#directory = await ownDirectory({ source, location, knownIndex, hasOneUploader });
+    await warnOfForeignBackups(this.#parts, this.#directory, published.revision);
     return this.#directory;
   }
 
@@ -280,6 +323,7 @@ export class BackupService {
     const startMs = clock.monotonicMs();
     this.#snapshotStartedMs = startMs;
     const { file, bytes, isVerified } = await this.#uploader.upload(directory);
+    this.#archiver?.snapshotTaken();
     this.metrics.snapshots += 1;
     this.metrics.bytesWritten += bytes;
     this.metrics.lastSnapshot = file;
@@ -294,7 +338,14 @@ export class BackupService {
   }
 
   async #prune(directory: string): Promise<void> {
-    const segmentCount = await prune(this.#parts, directory);
-    if (this.#archiver !== undefined) this.#archiver.segmentCount = segmentCount;
+    const left = await this.#pruner.prune(directory);
+    if (left !== undefined) this.#reportRestorable(left);
+  }
+
+  #reportRestorable(chain: Chain): void {
+    const { ranges } = coverageOf(chain);
+    const [oldest, newest] = [ranges[0], ranges.at(-1)];
+    this.metrics.restorable = oldest &&
+      newest && { oldestMs: oldest.first.timeMs, continuousSinceMs: newest.first.timeMs };
   }
 }

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { type Chain, planRestore, reachOf, type RestoreTarget } from "./chain.ts";
 import { SEGMENTS_KEPT_MAX } from "./limits.ts";
 import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
-import { expiredFiles } from "./retention.ts";
 
 /** In these files the revision is the index minus 10, and the time in seconds equals the index. */
 function snapshot(index: number) {
@@ -73,58 +72,4 @@ test("planRestore: a missing WAL file is reported, unless the target is before t
   assert.throws(() => plan({ revision: 200 }, holed), message);
   assert.deepEqual(plan({ revision: 140 }, holed), [100, [90, 120], [121, 150]]);
   assert.deepEqual(plan({ timeMs: 200_000 }, holed), [100, [90, 120], [121, 150]]);
-});
-
-/** Regression: with retention equal to the period, each new snapshot removed all earlier files. */
-test("expiredFiles: keeps the newest snapshot that is at least retentionMs old, and expires all earlier files", () => {
-  const names = (nowMs: number): string[] => expiredFiles(CHAIN, { nowMs, retentionMs: 60_000 });
-  // The state at time 199 s must still be restorable, which needs the first snapshot.
-  assert.deepEqual(names(259_999), []);
-  const first = [CHAIN.snapshots[0]?.name, ...CHAIN.segments.slice(0, 4).map(({ name }) => name)];
-  assert.deepEqual(names(260_000), first);
-  assert.deepEqual(names(9_000_000), first);
-});
-
-const DAY_MS = 86_400_000;
-
-/** Log indices of the snapshots that one day of retention keeps, of ten days at four an hour. */
-function keptOf(timeMsOf: (at: number) => number): number[] {
-  const snapshots = Array.from({ length: 960 }, (_, at) =>
-    nameSnapshotFile({ timeMs: timeMsOf(at), revision: at, index: at + 1 }),
-  );
-  const segments = snapshots.map(({ index }) => segment(index, index));
-  const chain = { directory: "/b", snapshots, segments };
-  const gone = new Set(expiredFiles(chain, { nowMs: 960 * 900_000, retentionMs: DAY_MS }));
-  const isGone = ({ name }: { readonly name: string }): boolean => gone.has(name);
-  assert.equal(segments.filter(isGone).length, snapshots.filter(isGone).length + 1);
-  return snapshots.filter((file) => !isGone(file)).map(({ index }) => index);
-}
-
-/** Regression: one snapshot dated a year ahead kept all later WAL files from expiring. */
-test("expiredFiles: one snapshot with a wrong time does not affect the others", () => {
-  const wanted = Array.from({ length: 96 }, (_, at) => 865 + at);
-  const right = (at: number): number => at * 900_000;
-  assert.deepEqual(keptOf(right), wanted);
-  assert.deepEqual(
-    keptOf((at) => (at === 0 ? 365 * DAY_MS : right(at))),
-    wanted,
-  );
-  assert.deepEqual(
-    keptOf((at) => (at === 900 ? 1 : right(at))),
-    wanted,
-  );
-});
-
-/** Regression: with 30 days of retention, archiving stopped on the twelfth day. */
-test("expiredFiles: above the WAL file limit, the oldest snapshot and its WAL files expire", () => {
-  const segments = Array.from({ length: SEGMENTS_KEPT_MAX + 2 }, (_, at) =>
-    segment(at + 2, at + 2),
-  );
-  const snapshots = [snapshot(1), snapshot(11), snapshot(21)];
-  const chain = { directory: "/b", snapshots, segments };
-  const gone = expiredFiles(chain, { nowMs: 30_000, retentionMs: 30 * DAY_MS });
-  assert.deepEqual(
-    gone,
-    [snapshots[0], ...segments.slice(0, 10)].map((file) => file?.name),
-  );
 });

@@ -5,7 +5,7 @@
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
 import type { ObjectListing, ObjectStore } from "#io";
-import { BackupRefused } from "./errors.ts";
+import { BackupGap, BackupRefused } from "./errors.ts";
 import { pathIn } from "./location.ts";
 import {
   type SnapshotFileName,
@@ -26,9 +26,9 @@ export type SnapshotFile = SnapshotFileName & Stored;
 export type SegmentFile = SegmentFileName & Stored;
 
 export interface Chain {
-  /** The full path or URL of the member's directory. */
+  /** The full path or URL of the member's directory. It ends in `-*` if several are combined. */
   readonly directory: string;
-  /** Sorted by index. */
+  /** Sorted by index, then by time. */
   readonly snapshots: readonly SnapshotFile[];
   /** Sorted by first index, then longest first. */
   readonly segments: readonly SegmentFile[];
@@ -54,8 +54,20 @@ export interface RestorePlan {
 }
 
 /** Lists the backups in `directory`, a name in `store`. A missing directory has none. */
-export async function readChain(store: ObjectStore, directory: string): Promise<Chain> {
-  return chainOf(store, directory, await store.list(directory));
+export async function readChain(
+  store: ObjectStore,
+  directory: string,
+  after?: string,
+): Promise<Chain> {
+  return chainOf(store, directory, await store.list(directory, after));
+}
+
+export function compareSnapshots(a: SnapshotFileName, b: SnapshotFileName): number {
+  return a.index - b.index || a.timeMs - b.timeMs;
+}
+
+export function compareSegments(a: SegmentFileName, b: SegmentFileName): number {
+  return a.first - b.first || b.last - a.last;
 }
 
 export function chainOf(store: ObjectStore, directory: string, { objects }: ObjectListing): Chain {
@@ -65,13 +77,13 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     const plainName = plainNameOf(object.name);
     if (plainName !== object.name && names.has(plainName)) return undefined;
     const named = readName(object.name);
-    return named && { ...named, ...object, path: pathIn(directory, object.name) };
+    return named && Object.assign(named, object, { path: pathIn(directory, object.name) });
   });
   const compressed = objects.flatMap(({ name }) => readCompressedName(name) ?? []);
   const snapshots = found.filter((file) => file?.kind === "snapshot");
   const segments = found.filter((file) => file?.kind === "segment");
-  snapshots.sort((a, b) => a.index - b.index);
-  segments.sort((a, b) => a.first - b.first || b.last - a.last);
+  snapshots.sort(compareSnapshots);
+  segments.sort(compareSegments);
   return {
     directory: store.describe(directory),
     snapshots,
@@ -104,11 +116,33 @@ export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
         "give a lower --to-revision, or another location",
     );
   }
-  return { directory: chain.directory, snapshot, segments, newestRevision: newestOf(chain) };
+  return {
+    directory: chain.directory,
+    snapshot,
+    segments,
+    newestRevision: newestRevisionOf(chain),
+  };
 }
 
-function newestOf({ snapshots, segments }: Chain): number {
-  return Math.max(...[...snapshots, ...segments].map(({ revision }) => revision));
+/** 0 for an empty chain. */
+export function newestRevisionOf({ snapshots, segments }: Chain): number {
+  return [...snapshots, ...segments].reduce((most, { revision }) => Math.max(most, revision), 0);
+}
+
+/** The file that covers the highest index, whether or not a restore can reach it. */
+export function newestFileOf({
+  snapshots,
+  segments,
+}: Chain): SnapshotFile | SegmentFile | undefined {
+  let newest: SnapshotFile | SegmentFile | undefined = snapshots.at(-1);
+  for (const segment of segments) {
+    if (newest === undefined || segment.last > endOf(newest)) newest = segment;
+  }
+  return newest;
+}
+
+export function lastFileOf({ snapshot, segments }: RestorePlan): SnapshotFile | SegmentFile {
+  return segments.at(-1) ?? snapshot;
 }
 
 function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): SnapshotFile {
@@ -167,7 +201,7 @@ function checkNoHole(
 ): void {
   const after = chain.segments.find(({ first }) => first > at.index + 1);
   if (after === undefined || after.timeMs > (target.timeMs ?? Infinity)) return;
-  throw new BackupRefused(
+  throw new BackupGap(
     `entries ${at.index + 1} to ${after.first - 1} are missing from ${chain.directory}: ` +
       `${after.name} comes after the gap; --to-revision ${at.revision} restores up ` +
       "to the gap",

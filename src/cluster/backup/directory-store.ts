@@ -36,11 +36,11 @@ export class DirectoryStore implements ObjectStore {
   }
 
   /** A missing directory is empty, but a broken link rejects: its volume may not be mounted. */
-  async list(directory: string): Promise<ObjectListing> {
+  async list(directory: string, after = ""): Promise<ObjectListing> {
     const objects: { name: string }[] = [];
     const directories: string[] = [];
     for (const name of await this.#namesIn(directory)) {
-      if (name === LOST_AND_FOUND || name.endsWith(PART_SUFFIX)) continue;
+      if (name <= after || name === LOST_AND_FOUND || name.endsWith(PART_SUFFIX)) continue;
       const isBackup = (readName(name) ?? readCompressedName(name)) !== undefined;
       if (isBackup || (await this.#isFile(`${this.describe(directory)}/${name}`))) {
         objects.push({ name });

@@ -6,6 +6,9 @@ export class BackupRefused extends Error {
   }
 }
 
+/** The backups go on after a gap, which a restore cannot cross. */
+export class BackupGap extends BackupRefused {}
+
 /** This member's state differs from the cluster's, so it must not be backed up. */
 export class MemberQuarantined extends Error {
   constructor() {

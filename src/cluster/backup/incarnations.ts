@@ -7,7 +7,7 @@
  */
 import type { Disk } from "#io";
 import { snapshotStatus } from "#snapshot";
-import type { Chain } from "./chain.ts";
+import { type Chain, newestRevisionOf } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
 
@@ -30,7 +30,7 @@ export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
     const revisions = files.map(({ revision }) => revision).sort((a, b) => a - b);
     return {
       id,
-      chains: own.toSorted((a, b) => lastRevisionOf(b) - lastRevisionOf(a)),
+      chains: own.toSorted((a, b) => newestRevisionOf(b) - newestRevisionOf(a)),
       firstMs: times[0] as number,
       lastMs: times.at(-1) as number,
       firstRevision: revisions[0] as number,
@@ -44,10 +44,6 @@ export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
 export function incarnationOf(directory: string): string {
   const name = directory.split("/").findLast((part) => part !== "") ?? "";
   return name.replace(/(\.\d+)?-[^-]*$/, "");
-}
-
-export function lastRevisionOf({ snapshots, segments }: Chain): number {
-  return [...snapshots, ...segments].reduce((most, { revision }) => Math.max(most, revision), 0);
 }
 
 /** Whether each incarnation continues the one before it. */
@@ -86,7 +82,7 @@ async function describeKeys(location: BackupLocation, chain: Chain): Promise<str
   }
   try {
     const totalKey = await countKeys(location.local.disk, path);
-    const later = lastRevisionOf(chain) - snapshot.revision;
+    const later = newestRevisionOf(chain) - snapshot.revision;
     const keys = `${totalKey} ${totalKey === 1 ? "key" : "keys"}`;
     return later === 0
       ? keys

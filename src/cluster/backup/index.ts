@@ -10,5 +10,6 @@ export {
   withLocation,
 } from "./location.ts";
 export { restoreBackups } from "./restore-backups.ts";
+export type { RetentionPolicy, RetentionTier } from "./retention.ts";
 export { ThreadSnapshotReader } from "./thread-reader.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";

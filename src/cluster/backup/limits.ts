@@ -6,7 +6,11 @@ export const BYTES_PER_SECOND_MAX = 32 * 1024 * 1024;
 export const WORK_MS = 2;
 export const REST_MS = 10;
 /** How often to poll for new entries: often enough that a busy log has not released them yet. */
-export const COLLECT_MS = 1_000;
+const COLLECT_MS = 1_000;
+/** The poll interval. A short period needs several polls, to complete its file in time. */
+export function collectMsFor(logPeriodMs: number): number {
+  return Math.min(COLLECT_MS, Math.max(50, logPeriodMs / 4));
+}
 /** Maximum size of one read from the log. */
 export const COLLECT_BYTES = 512 * 1024;
 /** An archived WAL file is completed at this size, even if its period has not ended. */
@@ -19,13 +23,16 @@ export const INCARNATION_WAIT_MS = 30_000;
 /** A gap in the archive triggers a snapshot at once, but at most this often. */
 export const GAP_SNAPSHOT_MS = 60_000;
 /**
- * Caps on the number of files, regardless of retention. Above them, the oldest snapshots are
+ * Caps on the files in one directory, regardless of retention. Above them, the oldest snapshots are
  * removed, with the WAL files that only they need.
  */
 export const SNAPSHOTS_MAX = 1_000;
-export const SEGMENTS_KEPT_MAX = 90_000;
-/** Hard limit on archived WAL files. Archiving stops here until a new snapshot allows pruning. */
+export const SEGMENTS_KEPT_MAX = 100_000;
+/** Limit on WAL files after the newest snapshot. Archiving stops here until there is a new one. */
 export const SEGMENTS_MAX = 100_000;
+/** After this many failed removals in a row, the location is taken to forbid them for a while. */
+export const PRUNE_FAILURES_MAX = 8;
+export const PRUNE_PAUSE_MS = 3_600_000;
 /** How long shutdown waits for the open WAL file to be completed. */
 export const CLOSE_MS = 1_000;
 /** A snapshot is abandoned if writing it makes no progress for this long. */

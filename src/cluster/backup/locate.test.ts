@@ -110,6 +110,15 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
   await assert.rejects(locatePlan(locationAt(await locationWith(same), "/b"), {}), /unrelated/);
 });
 
+test("locatePlan: a gap in the newest incarnation is refused, rather than restoring the one before", async () => {
+  const disk = await locationWith({
+    "/b/old-1": [snapshot(100)],
+    "/b/new-1": [snapshot(SAFE_BUMP), segment(SAFE_BUMP + 5, SAFE_BUMP + 9)],
+  });
+  await assert.rejects(locatePlan(locationAt(disk, "/b"), {}), /are missing from \/b\/new-1/);
+  assert.equal((await locatePlan(locationAt(disk, "/b"), { revision: 100 })).directory, "/b/old-1");
+});
+
 /** Regression: all keys were deleted at second 155, and a restore to second 150 had no keys. */
 test("locatePlan: a slow clock on one member does not admit entries from after the target time", async () => {
   const archived = (behindMs: number): string[] => {
@@ -152,11 +161,11 @@ test("locatePlan: a revision outside the backups, or a location without backups,
   const disk = await locationWith(MEMBERS);
   await assert.rejects(
     locatePlan(locationAt(disk, "/b"), { revision: 131 }),
-    /incarnation-1 reach revision 130/,
+    /incarnation-\* reach revision 130/,
   );
   await assert.rejects(
     locatePlan(locationAt(disk, "/b"), { revision: 99 }),
-    /oldest backup in \/b\/incarnation-1/,
+    /oldest backup in \/b\/incarnation-\*/,
   );
   await assert.rejects(
     locatePlan(locationAt(disk, "/b/incarnation-3"), {}),

@@ -7,20 +7,21 @@ import {
   type Chain,
   chainOf,
   endOf,
-  planRestore,
+  lastFileOf,
+  newestRevisionOf,
   readChain,
   type RestorePlan,
   type RestoreTarget,
 } from "./chain.ts";
 import { DirectoryStore } from "./directory-store.ts";
-import { BackupRefused, codeOf } from "./errors.ts";
+import { BackupGap, BackupRefused, codeOf } from "./errors.ts";
+import { historyOf, joinChains, planHistory } from "./history.ts";
 import {
   describeIncarnations,
   groupByIncarnation,
   type Incarnation,
   incarnationOf,
   isOneHistory,
-  lastRevisionOf,
 } from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
@@ -42,19 +43,26 @@ export async function locatePlan(
 ): Promise<RestorePlan> {
   const chains = await chainsIn(location, target);
   const candidates: Candidate[] = [];
-  let refusal: unknown;
-  for (const chain of await eligibleChains(location, chains, target)) {
+  const refused: { readonly chain: Chain; readonly error: BackupRefused }[] = [];
+  const eligible = await eligibleChains(location, chains, target);
+  for (const own of Map.groupBy(eligible, ({ directory }) => historyOf(directory)).values()) {
+    const chain = joinChains(own);
     try {
-      candidates.push({ chain, plan: planRestore(chain, target) });
+      candidates.push({ chain, plan: planHistory(own, target) });
     } catch (error) {
       if (!(error instanceof BackupRefused)) throw error;
-      refusal ??= error;
+      refused.push({ chain, error });
     }
   }
-  if (candidates.length === 0) throw refusal;
-  const best = furthest(ofNewestHistory(candidates), target);
-  const newestRevision = Math.max(...chains.map(lastRevisionOf));
-  return { ...best, newestRevision };
+  if (candidates.length === 0) throw refused[0]?.error;
+  const best = ofNewestHistory(candidates);
+  // A gap in a later history must not silently select an earlier one.
+  const gap = refused.find(
+    ({ chain, error }) =>
+      error instanceof BackupGap && newestRevisionOf(chain) > best.newestRevision,
+  );
+  if (gap !== undefined && target.revision === undefined) throw gap.error;
+  return { ...best, newestRevision: Math.max(...chains.map(newestRevisionOf)) };
 }
 
 async function eligibleChains(
@@ -153,54 +161,24 @@ async function readSubdirectory(store: ObjectStore, name: string): Promise<Chain
 }
 
 function newestMs({ snapshots, segments }: Chain): number {
-  return Math.max(...[...snapshots, ...segments].map(({ timeMs }) => timeMs));
+  return [...snapshots, ...segments].reduce((most, { timeMs }) => Math.max(most, timeMs), 0);
 }
 
 /**
- * Keeps the candidates of the newest history. Restore and recovery bump the revision, so the
+ * Picks the plan of the newest history. Restore and recovery bump the revision, so the
  * highest revision wins. Without a bump, the time at which the last entry was first archived
  * decides; the newest file's time would not do, as a member without quorum keeps taking snapshots.
  */
-function ofNewestHistory(candidates: readonly Candidate[]): Candidate[] {
+function ofNewestHistory(candidates: readonly Candidate[]): RestorePlan {
   const highest = Math.max(...candidates.map(({ plan }) => plan.newestRevision));
   const bumped = candidates.filter(({ plan }) => plan.newestRevision > highest - SAFE_BUMP / 2);
   const [newest] = bumped.toSorted((a, b) => endMs(b) - endMs(a)) as [Candidate];
-  return bumped.filter(({ chain }) => historyOf(chain) === historyOf(newest.chain));
-}
-
-/**
- * Picks the plan with the highest last index, since members of one history share a log. File times
- * are unreliable: clocks differ, and a member that catches up archives old entries under the
- * current time. So an entry that any member archived after the target time counts as too late.
- */
-function furthest(
-  candidates: readonly Candidate[],
-  { timeMs = Infinity }: RestoreTarget,
-): RestorePlan {
-  let firstLater = Infinity;
-  for (const { chain } of candidates) {
-    for (const segment of chain.segments) {
-      if (segment.timeMs > timeMs) firstLater = Math.min(firstLater, segment.last);
-    }
-  }
-  const plans = candidates.map(({ plan }) => plan);
-  plans.sort((a, b) => endOf(lastOf(b)) - endOf(lastOf(a)));
-  const isEarlier = (plan: RestorePlan): boolean => endOf(lastOf(plan)) < firstLater;
-  return plans.find(isEarlier) ?? (plans.at(-1) as RestorePlan);
-}
-
-function lastOf({ snapshot, segments }: RestorePlan): SnapshotFileName | SegmentFileName {
-  return segments.at(-1) ?? snapshot;
+  return newest.plan;
 }
 
 /** When the plan's last entry was first backed up. */
 function endMs({ chain, plan }: Candidate): number {
-  const end = endOf(lastOf(plan));
+  const end = endOf(lastFileOf(plan));
   const files = [...chain.snapshots, ...chain.segments].filter((file) => endOf(file) === end);
   return Math.min(...files.map(({ timeMs }) => timeMs));
-}
-
-/** The directory's path without the `-<member>` suffix: `<incarnation>` or `<incarnation>.<n>`. */
-function historyOf({ directory }: Chain): string {
-  return directory.replace(/-[^-/]*$/, "");
 }

@@ -12,7 +12,7 @@ import type { Clock, Logger, Timers } from "#io";
 import { type LogPoint, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, reachOf } from "./chain.ts";
-import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, SEGMENTS_MAX } from "./limits.ts";
+import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, collectMsFor, SEGMENTS_MAX } from "./limits.ts";
 import { type BackupLocation, pathIn } from "./location.ts";
 import { nameSegmentFile, type SegmentFileName } from "./names.ts";
 import type { Pace } from "./pace.ts";
@@ -41,7 +41,8 @@ interface Archived extends LogPoint {
 interface OpenSegment {
   readonly writer: ArchiveWriter;
   readonly first: number;
-  readonly startedMs: number;
+  /** The monotonic time at which `end` was read. */
+  endedMs: number;
   /** The encoded entries up to `writer.last`. */
   readonly chunks: Buffer[];
   bufferedBytes: number;
@@ -54,8 +55,12 @@ class EntriesReleased extends Error {}
 
 export class LogArchiver {
   readonly #options: LogArchiverOptions;
-  /** The number of completed WAL files in the directory. */
+  /** The number of completed WAL files after the newest snapshot. */
   #count = 0;
+  /** Every entry that was applied before this monotonic time is archived. */
+  #completeMs = Number.NEGATIVE_INFINITY;
+  /** How long the last file took to write. */
+  #writeMs = 0;
   #archived: Archived | undefined;
   #open: OpenSegment | undefined;
 
@@ -69,7 +74,8 @@ export class LogArchiver {
    * closed an earlier gap.
    */
   resume(chain: Chain): void {
-    this.#count = chain.segments.length;
+    const snapshotIndex = chain.snapshots.at(-1)?.index ?? 0;
+    this.#count = chain.segments.filter(({ last }) => last > snapshotIndex).length;
     const { source } = this.#options;
     const reach = reachOf(chain);
     for (const file of [lastSegment(chain), reach]) {
@@ -84,9 +90,8 @@ export class LogArchiver {
     if (reach !== undefined && endOf(reach) < source.position.applied.index) this.#gap();
   }
 
-  /** Updates the count of archived WAL files after expired ones were removed. */
-  set segmentCount(count: number) {
-    this.#count = count;
+  snapshotTaken(): void {
+    this.#count = 0;
   }
 
   /**
@@ -109,7 +114,8 @@ export class LogArchiver {
     const open = this.#open;
     if (open === undefined) return;
     this.#open = undefined;
-    const { location, directory, pace, metrics } = this.#options;
+    const { location, directory, pace, metrics, clock } = this.#options;
+    const startMs = clock.monotonicMs();
     const { timeMs, ...last } = open.end;
     const { revision, index } = last;
     const { encoding } = location;
@@ -126,6 +132,8 @@ export class LogArchiver {
       }
     }
     await location.store.write(pathIn(directory, name), paced());
+    this.#writeMs = clock.monotonicMs() - startMs;
+    this.#completeMs = open.endedMs;
     this.#count += 1;
     metrics.segments += 1;
     metrics.bytesWritten += bytes;
@@ -137,11 +145,15 @@ export class LogArchiver {
     const { applied, revision } = source.position;
     if (this.#archived === undefined) return this.#restartAtApplied();
     // A member restored from a disk copy may be behind the archive.
-    if (applied.index <= this.#archived.index) return;
+    if (applied.index <= this.#archived.index) {
+      this.#completeMs = clock.monotonicMs();
+      return;
+    }
     const end = { ...applied, revision, timeMs: clock.wallMs() };
     this.#open ??= this.#begin(this.#archived, end);
     const open = this.#open;
     open.end = end;
+    open.endedMs = clock.monotonicMs();
     while (open.writer.last.index < end.index && open.bufferedBytes < ARCHIVE_BUFFER_BYTES) {
       const chunk = await this.#encodeNext(open);
       open.chunks.push(chunk);
@@ -180,6 +192,7 @@ export class LogArchiver {
     const { position } = this.#options.source;
     const { applied, revision } = position;
     if (applied.index === 0) return;
+    this.#completeMs = this.#options.clock.monotonicMs();
     this.#setArchived({ ...applied, revision }, this.#options.clock.wallMs());
   }
 
@@ -212,17 +225,17 @@ export class LogArchiver {
       after: { index, term },
       note: encodeNote({ incarnation, revision }),
     });
-    const startedMs = clock.monotonicMs();
-    return { writer, first: index + 1, startedMs, chunks: [], bufferedBytes: 0, end };
+    const endedMs = clock.monotonicMs();
+    return { writer, first: index + 1, endedMs, chunks: [], bufferedBytes: 0, end };
   }
 
+  /** Whether the next poll would store the oldest waiting entry later than the period allows. */
   get #isDue(): boolean {
     const open = this.#open;
     if (open === undefined) return false;
     const { clock, periodMs } = this.#options;
-    return (
-      open.bufferedBytes >= ARCHIVE_BUFFER_BYTES || clock.monotonicMs() - open.startedMs >= periodMs
-    );
+    const storedMs = clock.monotonicMs() + collectMsFor(periodMs) + this.#writeMs;
+    return open.bufferedBytes >= ARCHIVE_BUFFER_BYTES || storedMs - this.#completeMs >= periodMs;
   }
 
   #setArchived(archived: Archived, timeMs: number): void {

@@ -10,7 +10,8 @@ import { formatId } from "#datadir";
 import type { ObjectStore } from "#io";
 import { ArchiveReader, WalCorrupt } from "#wal";
 import type { Entry } from "#wire";
-import { type Chain, endOf, readChain } from "./chain.ts";
+import { type Chain, endOf, newestFileOf, readChain } from "./chain.ts";
+import { joinChains, readHistory } from "./history.ts";
 import type { BackupLocation } from "./location.ts";
 import { BackupRefused } from "./errors.ts";
 import { MemoryFile } from "./memory-file.ts";
@@ -18,7 +19,8 @@ import { fingerprintOf } from "./segment-note.ts";
 import type { BackupSource } from "./types.ts";
 
 export interface OwnDirectoryOptions {
-  readonly source: Pick<BackupSource, "id" | "clusterId" | "incarnation" | "appliedLog">;
+  readonly source: BackupSource;
+  readonly hasOneUploader?: boolean | undefined;
   readonly location: BackupLocation;
   /** The applied index after startup replay: at least what this data directory applied before. */
   readonly knownIndex: number;
@@ -32,7 +34,27 @@ export async function ownDirectory(options: OwnDirectoryOptions): Promise<string
     `${incarnation}${n === 1 ? "" : `.${n}`}-${formatId(source.id)}`;
   const newest = await newestNth(location.store, incarnation);
   const chain = await readChain(location.store, nth(newest));
-  return nth((await isOwnHistory(chain, options, knownIndex)) ? newest : newest + 1);
+  const isOwn =
+    (await isOwnHistory(chain, options, knownIndex)) &&
+    (options.hasOneUploader !== true || (await isSharedHistory(nth(newest), options)));
+  return nth(isOwn ? newest : newest + 1);
+}
+
+/** Checks the other members' files too, since this member is going to continue them. */
+async function isSharedHistory(directory: string, options: OwnDirectoryOptions): Promise<boolean> {
+  const { source, location } = options;
+  const found = await readHistory(location.store, directory);
+  const chain = joinChains(found.map((one) => one.chain));
+  if (lastIndexOf(chain) > source.position.applied.index) {
+    // Another member may merely be ahead. After this read, only another history can be.
+    await new Promise<void>((done, refused) => source.readIndex({ done, refused }));
+  }
+  return isOwnHistory(chain, options, source.position.applied.index);
+}
+
+function lastIndexOf(chain: Chain): number {
+  const file = newestFileOf(chain);
+  return file === undefined ? 0 : endOf(file);
 }
 
 /** The highest `<n>` in directory names `<incarnation>.<n>-<member>`, which a new member adopts. */
@@ -50,8 +72,7 @@ async function isOwnHistory(
   { location, source }: OwnDirectoryOptions,
   knownIndex: number,
 ): Promise<boolean> {
-  const ends = [...chain.snapshots, ...chain.segments].map(endOf);
-  if (Math.max(0, ...ends) > knownIndex) return false;
+  if (lastIndexOf(chain) > knownIndex) return false;
   const last = chain.segments.toSorted((a, b) => a.last - b.last).at(-1);
   if (last === undefined) return true;
   const { appliedLog } = source;

@@ -1,34 +1,114 @@
-/** Removes the expired backups of one member. */
+/**
+ * Removes expired backups. It only ever touches the member's own history: the backups of other
+ * clusters and of earlier incarnations are for an operator to remove.
+ */
 import { errorText } from "#base";
-import { readChain } from "./chain.ts";
-import { pathIn } from "./location.ts";
+import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
+import { joinChains, type MemberChain, readHistory } from "./history.ts";
+import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
 import { expiredFiles } from "./retention.ts";
 import type { BackupParts } from "./types.ts";
 
-/** Resolves with the number of WAL files that remain in `directory`. Rejects if listing fails. */
-export async function prune(
-  { location: { store }, clock, settings, logger }: BackupParts,
-  directory: string,
-): Promise<number> {
-  const chain = await readChain(store, directory);
-  const names = expiredFiles(chain, { nowMs: clock.wallMs(), retentionMs: settings.retentionMs });
-  const removed = new Set<string>();
-  let failure: { readonly path: string; readonly error: string } | undefined;
-  for (const name of names) {
-    const path = pathIn(directory, name);
-    try {
-      await store.remove(path);
-      removed.add(name);
-    } catch (error) {
-      failure ??= { path: store.describe(path), error: errorText(error) };
+type BackupFile = SnapshotFile | SegmentFile;
+
+export class Pruner {
+  readonly #parts: BackupParts;
+  /** Former members whose interrupted uploads were removed. */
+  readonly #cleaned = new Set<bigint>();
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  #isFailing = false;
+
+  constructor(parts: BackupParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Resolves with the files that remain in the member's chain, or with undefined while pruning is
+   * paused. `directory` is the member's own. Rejects if listing fails.
+   */
+  async prune(directory: string): Promise<Chain | undefined> {
+    const { source, location, clock, settings } = this.#parts;
+    if (clock.monotonicMs() < this.#pausedUntilMs) return undefined;
+    const isShared = settings.hasOneUploader === true;
+    const isWanted = (id: bigint): boolean => isShared || source.isRemovedMember(id);
+    const found = await readHistory(location.store, directory, isWanted);
+    const chains = found.map(({ chain }) => chain);
+    const [own] = chains as [Chain];
+    const nowMs = clock.wallMs();
+    const expired = expiredFiles(chains, settings, nowMs);
+    if (!isShared) {
+      // Each member's directory must be enough for a restore.
+      for (const file of [...own.snapshots, ...own.segments]) expired.delete(file);
+      for (const file of expiredFiles([own], settings, nowMs)) expired.add(file);
+    }
+    const removed = await this.#remove([...expired]);
+    if (settings.retentionMs === Infinity) this.#pause();
+    else await this.#cleanFormerMembers(found);
+    const chain = isShared ? joinChains(chains) : own;
+    return {
+      directory: chain.directory,
+      snapshots: chain.snapshots.filter((file) => !removed.has(file)),
+      segments: chain.segments.filter((file) => !removed.has(file)),
+    };
+  }
+
+  /**
+   * Removes oldest first, and a snapshot before the WAL that follows it, so that what remains can
+   * always be restored. After several failures in a row it skips ever more files. A location that
+   * forbids deletion then gets few requests, and protected files do not shield later ones.
+   */
+  async #remove(files: BackupFile[]): Promise<Set<BackupFile>> {
+    const { location, logger } = this.#parts;
+    const { store } = location;
+    files.sort((a, b) => endOf(a) - endOf(b));
+    const removed = new Set<BackupFile>();
+    let failure: { readonly path: string; readonly error: string } | undefined;
+    let failuresInRow = 0;
+    for (
+      let at = 0;
+      at < files.length;
+      at += 2 ** Math.max(0, failuresInRow - PRUNE_FAILURES_MAX)
+    ) {
+      const file = files[at] as BackupFile;
+      try {
+        await store.remove(file.path);
+        removed.add(file);
+        failuresInRow = 0;
+      } catch (error) {
+        failure ??= { path: store.describe(file.path), error: errorText(error) };
+        failuresInRow += 1;
+      }
+    }
+    if (failuresInRow >= PRUNE_FAILURES_MAX) this.#pause();
+    if (failure !== undefined && !this.#isFailing) {
+      logger.warn(
+        "cannot remove an expired backup; it keeps using space. If the location forbids deletion on purpose, set --backup-retention forever",
+        failure,
+      );
+    }
+    this.#isFailing = failure !== undefined;
+    const [oldest] = removed;
+    if (oldest !== undefined) {
+      const fields = { count: removed.size, oldest: store.describe(oldest.path) };
+      logger.info("removed old backups", fields);
+    }
+    return removed;
+  }
+
+  /** A listing is costly where nothing is removed, as the files pile up. */
+  #pause(): void {
+    this.#pausedUntilMs = this.#parts.clock.monotonicMs() + PRUNE_PAUSE_MS;
+  }
+
+  async #cleanFormerMembers(found: readonly MemberChain[]): Promise<void> {
+    const { source, location, logger } = this.#parts;
+    for (const { memberId, name, chain } of found.slice(1)) {
+      if (!source.isRemovedMember(memberId) || this.#cleaned.has(memberId)) continue;
+      this.#cleaned.add(memberId);
+      await location.store.removeUnfinished(name).catch((error: unknown) => {
+        const fields = { directory: chain.directory, error: errorText(error) };
+        logger.warn("cannot remove the incomplete backups of a former member", fields);
+      });
     }
   }
-  if (failure !== undefined) {
-    logger.warn("cannot remove an expired backup; it keeps using space", failure);
-  }
-  if (removed.size > 0) {
-    const fields = { directory: chain.directory, count: removed.size, oldest: names[0] };
-    logger.info("removed old backups", fields);
-  }
-  return chain.segments.filter(({ name }) => !removed.has(name)).length;
 }

@@ -5,6 +5,7 @@ import type { HashOutcome } from "#mvcc";
 import type { Clock, Digests, Logger, SnapshotSource, Timers } from "#io";
 import type { Entry } from "#wire";
 import type { BackupLocation } from "./location.ts";
+import type { RetentionPolicy } from "./retention.ts";
 import type { SnapshotReader } from "./snapshot-reader.ts";
 
 /** The part of a member that backups use. RaftMember implements it. */
@@ -25,6 +26,10 @@ export interface BackupSource {
     term(index: number): number | undefined;
     read(lo: number, hi: number, bytesMax: number): Promise<readonly Entry[] | "released">;
   };
+  members(): readonly { readonly id: bigint }[];
+  isRemovedMember(id: bigint): boolean;
+  /** Calls `done` when the member has applied all that was committed before the call. */
+  readIndex(waiter: { done(): void; refused(error: Error): void }): void;
   readonly maintenance: {
     openBboltSnapshot(): Promise<{
       readonly snapshot: SnapshotSource;
@@ -35,13 +40,11 @@ export interface BackupSource {
   };
 }
 
-export interface BackupSettings {
+export interface BackupSettings extends RetentionPolicy {
   /** The directory in which each member creates its own subdirectory. */
   readonly location: string;
-  /** The interval between snapshots. */
-  readonly periodMs: number;
-  /** How far back a restore can go. Files needed only for older states are removed. */
-  readonly retentionMs: number;
+  /** Of the members that share the location, one uploads and the others stand by. */
+  readonly hasOneUploader?: boolean;
   /** A WAL file is completed after this long, which bounds the loss if all members are lost. */
   readonly logPeriodMs: number;
 }
@@ -79,4 +82,8 @@ export interface BackupMetrics {
   /** The index of the last archived entry. */
   archivedIndex: number;
   archivedTimeMs: number;
+  /** False while another member uploads. The newest snapshot and archived entry are then its. */
+  isUploading: boolean;
+  /** What the location could restore at the last full listing. Undefined unless uploading. */
+  restorable: { readonly oldestMs: number; readonly continuousSinceMs: number } | undefined;
 }

@@ -8,8 +8,11 @@
 export interface ObjectStore {
   /** The path or URL of `name`, for messages. "" is the root. It holds no secret. */
   describe(name: string): string;
-  /** The entries in `directory`, sorted by name. "" is the root. A missing one is empty. */
-  list(directory: string): Promise<ObjectListing>;
+  /**
+   * The entries in `directory`, sorted by name. "" is the root. A missing one is empty. With
+   * `after`, only those whose names sort after it.
+   */
+  list(directory: string, after?: string): Promise<ObjectListing>;
   /** Streams an object from `offset` on. Ending the iteration early releases it. */
   read(name: string, offset?: number): AsyncIterable<Uint8Array>;
   /**

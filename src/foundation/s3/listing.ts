@@ -25,6 +25,7 @@ export async function listObjects(
   client: S3Client,
   prefix: string,
   signal: AbortSignal,
+  after?: string,
 ): Promise<ObjectListing> {
   const sizes = new Map<string, number>();
   const directories = new Set<string>();
@@ -37,7 +38,8 @@ export async function listObjects(
     "encoding-type": "url",
     "max-keys": String(PAGE_KEYS),
   };
-  for (let page: Query | undefined = {}; page !== undefined; ) {
+  const first: Query = after === undefined ? {} : { "start-after": prefix + after };
+  for (let page: Query | undefined = first; page !== undefined; ) {
     const query: Query = { ...base, ...page };
     const request = { method: "GET", key: "", query, permission: "s3:ListBucket", signal } as const;
     page = await client.call(request, (reply) => {

@@ -66,6 +66,7 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
       objects.map(({ name }) => name),
       names,
     );
+    assert.deepEqual((await store.list("d +", names[2])).objects, objects.slice(3));
     for (const name of names) {
       assert.equal(String(await readAll(store, `d +/${name}`)), name === "empty" ? "" : name);
       await store.remove(`d +/${name}`);

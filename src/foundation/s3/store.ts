@@ -58,9 +58,10 @@ class S3Store implements ObjectStore {
     return `s3://${this.#location.bucket}/${this.#key(name)}`.replace(/\/$/, "");
   }
 
-  list(directory: string): Promise<ObjectListing> {
+  list(directory: string, after?: string): Promise<ObjectListing> {
     return this.#run("list", directory, async (client, signal) => {
-      const { objects, directories } = await listObjects(client, this.#prefix(directory), signal);
+      const prefix = this.#prefix(directory);
+      const { objects, directories } = await listObjects(client, prefix, signal, after);
       // Web consoles create a folder as an empty object that is named like its prefix.
       return {
         objects: objects.filter(({ name }) => name !== ""),

@@ -100,6 +100,7 @@ export class ProcessHost implements MemberHost {
       start.kind === "bootstrap" || (await isRestoreUnfinished(hostDisk, config.dataDirectory));
     return {
       ...config,
+      backup: config.backup && { ...config.backup, hasOneUploader: true },
       initialCluster: [{ name: config.name, peerUrls: config.advertisePeerUrls }],
       initialClusterState: isNew ? "new" : "existing",
       // Two bootstraps at one address must not give the same cluster id.

@@ -203,6 +203,9 @@ test("config file: a small duration without a unit is an error for Holdfast's ke
   assert.deepEqual(settings, { "grpc-keepalive-timeout": "20ns" });
   assert.match(warned.join(), /^x\.yml:1:1: .* nanoseconds; .*"20s": grpc-keepalive-timeout$/);
 
+  assert.deepEqual(read("backup-retention: 86400000000000").settings, {
+    "backup-retention": "86400000000000ns",
+  });
   const plausible = "backup-period: 900000000000\nbackup-log-period: 50ms\ncorrupt-check-time: 0\n";
   assert.deepEqual(read(`${plausible}compaction-sleep-interval: 10000000\n`).warned, []);
 });

@@ -188,7 +188,7 @@ class Reader {
       const problem = "is not valid UTF-8; save the file as UTF-8";
       throw new ConfigError(`${this.#place(pair)}: the value of "${key}" ${problem}`);
     }
-    if (flag.kind === "duration") this.#checkUnit(flag, key, pair);
+    if (flag.kind === "duration" || flag.takesNanoseconds) this.#checkUnit(flag, key, pair);
     this.#settings.set(flag.name, text);
   }
 
@@ -236,6 +236,7 @@ function textOf(node: Node, flag: Flag): string | undefined {
   if (!isScalar(node)) return undefined;
   const { value } = node;
   if (typeof value === "string") return value;
+  if (flag.takesNanoseconds && Number.isInteger(value)) return `${Number(value)}ns`;
   // Use the source text, as etcd does: a retention may be 08 or 1e3, and a name may be "no".
   if (flag.kind === "string" || flag.kind === "list") return node.source;
   if (typeof value === "boolean") return flag.kind === "bool" ? String(value) : node.source;

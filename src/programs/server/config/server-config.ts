@@ -4,6 +4,8 @@
  */
 import { type BackupSettings, checkLocation } from "#backup";
 import type { Retention } from "#member";
+import { isS3Url } from "#s3/location";
+import { readBackupRetention } from "./backup-retention.ts";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
@@ -190,11 +192,14 @@ function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSett
   if (isSet("backup-encrypt-to") && flags["backup-encrypt-to"].length === 0) {
     warnings.push("--backup-encrypt-to is empty, so backups are not encrypted");
   }
+  const isBucket = isS3Url(flags["backup-location"]);
+  const retention = readBackupRetention(flags["backup-retention"], isBucket);
   if (flags["backup-location"] !== "") {
     return {
       location: flags["backup-location"],
       periodMs: flags["backup-period"],
-      retentionMs: flags["backup-retention"],
+      ...retention,
+      ...(isBucket && { hasOneUploader: true }),
       logPeriodMs: flags["backup-log-period"],
     };
   }

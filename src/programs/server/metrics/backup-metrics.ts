@@ -46,6 +46,19 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
       () => metrics.archivedTimeMs / 1000,
     ),
     now("log_index", "Index of the last archived entry.", () => metrics.archivedIndex),
+    now("uploading", "1 if this member uploads backups, 0 if it stands by.", () =>
+      Number(metrics.isUploading),
+    ),
+    now(
+      "oldest_timestamp_seconds",
+      "Unix time of the oldest restorable state. 0 unless this member uploads.",
+      () => (metrics.restorable?.oldestMs ?? 0) / 1000,
+    ),
+    now(
+      "continuous_since_timestamp_seconds",
+      "Unix time from which on every revision is restorable. 0 unless this member uploads.",
+      () => (metrics.restorable?.continuousSinceMs ?? 0) / 1000,
+    ),
   ];
   return sources.flatMap((source) => {
     // Up to 0.2.0, the names had "image" for a snapshot and "piece" for a segment.

@@ -120,6 +120,8 @@ function backupsAtRest(): BackupMetrics {
     lastSnapshotBytes: 6,
     archivedIndex: 0,
     archivedTimeMs: 0,
+    isUploading: true,
+    restorable: undefined,
   };
 }
 

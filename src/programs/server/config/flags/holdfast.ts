@@ -35,10 +35,9 @@ export const HOLDFAST_FLAGS = {
     positive: true,
   },
   "backup-retention": {
-    kind: "duration",
-    default: "24h",
-    help: "How far back a restore can go. Older backups are deleted.",
-    positive: true,
+    kind: "string",
+    help: "How far back every revision can be restored, then how long to keep hourly, daily, weekly and monthly snapshots; or forever. The default is 24h for a directory, and 24h,hourly=7d,daily=30d for a bucket.",
+    takesNanoseconds: true,
   },
   "initial-restore-from": {
     kind: "string",

@@ -32,6 +32,9 @@ export interface FlagSpec {
   /** Smaller values are raised to this one, with a warning. */
   readonly atLeast?: string;
 
+  /** A string flag for which a bare number in the configuration file is a duration. */
+  readonly takesNanoseconds?: true;
+
   /** Why the flag has no effect. A value other than the default is accepted with one warning. */
   readonly ignored?: string;
   /**

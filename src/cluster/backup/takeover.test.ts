@@ -1,0 +1,290 @@
+/** Several members' backup services over one log and one simulated location. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ManualTime, SimulatedDisk } from "#fakes";
+import { systemDigests } from "#host";
+import {
+  FakeMember,
+  Fixture,
+  INCARNATION,
+  type Line,
+  locationAt,
+  recordingLogger,
+  SETTINGS,
+} from "../../../test/fixtures/backup.ts";
+import { BackupService } from "./backup-service.ts";
+import { endOf, lastFileOf } from "./chain.ts";
+import { locatePlan } from "./locate.ts";
+import { FileSnapshotReader } from "./snapshot-reader.ts";
+import type { BackupSettings, BackupSource } from "./types.ts";
+
+class Host {
+  readonly lines: Line[] = [];
+  readonly time = new ManualTime(Date.parse("2026-11-21T15:00:00Z"));
+  readonly service: BackupService;
+  isQuarantined = false;
+  isCutOff = false;
+  failsSnapshots = false;
+  /** Calls to the location, and those that it refused. */
+  readonly calls = { list: 0, remove: 0 };
+  forbidsRemoval = false;
+  /** Set while the member is partitioned from the others. */
+  frozenAt: BackupSource["position"] | undefined;
+
+  constructor(cluster: Cluster, id: bigint, settings: BackupSettings) {
+    const { member, disk } = cluster;
+    this.time.advance(cluster.elapsedMs);
+    const location = locationAt(disk.session(), settings.location);
+    const { store } = location;
+    const [list, write, remove] = [store.list, store.write, store.remove];
+    const refuse = () => Promise.reject(Object.assign(new Error("denied"), { code: "EIO" }));
+    store.list = (...call) => {
+      this.calls.list += 1;
+      return this.isCutOff ? refuse() : list.apply(store, call);
+    };
+    store.write = (...call) =>
+      this.isCutOff || (this.failsSnapshots && call[0].includes("_etcd_"))
+        ? refuse()
+        : write.apply(store, call);
+    store.remove = (...call) => {
+      this.calls.remove += 1;
+      return this.forbidsRemoval ? refuse() : remove.apply(store, call);
+    };
+    const { clusterId, incarnation, published, appliedLog, maintenance } = member;
+    const source = Object.defineProperties(
+      {
+        ...{ id, clusterId, incarnation, published, appliedLog, maintenance },
+        members: () => [...member.peers].map((peer) => ({ id: peer })),
+        isRemovedMember: (peer: bigint) => member.isRemovedMember(peer),
+        readIndex: (waiter: { done(): void }) => {
+          this.frozenAt = undefined;
+          waiter.done();
+        },
+      },
+      {
+        isQuarantined: { get: () => this.isQuarantined },
+        position: { get: () => this.frozenAt ?? member.position },
+      },
+    ) as BackupSource;
+    this.service = new BackupService({
+      ...{ source, settings, location, digests: systemDigests },
+      ...{ clock: this.time, timers: this.time, logger: recordingLogger(this.lines) },
+      openReader: async (path) =>
+        new FileSnapshotReader(await disk.open(path, "read"), systemDigests.sha256()),
+    });
+  }
+
+  async passSecond(): Promise<void> {
+    this.time.advance(1_000);
+    let isIdle = false;
+    void this.service.idle().then(() => (isIdle = true));
+    for (let round = 1; !isIdle; round += 1) {
+      await new Promise((resolve) => setImmediate(resolve));
+      this.time.advance(round % 50 === 0 ? 10 : 0);
+    }
+  }
+}
+
+class Cluster {
+  readonly member: FakeMember;
+  readonly disk: SimulatedDisk;
+  readonly hosts = new Map<bigint, Host>();
+  readonly settings: BackupSettings;
+  elapsedMs = 0;
+
+  constructor(member: FakeMember, settings: Partial<BackupSettings>, disk = new SimulatedDisk()) {
+    this.member = member;
+    this.disk = disk;
+    this.settings = { ...SETTINGS, hasOneUploader: true, ...settings };
+  }
+
+  /** Member 1 uploads, and 2 and 3 stand by. */
+  static async running(settings: Partial<BackupSettings> = {}): Promise<Cluster> {
+    const cluster = new Cluster(await FakeMember.open(), settings);
+    cluster.start(1n);
+    await cluster.pass(3);
+    for (const id of [2n, 3n]) cluster.start(id);
+    await cluster.pass(20);
+    return cluster;
+  }
+
+  start(id: bigint, settings: Partial<BackupSettings> = {}): Host {
+    this.member.peers.add(id);
+    this.hosts.set(id, new Host(this, id, { ...this.settings, ...settings }));
+    return this.host(id);
+  }
+
+  host(id: bigint): Host {
+    return this.hosts.get(id) ?? assert.fail();
+  }
+
+  get uploaders(): bigint[] {
+    return [...this.hosts].filter(([, host]) => host.service.metrics.isUploading).map(([id]) => id);
+  }
+
+  /** With a write every `writeEvery` seconds. */
+  async pass(seconds: number, writeEvery = 2): Promise<void> {
+    for (let second = 0; second < seconds; second += 1) {
+      if (second % writeEvery === 0) await this.member.write(1);
+      for (const host of this.hosts.values()) await host.passSecond();
+      this.elapsedMs += 1_000;
+    }
+  }
+
+  /** Waits for the last write to be archived, and restores it. */
+  async assertRestorable(): Promise<void> {
+    await this.pass(11, Infinity);
+    const fixture = new Fixture(this.member, this.settings, this.disk);
+    const plan = await locatePlan(fixture.location, {});
+    assert.equal(endOf(lastFileOf(plan)), this.member.position.applied.index);
+    assert.equal((await fixture.restore({}, plan)).revision, this.member.position.revision);
+  }
+
+  files(id: bigint, history = INCARNATION): Promise<string[]> {
+    return this.disk.list(`/backups/${history}-${id}`);
+  }
+}
+
+test("takeover: one member uploads, and the others report its backups as theirs", async () => {
+  const cluster = await Cluster.running();
+  const { service, calls } = cluster.host(3n);
+  const listsBefore = calls.list;
+  await cluster.pass(120);
+  assert.deepEqual(await cluster.disk.list("/backups"), [`${INCARNATION}-1`]);
+  const uploader = cluster.host(1n).service.metrics;
+  assert.equal(service.metrics.lastSnapshot?.timeMs, uploader.lastSnapshot?.timeMs);
+  assert.ok(uploader.archivedTimeMs - service.metrics.archivedTimeMs <= 20_000);
+  assert.ok(calls.list - listsBefore <= 3 * 12, `${calls.list - listsBefore} listings`);
+  assert.equal(uploader.restorable?.oldestMs, uploader.lastSnapshot?.timeMs);
+});
+
+const FAULTS: Record<string, (cluster: Cluster, host: Host, isOn: boolean) => unknown> = {
+  "is down": (cluster, _host, isOn) => (isOn ? cluster.hosts.delete(1n) : cluster.start(1n)),
+  "is quarantined": (_cluster, host, isOn) => (host.isQuarantined = isOn),
+  "cannot reach the location": (_cluster, host, isOn) => (host.isCutOff = isOn),
+  "is partitioned": ({ member }, host, isOn) =>
+    (host.frozenAt = isOn ? member.position : undefined),
+};
+
+for (const [fault, set] of Object.entries(FAULTS)) {
+  test(`takeover: the uploader ${fault} → one other member continues without a gap or a snapshot`, async () => {
+    const cluster = await Cluster.running();
+    const first = cluster.host(1n);
+    set(cluster, first, true);
+    await cluster.pass(18);
+    assert.ok(cluster.uploaders.includes(2n));
+    await cluster.pass(40);
+    await cluster.assertRestorable();
+    set(cluster, first, false);
+    await cluster.pass(50);
+    assert.deepEqual(cluster.uploaders, [2n]);
+    assert.deepEqual(
+      await cluster.disk.list("/backups"),
+      [1, 2].map((id) => `${INCARNATION}-${id}`),
+    );
+    assert.ok((await cluster.files(2n)).every((name) => name.includes("_log_")));
+    await cluster.assertRestorable();
+  });
+}
+
+test("takeover: members that start together all upload, until the one with the lowest ID is left", async () => {
+  const cluster = new Cluster(await FakeMember.open(), {});
+  for (const id of [3n, 1n, 2n]) cluster.start(id);
+  await cluster.pass(1);
+  assert.equal(cluster.uploaders.length, 3);
+  await cluster.pass(40);
+  assert.deepEqual(cluster.uploaders, [1n]);
+  await cluster.assertRestorable();
+});
+
+test("takeover: the uploader archives the WAL but fails to take snapshots → another member takes them", async () => {
+  const cluster = await Cluster.running({ periodMs: 60_000 });
+  cluster.host(1n).failsSnapshots = true;
+  await cluster.pass(200, 5);
+  assert.ok((await cluster.files(2n)).some((name) => name.includes("_etcd_")));
+  await cluster.assertRestorable();
+});
+
+test("takeover: members with a location each all upload", async () => {
+  const cluster = new Cluster(await FakeMember.open(), {});
+  for (const id of [1n, 2n]) cluster.start(id, { location: `/host${id}` });
+  await cluster.pass(70);
+  assert.deepEqual(cluster.uploaders, [1n, 2n]);
+});
+
+test("takeover: a member of an earlier release always uploads → the upgraded ones stand by", async () => {
+  const cluster = new Cluster(await FakeMember.open(), {});
+  cluster.start(3n, { hasOneUploader: false });
+  await cluster.pass(3);
+  cluster.start(1n);
+  await cluster.pass(60);
+  assert.deepEqual(cluster.uploaders, [3n]);
+  cluster.hosts.delete(3n);
+  await cluster.pass(20);
+  await cluster.assertRestorable();
+});
+
+test("takeover: a member that is behind the archive joins it, but a rolled-back cluster starts a new history", async () => {
+  const cluster = await Cluster.running();
+  cluster.start(4n).frozenAt = { applied: { index: 1, term: 2 }, revision: 1 };
+  await cluster.pass(3);
+  assert.deepEqual(cluster.uploaders, [1n]);
+  const back = new Cluster(await FakeMember.open(2), {}, cluster.disk);
+  back.elapsedMs = 60_000;
+  back.start(2n);
+  await back.pass(3);
+  assert.ok((await back.files(2n, `${INCARNATION}.2`)).some((name) => name.includes("_etcd_")));
+  await back.assertRestorable();
+});
+
+for (const hasOneUploader of [true, false]) {
+  test(`pruning: a former member's backups expire, and another incarnation's never do (one uploader: ${hasOneUploader})`, async () => {
+    const settings = { periodMs: 30_000, retentionMs: 40_000, hasOneUploader };
+    const cluster = new Cluster(await FakeMember.open(), settings);
+    const others = ["ffff-1", `${INCARNATION}0-1`].map((name) => `/backups/${name}`);
+    for (const directory of others) {
+      await cluster.disk.makeDirectory(directory);
+      for (const n of [1, 2]) {
+        const path = `${directory}/2020-01-0${n}T00:00:00.000Z_etcd_r1_i1.db`;
+        await (await cluster.disk.open(path, "create")).close();
+      }
+    }
+    cluster.start(1n);
+    await cluster.pass(15);
+    cluster.hosts.delete(1n);
+    cluster.member.peers.delete(1n);
+    cluster.member.removed.add(1n);
+    cluster.start(2n);
+    await cluster.pass(10);
+    assert.notDeepEqual(await cluster.files(1n), []);
+    await cluster.pass(110, 5);
+    assert.deepEqual(await cluster.files(1n), []);
+    for (const directory of others) assert.equal((await cluster.disk.list(directory)).length, 2);
+  });
+}
+
+test("pruning: a location that forbids deletion gets one warning and few requests, and backups go on", async () => {
+  const cluster = new Cluster(await FakeMember.open(), { periodMs: 10_000, retentionMs: 10_000 });
+  const host = cluster.start(1n);
+  host.forbidsRemoval = true;
+  await cluster.pass(100, 5);
+  const { remove } = host.calls;
+  await cluster.pass(60, 5);
+  assert.equal(host.calls.remove, remove);
+  assert.equal(host.lines.filter(({ level }) => level === "warn" || level === "error").length, 1);
+  assert.ok(host.service.metrics.snapshots >= 15);
+  await cluster.assertRestorable();
+});
+
+test("LogArchiver: every entry is stored within the log period", async () => {
+  const cluster = new Cluster(await FakeMember.open(), {});
+  const { metrics } = cluster.start(1n).service;
+  await cluster.pass(2);
+  const applied: number[] = [];
+  for (let second = 0; second < 40; second += 1) {
+    await cluster.pass(1);
+    applied.push(cluster.member.position.applied.index);
+    assert.ok(metrics.archivedIndex >= (applied.at(-10) ?? 0), `at second ${second}`);
+  }
+  assert.ok(metrics.segments <= 5);
+});

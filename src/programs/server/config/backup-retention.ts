@@ -1,0 +1,59 @@
+/** Parses --backup-retention, such as `24h,hourly=7d,daily=30d`. */
+import type { RetentionPolicy, RetentionTier } from "#backup";
+import { ConfigError } from "./config-error.ts";
+import { readDurationMs } from "./flag-value.ts";
+
+const DIRECTORY_DEFAULT = "24h";
+const BUCKET_DEFAULT = "24h,hourly=7d,daily=30d";
+const HOURS_IN = { d: 24, w: 7 * 24, y: 365 * 24 } as const;
+/** The longest time for each tier, which keeps it below the limit on snapshots. */
+const TIER_MAX: Readonly<Record<RetentionTier["every"], string>> = {
+  hourly: "40d",
+  daily: "2y",
+  weekly: "15y",
+  monthly: "75y",
+};
+
+/** An empty `text` selects the default for the kind of location. Throws ConfigError. */
+export function readBackupRetention(
+  text: string,
+  isBucket: boolean,
+): Omit<RetentionPolicy, "periodMs"> {
+  const refuse = (problem: string): ConfigError =>
+    new ConfigError(
+      `invalid --backup-retention "${text}": ${problem}; write it as in 24h, or ${BUCKET_DEFAULT}`,
+    );
+  const read = (duration: string): number => {
+    const ms = readLongDurationMs(duration);
+    if (ms !== undefined && ms > 0) return ms;
+    throw refuse(`"${duration}" is not a positive duration with a unit (s, m, h, d, w or y)`);
+  };
+  const given = text === "" ? (isBucket ? BUCKET_DEFAULT : DIRECTORY_DEFAULT) : text;
+  if (given === "forever") return { retentionMs: Infinity };
+  const [window = "", ...rest] = given.split(",").map((part) => part.trim());
+  if (window.includes("=")) throw refuse("it must begin with the time to keep every revision");
+  const retentionMs = read(window);
+  const retentionTiers: RetentionTier[] = [];
+  for (const part of rest) {
+    const [, every = "", duration = ""] = /^(\w+)\s*=\s*(.*)$/.exec(part) ?? [];
+    if (!isTier(every)) throw refuse(`"${part}" must be hourly=, daily=, weekly= or monthly=TIME`);
+    if (retentionTiers.some((tier) => tier.every === every)) throw refuse(`${every} is repeated`);
+    const keepMs = read(duration);
+    if (keepMs > read(TIER_MAX[every])) throw refuse(`${every} can be at most ${TIER_MAX[every]}`);
+    // This also catches "monthly=12m", in which m means minutes.
+    if (keepMs <= retentionMs) throw refuse(`${part} is not longer than ${window}`);
+    retentionTiers.push({ every, keepMs });
+  }
+  return { retentionMs, ...(retentionTiers.length > 0 && { retentionTiers }) };
+}
+
+function isTier(name: string): name is RetentionTier["every"] {
+  return Object.hasOwn(TIER_MAX, name);
+}
+
+/** A Go duration in which d, w and y are units too. */
+function readLongDurationMs(text: string): number | undefined {
+  const inHours = (_: string, count: string, unit: keyof typeof HOURS_IN): string =>
+    `${Number(count) * HOURS_IN[unit]}h`;
+  return readDurationMs(text.replace(/(\d*\.?\d+)([dwy])/g, inHours));
+}
