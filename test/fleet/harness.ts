@@ -188,7 +188,7 @@ export class Load {
   #sent = 0;
   #lastAckMs: number | undefined;
 
-  constructor(t: TestContext, fleet: Fleet, prefix: string, perSecond = 50) {
+  constructor(t: TestContext, fleet: Pick<Fleet, "client">, prefix: string, perSecond = 50) {
     this.#client = fleet.client();
     this.#prefix = `${prefix}/`;
     const startMs = performance.now();

@@ -74,6 +74,11 @@ export interface TlsOptions {
   readonly insecureSkipVerify?: boolean | undefined;
   /** The name to verify the server certificate against. Default: the endpoint's host. */
   readonly serverName?: string | undefined;
+  /**
+   * Called before each new connection, for certificates that change. Its result replaces `ca`,
+   * `cert` and `key`. Return the same object while they are unchanged, so they are parsed once.
+   */
+  readonly credentials?: (() => Promise<Pick<TlsOptions, "ca" | "cert" | "key">>) | undefined;
 }
 
 /** The clocks, timers, randomness and sockets that a client uses. `connect` supplies them. */

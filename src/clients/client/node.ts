@@ -16,7 +16,7 @@ import { Client, type ClientOptions, type ClientSeams, type TlsOptions } from ".
  * Call `close` when done, since open connections keep the process alive.
  */
 export function connect(options: ClientOptions): Client {
-  const tls = tlsOf(options.tls ?? {});
+  const currentTls = tlsSourceOf(options.tls ?? {});
   const io: ClientSeams = {
     clock: systemClock,
     bootClock,
@@ -25,12 +25,25 @@ export function connect(options: ClientOptions): Client {
     entropy: systemEntropy,
     // Async, so that an invalid URL rejects instead of throwing.
     open: async (endpoint, timeoutMs, signal) =>
-      await openConnection(endpoint, { tls, timeoutMs, signal }),
+      await openConnection(endpoint, { tls: await currentTls(), timeoutMs, signal }),
   };
   return new Client(options, io);
 }
 
-function tlsOf(options: TlsOptions): NonNullable<ConnectOptions["tls"]> {
+type SocketTls = NonNullable<ConnectOptions["tls"]>;
+
+function tlsSourceOf(options: TlsOptions): () => Promise<SocketTls> {
+  let tls = tlsOf(options);
+  let last: TlsOptions | undefined;
+  return async () => {
+    const credentials = await options.credentials?.();
+    if (credentials !== last) tls = tlsOf({ ...options, ...credentials });
+    last = credentials;
+    return tls;
+  };
+}
+
+function tlsOf(options: TlsOptions): SocketTls {
   const { ca, cert, key, insecureSkipVerify, serverName } = options;
   return {
     ...(ca !== undefined && { ca: pem(ca, "ca") }),

@@ -91,16 +91,18 @@ async function optionsOf(flags: Flags, io: CliIo): Promise<ConsoleOptions> {
     throw new FlagError("--listen-cert and --listen-key must be given together");
   }
   const allowedHosts = flags.list("allowed-hosts").map((one) => one.toLowerCase());
+  const auth = authOf(flags, isExposed(host, allowedHosts));
+  const tls = tlsOf(flags, await endpointsOf(flags, io), auth.mode === "cluster" || undefined);
   return {
     host,
     port: Number(port),
     allowedHosts,
     allowsWrites: flags.on("allow-writes"),
-    auth: authOf(flags, isExposed(host, allowedHosts)),
+    auth,
     tls: cert === "" ? undefined : { cert: readPem(cert), key: readPem(key) },
-    clusterTls: tlsOf(flags, await endpointsOf(flags, io)),
+    clusterTls: tls,
     connect: (user) =>
-      openClient(flags, io, { userAgent: "holdfast-console", ...(user && { user }) }),
+      openClient(flags, io, { tls, userAgent: "holdfast-console", ...(user && { user }) }),
   };
 }
 

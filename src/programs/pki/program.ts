@@ -13,6 +13,21 @@ export function runPki(words: readonly string[], io: CliIo): Promise<number> {
       summary: "Issues a client certificate",
       load: async () => (await import("./commands/client.ts")).client,
     },
+    {
+      name: "revoke",
+      summary: "Revokes a client certificate, or all of one name",
+      load: async () => (await import("./commands/revoke.ts")).revoke,
+    },
+    {
+      name: "rotate",
+      summary: "Takes the next step of replacing the secret",
+      load: async () => (await import("./commands/rotate.ts")).rotate,
+    },
+    {
+      name: "status",
+      summary: "Shows which secret each host and client uses",
+      load: async () => (await import("./commands/status.ts")).status,
+    },
   ];
   const summary = "Manages TLS for a whole cluster from one secret";
   return runProgram({ name: "holdfast pki", summary, commands }, words, io);

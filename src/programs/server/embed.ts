@@ -59,7 +59,8 @@ function settingsOf(options: StartMemberOptions): Settings {
     if (!isValue(flag, text)) throw new ConfigError(`flags: invalid value "${text}" for --${name}`);
     settings.set(name, text);
   }
-  const listen = options.listenClientUrls ?? ["http://127.0.0.1:0"];
+  const scheme = settings.get("cluster-secret-file") ? "https" : "http";
+  const listen = options.listenClientUrls ?? [`${scheme}://127.0.0.1:0`];
   settings.set("data-dir", options.dataDirectory);
   settings.set("listen-client-urls", listen.join(","));
   settings.set("advertise-client-urls", (options.advertiseClientUrls ?? listen).join(","));

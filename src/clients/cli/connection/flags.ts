@@ -15,6 +15,7 @@ export const CONNECTION_FLAGS: readonly FlagSpec[] = [
   textFlag("auth-jwt-token", "", "JWT to authenticate with, instead of --user and --password"),
   pathFlag("cacert", "", "CA bundle for verifying server certificates"),
   pathFlag("cert", "", "client certificate"),
+  pathFlag("cluster-secret-file", "", "cluster secret; connects with TLS as root, or as --user"),
   durationFlag("command-timeout", "5s", "timeout for short requests, excluding the dial timeout"),
   durationFlag("dial-timeout", "2s", "timeout for establishing a connection"),
   { ...textFlag("discovery-srv", "", "domain whose SRV records list the endpoints"), short: "d" },

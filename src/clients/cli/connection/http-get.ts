@@ -39,7 +39,13 @@ export class HttpGetError extends Error {
 }
 
 /** Resolves with any answer, whatever its status. Rejects with HttpGetError. */
-export function httpGet(url: string, given: HttpGetOptions): Promise<HttpPage> {
+export async function httpGet(url: string, given: HttpGetOptions): Promise<HttpPage> {
+  const { tls } = given;
+  if (tls?.credentials === undefined) return await send(url, given);
+  return await send(url, { ...given, tls: { ...tls, ...(await tls.credentials()) } });
+}
+
+function send(url: string, given: HttpGetOptions): Promise<HttpPage> {
   const { tls, timeoutMs, onHeaders, bodyBytesMax = BODY_BYTES_MAX, body: sent, ...http } = given;
   let target: Target;
   try {

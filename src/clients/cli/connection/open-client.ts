@@ -6,6 +6,7 @@ import { badArgs, CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
 import type { CliIo } from "../io.ts";
 import { warnOfCarriageReturn } from "../password.ts";
+import { secretCredentials } from "./secret-credentials.ts";
 
 /**
  * grpc-go raises shorter keepalive times to this. Servers disconnect a client that pings more often
@@ -22,7 +23,9 @@ export async function openClient(
   overrides: Partial<ClientOptions> = {},
 ): Promise<Client> {
   const endpoints = await endpointsOf(flags, io);
-  const tls = tlsOf(flags, endpoints);
+  const tls = overrides.tls ?? tlsOf(flags, endpoints);
+  // Report an unusable secret file as such, and not as a failure to connect.
+  await tls?.credentials?.();
   const user = await userOf(flags, io);
   if (user !== undefined) warnOfCarriageReturn(user.password, io);
   const token = flags.text("auth-jwt-token");
@@ -75,8 +78,16 @@ export async function endpointsOf(flags: Flags, io: CliIo): Promise<readonly str
   return safe.length > 0 ? safe : given;
 }
 
-/** Undefined if no flag asks for TLS. An https endpoint uses TLS regardless. */
-export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | undefined {
+/**
+ * Undefined if no flag asks for TLS. An https endpoint uses TLS regardless. The holder of a cluster
+ * secret could issue itself any certificate, so it acts as root. If `logsIn`, its certificate has
+ * no name, so that a request without the user's token has no rights.
+ */
+export function tlsOf(
+  flags: Flags,
+  endpoints: readonly string[],
+  logsIn = flags.text("user") + flags.text("auth-jwt-token") !== "",
+): TlsOptions | undefined {
   const [cert, key, ca] = ["cert", "key", "cacert"].map((name) => {
     const path = flags.text(name);
     if (path === "" && flags.isGiven(name)) {
@@ -89,14 +100,20 @@ export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | 
   }
   const domain = flags.on("insecure-discovery") ? "" : flags.text("discovery-srv");
   const skipsVerify = flags.on("insecure-skip-tls-verify");
-  const isAsked = `${cert}${ca}${domain}` !== "" || !flags.on("insecure-transport");
+  const secretPath = flags.text("cluster-secret-file");
+  const isAsked = `${cert}${ca}${domain}${secretPath}` !== "" || !flags.on("insecure-transport");
   if (!isAsked && !(skipsVerify && endpoints.some((one) => /^(https|unixs):/.test(one)))) {
     return undefined;
   }
-  return {
+  const user = logsIn ? "" : "root";
+  const files = {
     ca: ca === "" ? undefined : readPem(ca),
     cert: cert === "" ? undefined : readPem(cert),
     key: key === "" ? undefined : readPem(key),
+  };
+  return {
+    ...files,
+    ...(secretPath !== "" && { credentials: secretCredentials(secretPath, user, files) }),
     insecureSkipVerify: skipsVerify,
     serverName: domain === "" ? undefined : domain,
   };

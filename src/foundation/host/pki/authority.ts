@@ -15,6 +15,8 @@ import {
 const DAY_MS = 86_400_000;
 /** Certificates are valid from this long before their issue, for hosts whose clocks are behind. */
 export const CLOCK_SKEW_MS_MAX = 7 * DAY_MS;
+/** A certificate in memory is replaced at this age. */
+export const RENEWAL_PERIOD_MS = 3_600_000;
 /** A CA is valid at any time. RFC 5280 reserves this end for "no expiry". */
 const CA_VALIDITY = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") };
 const CA_NAME = /^CN=holdfast (client|peer) CA ([\da-f]{8})$/m;
@@ -25,6 +27,11 @@ const CA_NAME = /^CN=holdfast (client|peer) CA ([\da-f]{8})$/m;
  * `SecretFile.revokedNames`, and the other 13 are random.
  */
 const SERIAL_KINDS = { issued: 0x11, transient: 0x12 } as const;
+
+/** Whether `holdfast pki client` can have given out this serial number, in lower-case hex. */
+export function isIssuedSerial(serial: string): boolean {
+  return /^[\da-f]{32}$/.test(serial) && serial.startsWith(SERIAL_KINDS.issued.toString(16));
+}
 
 interface Ca extends Party {
   readonly secretId: string;
@@ -111,7 +118,7 @@ export class Authority {
     const ca = this.#cas.find((one) => one.secretId === secretId);
     if (ca === undefined || !leaf.verify(ca.publicKey)) return undefined;
     const serial = leaf.serialNumber.toLowerCase();
-    const isIssued = Number.parseInt(serial.slice(0, 2), 16) !== SERIAL_KINDS.transient;
+    const isIssued = isIssuedSerial(serial);
     return { secretId: ca.secretId, name: commonNameOf(leaf), serial, isIssued };
   }
 

@@ -2,10 +2,10 @@
 import type { Socket } from "node:net";
 import type { Holder } from "./authority.ts";
 
-/** Certificates remembered beyond their connections. The least recently used is forgotten first. */
+/** Issued certificates remembered beyond their connections. The least recent is dropped first. */
 export const RECENT_MAX = 1_000;
 
-/** The use of one issued certificate. */
+/** The use of one certificate. */
 export interface Caller extends Holder {
   /** Where it last connected from. */
   readonly address: string;
@@ -62,7 +62,7 @@ export class Callers {
       const idleMs = Math.max(0, nowMs - atMs);
       callers.set(holder.serial, { ...holder, address, connections, idleMs });
     };
-    for (const use of this.#open.values()) if (use.holder.isIssued) note(use, 1);
+    for (const use of this.#open.values()) note(use, 1);
     for (const use of this.#recent.values()) note(use, 0);
     return [...callers.values()];
   }

@@ -1,16 +1,18 @@
 /** The cluster secret of a running process, kept up to date with its file. */
 import type { Logger } from "#io";
+import { Callers } from "./callers.ts";
 import { readSecretFile, secretFileStamp } from "./secret-file.ts";
 import { formatSecretFile, type SecretFile } from "./secret-format.ts";
 
 export class ClusterSecret {
   readonly path: string;
+  /** Kept here, because an agent binds its client ports again whenever its role changes. */
+  readonly callers = { client: new Callers(), peer: new Callers() };
   readonly #logger: Pick<Logger, "info" | "error">;
   #file: SecretFile;
   #stamp: string;
   #refreshing: Promise<void> | undefined;
-  /** The last failure that was logged, so that it is not logged at every check. */
-  #loggedFailure = "";
+  #failure: string | undefined;
 
   private constructor(
     path: string,
@@ -35,6 +37,11 @@ export class ClusterSecret {
     return this.#file;
   }
 
+  /** Why the file cannot be used at present, if so. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
   /** Rereads the file if it has changed. Never rejects. */
   refresh(): Promise<void> {
     this.#refreshing ??= this.#reload().finally(() => {
@@ -46,10 +53,10 @@ export class ClusterSecret {
   async #reload(): Promise<void> {
     try {
       const stamp = await secretFileStamp(this.path);
-      if (stamp === this.#stamp) return;
+      if (stamp === this.#stamp && this.#failure === undefined) return;
       const file = await readSecretFile(this.path);
       this.#stamp = stamp;
-      this.#loggedFailure = "";
+      this.#failure = undefined;
       if (formatSecretFile(file) === formatSecretFile(this.#file)) return;
       this.#file = file;
       this.#logger.info("reloaded the cluster secret file", {
@@ -60,8 +67,8 @@ export class ClusterSecret {
       });
     } catch (error) {
       const { message } = error as Error;
-      if (message === this.#loggedFailure) return;
-      this.#loggedFailure = message;
+      if (message === this.#failure) return;
+      this.#failure = message;
       this.#logger.error("the cluster secret file cannot be used; keeping its previous contents", {
         error: message,
       });

@@ -5,15 +5,14 @@
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Clock, Logger, Timer, Timers } from "#io";
-import { Authority } from "./authority.ts";
-import { type Caller, Callers } from "./callers.ts";
+import { Authority, RENEWAL_PERIOD_MS } from "./authority.ts";
+import type { Callers } from "./callers.ts";
 import type { ClusterSecret } from "./cluster-secret.ts";
 import type { Port } from "./derivation.ts";
 import type { KeyPair } from "./x509.ts";
 
 /** How often the secret file and the host's names are checked. */
 const CHECK_PERIOD_MS = 1_000;
-const RENEWAL_PERIOD_MS = 3_600_000;
 /** Refusals that are remembered as logged. Beyond this, the oldest may be logged again. */
 const LOGGED_REFUSALS_MAX = 1_000;
 
@@ -36,7 +35,7 @@ export interface PortCredentialsOptions {
 
 export class PortCredentials {
   readonly #options: PortCredentialsOptions;
-  readonly #callers = new Callers();
+  readonly #callers: Callers;
   readonly #loggedRefusals = new Set<string>();
   readonly #timer: Timer;
   #authority: Authority;
@@ -47,6 +46,7 @@ export class PortCredentials {
   constructor(options: PortCredentialsOptions) {
     this.#options = options;
     this.#authority = new Authority(options.secret.file, options.port);
+    this.#callers = options.secret.callers[options.port];
     this.#hosts = options.hosts();
     this.#timer = options.timers.every(CHECK_PERIOD_MS, () => {
       this.#checkHosts();
@@ -117,11 +117,6 @@ export class PortCredentials {
     if (logged.size >= LOGGED_REFUSALS_MAX) logged.delete(logged.values().next().value as string);
     logged.add(key);
     return true;
-  }
-
-  /** The holders of issued certificates that are connected, or were recently. */
-  callers(): Caller[] {
-    return this.#callers.list(this.#options.clock.wallMs());
   }
 
   close(): void {

@@ -1,5 +1,4 @@
 /** Reads and writes the cluster secret file, and checks who else can. */
-import { randomBytes } from "node:crypto";
 import { link, open, readFile, realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { userText } from "#base";
@@ -51,7 +50,9 @@ export async function readSecretFile(path: string): Promise<SecretFile> {
 
 /** Creates the file with mode 0600. Never overwrites one. Throws HostError. */
 export async function createSecretFile(path: string, file: SecretFile): Promise<void> {
-  await writeThrough(path, file, { mode: 0o600 }, link).catch((error: unknown) => {
+  const moveUnlessTaken = (from: string, to: string): Promise<void> =>
+    link(from, to).then(() => rm(from));
+  await writeThrough(path, file, { mode: 0o600 }, moveUnlessTaken).catch((error: unknown) => {
     if (failureOf(error) !== "EEXIST") return unwritable(path, error);
     throw new HostError(
       `${path} already exists and is left unchanged; to replace a secret, run "holdfast pki rotate"`,
@@ -59,11 +60,23 @@ export async function createSecretFile(path: string, file: SecretFile): Promise<
   });
 }
 
-/** Replaces the file atomically, and keeps its owner and mode. Throws HostError. */
-export async function replaceSecretFile(path: string, file: SecretFile): Promise<void> {
+/**
+ * Replaces the file atomically, if it still holds `before`, and keeps its owner and mode. Throws
+ * HostError.
+ */
+export async function replaceSecretFile(
+  path: string,
+  before: SecretFile,
+  after: SecretFile,
+): Promise<void> {
   try {
     const target = await realpath(path);
-    await writeThrough(target, file, await stat(target), rename);
+    await writeThrough(target, after, await stat(target), async (from, to) => {
+      if (formatSecretFile(await readSecretFile(path)) !== formatSecretFile(before)) {
+        throw new Error("another command has just changed it; try again");
+      }
+      await rename(from, to);
+    });
   } catch (error) {
     unwritable(path, error);
   }
@@ -79,7 +92,7 @@ function unwritable(path: string, error: unknown): never {
   throw new HostError(`cluster secret file ${path} cannot be written: ${reason}`, error);
 }
 
-/** Writes and syncs a temporary file, which `publish` then gives its name. */
+/** Writes and syncs a temporary file, which also locks out other writers. `publish` moves it. */
 async function writeThrough(
   path: string,
   file: SecretFile,
@@ -88,17 +101,22 @@ async function writeThrough(
 ): Promise<void> {
   const text = formatSecretFile(file);
   if (Buffer.byteLength(text) > FILE_BYTES_MAX) throw new Error("it would be larger than 1 MiB");
-  const temporary = `${path}.${randomBytes(4).toString("hex")}.tmp`;
-  const handle = await open(temporary, "wx", 0o600);
+  const temporary = `${path}.lock`;
+  const handle = await open(temporary, "wx", 0o600).catch((error: unknown) => {
+    if (failureOf(error) !== "EEXIST") throw error;
+    throw new Error(`another command is changing it; if none is running, remove ${temporary}`);
+  });
   try {
     await handle.writeFile(text);
     await handle.chown(uid, gid);
     await handle.chmod(mode & 0o777);
     await handle.sync();
     await publish(temporary, path);
+  } catch (error) {
+    await rm(temporary);
+    throw error;
   } finally {
     await handle.close();
-    await rm(temporary, { force: true });
   }
   const directory = await open(dirname(path));
   await directory.sync().finally(() => directory.close());

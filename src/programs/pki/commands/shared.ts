@@ -1,11 +1,42 @@
 /** What the commands of `holdfast pki` have in common. */
-import { applyEnvironment, badArgs, type CliIo, type Flags, pathFlag } from "#cli";
+import {
+  applyEnvironment,
+  badArgs,
+  type CliIo,
+  durationFlag,
+  type Flags,
+  type FlagSpec,
+  pathFlag,
+} from "#cli";
+import type { SecretFile } from "#host/pki";
+import { peerUrlOf, type Survey, survey } from "../survey.ts";
 
 export const SECRET_FILE_FLAG = pathFlag(
   "cluster-secret-file",
   "",
   "the cluster secret file; by default ETCDCTL_CLUSTER_SECRET_FILE",
 );
+
+export const SURVEY_FLAGS: readonly FlagSpec[] = [
+  {
+    name: "hosts",
+    kind: "list",
+    initial: "",
+    help: "hosts to ask first, as HOST, HOST:PORT or peer URLs; by default this host, on port 2380",
+  },
+  durationFlag("timeout", "5s", "time to wait for each host"),
+];
+
+export function surveyOf(file: SecretFile, flags: Flags): Promise<Survey> {
+  const timeoutMs = flags.durationMs("timeout");
+  if (timeoutMs <= 0) throw badArgs("--timeout must be positive");
+  const hosts = flags.list("hosts").map((text) => text.trim());
+  return survey({ file, urls: hosts.filter((text) => text !== "").map(peerUrlOf), timeoutMs });
+}
+
+export function indented(lines: readonly string[]): string {
+  return lines.map((line) => `  ${line}\n`).join("");
+}
 
 /** Throws CliError if neither the flag nor its variable is set. */
 export function secretPathOf(flags: Flags, io: CliIo): string {

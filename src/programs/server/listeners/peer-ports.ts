@@ -45,6 +45,11 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
   const gate = new ConnectionGate(share.open, logger, share.waiting);
   let handle: HttpStreamHandler = (_request, response) =>
     response.send(503, { "content-type": "text/plain; charset=utf-8" }, NOT_READY);
+  let streams: HttpStreamHandler = (request, response) => handle(request, response);
+  if (secret !== undefined) {
+    const host = { name: config.name, peerUrls: config.advertisePeerUrls };
+    streams = (await import("#host/pki")).withSecretReport(secret, host, streams);
+  }
   const listeners = await listen({
     urls: config.listenPeerUrls,
     gate,
@@ -52,7 +57,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     reusePort: config.flags["socket-reuse-port"],
     firstBytesTimeoutMs: FIRST_BYTES_TIMEOUT_MS,
     ...(pair && { tls: pair.listening }),
-    streams: (request, response) => handle(request, response),
+    streams,
   }).catch((error: unknown) => {
     pair?.close();
     throw error;

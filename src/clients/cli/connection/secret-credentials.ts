@@ -1,0 +1,32 @@
+/** A tool's certificates from --cluster-secret-file. */
+import type { TlsOptions } from "#client";
+import { badArgs } from "../exit.ts";
+
+type Credentials = Pick<TlsOptions, "ca" | "cert" | "key">;
+type Source = () => Promise<Credentials>;
+
+/**
+ * Certificates for `user`, who may be "". Those of `files` that are set take precedence. The file
+ * is first read when the function is called, which rejects with CliError if that fails.
+ */
+export function secretCredentials(path: string, user: string, files: Credentials): Source {
+  let opened: Promise<Source> | undefined;
+  let last: { own: Credentials; merged: Credentials } | undefined;
+  return async () => {
+    opened ??= open(path, user);
+    const own = await (await opened)();
+    if (last?.own !== own) {
+      const { ca = own.ca, cert = own.cert, key = own.key } = files;
+      last = { own, merged: { ca, cert, key } };
+    }
+    return last.merged;
+  };
+}
+
+async function open(path: string, user: string): Promise<Source> {
+  const { followSecret } = await import("#host/pki");
+  const warn = (text: string): void => void process.stderr.write(`warning: ${text}\n`);
+  return await followSecret(path, user, warn).catch((error: Error) => {
+    throw badArgs(error.message);
+  });
+}

@@ -1,0 +1,37 @@
+/** Certificates for a command-line tool that holds the cluster secret. They are never stored. */
+import { Authority, RENEWAL_PERIOD_MS } from "./authority.ts";
+import { ClusterSecret } from "./cluster-secret.ts";
+import type { Port } from "./derivation.ts";
+import type { Credentials } from "./port-credentials.ts";
+import type { SecretFile } from "./secret-format.ts";
+
+/** A client certificate for `name`, which may be empty, and the port's CAs. */
+export function toolCredentials(file: SecretFile, port: Port, name: string): Credentials {
+  const authority = new Authority(file, port);
+  const own = authority.issue({ kind: "transient", name, purposes: ["client"], nowMs: Date.now() });
+  return { ...own, ca: authority.trustedCas() };
+}
+
+/**
+ * Returns a function that gives credentials for the client port, following the file and the clock.
+ * It returns the same object until they are renewed. Throws HostError.
+ */
+export async function followSecret(
+  path: string,
+  name: string,
+  warn: (text: string) => void,
+): Promise<() => Promise<Credentials>> {
+  const secret = await ClusterSecret.open(path, {
+    info: () => undefined,
+    error: (message) => warn(`${message}: ${secret.failure}`),
+  });
+  let last: { file: SecretFile; atMs: number; credentials: Credentials } | undefined;
+  return async () => {
+    await secret.refresh();
+    const { file } = secret;
+    if (last?.file !== file || Math.abs(Date.now() - last.atMs) >= RENEWAL_PERIOD_MS) {
+      last = { file, atMs: Date.now(), credentials: toolCredentials(file, "client", name) };
+    }
+    return last.credentials;
+  };
+}

@@ -1,0 +1,101 @@
+import { badArgs, CliExit, columns, type Command, Exit, formatDuration, textFlag } from "#cli";
+import { type Caller, type FileSummary, readSecretFile, summaryOf } from "#host/pki";
+import {
+  clientsOf,
+  differenceOf,
+  labelOf,
+  nextStep,
+  hostsBehind,
+  obstaclesOf,
+} from "../rotation.ts";
+import type { Survey } from "../survey.ts";
+import { indented, SECRET_FILE_FLAG, secretPathOf, SURVEY_FLAGS, surveyOf } from "./shared.ts";
+
+export const status: Command = {
+  usage: "--cluster-secret-file <file> [options]",
+  description: [
+    "Shows whether every host has this secret file, which secret each client uses, and the next step",
+    "of a rotation. Exits with 1 unless every host has the file. It asks on the peer ports, which",
+    "answer only holders of the secret.",
+  ].join("\n"),
+  examples: [
+    {
+      line: "holdfast pki status --cluster-secret-file cluster.secret --hosts 10.0.0.1",
+      says: "asks that host, and all that it knows",
+    },
+  ],
+  flags: [
+    SECRET_FILE_FLAG,
+    ...SURVEY_FLAGS,
+    { ...textFlag("write-out", "simple", "simple or json", ["simple", "json"]), short: "w" },
+  ],
+  arity: [0, 0],
+  run: async ({ io }, _args, flags) => {
+    const format = flags.text("write-out");
+    if (format !== "simple" && format !== "json") {
+      throw badArgs(`--write-out must be simple or json, not ${JSON.stringify(format)}`);
+    }
+    const contents = await readSecretFile(secretPathOf(flags, io));
+    const file = summaryOf(contents);
+    const survey = await surveyOf(contents, flags);
+    io.stdout(format === "json" ? jsonOf(survey, file) : textOf(survey, file));
+    if (hostsBehind(survey, file).length > 0) throw new CliExit(Exit.ERROR);
+  },
+};
+
+function jsonOf(survey: Survey, file: FileSummary): string {
+  const hosts = [
+    ...survey.reports.map((host) => ({ ...host, clients: undefined })),
+    ...survey.silent,
+  ];
+  const obstacles = Object.values(obstaclesOf(survey, file)).flat();
+  const clients = clientsOf(survey);
+  return `${JSON.stringify({ file, hosts, clients, nextStep: nextStep(file), obstacles })}\n`;
+}
+
+function textOf(survey: Survey, file: FileSummary): string {
+  const secretText = (id: string): string => (id === file.previous ? `${id} (old)` : id);
+  const hosts = columns([
+    ["HOST", "SECRET", "FILE"],
+    ...survey.reports.map((host) => [
+      labelOf(host),
+      secretText(host.current),
+      differenceOf(host, file) ?? "up to date",
+    ]),
+    ...survey.silent.map((host) => [labelOf(host), "-", `cannot be asked: ${host.error}`]),
+  ]);
+  const rows = clientsOf(survey).map((client) => [
+    client.name || "-",
+    secretText(client.secretId),
+    client.isIssued ? client.serial : "(holds the secret)",
+    client.address,
+    useOf(client),
+  ]);
+  const header = ["CLIENT", "SECRET", "CERTIFICATE", "ADDRESS", "SEEN"];
+  const clients = rows.length === 0 ? [] : [columns([header, ...rows])];
+  return [hosts, ...clients, adviceOf(survey, file)].join("\n");
+}
+
+function useOf({ connections, idleMs }: Caller): string {
+  return connections > 0 ? "connected" : `${formatDuration(Math.round(idleMs / 1000) * 1000)} ago`;
+}
+
+function adviceOf(survey: Survey, file: FileSummary): string {
+  const step = nextStep(file);
+  if (step === "add") {
+    const behind = hostsBehind(survey, file);
+    const verdict =
+      behind.length === 0
+        ? "Every host has this file.\n"
+        : `Not every host has this file:\n${indented(behind)}`;
+    return `No rotation is in progress. ${verdict}`;
+  }
+  const next =
+    step === "switch"
+      ? `2 of 3, switch to secret ${file.next}`
+      : `3 of 3, drop secret ${file.previous}`;
+  const obstacles = Object.values(obstaclesOf(survey, file)).flat() as string[];
+  return obstacles.length === 0
+    ? `Ready for step ${next}: run "holdfast pki rotate".\n`
+    : `Not ready for step ${next}:\n${indented(obstacles)}`;
+}

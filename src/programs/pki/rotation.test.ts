@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Caller, FileSummary, SecretReport } from "#host/pki";
+import { obstaclesOf } from "./rotation.ts";
+import { peerUrlOf, type Survey } from "./survey.ts";
+
+const STEADY = { current: "old", revocations: "none" };
+const ADDED = { ...STEADY, next: "new" };
+const SWITCHED = { ...STEADY, current: "new", previous: "old" };
+
+function surveyOf(...hosts: (FileSummary & Partial<SecretReport>)[]): Survey {
+  const reports = hosts.map((host, at) => ({ name: `h${at}`, peerUrls: [], clients: [], ...host }));
+  return { reports, silent: [], isComplete: true };
+}
+
+test("obstaclesOf: a step needs every host to have the file of the step before", () => {
+  const hosts = (survey: Survey, file: FileSummary): string =>
+    obstaclesOf(survey, file).hosts.join();
+  assert.equal(hosts(surveyOf(ADDED, ADDED), ADDED), "");
+  assert.equal(hosts(surveyOf(ADDED, STEADY), ADDED), "h1 has another file (current old)");
+  assert.match(hosts(surveyOf(SWITCHED, ADDED), SWITCHED), /^h1 has another file/);
+  assert.match(hosts(surveyOf(SWITCHED), STEADY), /^h0 has another file/);
+  assert.match(hosts(surveyOf({ ...ADDED, revocations: "x" }), ADDED), /other revocations/);
+  assert.match(hosts(surveyOf({ ...ADDED, failure: "short" }), ADDED), /cannot use its file/);
+  assert.match(hosts({ ...surveyOf(ADDED), isComplete: false }, ADDED), /no host has listed/);
+  const silent = [{ name: "h9", peerUrls: [], error: "refused" }];
+  assert.equal(hosts({ ...surveyOf(ADDED), silent }, ADDED), "h9 cannot be asked: refused");
+  assert.equal(hosts({ ...surveyOf(STEADY), silent }, STEADY), "");
+});
+
+test("obstaclesOf: an old certificate counts until it is disconnected and replaced", () => {
+  const old: Caller = {
+    secretId: "old",
+    name: "app",
+    serial: "1",
+    isIssued: true,
+    address: "10.0.0.7",
+    connections: 0,
+    idleMs: 5_000,
+  };
+  const renewed = { ...old, secretId: "new", serial: "2", idleMs: 1_000 };
+  const count = (...clients: Caller[]): number =>
+    obstaclesOf(surveyOf(...clients.map((one) => ({ ...SWITCHED, clients: [one] }))), SWITCHED)
+      .clients.length;
+  assert.equal(count(old, old), 1);
+  assert.equal(count(old, renewed), 0);
+  assert.equal(count(old, { ...old, connections: 1 }, renewed), 1);
+  assert.equal(count(old, { ...renewed, address: "10.0.0.8" }), 1);
+  assert.equal(count(old, { ...renewed, idleMs: 9_000 }), 1);
+  assert.equal(count({ ...old, connections: 1, isIssued: false }), 0);
+});
+
+test("peerUrlOf: hosts, addresses and URLs → an https URL", () => {
+  assert.deepEqual(["a", "a:1", "::1", "[::1]:2", "http://a:3/"].map(peerUrlOf), [
+    "https://a:2380",
+    "https://a:1",
+    "https://[::1]:2380",
+    "https://[::1]:2",
+    "https://a:3",
+  ]);
+  assert.throws(() => peerUrlOf("a b"), /cannot read/);
+});

@@ -1,0 +1,95 @@
+/** The steps of a rotation, and what must hold before each. No I/O. */
+import type { Caller, FileSummary, Secret, SecretFile, SecretReport } from "#host/pki";
+import type { HostAddress, Survey } from "./survey.ts";
+
+/** Hosts first accept the new secret, then use it, and at last refuse the old one. */
+export type Step = "add" | "switch" | "drop";
+
+export function nextStep({ next, previous }: FileSummary): Step {
+  if (previous !== undefined) return "drop";
+  return next === undefined ? "add" : "switch";
+}
+
+export function afterStep(file: SecretFile, step: Step, newSecret: () => Secret): SecretFile {
+  if (step === "add") return { ...file, next: newSecret() };
+  if (step === "drop") return { ...file, previous: undefined };
+  return { ...file, current: file.next as Secret, next: undefined, previous: file.current };
+}
+
+export function labelOf({ name, peerUrls }: HostAddress): string {
+  return name === "" ? peerUrls.join(",") : name;
+}
+
+/** How a host's file differs from `file`, or undefined if it does not. */
+export function differenceOf(host: SecretReport, file: FileSummary): string | undefined {
+  if (host.failure !== undefined) return `cannot use its file: ${host.failure}`;
+  const roles = ["current", "next", "previous"] as const;
+  if (roles.some((role) => host[role] !== file[role])) {
+    const held = roles.flatMap((role) => (host[role] === undefined ? [] : `${role} ${host[role]}`));
+    return `has another file (${held.join(", ")})`;
+  }
+  return host.revocations === file.revocations ? undefined : "has other revocations";
+}
+
+/** One line for each host that is not known to have `file`. */
+export function hostsBehind({ reports, silent, isComplete }: Survey, file: FileSummary): string[] {
+  const lines = [
+    ...reports.flatMap((host) => {
+      const difference = differenceOf(host, file);
+      return difference === undefined ? [] : `${labelOf(host)} ${difference}`;
+    }),
+    ...silent.map((host) => `${labelOf(host)} cannot be asked: ${host.error}`),
+  ];
+  if (!isComplete) lines.push("no host has listed the members; name a running one with --hosts");
+  return lines;
+}
+
+/** Each certificate once, with its connections to all hosts and its latest address. */
+export function clientsOf({ reports }: Survey): Caller[] {
+  const merged = new Map<string, Caller>();
+  for (const client of reports.flatMap(({ clients }) => clients)) {
+    const other = merged.get(client.serial);
+    const latest = other !== undefined && other.idleMs < client.idleMs ? other : client;
+    const connections = client.connections + (other?.connections ?? 0);
+    merged.set(client.serial, { ...latest, connections });
+  }
+  return [...merged.values()].sort(
+    (a, b) => a.name.localeCompare(b.name) || a.serial.localeCompare(b.serial),
+  );
+}
+
+/**
+ * The issued certificates that dropping the previous secret would cut off. One that is not
+ * connected counts until its name has connected from its address with a newer certificate.
+ */
+export function clientsBehind(survey: Survey, { previous }: FileSummary): Caller[] {
+  const issued = clientsOf(survey).filter(({ isIssued }) => isIssued);
+  const isReplaced = (old: Caller): boolean =>
+    issued.some(
+      ({ secretId, name, address, idleMs }) =>
+        secretId !== previous &&
+        name === old.name &&
+        address === old.address &&
+        idleMs <= old.idleMs,
+    );
+  return issued.filter(
+    (client) => client.secretId === previous && (client.connections > 0 || !isReplaced(client)),
+  );
+}
+
+export interface Obstacles {
+  readonly hosts: readonly string[];
+  readonly clients: readonly string[];
+}
+
+/** What stands against the next step. */
+export function obstaclesOf(survey: Survey, file: FileSummary): Obstacles {
+  // Adding a secret cuts nobody off, but it must not start from an outdated copy of the file.
+  const considered =
+    nextStep(file) === "add" ? { ...survey, silent: [], isComplete: true } : survey;
+  const clients = clientsBehind(survey, file).map(
+    ({ name, address, secretId, serial }) =>
+      `client "${name}" at ${address} still uses secret ${secretId} (certificate ${serial})`,
+  );
+  return { hosts: hostsBehind(considered, file), clients };
+}

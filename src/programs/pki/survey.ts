@@ -1,0 +1,189 @@
+/** Asks every host of a cluster, on its peer port, which secret file it has. */
+import { isIP } from "node:net";
+import { errorText } from "#base";
+import { badArgs } from "#cli";
+import { httpGet, HttpGetError, type HttpPage } from "#cli/http-get";
+import {
+  ownHosts,
+  SECRET_REPORT_PATH,
+  type SecretFile,
+  type SecretReport,
+  secretsIn,
+  toolCredentials,
+} from "#host/pki";
+import { array, boolean, count, number, object, parseAs, type Schema, string } from "#schema";
+
+const PEER_PORT = 2380;
+/** Far more than a fleet has. It bounds the search if a host lists ever new ones. */
+const URLS_MAX = 1_000;
+
+const CLIENT = object({
+  secretId: string,
+  name: string,
+  serial: string,
+  isIssued: boolean,
+  address: string,
+  connections: count,
+  idleMs: number,
+});
+const REPORT = object({
+  name: string,
+  peerUrls: array(string),
+  current: string,
+  next: string.optional(),
+  previous: string.optional(),
+  revocations: string,
+  failure: string.optional(),
+  clients: array(CLIENT),
+});
+const MEMBERS = array(object({ name: string.optional(), peerURLs: array(string) }));
+const FLEET = object({
+  hosts: array(object({ name: string, role: string, peerUrls: array(string) })),
+});
+
+export interface HostAddress {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+}
+
+export interface SilentHost extends HostAddress {
+  readonly error: string;
+}
+
+export interface Survey {
+  readonly reports: readonly SecretReport[];
+  readonly silent: readonly SilentHost[];
+  /** Some host has listed the cluster's members. If not, there may be hosts that were not asked. */
+  readonly isComplete: boolean;
+}
+
+export interface SurveyOptions {
+  readonly file: SecretFile;
+  /** Peer URLs to start from. If there are none, the host that the command runs on is asked. */
+  readonly urls: readonly string[];
+  readonly timeoutMs: number;
+}
+
+/** Reads an entry of --hosts: HOST, HOST:PORT or a peer URL. Throws CliError. */
+export function peerUrlOf(text: string): string {
+  if (/^unixs?:\/\/./.test(text)) return text;
+  const [, host, port = PEER_PORT] =
+    /^(?:https?:\/\/)?(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?\/?$/i.exec(
+      isIP(text) === 6 ? `[${text}]` : text,
+    ) ?? [];
+  if (host === undefined || Number(port) > 65_535) {
+    throw badArgs(`--hosts: cannot read "${text}"; use HOST, HOST:PORT or a peer URL`);
+  }
+  return `https://${host}:${port}`;
+}
+
+export async function survey({ file, urls, timeoutMs }: SurveyOptions): Promise<Survey> {
+  const get = getterOf(file, timeoutMs);
+  const reports = new Map<string, SecretReport>();
+  const silent: SilentHost[] = [];
+  const asked = new Set<string>();
+  let isComplete = false;
+
+  /** Returns the hosts that this one knows. */
+  const ask = async (host: HostAddress): Promise<HostAddress[]> => {
+    let error = "";
+    for (const url of host.peerUrls) {
+      try {
+        const report = await reportOf(get, url);
+        reports.set(report.peerUrls.join(), report);
+        for (const own of report.peerUrls) asked.add(own);
+        const known = await hostsKnownTo(get, url);
+        isComplete ||= known.length > 0;
+        return known;
+      } catch (thrown) {
+        error = reasonOf(thrown);
+      }
+    }
+    silent.push({ ...host, error });
+    return [];
+  };
+  const isNew = ({ peerUrls }: HostAddress): boolean => {
+    if (asked.size >= URLS_MAX || peerUrls.every((url) => asked.has(url))) return false;
+    for (const url of peerUrls) asked.add(url);
+    return true;
+  };
+
+  let round = urls.length > 0 ? urls.map((url) => ({ name: "", peerUrls: [url] })) : [thisHost()];
+  for (const url of urls) asked.add(url);
+  while (round.length > 0) {
+    round = (await Promise.all(round.map(ask)))
+      .flat()
+      .filter(isNew)
+      .map(({ name, peerUrls }) => ({ name, peerUrls: [...peerUrls] }));
+  }
+  const byName = (a: HostAddress, b: HostAddress): number => a.name.localeCompare(b.name);
+  return { reports: [...reports.values()].sort(byName), silent: silent.sort(byName), isComplete };
+}
+
+/** An agent listens for peers on one of the host's addresses, and not on loopback. */
+function thisHost(): { name: string; peerUrls: string[] } {
+  const addresses = ownHosts([]).filter((host) => isIP(host) !== 0);
+  return { name: "this host", peerUrls: addresses.map(peerUrlOf) };
+}
+
+type Get = (url: string, path: string) => Promise<HttpPage>;
+
+/** Tries each secret in the file, since a host that is behind knows only some of them. */
+function getterOf(file: SecretFile, timeoutMs: number): Get {
+  const { ca } = toolCredentials(file, "peer", "");
+  const identities = secretsIn(file).map((current) => ({
+    ...toolCredentials({ ...file, current, next: undefined, previous: undefined }, "peer", "pki"),
+    ca,
+  }));
+  // The agents' routes require this header, to keep browsers out.
+  const headers = { "x-holdfast-agent": "" };
+  return async (url, path) => {
+    // A member that is moving to TLS still advertises http, and serves both on one port.
+    const base = url.replace(/^(http|unix):/, "$1s:").replace(/\/$/, "");
+    let refusal: unknown;
+    for (const tls of identities) {
+      try {
+        return await httpGet(`${base}/`, { path, tls, timeoutMs, headers });
+      } catch (error) {
+        if (!(error instanceof HttpGetError) || !isClosed(error)) throw error;
+        refusal = error;
+      }
+    }
+    throw refusal;
+  };
+}
+
+function isClosed({ code }: HttpGetError): boolean {
+  return code === "ECONNRESET" || code === "EPIPE";
+}
+
+async function reportOf(get: Get, url: string): Promise<SecretReport> {
+  const { status, body } = await get(url, SECRET_REPORT_PATH);
+  const report = status === 200 ? parseAs(REPORT, body) : undefined;
+  if (report === undefined) throw new Error(`it sent no report (status ${status})`);
+  return report;
+}
+
+/** The members, and a fleet's standbys. A standby lists no members, and a plain member no fleet. */
+async function hostsKnownTo(get: Get, url: string): Promise<HostAddress[]> {
+  const read = async <T>(path: string, schema: Schema<T>): Promise<T | undefined> => {
+    const { status, body } = await get(url, path);
+    return status === 200 ? parseAs(schema, body) : undefined;
+  };
+  const [members = [], fleet] = await Promise.all([
+    read("/members", MEMBERS),
+    read("/fleet/status", FLEET),
+  ]);
+  return [
+    ...members.map(({ name = "", peerURLs }) => ({ name, peerUrls: peerURLs })),
+    ...(fleet?.hosts ?? []).filter(({ role }) => role !== "foreign"),
+  ];
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof HttpGetError)) return errorText(error);
+  if (/SELF_SIGNED|UNABLE_TO_/.test(error.code)) {
+    return "it has none of the secrets in this file, or this is not its peer port";
+  }
+  return isClosed(error) ? "it closed the connection; see its log" : error.message;
+}

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { copyFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { connect } from "#client";
+import { followSecret } from "#host/pki";
+import { pki } from "../fixtures/pki.ts";
+import { ctl } from "../harness/ctl.ts";
+import { poll } from "../harness/process.ts";
+import { Fleet, type Host, Load } from "./harness.ts";
+
+const skip = process.env["LONG_SUITE"] !== "1" && "runs in the long suite";
+/** How long the load runs after each host has got a new file. Hosts check it every second. */
+const BETWEEN_COPIES_MS = 1_500;
+
+test("pki rotate: a fleet with a standby and authentication, under load → no write fails", {
+  skip,
+}, async (t) => {
+  const fleet = await Fleet.create(t, 4, [
+    "--bootstrap-expect=3",
+    "--size=3",
+    "--election-timeout=2000",
+  ]);
+  fleet.peerScheme = "https";
+  const path = join(fleet.directory, "secret");
+  const pathOf = ({ name }: Host): string => `${path}.${name}`;
+  const urlOf = ({ url }: Host): string => url.replace("http:", "https:");
+  const start = (host: Host): Host =>
+    host.start({
+      flags: [
+        `--cluster-secret-file=${pathOf(host)}`,
+        `--listen-client-urls=${urlOf(host)}`,
+        `--advertise-client-urls=${urlOf(host)}`,
+      ],
+    });
+  await pki(["init", path]);
+  for (const host of fleet.hosts) copyFileSync(path, pathOf(host));
+  fleet.hosts.forEach(start);
+  const { hosts } = await fleet.settled(3, 1);
+  const standby = fleet.host(hosts.find(({ role }) => role === "standby")?.name);
+  const env = { ETCDCTL_CLUSTER_SECRET_FILE: path };
+  const endpoints = fleet.hosts.map(urlOf);
+  const run = async (line: string): Promise<string> => {
+    const { code, stdout, stderr } = await ctl(
+      [`--endpoints=${endpoints.join()}`, ...line.split(" ")],
+      { env },
+    );
+    assert.equal(code, 0, stdout + stderr);
+    return stdout;
+  };
+  for (const line of ["user add root --no-password", "user grant-role root root", "auth enable"])
+    await run(line);
+
+  const credentials = await followSecret(path, "root", assert.fail);
+  const load = new Load(t, { client: () => connect({ endpoints, tls: { credentials } }) }, "load");
+  const first = fleet.hosts.find((host) => host !== standby) as Host;
+  const rotate = () => pki(["rotate", "--hosts", first.peerUrl], env);
+  for (const step of [1, 2, 3]) {
+    assert.match((await rotate()).stdout, new RegExp(`^Step ${step} of 3`));
+    for (const host of fleet.hosts.filter((one) => one !== standby)) {
+      copyFileSync(path, pathOf(host));
+      await delay(BETWEEN_COPIES_MS);
+    }
+    assert.match((await rotate()).stderr, new RegExp(`\n  ${standby.name} has another file`));
+    copyFileSync(path, pathOf(standby));
+  }
+  await poll(
+    "all hosts to have the file",
+    async () => (await pki(["status", "--hosts", standby.peerUrl], env)).code === 0,
+  );
+  await fleet.settled(3, 1);
+  t.diagnostic(await load.verify());
+  assert.match(await run("fleet status"), /standby/);
+  t.diagnostic(await run("health"));
+  t.diagnostic((await pki(["status", "--hosts", standby.peerUrl], env)).stdout);
+
+  await rotate();
+  for (const host of fleet.hosts) copyFileSync(path, pathOf(host));
+  await first.kill();
+  const { stderr } = await pki(["rotate", "--hosts", standby.peerUrl], env);
+  assert.match(stderr, new RegExp(`\n  ${first.name} cannot be asked: .*connection refused`));
+});
