@@ -119,6 +119,29 @@ test("chart: backups, quota, extra flags and no TLS → the server gets them", {
   assert.equal(flags["auto-compaction-retention"], "1h");
 });
 
+test("chart: a bucket → the pods get its flags, its credentials and the identity", {
+  skip,
+}, async () => {
+  const secrets = { credentialsSecret: "aws", identitySecret: "identity" };
+  const backup = {
+    bucket: "s3://bucket/a #1",
+    encryptTo: ["age1a", "age1b"],
+    restore: true,
+    ...secrets,
+  };
+  const values = { backup, serviceAccountName: "uploader", tls: { enabled: false } };
+  const { flags } = await configOf(values);
+  assert.equal(flags["backup-location"], "s3://bucket/a #1");
+  assert.equal(flags["initial-restore-from"], "s3://bucket/a #1");
+  assert.deepEqual(flags["backup-encrypt-to"], ["age1a", "age1b"]);
+  assert.equal(flags["initial-restore-identity"], "/backup-identity/key.txt");
+  const pod = JSON.stringify(specOf<StatefulSet>(await render(values), "StatefulSet").template);
+  assert.match(pod, /"serviceAccountName":"uploader".*"envFrom":\[\{"secretRef":\{"name":"aws"/);
+  assert.match(pod, /"mountPath":"\/backup-identity".*"secretName":"identity"/);
+  const both = await template({ backup: { ...backup, claimName: "backups" } });
+  assert.match(both.stderr, /not both/);
+});
+
 test("chart: no quota is given → 40 % of the volume, up to 8 GiB", { skip }, async () => {
   for (const [size, quota] of [
     ["1Gi", 429_496_729],

@@ -46,10 +46,21 @@ tls:
 backup:
   # An existing ReadWriteMany claim. Setting it turns scheduled backups on.
   claimName: ""
+  # s3://BUCKET/PREFIX, in place of a claim.
+  bucket: ""
+  # A secret with the bucket's AWS_* variables (docs/operating/backup-s3.md).
+  credentialsSecret: ""
+  # age recipients (age1...) to encrypt the backups to.
+  encryptTo: []
+  # For `restore`: a secret whose key.txt is the age identity.
+  identitySecret: ""
   periodSeconds: 900
   retention: 24h
   # When all data volumes are empty, restore the newest backup. Otherwise the pods wait.
   restore: false
+
+# An existing service account, such as one that grants access to the bucket.
+serviceAccountName: ""
 
 # Both need the Prometheus Operator. `labels` are those that your Prometheus selects by.
 podMonitor:

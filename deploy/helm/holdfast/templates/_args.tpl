@@ -33,13 +33,20 @@
 - --peer-skip-client-san-verification=true
 {{- end }}
 - --quota-backend-bytes={{ include "holdfast.quotaBytes" . }}
-{{- if .Values.backup.claimName }}
-- --backup-location=/backup/{{ $name }}
+{{- $backups := .Values.backup.bucket | default (printf "/backup/%s" $name) }}
+{{- if or .Values.backup.claimName .Values.backup.bucket }}
+- {{ printf "--backup-location=%s" $backups | quote }}
+{{- with .Values.backup.encryptTo }}
+- --backup-encrypt-to={{ join "," . }}
+{{- end }}
 - --backup-period={{ int64 .Values.backup.periodSeconds }}s
 - --backup-retention={{ .Values.backup.retention }}
 {{- end }}
 {{- if .Values.backup.restore }}
-- --initial-restore-from=/backup/{{ $name }}
+- {{ printf "--initial-restore-from=%s" $backups | quote }}
+{{- if .Values.backup.identitySecret }}
+- --initial-restore-identity=/backup-identity/key.txt
+{{- end }}
 {{- end }}
 {{- end -}}
 

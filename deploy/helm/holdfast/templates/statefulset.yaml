@@ -2,9 +2,13 @@
 {{- if and .Values.tls.enabled (eq (include "holdfast.serverSecret" .) (include "holdfast.peerSecret" .)) -}}
 {{- fail "tls.serverSecret and tls.peerSecret are the same, so any client could join as a member; use two secrets with different CAs" -}}
 {{- end -}}
-{{- if and .Values.backup.restore (not .Values.backup.claimName) -}}
-{{- fail "backup.restore needs backup.claimName" -}}
+{{- if and .Values.backup.restore (not (or .Values.backup.claimName .Values.backup.bucket)) -}}
+{{- fail "backup.restore needs backup.claimName or backup.bucket" -}}
 {{- end -}}
+{{- if and .Values.backup.claimName .Values.backup.bucket -}}
+{{- fail "set backup.claimName or backup.bucket, not both" -}}
+{{- end -}}
+{{- $hasIdentity := and .Values.backup.restore .Values.backup.identitySecret -}}
 {{- if regexMatch "@|:[^/]*$" .Values.image.repository -}}
 {{- fail (printf "image.repository %s has a tag or a digest; move it to image.tag, as TAG or TAG@DIGEST" .Values.image.repository) -}}
 {{- end -}}
@@ -54,7 +58,7 @@ spec:
                     {{- include "holdfast.labels" . | nindent 20 }}
                 topologyKey: kubernetes.io/hostname
           {{- end }}
-      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "serviceAccountName" }}
       {{- if get $.Values $key }}
       {{- pick $.Values $key | toYaml | nindent 6 }}
       {{- end }}
@@ -91,6 +95,11 @@ spec:
                   fieldPath: metadata.namespace
             - name: PEERS
               value: {{ $name }}-peers.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
+          {{- with .Values.backup.credentialsSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ quote . }}
+          {{- end }}
           args:
             {{- include "holdfast.args" . | nindent 12 }}
             {{- range .Values.extraArgs }}
@@ -151,8 +160,21 @@ spec:
             - name: backup
               mountPath: /backup
             {{- end }}
-      {{- if or .Values.tls.enabled .Values.backup.claimName }}
+            {{- if $hasIdentity }}
+            - name: backup-identity
+              mountPath: /backup-identity
+              readOnly: true
+            {{- end }}
+      {{- if or .Values.tls.enabled .Values.backup.claimName $hasIdentity }}
       volumes:
+        {{- if $hasIdentity }}
+        - name: backup-identity
+          secret:
+            secretName: {{ quote .Values.backup.identitySecret }}
+            defaultMode: 0440
+            # It can be deleted after the restore.
+            optional: true
+        {{- end }}
         {{- if .Values.tls.enabled }}
         - name: server-tls
           secret:
