@@ -97,7 +97,7 @@ export class SimulatedHost {
       host: {
         startMember: (start) => this.#startMember(start, process),
         standBy: async () => undefined,
-        findBackups: async () => "none",
+        findBackups: () => ({ backups: "none" }),
         restart: () => void this.#restart(agent, process).catch(fail),
         fail,
       },

@@ -14,7 +14,13 @@ import { Manager } from "./manager.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
 import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
 import { plan } from "./plan/plan.ts";
-import { type AgentOptions, type HostedMember, NothingToResume, type Start } from "./ports.ts";
+import {
+  type FoundBackups,
+  type AgentOptions,
+  type HostedMember,
+  NothingToResume,
+  type Start,
+} from "./ports.ts";
 import { type ClusterRef, isSameCluster } from "./record.ts";
 import { type HostReport, leaderAmong, type StoredMember } from "./report.ts";
 import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
@@ -45,7 +51,7 @@ export class Agent {
   /** Starts as true, so that other hosts do not take this one for empty before its disk is read. */
   #hasData = true;
   #stored: StoredMember | undefined;
-  #backups: HostReport["backups"] = "none";
+  #backups: FoundBackups = { backups: "none" };
   #setAside: readonly string[] = [];
   #note: string | undefined;
   #running: Running | undefined;
@@ -117,7 +123,7 @@ export class Agent {
       stored: local === undefined ? this.#stored : undefined,
       member: local?.report(others),
       pledge: this.#state.pledge?.ticket,
-      backups: this.#backups,
+      ...this.#backups,
       neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
       servers: this.#neighbors.servers(),
       silent: this.#neighbors.silent(listings),
@@ -239,7 +245,7 @@ export class Agent {
     if (this.#running?.end === "removed") await this.#leave("removed");
     if (this.#running?.end === "replaced") await this.#stopMember();
     const isUndecided = !this.#hasData && this.#state.cluster === undefined;
-    if (isUndecided) this.#backups = await this.#options.host.findBackups();
+    if (isUndecided) this.#backups = this.#options.host.findBackups();
     await this.#remember();
     const [self, ...others] = this.hosts();
     const decision = decideHost(self, others, this.#state.pledge);

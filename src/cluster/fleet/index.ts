@@ -5,6 +5,7 @@ export { usedMachineId } from "./host/storage.ts";
 export { httpTransport, peerRoutes } from "./peer-api.ts";
 export { type FleetCommand, SIZE_MAX } from "./plan/commands.ts";
 export {
+  type FoundBackups,
   type AgentSettings,
   type HostedMember,
   type Listing,

@@ -61,12 +61,15 @@ export interface HostedMember {
   close(): Promise<void>;
 }
 
+export type FoundBackups = Pick<HostReport, "backups" | "backupsError">;
+
 export interface MemberHost {
   /** Rejects with NothingToResume, or with a fatal error. */
   startMember(start: Start): Promise<HostedMember>;
   /** No member runs for now. May be called repeatedly. */
   standBy(): Promise<void>;
-  findBackups(): Promise<HostReport["backups"]>;
+  /** What is known now. It does not wait for the backup location. */
+  findBackups(): FoundBackups;
   /** Closes the agent and starts the installed program in its place. */
   restart(): void;
   /** The process has to end. */

@@ -70,6 +70,8 @@ export const HOST_REPORT = object({
   pledge: string.optional(),
   /** Where backups exist. "restorable": --initial-restore-from. "found": only --backup-location. */
   backups: oneOf("none", "found", "restorable"),
+  /** Why it is unknown whether backups exist. `backups` is then "found", so that all hosts wait. */
+  backupsError: string.optional(),
   /** One peer URL of each host that this host reaches. */
   neighbors: array(string),
   /** Peer URLs at which this host found a member that runs without an agent. */

@@ -51,7 +51,9 @@ export function explainFileError(error: unknown, fallbackPath?: string): Error {
   for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
     const { code = "", syscall, path = fallbackPath } = cause as NodeJS.ErrnoException;
     const explain = EXPLANATIONS[code];
-    if (explain === undefined || path === undefined || "address" in cause) continue;
+    // Sockets and buckets use some of the same codes.
+    if (explain === undefined || path === undefined || "address" in cause || "url" in cause)
+      continue;
     const verb = VERBS[syscall ?? "write"] ?? syscall ?? "write";
     return new HostError(
       `cannot ${verb} ${path} (${code}): ${explain(nearestExisting(path))}`,

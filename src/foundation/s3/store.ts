@@ -157,7 +157,10 @@ class S3Store implements ObjectStore {
   #named(action: string, name: string, error: unknown): unknown {
     if (!(error instanceof Failure)) return error;
     const message = `cannot ${action} ${this.describe(name)}: ${error.message}`;
-    return Object.assign(new Error(message), { code: error.traits.code ?? "EIO" });
+    return Object.assign(new Error(message), {
+      code: error.traits.code ?? "EIO",
+      url: this.describe(""),
+    });
   }
 
   /** Settings are read once. If they are invalid, the next call reads them again. */

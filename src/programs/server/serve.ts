@@ -8,6 +8,7 @@ import { FlagError } from "#cli";
 import { errorText, userText } from "#base";
 import { failureOf, type HostLogger, openLog, systemTimers } from "#host";
 import type { Logger } from "#io";
+import { checkBackupFlags } from "./config/backup-checks.ts";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
 import { ConfigError, TransientConfigError } from "./config/config-error.ts";
 import type { ServerConfig } from "./config/config.ts";
@@ -51,6 +52,7 @@ async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
     if (given.delete(name)) warn('option ignored because only "holdfast agent" takes it', name);
   }
   const { config, warnings } = resolveConfig(given);
+  await checkBackupFlags(config.flags);
   return { config, warnings: [...early, ...warnings], isAddressDerived };
 }
 

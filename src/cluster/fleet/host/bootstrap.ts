@@ -60,6 +60,12 @@ export function decideBootstrap(
   const [first = self] = hosts;
   const withBackups = all.filter(({ backups }) => backups !== "none");
   if (withBackups.length > 0 && first.backups !== "restorable") {
+    const unsure = withBackups.find(({ backupsError }) => backupsError !== undefined);
+    if (unsure !== undefined) {
+      return wait(
+        `not creating a cluster until ${unsure.name} can tell whether backups exist: ${unsure.backupsError}`,
+      );
+    }
     return wait(
       `not creating an empty cluster, because ${namesOf(withBackups)} found backups; restore ` +
         "them with --initial-restore-from, or use an empty --backup-location",

@@ -293,6 +293,7 @@ test("bootstrap: a host creates the cluster only with enough hosts' votes and no
     { hasData: true },
     { cluster: CLUSTER },
     { backups: "found" },
+    { backups: "found", backupsError: "the bucket does not respond" },
     { servers: ["http://e:2380"] },
   ] as const) {
     assert.equal(kindFor([...pledged, host("d", sign)]), "wait");

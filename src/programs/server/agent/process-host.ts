@@ -1,5 +1,6 @@
 /** Runs the agent's member in this process, or holds the client ports while the host stands by. */
 import {
+  type FoundBackups,
   type Agent,
   clientRoutes,
   fleetMethods,
@@ -14,7 +15,7 @@ import {
 import { hasBackups, withLocation } from "#backup";
 import { isRestoreUnfinished } from "#datadir";
 import { withAccessControl } from "#gateway";
-import { hostDisk, systemEntropy } from "#host";
+import { hostDisk, systemClock, systemEntropy } from "#host";
 import type { HttpStreamHandler, Logger } from "#io";
 import type { StartMode } from "#member";
 import type { ServerConfig } from "../config/config.ts";
@@ -23,6 +24,7 @@ import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts"
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { backupAccess } from "../startup/backup-access.ts";
 import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
+import { BackupProbe } from "./backup-probe.ts";
 import { publicHostId } from "./host-id.ts";
 
 export interface ProcessHostOptions {
@@ -43,6 +45,7 @@ export class ProcessHost implements MemberHost {
   readonly restart: () => void;
   readonly fail: (error: Error) => void;
   readonly #options: ProcessHostOptions;
+  readonly #backupProbe: BackupProbe;
   #standbyPorts: ClientPorts | undefined;
   #serving: Promise<void> = Promise.resolve();
 
@@ -50,6 +53,13 @@ export class ProcessHost implements MemberHost {
     this.#options = options;
     this.restart = options.restart;
     this.fail = options.fail;
+    const { config, logger } = options;
+    this.#backupProbe = new BackupProbe({
+      clock: systemClock,
+      restoreFrom: config.flags["initial-restore-from"],
+      location: config.flags["backup-location"],
+      hasBackups: (location) => withLocation(location, backupAccess(config, logger), hasBackups),
+    });
   }
 
   /** Resolves when the member that was started last answers clients. */
@@ -132,17 +142,8 @@ export class ProcessHost implements MemberHost {
     this.#standbyPorts = undefined;
   }
 
-  async findBackups(): Promise<"none" | "found" | "restorable"> {
-    const { flags } = this.#options.config;
-    const has = async (location: string) =>
-      location !== "" &&
-      (await withLocation(
-        location,
-        backupAccess(this.#options.config, this.#options.logger),
-        hasBackups,
-      ));
-    if (await has(flags["initial-restore-from"])) return "restorable";
-    return (await has(flags["backup-location"])) ? "found" : "none";
+  findBackups(): FoundBackups {
+    return this.#backupProbe.find();
   }
 }
 

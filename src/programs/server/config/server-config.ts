@@ -2,7 +2,7 @@
  * Builds the server's configuration: the rules that involve more than one flag. Error messages are
  * etcd's where it has one.
  */
-import { type BackupSettings, checkLocation } from "#backup";
+import type { BackupSettings } from "#backup";
 import type { Retention } from "#member";
 import { isS3Url } from "#s3/location";
 import { readBackupRetention } from "./backup-retention.ts";
@@ -182,13 +182,6 @@ function retentionOf(flags: Flags, warnings: string[]): Retention {
 }
 
 function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSettings | undefined {
-  for (const name of ["backup-location", "initial-restore-from"] as const) {
-    try {
-      checkLocation(flags[name]);
-    } catch (error) {
-      throw new ConfigError(`--${name}: ${(error as Error).message}`);
-    }
-  }
   if (isSet("backup-encrypt-to") && flags["backup-encrypt-to"].length === 0) {
     warnings.push("--backup-encrypt-to is empty, so backups are not encrypted");
   }

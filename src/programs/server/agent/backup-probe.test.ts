@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { ManualTime } from "#fakes";
+import { BackupProbe } from "./backup-probe.ts";
+
+function setUp(restoreFrom: string, location: string) {
+  const clock = new ManualTime();
+  const checks: PromiseWithResolvers<boolean>[] = [];
+  const hasBackups = (): Promise<boolean> => {
+    const check = Promise.withResolvers<boolean>();
+    checks.push(check);
+    return check.promise;
+  };
+  const probe = new BackupProbe({ clock, restoreFrom, location, hasBackups });
+  const settle = async (result: boolean | Error) => {
+    if (result instanceof Error) checks.at(-1)?.reject(result);
+    else checks.at(-1)?.resolve(result);
+    await setImmediate();
+    return probe.find();
+  };
+  return { clock, checks, probe, settle };
+}
+
+const PENDING = { backups: "found", backupsError: "the check has not finished" };
+
+test("BackupProbe: a location that hangs or fails is never reported as empty", async () => {
+  const { clock, probe, settle } = setUp("s3://b/p", "s3://b/p");
+  assert.deepEqual(probe.find(), PENDING);
+  assert.deepEqual(await settle(new Error("denied")), { backups: "found", backupsError: "denied" });
+  clock.advance(2_000);
+  probe.find();
+  assert.deepEqual(await settle(false), { backups: "none" });
+  clock.advance(60_000);
+  assert.deepEqual(probe.find(), PENDING);
+  assert.deepEqual(await settle(true), { backups: "restorable" });
+});
+
+test("BackupProbe: backups only in --backup-location are found, and a slow listing is repeated rarely", async () => {
+  const { clock, checks, probe, settle } = setUp("/old", "s3://b/p");
+  probe.find();
+  await settle(false);
+  clock.advance(4_000);
+  assert.deepEqual(await settle(true), { backups: "found" });
+  clock.advance(199_000);
+  probe.find();
+  assert.equal(checks.length, 2);
+  clock.advance(1_000);
+  probe.find();
+  assert.equal(checks.length, 3);
+});
+
+test("BackupProbe: without a location there is nothing to wait for", () => {
+  assert.deepEqual(setUp("", "").probe.find(), { backups: "none" });
+});
