@@ -166,6 +166,8 @@ export type Fault =
   | { readonly kind: "delay"; readonly ms: number }
   /** Closes the connection, or leaves it silent, without forwarding. */
   | { readonly kind: "reset" | "hang" }
+  /** Forwards the request with one bit of its body flipped. */
+  | { readonly kind: "corrupt" }
   /** Forwards, then closes the connection instead of responding. */
   | { readonly kind: "lose-response" }
   /** Forwards, then closes the connection or goes silent after part of the response's body. */
@@ -231,6 +233,9 @@ async function serve(
   const call = request(target, { method, path, headers });
   call.on("error", () => outgoing.destroy());
   outgoing.on("close", () => outgoing.writableFinished || call.destroy());
+  if (fault?.kind === "corrupt") {
+    incoming.once("data", (chunk: Buffer) => chunk.writeUInt8(chunk.readUInt8(0) ^ 1));
+  }
   const [response] = (await once(incoming.pipe(call), "response")) as [IncomingMessage];
   response.on("error", () => outgoing.destroy());
   if (fault?.kind === "lose-response") {

@@ -220,6 +220,19 @@ test("TLS and proxies: a private CA, a tunnel, and a proxy's password kept out o
   await assert.rejects(remove(`s3.localhost:${port}`, refused), /^(?!.*wrong).*407/);
 });
 
+test("write: a source that never waits → the event loop runs after each MiB", async (t) => {
+  const { store } = await setUp(t, () => ({ headers: { etag: "e" } }));
+  async function* source(): AsyncGenerator<Uint8Array> {
+    for (let count = 0; count < 2; count += 1) {
+      let hasRun = false;
+      setImmediate(() => (hasRun = true));
+      yield Buffer.alloc(MIB);
+      assert.ok(hasRun);
+    }
+  }
+  await store.write("o", source());
+});
+
 test("partBytesFor: twice the estimate fits into 10 000 parts", () => {
   assert.deepEqual([0, 30e9, 100e9].map(partBytesFor), [8 * MIB, 8 * MIB, 20 * MIB]);
 });

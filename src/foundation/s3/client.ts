@@ -18,8 +18,8 @@ import { type HttpResponse, readDocument, type Transport } from "./transport.ts"
 import { afterAttempts, backoffMs, nextIteration, sleep, unlessAborted } from "./waiting.ts";
 import { type Element, rootOf, textOf } from "./xml.ts";
 
-/** Hashing this much takes 1 to 3 ms. */
-const HASH_SLICE_BYTES = 512 * 1024;
+/** Hashing this much takes under 1 ms. Up to four parts are hashed at a time. */
+const HASH_SLICE_BYTES = 256 * 1024;
 /** Services reject a signature that is 5 or 15 minutes off. */
 const SKEW_MS_MAX = 4 * 60_000;
 /** One each for region, clock and credentials. */
@@ -177,25 +177,28 @@ export class S3Client {
 }
 
 /**
- * The signature covers SHA-256. Buckets with Object Lock also require a checksum, and Content-MD5
- * is the only one that every service knows. GCS requires the length even when it is 0.
+ * Data is protected by a signed Content-MD5: Object Lock requires a checksum, and this is the only
+ * one that every service knows. SHA-256 in addition would more than double the CPU time.
  */
 async function headersOfBody(request: S3Request): Promise<Record<string, string>> {
-  const { method, body, signal } = request;
-  if (body === undefined) return method === "POST" ? { "content-length": "0" } : {};
-  const [sha256, md5] = [createHash("sha256"), createHash("md5")];
+  const { method, body = new Uint8Array(), signal } = request;
+  if (method === "GET" || method === "DELETE") return {};
+  const isData = method === "PUT";
+  const hash = createHash(isData ? "md5" : "sha256");
   for (let at = 0; at < body.length; at += HASH_SLICE_BYTES) {
     if (at > 0) await nextIteration();
     signal.throwIfAborted();
-    const slice = body.subarray(at, at + HASH_SLICE_BYTES);
-    sha256.update(slice);
-    md5.update(slice);
+    hash.update(body.subarray(at, at + HASH_SLICE_BYTES));
   }
-  return {
-    "content-length": String(body.length),
-    "x-amz-content-sha256": sha256.digest("hex"),
-    ...(method === "PUT" ? { "content-md5": md5.digest("base64") } : {}),
-  };
+  // GCS requires the length even when it is 0.
+  const length = { "content-length": String(body.length) };
+  return isData
+    ? {
+        ...length,
+        "content-md5": hash.digest("base64"),
+        "x-amz-content-sha256": "UNSIGNED-PAYLOAD",
+      }
+    : { ...length, "x-amz-content-sha256": hash.digest("hex") };
 }
 
 function sign(

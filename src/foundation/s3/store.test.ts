@@ -127,6 +127,14 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
     assert.ok((await readAll(store, "o")).equals(LARGE));
   });
 
+  test("write: data damaged in transit → rejected by the service, and sent again", async (t) => {
+    const { store, proxy } = await setUp(t);
+    proxy.inject(/^PUT/, { kind: "corrupt" });
+    await store.write("o", chunksOf(SMALL));
+    assert.match(store.logged.join(), /BadDigest/);
+    assert.ok((await readAll(store, "o")).equals(SMALL));
+  });
+
   test("write: the upload was aborted by someone else → an error", LONG, async (t) => {
     const { store, proxy } = await setUp(t);
     proxy.inject(COMPLETE, { kind: "error", status: 404, code: "NoSuchUpload" });

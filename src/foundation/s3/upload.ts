@@ -4,6 +4,7 @@ import { humanBytes } from "#base";
 import { documentOf, type Reply, type S3Client, type S3Request } from "./client.ts";
 import { Failure, hasServiceCode, invalidResponse } from "./failure.ts";
 import { listObjects, type UnfinishedUpload } from "./listing.ts";
+import { nextIteration } from "./waiting.ts";
 import { escapeXml, textOf } from "./xml.ts";
 
 const MIB = 1024 * 1024;
@@ -13,6 +14,8 @@ const PARTS_MAX = 10_000;
 /** For the parts being sent and the one being filled. Exceeded only if two parts are larger. */
 const BUFFERED_BYTES = 32 * MIB;
 const FIRST_BUFFER_BYTES = 64 * 1024;
+/** Copied in one iteration of the event loop. */
+const COPY_BYTES = 512 * 1024;
 const OBJECT_TYPE = { "content-type": "application/octet-stream" };
 
 /** R2 requires parts of equal size, so it is fixed at the start, for twice the estimate. */
@@ -50,12 +53,16 @@ export class Upload {
           buffer = await this.#exchange(buffer);
           filled = 0;
         } else if (filled === buffer.length) {
-          buffer = Buffer.concat([buffer], Math.min(4 * filled, this.#partBytes));
+          const larger = Buffer.allocUnsafeSlow(filled < MIB ? 4 * filled : this.#partBytes);
+          larger.set(buffer);
+          buffer = larger;
         }
-        const slice = chunk.subarray(at, at + buffer.length - filled);
+        const slice = chunk.subarray(at, at + Math.min(buffer.length - filled, COPY_BYTES));
         buffer.set(slice, filled);
         filled += slice.length;
         at += slice.length;
+        // A source that has its data in memory would otherwise hold the event loop.
+        if (filled % COPY_BYTES < slice.length) await nextIteration();
       }
     }
     const body = buffer.subarray(0, filled);
