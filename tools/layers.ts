@@ -131,6 +131,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/cluster/backup/codec-thread.ts": "src/cluster/backup/thread-codec.test.ts runs it",
   "src/programs/server/startup/backup-access.ts": "test/e2e/backup-bucket.test.ts uses it",
   "src/clients/cli/backup-flags.ts": "test/e2e/backup-bucket.test.ts gives the flags",
+  "src/cluster/backup/inventory.ts": "src/programs/utl/backup-commands.test.ts runs it",
   "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",

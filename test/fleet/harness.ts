@@ -23,6 +23,7 @@ export interface Launch {
   readonly flags?: readonly string[];
   /** A command to run instead of this checkout's `holdfast agent` with the fleet's flags. */
   readonly command?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 export class Host {
@@ -51,7 +52,7 @@ export class Host {
     return this.server?.hasExited === false;
   }
 
-  start({ flags = [], command }: Launch = {}): this {
+  start({ flags = [], command, env }: Launch = {}): this {
     const { program: node, args } = holdfastCommand();
     const { hosts, flags: shared } = this.#fleet;
     const joinUrls = hosts.map(({ peerUrl }) => peerUrl).join(",");
@@ -70,7 +71,7 @@ export class Host {
       `--listen-metrics-urls=http://127.0.0.1:${this.ports.metrics}`,
       ...flags,
     ];
-    const child = spawn(program, words, { env: cleanEnv() });
+    const child = spawn(program, words, { env: { ...cleanEnv(), ...env } });
     this.server = new Server(
       "holdfast",
       child,

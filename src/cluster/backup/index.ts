@@ -2,6 +2,7 @@ export { checkRecipients } from "./age-keys.ts";
 export { BackupService } from "./backup-service.ts";
 export type { RestoreTarget } from "./chain.ts";
 export { readMeta } from "./snapshot-reader.ts";
+export { type HistoryInventory, readInventory } from "./inventory.ts";
 export { hasBackups } from "./locate.ts";
 export {
   type BackupLocation,

@@ -112,7 +112,7 @@ async function allChains(store: ObjectStore): Promise<Chain[]> {
 }
 
 /** The backups of each member directory that holds any, most recently written first. */
-async function chainsIn(location: BackupLocation, target: RestoreTarget): Promise<Chain[]> {
+export async function chainsIn(location: BackupLocation, target: RestoreTarget): Promise<Chain[]> {
   const root = location.store.describe("");
   if ((await location.local?.exists("")) === false) {
     throw new BackupRefused(`backup location ${root} does not exist`);

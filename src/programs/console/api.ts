@@ -36,6 +36,14 @@ export interface Sample {
   readonly commitMs: number | null;
 }
 
+export interface RestorableView {
+  /** The oldest snapshot. */
+  readonly oldestMs: number;
+  /** Every revision from this time up to `newestMs` can be restored. */
+  readonly continuousSinceMs: number;
+  readonly newestMs: number;
+}
+
 export interface ClusterView {
   readonly atMs: number;
   readonly tone: "good" | "warning" | "error";
@@ -53,6 +61,8 @@ export interface ClusterView {
   readonly keys: number | undefined;
   /** The time of the last backup, or 0 if there is none. Undefined if servers do not report it. */
   readonly backupAtMs: number | undefined;
+  /** What the backups can restore. Undefined unless a responding member uploads them. */
+  readonly restorable: RestorableView | undefined;
   readonly samples: readonly Sample[];
 }
 

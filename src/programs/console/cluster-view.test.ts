@@ -47,3 +47,18 @@ test("cluster view: the newest backup may be that of a 0.2.0 member", () => {
   );
   assert.equal(clusterStateOf(seen, undefined).backupAtMs, 8_000);
 });
+
+test("cluster view: the restorable range is that of the uploading member with the newest backups", () => {
+  const page = (oldest: number, since: number, log: number): string =>
+    Object.entries({ oldest, continuous_since: since, log, last_snapshot: 50 })
+      .map(([name, value]) => `holdfast_backup_${name}_timestamp_seconds ${value}`)
+      .join("\n");
+  const rangeOf = (...pages: string[]) =>
+    clusterStateOf(observation(0, ...pages), undefined).restorable;
+  assert.deepEqual(rangeOf(page(0, 0, 99), page(1, 2, 60), page(10, 20, 70)), {
+    oldestMs: 10_000,
+    continuousSinceMs: 20_000,
+    newestMs: 70_000,
+  });
+  assert.equal(rangeOf(page(0, 0, 99)), undefined);
+});

@@ -1,6 +1,6 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
 import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#health-report";
-import type { ClusterView, FleetView, Sample } from "./api.ts";
+import type { ClusterView, FleetView, RestorableView, Sample } from "./api.ts";
 
 export interface Observation {
   readonly atMs: number;
@@ -48,7 +48,22 @@ export function clusterStateOf(
     revision: largest(poll.members.map(({ status }) => status?.header.revision)),
     keys: metric("etcd_debugging_mvcc_keys_total"),
     backupAtMs: milliseconds(backupSeconds) ?? (isHoldfast ? 0 : undefined),
+    restorable: restorableOf(poll.members),
   };
+}
+
+/** Members may have separate locations, so all times come from the one with the newest backups. */
+function restorableOf(members: readonly MemberPoll[]): RestorableView | undefined {
+  const views = members.map(({ metrics }): RestorableView => {
+    const timeMs = (name: string): number =>
+      (metrics?.value(`holdfast_backup_${name}_timestamp_seconds`) ?? 0) * 1000;
+    return {
+      oldestMs: timeMs("oldest"),
+      continuousSinceMs: timeMs("continuous_since"),
+      newestMs: Math.max(timeMs("log"), timeMs("last_snapshot")),
+    };
+  });
+  return views.filter(({ oldestMs }) => oldestMs > 0).sort((a, b) => b.newestMs - a.newestMs)[0];
 }
 
 function summaryOf({

@@ -1,14 +1,38 @@
-/** The flags of `snapshot restore` that select a state from scheduled backups. */
-import type { RestoreTarget } from "#backup";
-import { badArgs, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
+/** The flags that select a backup location, and a state in it. */
+import { checkLocation, type RestoreTarget } from "#backup";
+import { badArgs, CliError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
+import { hostDisk } from "#host";
+import { isDirectory } from "./restore-input.ts";
 import { decimalFlag, readDecimal, readTime } from "./values.ts";
 
-export const BACKUP_FLAGS: readonly FlagSpec[] = [
-  pathFlag("from", "", "backup location to restore from, instead of a snapshot file"),
+export const LOCATION_FLAG: FlagSpec = {
+  ...pathFlag("from", "", "backup location: a directory or s3://BUCKET/PREFIX"),
+  isRequired: true,
+};
+
+export const TARGET_FLAGS: readonly FlagSpec[] = [
   textFlag("incarnation", "", "with --from: the cluster incarnation whose backups to use"),
   decimalFlag("to-revision", "with --from: restore the state at this revision"),
   textFlag("to-time", "", "with --from: restore the last state at or before this RFC 3339 time"),
 ];
+
+export const BACKUP_FLAGS: readonly FlagSpec[] = [
+  pathFlag("from", "", "backup location to restore from, instead of a snapshot file"),
+  ...TARGET_FLAGS,
+];
+
+/** Throws for an invalid URL, and for a file. `advice` says what to do with a snapshot file. */
+export async function checkBackupLocation(
+  location: string,
+  advice = "to check a snapshot, use `snapshot status`",
+): Promise<void> {
+  if (location === "") throw badArgs("--from must not be empty");
+  checkLocation(location);
+  if (isDirectory(location) || !(await hostDisk.exists(location))) return;
+  throw new CliError(
+    `--from takes a directory of scheduled backups, and ${location} is a file; ${advice}`,
+  );
+}
 
 export interface BackupTarget {
   readonly location: string;

@@ -46,6 +46,16 @@ const COMMANDS: readonly UtlEntry[] = [
   },
   { name: "snapshot save", summary: "Belongs to etcdctl", isHidden: true, load: async () => save },
   {
+    name: "backup list",
+    summary: "Shows which times and revisions the scheduled backups can restore",
+    load: async () => (await import("./backup-list-command.ts")).backupList,
+  },
+  {
+    name: "backup verify",
+    summary: "Checks scheduled backups by restoring them into a scratch directory",
+    load: async () => (await import("./backup-verify-command.ts")).backupVerify,
+  },
+  {
     name: "defrag",
     summary: "Defragments the store of a stopped member",
     load: async () => (await import("./defrag-command.ts")).defrag,

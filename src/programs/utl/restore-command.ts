@@ -1,10 +1,9 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
 import { openLmdbBackend } from "#backend";
-import { type BackupLocation, checkLocation, restoreBackups, withLocation } from "#backup";
+import { type BackupLocation, restoreBackups, withLocation } from "#backup";
 import {
   BACKUP_ACCESS_FLAGS,
   badArgs,
-  CliError,
   type Flags,
   parseInitialCluster,
   parsePeerUrls,
@@ -16,10 +15,15 @@ import {
 import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "#datadir";
 import { hostDisk, systemClock, systemDigests, systemTimers } from "#host";
 import { checksumIn } from "#snapshot";
-import { BACKUP_FLAGS, type BackupTarget, readTarget } from "./backup-target.ts";
+import {
+  BACKUP_FLAGS,
+  type BackupTarget,
+  checkBackupLocation,
+  readTarget,
+} from "./backup-target.ts";
 import { checkMembers } from "./initial-cluster.ts";
 import { type LogLine, lineWriter } from "./log-lines.ts";
-import { isDirectory, refuseDirectory, withPlainSnapshot } from "./restore-input.ts";
+import { refuseDirectory, withPlainSnapshot } from "./restore-input.ts";
 import { withRestoreTarget } from "./restore-target.ts";
 import type { UtlCommand } from "./types.ts";
 import { decimalFlag, readDecimal } from "./values.ts";
@@ -140,12 +144,7 @@ export const restore: UtlCommand = {
 /** Throws a specific error if a file was given in place of a directory, or the reverse. */
 async function checkInput(location: string | undefined, snapshotPath: string): Promise<void> {
   if (location === undefined) return refuseDirectory(snapshotPath);
-  checkLocation(location);
-  if (isDirectory(location) || !(await hostDisk.exists(location))) return;
-  throw new CliError(
-    `--from takes a directory of scheduled backups, and ${location} is a file; to restore a ` +
-      "snapshot, give it without --from",
-  );
+  await checkBackupLocation(location, "to restore a snapshot, give it without --from");
 }
 
 /**

@@ -66,7 +66,7 @@ export function Cluster({ allowsWrites }: ViewProps) {
 }
 
 function Figures({ cluster }: { cluster: ClusterView }) {
-  const { atMs, keys, revision, alarms, backupAtMs, members } = cluster;
+  const { atMs, keys, revision, alarms, backupAtMs, restorable, members } = cluster;
   const figures: [string, string, Tone?][] = [
     ["Keys", numberText(keys)],
     ["Revision", numberText(revision)],
@@ -75,6 +75,14 @@ function Figures({ cluster }: { cluster: ClusterView }) {
   if (backupAtMs !== undefined) {
     const age = `${durationText((atMs - backupAtMs) / 1000)} ago`;
     figures.push(["Last verified backup", backupAtMs === 0 ? "None" : age]);
+  }
+  if (restorable !== undefined) {
+    const { oldestMs, continuousSinceMs, newestMs } = restorable;
+    const [oldest, since, newest] = [oldestMs, continuousSinceMs, newestMs].map((timeMs) =>
+      durationText((atMs - timeMs) / 1000),
+    );
+    figures.push(["Every revision restorable", `${since} to ${newest} ago`]);
+    if (oldestMs < continuousSinceMs) figures.push(["Oldest snapshot", `${oldest} ago`]);
   }
   const expiries = members.flatMap(({ certificateExpiresMs }) => certificateExpiresMs ?? []);
   if (expiries.length > 0) {

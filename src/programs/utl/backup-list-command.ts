@@ -1,0 +1,90 @@
+/** `backup list`: what a backup location can restore. */
+import { type HistoryInventory, readInventory, withLocation } from "#backup";
+import { BACKUP_ACCESS_FLAGS, badArgs, CliError, readBackupAccess, table } from "#cli";
+import { hostDisk } from "#host";
+import { checkBackupLocation, LOCATION_FLAG } from "./backup-target.ts";
+import type { UtlCommand } from "./types.ts";
+
+const COLUMNS = ["incarnation", "from", "from revision", "to", "to revision", "restores"];
+
+interface Point {
+  readonly time: string;
+  readonly revision: number;
+}
+
+/** The JSON form of one history. A gap lies between its two points, which are not part of it. */
+interface Listed {
+  readonly incarnation: string;
+  readonly directories: readonly string[];
+  readonly ranges: readonly {
+    readonly from: Point;
+    readonly to: Point;
+    readonly snapshots: number;
+  }[];
+  readonly gaps: readonly { readonly after: Point; readonly before: Point }[];
+  /** The newest state that was archived but cannot be restored, since earlier files are missing. */
+  readonly unreachable: Point | null;
+}
+
+export const backupList: UtlCommand = {
+  usage: "[options] --from <location>",
+  examples: [
+    { line: "etcdutl backup list --from s3://backups/prod", says: "show what can be restored" },
+  ],
+  flags: [LOCATION_FLAG, ...BACKUP_ACCESS_FLAGS],
+  run: async ({ io }, words, flags) => {
+    if (words.length > 0)
+      throw badArgs("backup list takes no argument; give the location as --from");
+    const format = flags.text("write-out");
+    if (format === "fields") throw new CliError("backup list prints a table or json");
+    await checkBackupLocation(flags.text("from"));
+    const options = { disk: hostDisk, ...readBackupAccess(flags, io) };
+    const inventory = await withLocation(flags.text("from"), options, readInventory);
+    const { needsIncarnation } = inventory;
+    const histories = inventory.histories.map(listedOf);
+    if (format === "json") return io.stdout(`${JSON.stringify({ histories, needsIncarnation })}\n`);
+    io.stdout(table(COLUMNS, histories.flatMap(rowsOf)));
+    if (needsIncarnation) {
+      io.stdout("These incarnations are unrelated, so a restore needs --incarnation.\n");
+    }
+  },
+};
+
+function listedOf({ incarnation, directories, ranges, stranded }: HistoryInventory): Listed {
+  const listed = ranges.map(({ first, last, snapshots }) => ({
+    from: pointOf(first),
+    to: pointOf(last),
+    snapshots,
+  }));
+  const gaps = listed.flatMap(({ from }, at) => {
+    const before = listed[at - 1];
+    return before === undefined ? [] : [{ after: before.to, before: from }];
+  });
+  const unreachable = stranded === undefined ? null : pointOf(stranded);
+  return { incarnation, directories, ranges: listed, gaps, unreachable };
+}
+
+function pointOf(file: { readonly timeMs: number; readonly revision: number }): Point {
+  return { time: new Date(file.timeMs).toISOString(), revision: file.revision };
+}
+
+/** The gaps between single snapshots get no rows: retention leaves them on purpose. */
+function rowsOf({ incarnation, ranges, unreachable }: Listed): string[][] {
+  const row = (from: Point | undefined, to: Point, restores: string): string[] => [
+    incarnation,
+    ...[from, to].flatMap((point) => [point?.time ?? "", String(point?.revision ?? "")]),
+    restores,
+  ];
+  const missing = (after: Point | undefined, to: Point, why: string): string[] =>
+    row(after && { ...after, revision: after.revision + 1 }, to, `nothing: ${why}`);
+  const rows = ranges.flatMap(({ from, to }, at) => {
+    if (from.revision === to.revision) return [row(from, to, "this revision")];
+    const next = ranges[at + 1]?.from;
+    const hasGap = next !== undefined && next.revision > to.revision + 1;
+    const gap = hasGap ? [missing(to, { ...next, revision: next.revision - 1 }, "gap")] : [];
+    return [row(from, to, "every revision"), ...gap];
+  });
+  if (unreachable === null) return rows;
+  const last = ranges.at(-1)?.to;
+  return [...rows, missing(last, unreachable, last ? "a WAL file is missing" : "no snapshot")];
+}
