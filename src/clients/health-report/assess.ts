@@ -1,7 +1,7 @@
 /** Interprets the status collected from a cluster: one row per member, and a list of findings. */
 import { quorumSize } from "#base";
 import { type Finding, findingText } from "#runbook";
-import { clusterFindings, memberFindings } from "./findings.ts";
+import { clusterFindings, memberFindings, withoutLaterSteps } from "./findings.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import { clusterVerdict } from "./member-check.ts";
 import { type MemberRow, type Role, rowOf } from "./member-row.ts";
@@ -41,7 +41,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
   const answeringVoters = led + count("no leader", "recovering");
   const leader = rows.find(({ role }) => role === "leader")?.name;
   const names = new Map(rows.map(({ id, name }) => [id, name]));
-  const findings = [
+  const findings = withoutLaterSteps([
     ...clusterFindings(poll, {
       failureTolerance,
       voters: voting.length,
@@ -52,7 +52,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
       const context = { names, present: connectableOf(poll), before: earlier.get(one.member.id) };
       return memberFindings(one, rows[at] as MemberRow, context);
     }),
-  ];
+  ]);
   const isUnknown = unknownVoters > 0 && answeringVoters === 0 && failureTolerance >= 0;
   return {
     ...verdictOf(poll, minor),

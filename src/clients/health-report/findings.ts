@@ -1,5 +1,5 @@
 /** Diagnoses a cluster from its polled status, as findings that the runbook module defines. */
-import { diagnose, type Finding } from "#runbook";
+import { diagnose, type Finding, type StateName } from "#runbook";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
@@ -73,6 +73,19 @@ function ownerlessAlarms({ members, alarms }: ClusterPoll): Finding[] {
       const facts = { name, alarm: alarm.toUpperCase(), id: memberId.toString(16) };
       return diagnose("alarm-of-removed-member", facts);
     });
+}
+
+/** The steps of a move to the cluster secret, in order. Each member reports the one it is at. */
+const TRANSITION_STEPS: readonly string[] = [
+  "tls-transition-hosts",
+  "tls-transition-clients",
+  "tls-transition-done",
+] satisfies StateName[];
+
+/** Drops the advice to take a step while another member still needs an earlier one. */
+export function withoutLaterSteps(findings: readonly Finding[]): Finding[] {
+  const next = TRANSITION_STEPS.find((step) => findings.some(({ state }) => state === step));
+  return findings.filter(({ state }) => state === next || !TRANSITION_STEPS.includes(state));
 }
 
 export interface ClusterContext {

@@ -72,7 +72,8 @@ export async function pollCluster(
   reader: ClusterReader,
   endpoints: readonly string[] = [],
 ): Promise<ClusterPoll> {
-  const { clusterId, members } = await listMembers(reader, endpoints);
+  const { clusterId, members: listed } = await listMembers(reader, endpoints);
+  const members = listed.map((member) => preferringTls(member, endpoints));
   const clusters = endpoints.length > 1 ? endpoints.map((url) => clusterAt(reader, url)) : [];
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
   const alarms = Promise.any(urls.map((url) => reader.alarms(url))).catch(() => []);
@@ -92,6 +93,15 @@ export async function pollCluster(
     alarms: await alarms,
     differentClusters: differentClusters(await Promise.all(clusters)),
   };
+}
+
+/** A member with --tls-transition advertises http, but an https endpoint for it wins. */
+function preferringTls(member: ClusterMember, endpoints: readonly string[]): ClusterMember {
+  const clientUrls = member.clientUrls.map((url) => {
+    const secure = url.replace(/^http:/, "https:");
+    return endpoints.includes(secure) ? secure : url;
+  });
+  return { ...member, clientUrls };
 }
 
 async function listMembers(

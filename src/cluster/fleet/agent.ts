@@ -71,6 +71,7 @@ export class Agent {
     this.#neighbors = new Neighbors({
       boot: this.#boot,
       peerUrls: settings.peerUrls,
+      isAlwaysTls: settings.secretUse === "only",
       validMs,
       fetch: (url) => transport.report(url),
       clock,
@@ -115,6 +116,7 @@ export class Agent {
     const listings = cluster === undefined ? this.#options.listings() : [];
     return {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
+      secretUse: this.#options.settings.secretUse,
       formerUrls: this.#state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
       boot: this.#boot,
       ticket: this.#ticket,

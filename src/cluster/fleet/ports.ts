@@ -13,6 +13,8 @@ export interface AgentSettings {
   readonly zone: string;
   readonly version: string;
   readonly peerUrls: readonly string[];
+  /** How the peer port uses the cluster secret. Undefined if it does not. */
+  readonly secretUse?: "transition" | "only" | undefined;
   readonly dataDirectory: string;
   readonly walDirectory: string | undefined;
   /** The wanted number of voters (--size), or 0 if it was not given. */

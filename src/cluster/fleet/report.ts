@@ -50,6 +50,8 @@ export const HOST_REPORT = object({
   peerUrls: array(string).assert((urls) => urls.length > 0),
   /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */
   formerUrls: array(string).optional(),
+  /** How the peer port uses the cluster secret: "transition" or "only", if at all. */
+  secretUse: string.optional(),
   /** Random for each run of the agent. */
   boot: string,
   /**

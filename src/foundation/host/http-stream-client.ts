@@ -11,6 +11,7 @@ import { type ListenAddress, parseListenUrl, serverNameOf } from "./listen-url.t
 import { NameLookup } from "./name-lookup.ts";
 import { Agent, request as openRequest } from "./node-http.ts";
 import type { TlsMaterial } from "./tls-material.ts";
+import { SECRET_PROTOCOL } from "./tls-transition.ts";
 
 export interface HttpClientOptions {
   /** For https and unixs URLs: the client certificate and the trusted CAs. */
@@ -19,6 +20,16 @@ export interface HttpClientOptions {
   readonly isUnverified?: boolean;
   /** The name that a server's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
+  /** Use `tls` for http URLs too. Peers keep such URLs until they have finished a transition. */
+  readonly isAlwaysTls?: boolean;
+  /** Try the cluster secret first, and connect as the URL and `tls` say only if that fails. */
+  readonly transition?:
+    | {
+        readonly secret: TlsMaterial;
+        /** `hasSecret` is undefined if no connection was made at all. */
+        readonly onDialled: (url: string, hasSecret: boolean | undefined) => void;
+      }
+    | undefined;
 }
 
 /** Node checks the host only after the chain has been verified. */
@@ -101,12 +112,37 @@ class PeerAgent extends Agent {
   }
 
   async #connect(address: ListenAddress, timeoutMs: number): Promise<Socket> {
+    const { transition, isAlwaysTls } = this.#options;
+    const secured = address.kind === "tcp" ? { ...address, isTls: true } : address;
+    if (transition === undefined || !secured.isTls) {
+      return await this.#open(isAlwaysTls === true ? secured : address, timeoutMs, this.#options);
+    }
+    let hasSecret: boolean | undefined;
+    try {
+      const socket = await this.#open(secured, timeoutMs, { tls: transition.secret });
+      hasSecret = true;
+      return socket;
+    } catch (error) {
+      // Nothing listens there, so a second attempt would fail too.
+      if ((error as NodeJS.ErrnoException).syscall === "connect") throw error;
+      const socket = await this.#open(address, timeoutMs, this.#options);
+      hasSecret = false;
+      return socket;
+    } finally {
+      transition.onDialled(address.url, hasSecret);
+    }
+  }
+
+  async #open(
+    address: ListenAddress,
+    timeoutMs: number,
+    { tls, isUnverified, serverName }: HttpClientOptions,
+  ): Promise<Socket> {
     const { lookup } = this.#names;
     const where =
       address.kind === "unix"
         ? { path: address.path }
         : { host: address.host, port: address.port, lookup };
-    const { tls, isUnverified, serverName } = this.#options;
     if (!address.isTls) return connected(connectSocket(where), "connect", timeoutMs);
     if (tls === undefined && isUnverified !== true) {
       throw new HostError(
@@ -119,6 +155,7 @@ class PeerAgent extends Agent {
       ...(tls && { secureContext: isUnverified === true ? tls.serverContext : tls.clientContext }),
       ...where,
       ...serverNameOf(address),
+      ...(tls?.secret && { ALPNProtocols: [SECRET_PROTOCOL, "http/1.1"] }),
       // With a cluster secret the verdict is read below, where the refusal can be explained.
       rejectUnauthorized: isUnverified !== true && tls?.secret === undefined,
       // Node's name check accepts a common name and partial wildcards. Go's is applied below.

@@ -13,10 +13,11 @@ import type { AcceptedServer } from "./accepted-server.ts";
 import { HttpStreamServer } from "./http-stream-server.ts";
 import { Http1Server } from "./http1.ts";
 import { boundHost, type ListenAddress, parseListenUrl } from "./listen-url.ts";
-import { sniff } from "./sniff.ts";
+import { type Protocol, sniff } from "./sniff.ts";
 import { SocketConnection } from "./socket-connection.ts";
 import { acceptTls } from "./tls-handshake.ts";
 import { type TlsMaterial } from "./tls-material.ts";
+import { asksForSecret, type PortTransition } from "./tls-transition.ts";
 
 /** The same timeout as etcd's (FR-12). It also limits the wait for a connection's first bytes. */
 export const HEADERS_TIMEOUT_MS = 5 * 60 * 1000;
@@ -29,6 +30,8 @@ export interface ListenOptions {
   readonly urls: readonly string[];
   /** The certificate, key and trusted CAs. Required for https and unixs URLs. */
   readonly tls?: TlsMaterial;
+  /** Also accept the cluster secret, on http URLs too. */
+  readonly transition?: PortTransition | undefined;
   /** Takes HTTP/2 connections and sets their `events`; without it they are closed. */
   readonly onConnection?: (connection: Connection) => void;
   /** Answers HTTP/1.1; without it such connections are closed. */
@@ -135,40 +138,58 @@ class Acceptor {
   }
 
   #admit(socket: Socket, binding: Binding): void {
-    if (binding.isPlain) this.#sniff(socket, binding.isTls);
-    else void this.#secure(socket);
+    const { transition } = this.#options;
+    if (!binding.isPlain && transition === undefined) return void this.#secure(socket);
+    const mayBeTls = binding.isTls || transition !== undefined;
+    const deadlineMs = binding.isPlain ? this.#firstBytesTimeoutMs : this.#handshakeTimeoutMs;
+    const readsHello = binding.isTls && transition !== undefined;
+    sniff(socket, { mayBeTls, readsHello, deadlineMs }, (protocol, bytes) => {
+      if (protocol !== "tls" && binding.isPlain) {
+        transition?.onWithoutSecret?.(socket);
+        return this.#serve(socket, protocol, bytes);
+      }
+      socket.unshift(bytes);
+      const isSecretOnly = !binding.isTls || asksForSecret(bytes);
+      void this.#secure(socket, isSecretOnly ? transition?.secret : undefined);
+    });
   }
 
-  async #secure(socket: Socket): Promise<void> {
-    const { tls, onConnection, logger, handshakeTimeoutMs, prefersHttp1 } = this.#options;
+  async #secure(socket: Socket, material = this.#options.tls as TlsMaterial): Promise<void> {
+    const { onConnection, logger, prefersHttp1, transition } = this.#options;
     const protocols = [...(onConnection ? ["h2"] : []), ...(this.#http1 ? ["http/1.1"] : [])];
     const secured = await acceptTls(socket, {
-      material: tls as TlsMaterial,
+      material,
+      transition: material === transition?.secret ? undefined : transition,
       alpnProtocols: prefersHttp1 === true ? protocols.toReversed() : protocols,
-      timeoutMs: handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
+      timeoutMs: this.#handshakeTimeoutMs,
       logger,
     });
-    if (secured !== undefined) this.#sniff(secured, false);
+    if (secured === undefined) return;
+    sniff(secured, { mayBeTls: false, deadlineMs: this.#firstBytesTimeoutMs }, (protocol, bytes) =>
+      this.#serve(secured, protocol, bytes),
+    );
   }
 
-  #sniff(socket: Socket, mayBeTls: boolean): void {
-    const { headersTimeoutMs = HEADERS_TIMEOUT_MS } = this.#options;
-    const deadlineMs = this.#options.firstBytesTimeoutMs ?? headersTimeoutMs;
-    sniff(socket, { mayBeTls, deadlineMs }, (protocol, bytes) => {
-      if (protocol === "h2" && this.#options.onConnection) {
-        const connection = new SocketConnection(socket);
-        this.#options.onConnection(connection);
-        connection.start(bytes);
-      } else if (protocol === "tls") {
-        socket.unshift(bytes);
-        void this.#secure(socket);
-      } else if (protocol === "http1" && this.#http1) {
-        socket.unshift(bytes);
-        this.#http1.accept(socket);
-      } else {
-        socket.destroy();
-      }
-    });
+  get #handshakeTimeoutMs(): number {
+    return this.#options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS;
+  }
+
+  get #firstBytesTimeoutMs(): number {
+    const { firstBytesTimeoutMs, headersTimeoutMs } = this.#options;
+    return firstBytesTimeoutMs ?? headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
+  }
+
+  #serve(socket: Socket, protocol: Protocol, bytes: Buffer): void {
+    if (protocol === "h2" && this.#options.onConnection) {
+      const connection = new SocketConnection(socket);
+      this.#options.onConnection(connection);
+      connection.start(bytes);
+    } else if (protocol === "http1" && this.#http1) {
+      socket.unshift(bytes);
+      this.#http1.accept(socket);
+    } else {
+      socket.destroy();
+    }
   }
 
   /** Closes idle HTTP/1.1 connections and stops the HTTP server's timers. */

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 const PREFACE_START = Buffer.from("PRI ");
 /** Content type of a TLS record that holds a ClientHello (RFC 8446 section 5.1). */
 const TLS_HANDSHAKE = 0x16;
+const TLS_HEADER_BYTES = 5;
 
 /** Matches a complete first line without a "/", which cannot be an HTTP request line. */
 const NO_REQUEST_LINE = /^[\r\n]*[^\r\n/]+\r?\n/;
@@ -12,9 +13,20 @@ const FIRST_LINE_BYTES = 256;
 /** "unknown" is an invalid HTTP/2 preface, which must get no HTTP/1.1 response (RFC 9113 3.4). */
 export type Protocol = "tls" | "h2" | "http1" | "unknown";
 
+export interface SniffOptions {
+  readonly mayBeTls: boolean;
+  /** Read the whole first TLS record, which holds the ClientHello. */
+  readonly readsHello?: boolean;
+  readonly deadlineMs: number;
+}
+
 /** Detects the protocol from a connection's first bytes; undefined if more are needed. */
-function protocolOf(bytes: Buffer, mayBeTls: boolean): Protocol | undefined {
-  if (mayBeTls && bytes[0] === TLS_HANDSHAKE) return "tls";
+function protocolOf(bytes: Buffer, { mayBeTls, readsHello }: SniffOptions): Protocol | undefined {
+  if (mayBeTls && bytes[0] === TLS_HANDSHAKE) {
+    const isWhole =
+      bytes.length >= TLS_HEADER_BYTES && bytes.length >= TLS_HEADER_BYTES + bytes.readUInt16BE(3);
+    return isWhole || readsHello !== true ? "tls" : undefined;
+  }
   const length = Math.min(bytes.length, PREFACE_START.length);
   if (bytes.compare(PREFACE_START, 0, length, 0, length) !== 0) {
     return NO_REQUEST_LINE.test(bytes.toString("latin1", 0, FIRST_LINE_BYTES))
@@ -31,7 +43,7 @@ function protocolOf(bytes: Buffer, mayBeTls: boolean): Protocol | undefined {
  */
 export function sniff(
   socket: Socket,
-  options: { readonly mayBeTls: boolean; readonly deadlineMs: number },
+  options: SniffOptions,
   found: (protocol: Protocol, bytes: Buffer) => void,
 ): void {
   let bytes: Buffer | undefined;
@@ -46,7 +58,7 @@ export function sniff(
   };
   const onData = (chunk: Buffer): void => {
     bytes = bytes === undefined ? chunk : Buffer.concat([bytes, chunk]);
-    const protocol = protocolOf(bytes, options.mayBeTls);
+    const protocol = protocolOf(bytes, options);
     if (protocol === undefined) return;
     socket.pause();
     stop();

@@ -4,6 +4,7 @@
  * It wraps the socket itself instead of using tls.Server, which drops `allowPartialTrustChain` and
  * consumes the client's certificate chain before anyone can check it against a revocation list.
  */
+import type { X509Certificate } from "node:crypto";
 import { reverse } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -11,9 +12,12 @@ import type { Logger } from "#io";
 import { addressMismatch, type NameResolver } from "./certificate-names.ts";
 import { NameLookup } from "./name-lookup.ts";
 import { presentedChain, type TlsMaterial } from "./tls-material.ts";
+import type { PortTransition } from "./tls-transition.ts";
 
 export interface HandshakeOptions {
   readonly material: TlsMaterial;
+  /** Present `material`'s certificate, but accept clients of the cluster secret too. */
+  readonly transition?: PortTransition | undefined;
   readonly alpnProtocols: readonly string[];
   /** Timeout for the handshake and the checks of the client's certificate together. */
   readonly timeoutMs: number;
@@ -39,15 +43,16 @@ export async function acceptTls(
   raw: Socket,
   options: HandshakeOptions,
 ): Promise<TLSSocket | undefined> {
-  const { material, timeoutMs, logger } = options;
+  const { material, transition, timeoutMs, logger } = options;
   const { remoteAddress } = raw;
   raw.on("error", ignore);
   await material.refresh();
+  await transition?.secret.refresh();
   if (raw.destroyed) return undefined;
   const socket = new TLSSocket(raw, {
     isServer: true,
-    secureContext: material.serverContext,
-    requestCert: material.asksForCertificate,
+    secureContext: transition ? material.alsoTrusting(transition.secret) : material.serverContext,
+    requestCert: material.asksForCertificate || transition !== undefined,
     rejectUnauthorized: material.asksForCertificate,
     ALPNProtocols: [...options.alpnProtocols],
   });
@@ -60,7 +65,7 @@ export async function acceptTls(
   socket.on("error", onError).on("end", onEnd).on("close", onEnd);
   socket.once("secure", () => {
     socket.off("end", onEnd);
-    verifyClient(socket, material, remoteAddress).then(resolve, onError);
+    verifyClient(socket, options, remoteAddress).then(resolve, onError);
   });
   const refusal = await promise;
   clearTimeout(timer);
@@ -80,16 +85,39 @@ export async function acceptTls(
 /** Resolves to the reason for refusing the client, or undefined. */
 async function verifyClient(
   socket: TLSSocket,
-  material: TlsMaterial,
+  { material: own, transition }: HandshakeOptions,
   remoteAddress: string | undefined,
 ): Promise<string | undefined> {
   const internals = socket as unknown as TlsInternals;
   internals._releaseControl();
   // A renegotiation could swap the certificate after it was checked.
   socket.disableRenegotiation();
-  if (!material.asksForCertificate) return undefined;
+  if (!own.asksForCertificate && transition === undefined) return undefined;
   const failure = internals._handle.verifyError();
   const chain = presentedChain(socket);
+  // The secret's checks, such as revocation, apply to exactly the certificates that it signed.
+  if (transition !== undefined && chain[0] !== undefined && transition.secret.hasSigned(chain[0])) {
+    return await refusalOf(socket, transition.secret, { chain, failure, remoteAddress });
+  }
+  const refusal = own.asksForCertificate
+    ? await refusalOf(socket, own, { chain, failure, remoteAddress })
+    : undefined;
+  if (refusal === undefined) transition?.onWithoutSecret?.(socket);
+  return refusal;
+}
+
+interface Presented {
+  readonly chain: readonly X509Certificate[];
+  /** OpenSSL's verdict on the chain. */
+  readonly failure: Error | null;
+  readonly remoteAddress: string | undefined;
+}
+
+async function refusalOf(
+  socket: TLSSocket,
+  material: TlsMaterial,
+  { chain, failure, remoteAddress }: Presented,
+): Promise<string | undefined> {
   const [leaf] = chain;
   if (leaf === undefined) return "client didn't provide a certificate";
   if (failure !== null) {

@@ -11,6 +11,7 @@ import { constants, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
 import {
   createSecureContext,
+  rootCertificates,
   type SecureContext,
   type SecureContextOptions,
   type TLSSocket,
@@ -56,6 +57,7 @@ interface Loaded {
   /** The TLS contexts are built on first use, since loading the system's trust store is slow. */
   serverContext?: SecureContext;
   clientContext?: SecureContext;
+  combined?: { readonly other: Loaded; readonly context: SecureContext };
 }
 
 export class TlsMaterial {
@@ -120,6 +122,27 @@ export class TlsMaterial {
       sessionIdContext: "holdfast",
     });
     return loaded.serverContext;
+  }
+
+  /** Like `serverContext`, but it also trusts the CAs of `material`. */
+  alsoTrusting(material: TlsMaterial): SecureContext {
+    const [loaded, other] = [this.#loaded, material.#loaded];
+    if (loaded.combined?.other === other) return loaded.combined.context;
+    const own = this.asksForCertificate ? (trusting(loaded.ca).ca ?? rootCertificates) : [];
+    const context = createSecureContext({
+      ...loaded.identity,
+      ...trusting([own, other.ca ?? []].flat()),
+      secureOptions: constants.SSL_OP_NO_TICKET,
+      honorCipherOrder: true,
+      sessionIdContext: "holdfast",
+    });
+    loaded.combined = { other, context };
+    return context;
+  }
+
+  /** Whether one of the trusted CAs signed the certificate directly. */
+  hasSigned(leaf: X509Certificate): boolean {
+    return this.anchors.some(({ publicKey }) => leaf.verify(publicKey));
   }
 
   /** The TLS context for outgoing connections. */

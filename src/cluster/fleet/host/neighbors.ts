@@ -20,6 +20,8 @@ export interface NeighborsOptions {
   /** This agent's boot id, to recognize its own report. */
   readonly boot: string;
   readonly peerUrls: readonly string[];
+  /** `fetch` uses TLS even for an http URL, so such URLs may be polled. */
+  readonly isAlwaysTls?: boolean;
   /** Another host's report is valid for this long after it was requested. */
   readonly validMs: number;
   readonly fetch: (url: string) => Promise<HostReport>;
@@ -100,8 +102,9 @@ export class Neighbors {
 
   /** Whether `url` may be polled: not our own URLs, nor a non-TLS URL if all of ours use TLS. */
   #mayAsk(url: string): boolean {
-    const { peerUrls } = this.#options;
-    return !peerUrls.includes(url) && (isTls(url) || !peerUrls.every(isTls));
+    const { peerUrls, isAlwaysTls = false } = this.#options;
+    const isSecured = isTls(url) || (isAlwaysTls && url.startsWith("http:"));
+    return !peerUrls.includes(url) && (isSecured || !peerUrls.every(isTls));
   }
 
   async #ask(url: string): Promise<void> {

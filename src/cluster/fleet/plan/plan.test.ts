@@ -98,6 +98,19 @@ function next(...parts: Parameters<typeof view>): string {
   return result.state === "blocked" ? `[${result.rule}]` : result.text.replace(/:.*/, "");
 }
 
+test("plan: the hosts are at different steps of a TLS transition → a dead voter keeps its seat", () => {
+  const ruleWith = (uses: (string | undefined)[], changes?: Partial<FleetRecord>): string => {
+    const fleet = view("a b c::dead d::standby", changes);
+    const hosts = fleet.hosts.map((one, at) => ({ ...one, secretUse: uses[at] }));
+    const result = plan({ ...fleet, hosts }, 0);
+    return result.state === "blocked" ? result.rule : result.text;
+  };
+  assert.equal(ruleWith(["transition", undefined, undefined]), "tls-transition");
+  assert.equal(ruleWith(["only", "transition", "only"]), "tls-transition");
+  assert.equal(ruleWith(["transition", "transition", "transition"]), "add d as a learner");
+  assert.match(ruleWith(["only", "transition", "only"], { drained: ["c"] }), /^remove c/);
+});
+
 test("plan: returns the next step, or the rule that blocks it", () => {
   const cases: [string, string, Partial<FleetRecord>?][] = [
     ["a b c d::standby", "3 of 3 voters are healthy"],

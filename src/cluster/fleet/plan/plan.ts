@@ -46,6 +46,7 @@ export function plan(view: FleetView, initialSize: number): Plan {
     requireQuorum(all) ??
     awaitRepair(view) ??
     updateAddress(view) ??
+    awaitTlsTransition(view, voters) ??
     removeGone(view, voters) ??
     finishLearner(view, voters) ??
     addLearner(view, voters) ??
@@ -125,6 +126,21 @@ function updateAddress(view: FleetView): Plan | undefined {
     return step(text, { kind: "update", id: member.id, peerUrls: urls });
   }
   return undefined;
+}
+
+/**
+ * While the hosts are at different steps of a move to or from the cluster secret, a voter that
+ * seems down has probably skipped a step. It keeps its seat, unless it is drained or has no data.
+ */
+function awaitTlsTransition({ hosts }: FleetView, { dead }: Voters): Plan | undefined {
+  if (new Set(hosts.map(({ secretUse }) => secretUse)).size < 2) return undefined;
+  if (dead.length === 0 || dead.some(({ isDrained, isLost }) => isDrained || isLost)) {
+    return undefined;
+  }
+  const text =
+    `${namesOf(dead)} is down, and is not replaced while the hosts differ in --cluster-secret-file ` +
+    "or --tls-transition; start it with both flags, or drain it if it is lost";
+  return blocked("tls-transition", text);
 }
 
 /** Removes a member that lost its data, is drained or is dead. The others have a quorum. */

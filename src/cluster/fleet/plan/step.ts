@@ -26,6 +26,7 @@ export type Rule =
   | "dead-after"
   | "no-standby"
   | "address-in-use"
+  | "tls-transition"
   | "restarting";
 
 export interface Blocked {

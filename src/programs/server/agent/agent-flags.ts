@@ -10,6 +10,7 @@ import type { Settings } from "../config/command-line.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { readBool, readList } from "../config/flag-value.ts";
+import { peerSecretUseOf } from "../config/tls-config.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
 import { hostIdentityOf, readMachineId } from "./host-id.ts";
 import { hostOf, isLoopback, type JoinEntry, parseJoinEntry, urlOf } from "./join-addresses.ts";
@@ -35,7 +36,7 @@ export async function withAgentDefaults(
   fill("data-dir", existsSync(former) ? former : AGENT_DATA_DIRECTORY);
   fill("name", hostname());
   const schemeOf = (prefix: string): string =>
-    isSet("cluster-secret-file") ||
+    (isSet("cluster-secret-file") && !readBool(given.get("tls-transition") ?? "")) ||
     isSet(`${prefix}cert-file`) ||
     readBool(given.get(`${prefix}auto-tls`) ?? "")
       ? "https"
@@ -110,6 +111,7 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
     zone: flags.zone,
     version: HOLDFAST_VERSION,
     peerUrls,
+    secretUse: peerSecretUseOf(config),
     dataDirectory: resolve(dataDirectory),
     walDirectory: walDirectory && resolve(walDirectory),
     size: flags.size,

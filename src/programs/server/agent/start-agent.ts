@@ -14,8 +14,10 @@ import {
   systemTimers,
 } from "#host";
 import type { Logger, Timer } from "#io";
+import { findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
+import { agentWarnings } from "../startup/setting-warnings.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
 import { publicHostId } from "./host-id.ts";
 import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
@@ -51,6 +53,7 @@ export async function startAgent(
     zone,
     "peer-urls": peerUrls,
   });
+  for (const finding of agentWarnings(config)) logger.warn(findingText(finding));
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
   // Finish an interrupted recovery or etcd import first, or the directory could look empty.

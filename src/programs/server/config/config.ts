@@ -13,6 +13,8 @@ export interface TlsSide {
   readonly isAuto: boolean;
   /** The certificates come from --cluster-secret-file, since no flag gives this side others. */
   readonly usesSecret: boolean;
+  /** With --tls-transition: what this side accepts beside the cluster secret, if anything. */
+  readonly movesFrom: "plain" | "certificates" | undefined;
   /** The name that a dialed member's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
   /** Cipher suites and TLS versions. They apply with a generated certificate too. */

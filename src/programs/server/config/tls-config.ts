@@ -22,7 +22,8 @@ export function withSecretDefaults(parsed: ParsedFlags): ParsedFlags {
   const flags = { ...parsed.flags };
   if (flags["cluster-secret-file"] === "") return parsed;
   for (const name of Object.values(URL_FLAGS).flat()) {
-    if (!parsed.isSet(name)) flags[name] = flags[name].map((url) => url.replace("http:", "https:"));
+    if (parsed.isSet(name) || flags["tls-transition"]) continue;
+    flags[name] = flags[name].map((url) => url.replace("http:", "https:"));
   }
   if (usesSecret(flags, "")) flags["client-cert-auth"] = true;
   return { ...parsed, flags };
@@ -31,6 +32,34 @@ export function withSecretDefaults(parsed: ParsedFlags): ParsedFlags {
 function usesSecret(flags: Flags, prefix: Prefix): boolean {
   const hasOwn = flags[`${prefix}cert-file`] !== "" || flags[`${prefix}auto-tls`];
   return flags["cluster-secret-file"] !== "" && !hasOwn;
+}
+
+function movesFrom(flags: Flags, prefix: Prefix): TlsSide["movesFrom"] {
+  if (!flags["tls-transition"]) return undefined;
+  if (flags["cluster-secret-file"] === "") {
+    throw new ConfigError("--tls-transition needs --cluster-secret-file; set both or neither");
+  }
+  const urls =
+    prefix === ""
+      ? [...flags["listen-client-urls"], ...flags["listen-client-http-urls"]]
+      : flags["listen-peer-urls"];
+  if (!usesSecret(flags, prefix) && urls.some(isTlsUrl)) return "certificates";
+  return urls.some((url) => url.startsWith("http:")) ? "plain" : undefined;
+}
+
+function isTlsUrl(url: string): boolean {
+  return /^(https|unixs):/.test(url);
+}
+
+/** Whether the URL is plain text, and other hosts can reach it. */
+export function isExposedUrl(url: string): boolean {
+  return url.startsWith("http:") && !/^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):/.test(url);
+}
+
+/** How the peer port uses the cluster secret. Undefined if it does not. */
+export function peerSecretUseOf(config: ServerConfig): "transition" | "only" | undefined {
+  if (config.peerTls.movesFrom !== undefined) return "transition";
+  return config.peerTls.usesSecret && config.advertisePeerUrls.every(isTlsUrl) ? "only" : undefined;
 }
 
 /** Rejects flags that restrict or extend trust, which would otherwise be ignored silently. */
@@ -82,7 +111,12 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
     minVersion: flags["tls-min-version"],
     maxVersion: flags["tls-max-version"],
   };
-  const common = { isAuto, usesSecret: usesSecret(flags, prefix), protocol };
+  const common = {
+    isAuto,
+    usesSecret: usesSecret(flags, prefix),
+    movesFrom: movesFrom(flags, prefix),
+    protocol,
+  };
   if (common.usesSecret) checkSecretSide(flags, prefix);
   if (serving === undefined) return { files: undefined, dialling: undefined, ...common };
   const files: TlsOptions = {
@@ -102,8 +136,22 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
 export function checkTls(config: ServerConfig, warnings: string[]): void {
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPeerUrls } = config;
   const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];
-  if (config.flags["tls-san"].length > 0 && !config.clientTls.usesSecret) {
+  const { clientTls, peerTls } = config;
+  const exposed = config.advertisePeerUrls.find(isExposedUrl);
+  if (peerTls.usesSecret && peerTls.movesFrom === undefined && exposed !== undefined) {
+    throw new ConfigError(
+      `the peer URL ${exposed} would not use --cluster-secret-file; change the peer URL flags to ` +
+        "https, or add --tls-transition to move a running cluster (docs/operating/tls-transition.md)",
+    );
+  }
+  if (config.flags["tls-san"].length > 0 && !clientTls.usesSecret && !clientTls.movesFrom) {
     warnings.push("--tls-san has no effect unless the client port uses --cluster-secret-file");
+  }
+  if (clientTls.movesFrom !== undefined || peerTls.movesFrom !== undefined) {
+    warnings.push(
+      "--tls-transition is set: connections without the cluster secret are still accepted; " +
+        "`holdfast health` says which step comes next",
+    );
   }
   checkSide("", clientUrls, config, warnings);
   checkSide("peer-", listenPeerUrls, config, warnings);
@@ -133,7 +181,7 @@ function checkSide(
     warnings.push(`ignoring --${prefix}auto-tls since certificates were given`);
   }
   for (const url of urls) {
-    const isSecure = /^(https|unixs):/.test(url);
+    const isSecure = isTlsUrl(url);
     const hasCertificate = tls.files !== undefined || tls.usesSecret;
     if (isSecure && !hasCertificate && !tls.isAuto) {
       throw new ConfigError(
@@ -141,7 +189,7 @@ function checkSide(
           `${url} with HTTPS scheme, or --${prefix}auto-tls`,
       );
     }
-    if (isSecure || !hasCertificate) continue;
+    if (isSecure || !hasCertificate || tls.movesFrom !== undefined) continue;
     warnings.push(
       `the scheme of ${url} is http: it is served without TLS, and --${prefix}client-cert-auth does not apply to it`,
     );

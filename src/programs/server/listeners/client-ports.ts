@@ -5,6 +5,7 @@ import {
   descriptorLimit,
   listen,
   type ListenOptions,
+  systemClock,
   type TlsMaterial,
 } from "#host";
 import type { ClusterSecret } from "#host/pki";
@@ -12,7 +13,8 @@ import type { Listener, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
 import { httpBodyBytesMax } from "./http-routes.ts";
-import { loadTls } from "./tls-files.ts";
+import { OldClients } from "./old-clients.ts";
+import { loadTls, loadTransitionTls } from "./tls-files.ts";
 
 /** Time for pending writes to be sent before connections are closed. */
 const LAST_BYTES_MS = 500;
@@ -25,6 +27,8 @@ export interface ClientPorts {
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
   readonly tls: TlsMaterial | undefined;
+  /** Clients that connect without the cluster secret. Empty unless the port is in transition. */
+  readonly oldClients: OldClients;
   stopAccepting(): Promise<void>;
   /** Also closes open connections. */
   close(): Promise<void>;
@@ -43,6 +47,9 @@ export async function bindClientPorts(
   const metricsGate = new ConnectionGate(metrics.open, logger, metrics.waiting);
   const pair = await loadTls(config, "client", logger, secret);
   const tls = pair?.listening;
+  const next = await loadTransitionTls(config, "client", logger, { secret, pair });
+  const oldClients = new OldClients(systemClock, logger);
+  const transition = next && { secret: next.listening, onWithoutSecret: oldClients.add };
   const clientListener = new ClientListener();
   const metricsListener = new ClientListener();
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
@@ -50,7 +57,7 @@ export async function bindClientPorts(
   const listeners: Listener[] = [];
   const bind = async (
     urls: readonly string[],
-    handlers: Partial<Pick<ListenOptions, "onConnection" | "http" | "gate">>,
+    handlers: Partial<Pick<ListenOptions, "onConnection" | "http" | "gate" | "transition">>,
   ): Promise<string[]> => {
     const bound = await listen({
       httpBodyBytesMax: httpBodyBytesMax(config),
@@ -59,6 +66,7 @@ export async function bindClientPorts(
       logger,
       reusePort,
       prefersHttp1,
+      transition,
       ...(tls && { tls }),
       ...handlers,
     });
@@ -70,6 +78,7 @@ export async function bindClientPorts(
   };
   const close = async (): Promise<void> => {
     pair?.close();
+    next?.close();
     await stopAccepting();
     await Promise.all([gate.emptied(LAST_BYTES_MS), metricsGate.emptied(LAST_BYTES_MS)]);
     gate.destroyAll();
@@ -86,6 +95,8 @@ export async function bindClientPorts(
     const metricsUrls = await bind(listenMetricsUrls, {
       http: metricsListener.http,
       gate: metricsGate,
+      // A scraper on an http URL is no client that has to move.
+      transition: next && { secret: next.listening },
     });
     return {
       clientListener,
@@ -94,6 +105,7 @@ export async function bindClientPorts(
       clientUrls,
       metricsUrls,
       tls,
+      oldClients,
       stopAccepting,
       close,
     };

@@ -1,6 +1,7 @@
 /** Detects whether clients can connect to the peer port, which bypasses authentication. */
 import { diagnose, type Finding } from "#runbook";
 import type { TlsMaterial } from "#host";
+import { isExposedUrl } from "../config/tls-config.ts";
 
 export interface PortSettings {
   readonly name: string;
@@ -11,7 +12,15 @@ export interface PortSettings {
 }
 
 const IS_TLS = /^(https|unixs):/;
-const IS_LOCAL = /^unix:|^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):\d+\/?$/;
+
+/** Reports an agent's peer port that other hosts can reach without TLS. */
+export function agentExposure({
+  name,
+  listenPeerUrls,
+}: Pick<PortSettings, "name" | "listenPeerUrls">): Finding[] {
+  const url = listenPeerUrls.find(isExposedUrl);
+  return url === undefined ? [] : [diagnose("peer-port-plain", { name, url })];
+}
 
 /** Reports a peer port that is open to clients, unless the client port is unrestricted too. */
 export function peerExposure(settings: PortSettings): Finding[] {
@@ -22,7 +31,7 @@ export function peerExposure(settings: PortSettings): Finding[] {
 function causeOf(settings: PortSettings): string | undefined {
   const { listenPeerUrls, clientTls, peerTls, isAuthEnabled } = settings;
   if (!isAuthEnabled && clientTls?.asksForCertificate !== true) return undefined;
-  const plain = listenPeerUrls.find((url) => !IS_TLS.test(url) && !IS_LOCAL.test(url));
+  const plain = listenPeerUrls.find(isExposedUrl);
   if (plain !== undefined) return `${plain} does not use TLS`;
   if (peerTls === undefined || !listenPeerUrls.some((url) => IS_TLS.test(url))) return undefined;
   if (!peerTls.asksForCertificate) return "it asks for no certificate";

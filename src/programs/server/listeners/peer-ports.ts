@@ -13,8 +13,10 @@ import {
 import type { ClusterSecret } from "#host/pki";
 import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
+import { peerSecretUseOf } from "../config/tls-config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
-import { loadTls, openClusterSecret } from "./tls-files.ts";
+import { loadTls, loadTransitionTls, openClusterSecret } from "./tls-files.ts";
+import { addressOf } from "./transition-step.ts";
 
 /** A connection that sends nothing for this long is closed, to free its slot for real peers. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
@@ -28,6 +30,8 @@ export interface PeerPorts {
   readonly tls: TlsMaterial | undefined;
   /** The client ports use it too. It is kept here because the peer ports outlive them. */
   readonly secret: ClusterSecret | undefined;
+  /** In transition, by `addressOf`: whether the last connection to a peer used the secret. */
+  readonly dialled: ReadonlyMap<string, boolean>;
   /** Starts to serve peer requests with `handle`. */
   open(handle: HttpStreamHandler): void;
   /** Ends all connections, in both directions. */
@@ -41,6 +45,13 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
   checkListenOverlap(config);
   const secret = await openClusterSecret(config, logger);
   const pair = await loadTls(config, "peer", logger, secret);
+  const next = await loadTransitionTls(config, "peer", logger, { secret, pair });
+  const dialled = new Map<string, boolean>();
+  const onDialled = (url: string, hasSecret: boolean | undefined): void => {
+    if (hasSecret === undefined) dialled.delete(addressOf(url));
+    else dialled.set(addressOf(url), hasSecret);
+  };
+  const transition = next && { secret: next.listening, onDialled };
   const share = connectionsMaxOf(descriptorLimit()).peers;
   const gate = new ConnectionGate(share.open, logger, share.waiting);
   let handle: HttpStreamHandler = (_request, response) =>
@@ -58,14 +69,18 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     firstBytesTimeoutMs: FIRST_BYTES_TIMEOUT_MS,
     ...(pair && { tls: pair.listening }),
     streams,
+    transition,
   }).catch((error: unknown) => {
     pair?.close();
+    next?.close();
     throw error;
   });
   const openClient = (): HttpClient =>
     openHttpClient({
       ...(pair && { tls: pair.dialling, isUnverified: pair.isSelfSigned }),
       serverName: config.peerTls.serverName,
+      isAlwaysTls: peerSecretUseOf(config) === "only",
+      transition,
     });
   const http = openClient();
   return {
@@ -74,11 +89,13 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     openClient,
     tls: pair?.listening,
     secret,
+    dialled,
     open: (opened) => {
       handle = opened;
     },
     close: async () => {
       pair?.close();
+      next?.close();
       await Promise.all(listeners.map((listener) => listener.close()));
       gate.destroyAll();
       http.close();

@@ -30,6 +30,21 @@ export async function openClusterSecret(
   return secret;
 }
 
+/**
+ * The cluster secret's certificates for a side that is in transition, else undefined. `pair` is
+ * what `loadTls` returned. The caller closes both.
+ */
+export async function loadTransitionTls(
+  config: ServerConfig,
+  side: "client" | "peer",
+  logger: Logger,
+  { secret, pair }: { secret: ClusterSecret | undefined; pair: TlsPair | undefined },
+): Promise<TlsPair | undefined> {
+  const { movesFrom, usesSecret } = config[`${side}Tls`];
+  if (movesFrom === undefined || secret === undefined) return undefined;
+  return usesSecret ? pair : await tlsOfSecret(config, side, logger, secret);
+}
+
 /** Undefined if this side has no certificate files, auto TLS or secret. Throws HostError. */
 export async function loadTls(
   config: ServerConfig,

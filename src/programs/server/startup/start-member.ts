@@ -1,7 +1,6 @@
 /** Starts and stops a member with its directories, ports and backups, for every kind of caller. */
 import { type BackupLocation, BackupService, openLocation, ThreadSnapshotReader } from "#backup";
 import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "#datadir";
-import { type Finding, findingText } from "#runbook";
 import {
   checkMemberAccess,
   type DirectoryLock,
@@ -18,17 +17,20 @@ import { openMember, type RaftMember, type StartMode } from "#member";
 import type { Logger } from "#io";
 import { backupAccess } from "./backup-access.ts";
 import { announce, announceVersion } from "./announcement.ts";
-import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
+import { bindClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import {
   checkInitialCluster,
   isBootstrapped,
   refuseDiscoveryService,
 } from "../config/bootstrap-checks.ts";
+import { peerSecretUseOf } from "../config/tls-config.ts";
 import { adoptEtcdData, VersionAdopted } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { memberOptions } from "./member-options.ts";
-import { peerExposure } from "../listeners/peer-exposure.ts";
+import { refuseEarlySwitch } from "./early-switch.ts";
+import { followPeerScheme } from "./peer-scheme.ts";
+import { checkSettings } from "./setting-warnings.ts";
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { refuseSecondCopy } from "./duplicate-member.ts";
 import { systemResolve } from "./same-urls.ts";
@@ -114,6 +116,7 @@ async function start(
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(given, peerPorts.http, logger);
   await refuseClone(config, peerPorts);
+  await refuseEarlySwitch(config, peerPorts.http);
   const ports = await bindClientPorts(config, logger, { secret: peerPorts.secret });
   undo.push(() => ports.close());
 
@@ -131,11 +134,17 @@ async function start(
   const startMode = supervisor?.startMode ?? options.startMode;
   const member = await openMember({ ...options, startMode, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
+  const isAgent = supervisor !== undefined;
   const backups = startBackups(config, logger, member, location);
-  const warnings = checkSettings(config, logger, member, ports, peerPorts);
+  const warnings = checkSettings({ config, logger, member, ports, peerPorts, isAgent });
   const parts = { peers: network.peers, warnings, backups, extension: supervisor };
   const api = serveClientApi(config, logger, member, ports, parts);
   const version = announceVersion(member, systemTimers, logger);
+  // In a fleet, the leader's agent updates the peer URLs.
+  const scheme =
+    isAgent || peerSecretUseOf(config) === undefined
+      ? undefined
+      : followPeerScheme(member, config.advertisePeerUrls, { timers: systemTimers, logger });
   return {
     member,
     clientUrls: ports.clientUrls,
@@ -150,6 +159,7 @@ async function start(
     }),
     failed: failure.promise,
     close: async () => {
+      scheme?.cancel();
       // Transfer leadership while clients are still served, so that their writes go on.
       await member.tryTransferLeadership();
       await ports.stopAccepting();
@@ -192,21 +202,6 @@ async function prepareDirectories(
   if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
   await restoreInitially(config, logger);
   return lock;
-}
-
-/** Logs unsafe settings. Returns a function that rechecks, as certificates and auth can change. */
-function checkSettings(
-  { name, listenPeerUrls }: ServerConfig,
-  logger: Logger,
-  member: RaftMember,
-  { tls: clientTls }: ClientPorts,
-  { tls: peerTls }: PeerPorts,
-): () => Finding[] {
-  const ports = { name, listenPeerUrls, clientTls, peerTls };
-  const check = (): Finding[] =>
-    peerExposure({ ...ports, isAuthEnabled: member.auth.store.isEnabled });
-  for (const finding of check()) logger.warn(findingText(finding));
-  return check;
 }
 
 function startBackups(

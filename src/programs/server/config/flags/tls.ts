@@ -10,6 +10,11 @@ export const TLS_FLAGS = {
     kind: "list",
     help: "Further host names and IP addresses for the certificate from --cluster-secret-file, such as a load balancer's. The host's own, and those in its URLs, are always included.",
   },
+  "tls-transition": {
+    kind: "bool",
+    default: "false",
+    help: "Accept both --cluster-secret-file and what the other flags set up, be it plain text or other certificates. It moves a running cluster to the secret, or back; remove it afterwards.",
+  },
   "cert-file": {
     kind: "string",
     help: "Path of the PEM certificate, with its chain, presented to clients. It is reloaded when it changes.",

@@ -1,0 +1,55 @@
+/** Which step of a move to the cluster secret comes next, as far as one member can tell. */
+import { diagnose, type Finding } from "#runbook";
+import type { ServerConfig } from "../config/config.ts";
+
+/** Most client addresses that a finding names. */
+const CLIENTS_NAMED_MAX = 8;
+
+export interface TransitionState {
+  readonly config: Pick<ServerConfig, "name" | "clientTls" | "peerTls">;
+  /** The other members. */
+  readonly peers: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
+  /** By `addressOf`: whether the last connection to it used the secret. Absent if it failed. */
+  readonly dialled: ReadonlyMap<string, boolean>;
+  /** Hosts that are no members count too, as in a fleet. */
+  readonly hasStandbys: boolean;
+  readonly oldClients: readonly string[];
+}
+
+/** Empty unless a port accepts both the secret and what it used before. */
+export function transitionStep(state: TransitionState): Finding[] {
+  const { name, clientTls, peerTls } = state.config;
+  const ways = new Set([clientTls.movesFrom, peerTls.movesFrom].flatMap((way) => way ?? []));
+  if (ways.size === 0) return [];
+  const old = [...ways]
+    .map((way) => (way === "plain" ? "plain text" : "its old certificates"))
+    .join(" and ");
+  const hosts = peerTls.movesFrom === undefined ? [] : hostsWithoutSecret(state);
+  if (hosts.length > 0) return [diagnose("tls-transition-hosts", { name, old, hosts })];
+  if (state.oldClients.length > 0) {
+    const clients = state.oldClients.toSorted();
+    const more = clients.splice(CLIENTS_NAMED_MAX).length;
+    if (more > 0) clients.push(`and ${more} more`);
+    return [diagnose("tls-transition-clients", { name, old, clients })];
+  }
+  const changes = [
+    "without --tls-transition",
+    ...(ways.has("certificates") ? ["without its old certificate flags"] : []),
+    ...(ways.has("plain") ? ["with https in any client and peer URL flags"] : []),
+  ].join(" and ");
+  return [diagnose("tls-transition-done", { name, old, changes })];
+}
+
+function hostsWithoutSecret({ peers, dialled, hasStandbys }: TransitionState): string[] {
+  const members = peers
+    .filter(({ peerUrls }) => !peerUrls.some((url) => dialled.get(addressOf(url))))
+    .map(({ name, peerUrls }) => name || peerUrls.join());
+  const listed = new Set(peers.flatMap(({ peerUrls }) => peerUrls.map(addressOf)));
+  const others = [...dialled].filter(([address, hasSecret]) => !hasSecret && !listed.has(address));
+  return [...members, ...(hasStandbys ? others.map(([address]) => address) : [])];
+}
+
+/** A URL without its scheme, which changes during a transition. */
+export function addressOf(url: string): string {
+  return url.replace(/^https?:\/\//, "");
+}
