@@ -77,6 +77,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   "health-report": { uses: ["client"], only: ["base", "runbook"] },
   "key-view": { uses: ["client"], only: ["base"] },
   "subnet-store": { uses: ["client"], only: ["base", "errors"], usesNode: true },
+  undo: { uses: ["client", "key-view"], only: ["base", "errors"], usesNode: true },
 
   server: { uses: ["disaster"], ...PROCESS },
   ctl: { only: ["base", "schema", "errors", "wire", "host", "fleet", "clients"], ...PROCESS },
@@ -157,6 +158,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   "health-report": "src/programs/ctl/health/",
   "key-view": "src/programs/ctl/keys/",
   pki: "src/programs/pki/",
+  undo: "src/programs/ctl/undo/",
   peer: "src/cluster/peer/",
   backend: "test/contract/",
   prometheus: "test/service/",

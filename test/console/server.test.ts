@@ -48,7 +48,7 @@ test("console: refuses other hosts and origins, writes, and malformed requests",
   for (const origin of ["http://other.example", "http://127.0.0.1:1", "null", ""]) {
     assert.equal((await post(url, "session", {}, { origin })).status, 403, origin);
   }
-  for (const name of ["put", "revert", "delete", "moveLeader"]) {
+  for (const name of ["put", "revert", "delete", "undoPreview", "undo", "moveLeader"]) {
     assert.match((await post(url, name, {})).message, /read-only.*--allow-writes/);
   }
   assert.equal((await post(url, "constructor", {})).status, 400);
@@ -70,6 +70,7 @@ test("console: behind a proxy it prints an access token and requires it", async 
   const [, url = "", secret] = /(http\S+).*token: (\w+)/s.exec(child.stdout) ?? [];
   assert.equal((await get(url, { host: "a.example" })).status, 200);
   assert.equal((await post(url, "session", {})).status, 401);
+  assert.equal((await post(url, "undo", {})).status, 401);
   assert.equal((await post(url, "login", { name: "", secret: "guess" })).status, 403);
   const { session } = await post(url, "login", { name: "", secret });
   const headers = { authorization: `Bearer ${session}` };
@@ -89,6 +90,13 @@ test("console: works against etcd", { skip: !hasEtcd() && "etcd is not installed
   assert.equal((await post(url, "put", { key: "a/b", value: "1", modRevision: 0 })).status, 200);
   const { entries } = await post(url, "list", { prefix: "", from: "", limit: 9, revision: 0 });
   assert.deepEqual(entries, [{ path: "a/", isDirectory: true }]);
+  const request = { prefix: "a/", toRevision: 1, isOnlyDeleted: false };
+  const { revision: keepAfter, history } = await post(url, "undoPreview", request);
+  const undo = { ...request, keepAfter, history };
+  assert.equal((await post(url, "undo", undo, { origin: "http://other.example" })).status, 403);
+  assert.equal((await post(url, "undo", { ...undo, prefix: "" })).status, 400);
+  assert.equal((await post(url, "undo", { ...undo, history: "another" })).status, 409);
+  assert.equal((await post(url, "undo", undo)).counts.delete, 1);
   const cluster = await post(url, "cluster", {});
   assert.equal(cluster.members[0].role, "leader");
   assert.equal(cluster.backupAtMs, undefined);

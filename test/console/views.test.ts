@@ -148,6 +148,35 @@ describe("console", { skip: SKIP }, () => {
     assert.equal(await stored("app/config"), "theirs");
   });
 
+  test("console: an undo shows its preview, and keeps what is written after it", async () => {
+    await client.kv.put("shop/price", "10");
+    await client.kv.put("shop/stock", "3");
+    const { revision } = (await client.kv.put("shop/title", "Socks")).header;
+    await client.kv.delete("shop/s", { rangeEnd: "shop/z" });
+    await client.kv.put("shop/price", "0");
+    await client.kv.put("shop/junk", "");
+    await page.goto(`${url}/keys?prefix=shop/&rev=${revision}`);
+    await press("Undo to this revision");
+    await see("2 to create, 1 to change, 1 to delete", "dialog");
+    await inspect(page, "undo");
+    await page.getByLabel("Only bring back deleted keys").check();
+    await see("2 to create, 0 to change, 0 to delete", "dialog");
+    await client.kv.put("shop/stock", "theirs");
+    await press("Undo 2 keys");
+    await see("1 created, 0 changed, 0 deleted, 1 skipped", "dialog");
+    await press("Close");
+    const values = () =>
+      Promise.all(["price", "stock", "title"].map((key) => stored(`shop/${key}`)));
+    assert.deepEqual(await values(), ["0", "theirs", "Socks"]);
+    await page.goto(`${url}/keys?prefix=shop/&key=shop/price`);
+    await press("Undo directory to this");
+    await press("Undo 4 keys");
+    await see("0 created, 1 changed, 3 deleted", "dialog");
+    await inspect(page, "undone");
+    assert.deepEqual(await values(), ["10", undefined, undefined]);
+    await client.kv.delete("shop/price");
+  });
+
   test("console: a long key list scrolls to its end and back with a bounded number of rows", async () => {
     for (let hundred = 10; hundred < 16; hundred += 1) {
       const success = Array.from({ length: 100 }, (_, at) =>

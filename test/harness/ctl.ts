@@ -11,6 +11,8 @@ export interface CtlOptions {
   readonly password?: string;
   /** Simulates typing at the terminal. Called when the command starts listening for keys. */
   readonly typed?: (type: (text: string) => void) => void;
+  /** When stdin is read as lines, the first one comes once this resolves. */
+  readonly beginsAfter?: Promise<void>;
   /** When stdin is read as lines, it ends once this resolves. By default it ends at once. */
   readonly endsAfter?: Promise<void>;
 }
@@ -73,6 +75,7 @@ export class CtlRun {
       rows: 24,
       readStdin: () => Promise.resolve(input),
       stdinLines: async function* () {
+        await options.beginsAfter;
         yield* userLines([input], "stdin");
         await options.endsAfter;
       },

@@ -12,6 +12,8 @@ export const Exit = {
   /** Also used when the cluster is unhealthy. */
   INTERRUPTED: 5,
   IO: 6,
+  /** `undo` finished, but left some keys as they are. */
+  PARTIAL: 7,
   BAD_ARGS: 128,
 } as const;
 

@@ -172,6 +172,27 @@ export interface SubnetsView {
   readonly malformed: readonly { readonly key: string; readonly error: string }[];
 }
 
+/** What an undo would do, or has done. */
+export interface UndoView {
+  readonly counts: Readonly<Record<"create" | "change" | "delete" | "skip", number>>;
+  /** The first keys of each action. `reason` explains a skip. */
+  readonly steps: readonly {
+    readonly action: keyof UndoView["counts"];
+    readonly key: Key;
+    readonly reason: string | undefined;
+  }[];
+  /** The cluster's revision when the call began. */
+  readonly revision: number;
+  /** Changes when the cluster is wiped or restored. */
+  readonly history: string;
+}
+
+interface UndoRequest {
+  prefix: Key;
+  toRevision: number;
+  isOnlyDeleted: boolean;
+}
+
 type Empty = Record<string, never>;
 
 /** Each call's request and response. A revision of 0 means the latest. */
@@ -201,6 +222,9 @@ export interface Calls {
   revert: [{ key: Key; toRevision: number; modRevision: number }, Empty];
   /** Fails if a key to be deleted was written after `revision`. */
   delete: [{ key: Key; isPrefix: boolean; revision: number }, Empty];
+  undoPreview: [UndoRequest, UndoView];
+  /** `keepAfter` and `history` are the preview's revision and history. */
+  undo: [UndoRequest & { keepAfter: number; history: string }, UndoView];
   moveLeader: [{ id: string }, Empty];
 }
 

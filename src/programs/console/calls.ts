@@ -4,6 +4,7 @@ import { countKeys, listKeys, measureUsage, readKey, waitForChange } from "./key
 import { type Fields, Refusal } from "./request.ts";
 import type { Auth, Connection, Sessions } from "./sessions.ts";
 import { readGuards, readLeases, readSubnets } from "./tables.ts";
+import { makeUndo, previewUndo } from "./undo.ts";
 import { deleteKeys, moveLeader, putKey, revertKey } from "./writes.ts";
 
 export interface Call extends Connection {
@@ -20,14 +21,15 @@ type Handlers = {
   readonly [Name in Exclude<CallName, "login">]: (call: Call) => Promise<ResponseOf<Name>>;
 };
 
-function write(change: typeof putKey) {
-  return async ({ client, fields, allowsWrites }: Call) => {
-    if (!allowsWrites) {
-      throw new Refusal("denied", "The console is read-only. Start it with --allow-writes.");
-    }
-    await change(client, fields);
-    return {};
+function ifWritable<T>(handle: (call: Call) => Promise<T>) {
+  return async (call: Call): Promise<T> => {
+    if (call.allowsWrites) return await handle(call);
+    throw new Refusal("denied", "The console is read-only. Start it with --allow-writes.");
   };
+}
+
+function write(change: typeof putKey) {
+  return ifWritable(({ client, fields }) => change(client, fields).then(() => ({})));
 }
 
 const HANDLERS: Handlers = {
@@ -57,6 +59,8 @@ const HANDLERS: Handlers = {
   put: write(putKey),
   revert: write(revertKey),
   delete: write(deleteKeys),
+  undoPreview: ifWritable(({ client, fields, signal }) => previewUndo(client, fields, signal)),
+  undo: ifWritable(({ client, fields, signal }) => makeUndo(client, fields, signal)),
   moveLeader: write(moveLeader),
 };
 

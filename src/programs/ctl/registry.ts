@@ -62,6 +62,12 @@ export const COMMANDS: readonly Entry[] = [
   ),
   row(
     "Key-value",
+    "undo",
+    "Puts the keys under a prefix back as they were",
+    async () => (await import("./undo/command.ts")).undo,
+  ),
+  row(
+    "Key-value",
     "watch",
     "Watches events stream on keys or prefixes",
     async () => (await import("./commands/watch.ts")).watch,

@@ -5,9 +5,10 @@ import type { Key, KeyVersion, KeyView } from "../api.ts";
 import { useCall } from "./client.tsx";
 import { Diff } from "./diff.tsx";
 import { DeleteDialog, EditDialog, RevertDialog } from "./edit.tsx";
-import { keyText } from "./format.tsx";
+import { directoryOf, keyText } from "./format.tsx";
 import { Await, Card, Empty } from "./parts.tsx";
 import { Link, type Params, urlOf } from "./router.tsx";
+import { UndoDialog } from "./undo.tsx";
 
 const FORMAT_NAMES = { text: "Text", json: "JSON", yaml: "YAML", protobuf: "Protobuf", hex: "Hex" };
 
@@ -25,6 +26,8 @@ type UrlWith = (changed: Params) => string;
 export function KeyDetail({ path, prefix, revision, format, tick, allowsWrites }: DetailProps) {
   const [reveal, setReveal] = useState(false);
   const [dialog, setDialog] = useState<"edit" | "delete" | KeyVersion>();
+  const [undoTo, setUndoTo] = useState<number>();
+  const directory = directoryOf(path);
   const loaded = useCall("key", { key: path, revision, format, reveal }, { tick });
   const { versions: [shown] = [], editable, isSecret } = loaded.data ?? {};
   const urlWith: UrlWith = (changed) =>
@@ -52,6 +55,7 @@ export function KeyDetail({ path, prefix, revision, format, tick, allowsWrites }
           view={loaded.data}
           urlWith={urlWith}
           onRevert={allowsWrites ? setDialog : undefined}
+          onUndo={allowsWrites && directory !== "" ? setUndoTo : undefined}
         />
       )}
       {dialog === "edit" && (
@@ -60,6 +64,9 @@ export function KeyDetail({ path, prefix, revision, format, tick, allowsWrites }
       {dialog === "delete" && <DeleteDialog {...common} modRevision={modRevision} />}
       {typeof dialog === "object" && (
         <RevertDialog {...common} to={dialog} reveal={reveal} format={loaded.data?.format ?? ""} />
+      )}
+      {undoTo !== undefined && (
+        <UndoDialog prefix={directory} toRevision={undoTo} onClose={() => setUndoTo(undefined)} />
       )}
     </div>
   );
@@ -105,11 +112,14 @@ function History(props: {
   view: KeyView;
   urlWith: UrlWith;
   onRevert: ((to: KeyVersion) => void) | undefined;
+  /** Puts the key's whole directory back to a revision. */
+  onUndo: ((toRevision: number) => void) | undefined;
 }) {
   const {
     view: { versions, end, latestModRevision },
     urlWith,
     onRevert,
+    onUndo,
   } = props;
   return (
     <Card title="History">
@@ -127,9 +137,16 @@ function History(props: {
                   </span>
                 </span>
                 {onRevert && one.modRevision !== latestModRevision && (
-                  <button type="button" class="small" onClick={() => onRevert(one)}>
-                    Revert to this
-                  </button>
+                  <span class="toolbar">
+                    <button type="button" class="small" onClick={() => onRevert(one)}>
+                      Revert to this
+                    </button>
+                    {onUndo && (
+                      <button type="button" class="small" onClick={() => onUndo(one.modRevision)}>
+                        Undo directory to this
+                      </button>
+                    )}
+                  </span>
                 )}
               </div>
               {one.text !== undefined && before !== undefined && (

@@ -8,6 +8,7 @@ import { KeyDetail } from "./key-detail.tsx";
 import { KeyList } from "./key-list.tsx";
 import { Empty, Form, type ViewProps } from "./parts.tsx";
 import { Link, navigate, urlOf } from "./router.tsx";
+import { UndoDialog } from "./undo.tsx";
 
 export function Keys({ params, allowsWrites }: ViewProps) {
   const { prefix = "", key, format = "" } = params;
@@ -15,7 +16,7 @@ export function Keys({ params, allowsWrites }: ViewProps) {
   const isWatched = key === undefined || key.startsWith(prefix);
   const tick = useChanges(revision === 0 ? (isWatched ? prefix : "") : undefined);
   const total = useCall("count", { prefixes: [prefix], revision }, { tick }).data?.counts[0];
-  const [dialog, setDialog] = useState<"new" | "delete">();
+  const [dialog, setDialog] = useState<"new" | "delete" | "undo">();
   const close = () => setDialog(undefined);
   const tree = useRef<HTMLElement>(null);
   useEffect(() => {
@@ -35,6 +36,11 @@ export function Keys({ params, allowsWrites }: ViewProps) {
         {mayWrite && prefix !== "" && (
           <button type="button" onClick={() => setDialog("delete")}>
             Delete prefix
+          </button>
+        )}
+        {allowsWrites && revision !== 0 && prefix !== "" && (
+          <button type="button" onClick={() => setDialog("undo")}>
+            Undo to this revision
           </button>
         )}
       </div>
@@ -62,6 +68,7 @@ export function Keys({ params, allowsWrites }: ViewProps) {
       </div>
       {dialog === "new" && <EditDialog path={prefix} onClose={close} />}
       {dialog === "delete" && <DeleteDialog path={prefix} onClose={close} />}
+      {dialog === "undo" && <UndoDialog prefix={prefix} toRevision={revision} onClose={close} />}
     </>
   );
 }

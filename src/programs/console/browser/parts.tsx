@@ -135,13 +135,16 @@ interface ConfirmProps extends Parent {
   readonly title: string;
   readonly verb: string;
   readonly isDangerous?: boolean;
+  /** The change has been made, so there is nothing to cancel. */
+  readonly isDone?: boolean;
   /** Undefined disables the button. Resolving with false keeps the dialog open. */
   readonly action: (() => Promise<unknown>) | undefined;
   readonly onClose: () => void;
 }
 
 /** A modal dialog that performs one change, and stays open to show why it failed. */
-export function Confirm({ title, verb, isDangerous, action, onClose, children }: ConfirmProps) {
+export function Confirm(props: ConfirmProps) {
+  const { title, verb, isDangerous, isDone, action, onClose, children } = props;
   const dialog = useRef<HTMLDialogElement>(null);
   const [error, setError] = useState<Failure>();
   const [isBusy, setBusy] = useState(false);
@@ -149,6 +152,7 @@ export function Confirm({ title, verb, isDangerous, action, onClose, children }:
   const close = () => dialog.current?.close();
   const perform = () => {
     setBusy(true);
+    setError(undefined);
     void action?.()
       .then((result) => result !== false && close(), setError)
       .finally(() => setBusy(false));
@@ -160,9 +164,11 @@ export function Confirm({ title, verb, isDangerous, action, onClose, children }:
         {children}
         <Problem error={error} />
         <footer>
-          <button type="button" onClick={close}>
-            Cancel
-          </button>
+          {!isDone && (
+            <button type="button" onClick={close}>
+              Cancel
+            </button>
+          )}
           <button
             type="button"
             class={isDangerous ? "danger" : "primary"}

@@ -76,6 +76,6 @@ export function keyValueLines(kv: KeyValue, isHex: boolean, isValueOnly = false)
   return Buffer.concat([isHex ? hexBytes(kv.key) : kv.key, NEWLINE, ...value]);
 }
 
-function hexBytes(bytes: Buffer): Buffer {
+export function hexBytes(bytes: Buffer): Buffer {
   return Buffer.from(bytes.toString("hex").replace(/../g, "\\x$&"), "latin1");
 }

@@ -1,0 +1,126 @@
+/** Compares an earlier state with the cluster, and yields the steps that lead back to it. */
+import { bytesFromLatin1, type Key } from "#base";
+import { isRefusal } from "#client";
+import { shown } from "#key-view";
+import { decide } from "./decide.ts";
+import { type Cluster, readPairs } from "./read.ts";
+import {
+  type EarlierState,
+  type Pair,
+  type Rules,
+  type Span,
+  type Step,
+  UndoRefused,
+} from "./types.ts";
+
+/** Leases whose state is remembered. If exceeded: all are forgotten, and asked for again. */
+const LEASES_MAX = 100_000;
+
+export interface PlanOptions extends Rules {
+  readonly cluster: Cluster;
+  readonly span: Span;
+  readonly earlier: EarlierState;
+  /** `keepAfter` is compacted, so keys that were deleted after it will be restored too. */
+  readonly onDeletesUnknown?: () => void;
+}
+
+/**
+ * Yields the steps in key order, holding one page of each state in memory. It writes nothing.
+ * Throws UndoRefused if the cluster contradicts `earlier`, and ClientError if a read fails.
+ */
+export async function* planUndo(options: PlanOptions): AsyncGenerator<Step, undefined> {
+  const { cluster, span } = options;
+  const earlier = await Cursor.open(options.earlier.pairs());
+  const now = await Cursor.open(readPairs(cluster, span, {}));
+  const keptModRevisionOf = modRevisionReader(options);
+  const isGone = leaseChecker(cluster);
+  for (;;) {
+    const key = smaller(earlier.key, now.key);
+    if (key === undefined) return;
+    const pairs = { key, earlier: await earlier.take(key), now: await now.take(key) };
+    checkCommonPast(options.earlier, key, pairs.earlier, pairs.now);
+    const lease = pairs.earlier?.lease ?? 0n;
+    const isLeaseGone = lease !== 0n && options.leased !== "skip" && (await isGone(lease));
+    const history = { ...pairs, keptModRevision: await keptModRevisionOf(key) };
+    const step = decide(history, options, isLeaseGone);
+    if (step !== undefined) yield step;
+  }
+}
+
+function smaller(a: Key | undefined, b: Key | undefined): Key | undefined {
+  return a === undefined || (b !== undefined && b < a) ? b : a;
+}
+
+/** A key that was last written before the earlier state must be the same in both. */
+function checkCommonPast(state: EarlierState, key: Key, earlier?: Pair, now?: Pair): void {
+  if (state.isForeign || now === undefined || now.modRevision > state.revision) return;
+  if (earlier?.modRevision === now.modRevision && earlier.value.equals(now.value)) return;
+  throw new ForeignState(
+    `the cluster wrote ${shown(bytesFromLatin1(key))} at revision ${now.modRevision}, but the ` +
+      `state at revision ${state.revision} does not have that write`,
+  );
+}
+
+/** The earlier state is not from this cluster's past. The message gives the evidence. */
+export class ForeignState extends UndoRefused {}
+
+/** Returns a reader of mod revisions at `keepAfter`. It must be called with ascending keys. */
+function modRevisionReader({ cluster, span, keepAfter, onDeletesUnknown }: PlanOptions) {
+  let cursor: Cursor | undefined;
+  let isCompacted = false;
+  return async (key: Key): Promise<number | undefined> => {
+    if (isCompacted) return undefined;
+    try {
+      const request = { revision: keepAfter, keysOnly: true };
+      cursor ??= await Cursor.open(readPairs(cluster, span, request));
+      return (await cursor.take(key))?.modRevision ?? 0;
+    } catch (error) {
+      if (!isRefusal(error, "Compacted")) throw error;
+      isCompacted = true;
+      onDeletesUnknown?.();
+      return undefined;
+    }
+  };
+}
+
+function leaseChecker({ client, options }: Cluster): (lease: bigint) => Promise<boolean> {
+  const known = new Map<bigint, boolean>();
+  return async (lease) => {
+    const isGone =
+      known.get(lease) ?? (await client.lease.timeToLive(lease, options)).ttlSeconds < 0;
+    if (known.size === LEASES_MAX) known.clear();
+    known.set(lease, isGone);
+    return isGone;
+  };
+}
+
+/** A position in pairs that are in key order. */
+class Cursor {
+  readonly #pairs: AsyncIterator<Pair, undefined> | Iterator<Pair, undefined>;
+  #next: Pair | undefined;
+
+  private constructor(pairs: AsyncIterable<Pair> | Iterable<Pair>) {
+    this.#pairs =
+      Symbol.iterator in pairs ? pairs[Symbol.iterator]() : pairs[Symbol.asyncIterator]();
+  }
+
+  static async open(pairs: AsyncIterable<Pair> | Iterable<Pair>): Promise<Cursor> {
+    const cursor = new Cursor(pairs);
+    cursor.#next = (await cursor.#pairs.next()).value;
+    return cursor;
+  }
+
+  get key(): Key | undefined {
+    return this.#next?.key;
+  }
+
+  /** Moves past `key`, and returns its pair if there is one. */
+  async take(key: Key): Promise<Pair | undefined> {
+    let last: Pair | undefined;
+    while (this.#next !== undefined && this.#next.key <= key) {
+      last = this.#next;
+      this.#next = (await this.#pairs.next()).value;
+    }
+    return last?.key === key ? last : undefined;
+  }
+}

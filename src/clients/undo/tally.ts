@@ -1,0 +1,19 @@
+import type { SkipReason, Step } from "./types.ts";
+
+/** Counts steps by action, and skips by reason. */
+export class Tally {
+  create = 0;
+  change = 0;
+  delete = 0;
+  skip = 0;
+  readonly skipped: Partial<Record<SkipReason, number>> = {};
+
+  get changes(): number {
+    return this.create + this.change + this.delete;
+  }
+
+  add(step: Step): void {
+    this[step.action] += 1;
+    if (step.action === "skip") this.skipped[step.reason] = (this.skipped[step.reason] ?? 0) + 1;
+  }
+}

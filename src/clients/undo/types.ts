@@ -1,0 +1,71 @@
+import type { Key } from "#base";
+
+/** The keys in [from, to). An empty `to` is the end of all keys. */
+export interface Span {
+  readonly from: Key;
+  readonly to: Key;
+}
+
+export interface Pair {
+  readonly key: Key;
+  readonly value: Buffer;
+  readonly lease: bigint;
+  readonly modRevision: number;
+}
+
+/** The keys of a span as they were at one revision. */
+export interface EarlierState {
+  readonly revision: number;
+  /** The state is from another cluster, so its revisions say nothing about this one. */
+  readonly isForeign: boolean;
+  /** In key order. */
+  pairs(): AsyncIterable<Pair> | Iterable<Pair>;
+}
+
+/**
+ * What happens to keys that have or had a lease. "skip" leaves them alone. "live" undoes them, and
+ * skips those whose lease is gone. "all" restores those too, without a lease.
+ */
+export const LEASE_POLICIES = ["skip", "live", "all"] as const;
+export type LeasePolicy = (typeof LEASE_POLICIES)[number];
+
+export interface Rules {
+  /** Writes after this revision are kept. */
+  readonly keepAfter: number;
+  readonly isOnlyDeleted: boolean;
+  readonly leased: LeasePolicy;
+}
+
+export interface Change {
+  readonly action: "create" | "change" | "delete";
+  readonly key: Key;
+  /** Empty for a delete. */
+  readonly value: Buffer;
+  readonly lease: bigint;
+  /** The change is made only while the key has this mod revision; 0 = the key is missing. */
+  readonly modRevision: number;
+}
+
+export const SKIP_REASONS = {
+  "written-later": "a later write is kept",
+  leased: "it has or had a lease",
+  "lease-gone": "its lease has expired or was revoked",
+  protected: "it is bookkeeping that must not go back",
+  denied: "this user may not write it",
+  "too-large": "it exceeds the request size limit",
+} as const;
+export type SkipReason = keyof typeof SKIP_REASONS;
+
+/** A key that differs from the earlier state, and stays as it is. */
+export interface Skip {
+  readonly action: "skip";
+  readonly key: Key;
+  readonly reason: SkipReason;
+}
+
+export type Step = Change | Skip;
+
+/** The undo cannot be done as asked, and nothing was changed. */
+export class UndoRefused extends Error {
+  override readonly name = "UndoRefused";
+}

@@ -1,0 +1,118 @@
+/**
+ * Makes the changes of a plan in transactions. Each change has its own guard, so a concurrent write
+ * costs only its key. Servers do not tell their limits: a refused transaction is split in two.
+ */
+import { assert, bytesFromLatin1 as bytesOf } from "#base";
+import { compare, isRefusal, op, type TxnParts } from "#client";
+import { type Cluster, exceedsMessageLimit } from "./read.ts";
+import type { Change, SkipReason, Step } from "./types.ts";
+
+/** Within etcd's default --max-txn-ops (128, one of them for nesting) and --max-request-bytes. */
+const CHANGES_MAX = 127;
+const BYTES_MAX = 1024 * 1024;
+/** The encoding of a change's guard and operation, apart from key and value. */
+const CHANGE_OVERHEAD_BYTES = 64;
+
+export class UndoWriter {
+  /** The revision of the last transaction that changed a key; undefined before the first. */
+  lastRevision: number | undefined;
+  readonly #cluster: Cluster;
+  readonly #report: (outcome: Step) => void;
+  #changesMax = CHANGES_MAX;
+  #bytesMax = BYTES_MAX;
+
+  /** `report` receives each change once it is made, or a skip in its place. */
+  constructor(cluster: Cluster, report: (outcome: Step) => void) {
+    this.#cluster = cluster;
+    this.#report = report;
+  }
+
+  /**
+   * Ignores the plan's skips. `stop` ends it between two transactions, by throwing its reason.
+   * After a ClientError, the changes of one transaction may have been made and not reported.
+   */
+  async write(plan: Iterable<Step>, stop?: AbortSignal): Promise<void> {
+    let batch: Change[] = [];
+    let bytes = 0;
+    for (const step of plan) {
+      if (step.action === "skip") continue;
+      const isFull = batch.length >= this.#changesMax || bytes + sizeOf(step) > this.#bytesMax;
+      if (isFull && batch.length > 0) {
+        await this.#commitOrSplit(batch, stop);
+        batch = [];
+        bytes = 0;
+      }
+      batch.push(step);
+      bytes += sizeOf(step);
+    }
+    if (batch.length > 0) await this.#commitOrSplit(batch, stop);
+  }
+
+  async #commitOrSplit(batch: readonly Change[], stop: AbortSignal | undefined): Promise<void> {
+    stop?.throwIfAborted();
+    const reason = await this.#commit(batch).then(() => undefined, refusalOrThrow);
+    if (reason === undefined) return;
+    const [first] = batch as [Change];
+    if (batch.length === 1) return this.#report({ action: "skip", key: first.key, reason });
+    const half = Math.ceil(batch.length / 2);
+    if (reason === "too-large") {
+      // The limit on operations or on bytes was hit. Lower both for the batches that follow.
+      const bytes = batch.reduce((sum, change) => sum + sizeOf(change), 0);
+      this.#changesMax = Math.min(this.#changesMax, half);
+      this.#bytesMax = Math.min(this.#bytesMax, bytes / 2);
+    }
+    await this.#commitOrSplit(batch.slice(0, half), stop);
+    await this.#commitOrSplit(batch.slice(half), stop);
+  }
+
+  async #commit(batch: readonly Change[]): Promise<void> {
+    const { client, options } = this.#cluster;
+    const guarded = batch.map(guardedTxnOf);
+    const nested = { compare: [], success: guarded.map(op.txn), failure: [] };
+    const isNested = batch.length > 1;
+    // The guards make it safe to send again, as after a change of leader.
+    const response = await client.kv.commit(isNested ? nested : (guarded[0] as TxnParts), {
+      ...options,
+      isRepeatable: true,
+    });
+    const succeeded = isNested
+      ? response.responses.map((result) => result.kind === "txn" && result.txn.succeeded)
+      : [response.succeeded];
+    assert(succeeded.length === batch.length, "a transaction has one result per operation");
+    for (const [at, change] of batch.entries()) {
+      if (succeeded[at] === true || (await this.#isInPlace(change))) {
+        this.lastRevision = response.header.revision;
+        this.#report(change);
+      } else {
+        this.#report({ action: "skip", key: change.key, reason: "written-later" });
+      }
+    }
+  }
+
+  /** A guard also fails when an earlier attempt of the same transaction has made the change. */
+  async #isInPlace({ action, key, value, lease }: Change): Promise<boolean> {
+    const { client, options } = this.#cluster;
+    const [now] = (await client.kv.get(bytesOf(key), options)).kvs;
+    if (now === undefined) return action === "delete";
+    return action !== "delete" && now.lease === lease && now.value.equals(value);
+  }
+}
+
+function guardedTxnOf({ action, key, value, lease, modRevision }: Change): TxnParts {
+  const bytes = bytesOf(key);
+  const write = action === "delete" ? op.delete(bytes) : op.put(bytes, value, { lease });
+  return { compare: [compare.modRevision(bytes, "=", modRevision)], success: [write], failure: [] };
+}
+
+function sizeOf({ key, value }: Change): number {
+  return 2 * key.length + value.length + CHANGE_OVERHEAD_BYTES;
+}
+
+/** The errors that a part of a transaction can cause, and that leave all of it undone. */
+function refusalOrThrow(error: unknown): SkipReason {
+  if (isRefusal(error, "PermissionDenied")) return "denied";
+  if (isRefusal(error, "LeaseNotFound")) return "lease-gone";
+  const isTooLarge = isRefusal(error, "TooManyOps") || isRefusal(error, "RequestTooLarge");
+  if (isTooLarge || exceedsMessageLimit(error)) return "too-large";
+  throw error;
+}

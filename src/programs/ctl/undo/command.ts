@@ -1,0 +1,97 @@
+/** `undo`: puts the keys under a prefix back as they were, on the running cluster. */
+import { CliError, type CliIo, Exit, exitCodeOfSignal } from "#cli";
+import { checkSameHistory, positionOf, Spool, Tally, UndoWriter } from "#undo";
+import type { Command } from "../command.ts";
+import { type Job, type Plan, prepare } from "./prepare.ts";
+import { Report } from "./report.ts";
+import { readRequest, UNDO_FLAGS } from "./request.ts";
+
+export const undo: Command = {
+  usage: "<prefix> --to-revision <revision> [options]",
+  description:
+    "Shows what it would create, change and delete, and asks. It then writes guarded transactions,\n" +
+    "so watchers see the changes, and a key that is written meanwhile is kept and reported.\n" +
+    `Exits with ${Exit.PARTIAL} if a key was left because of such a write, a permission or its size.`,
+  examples: [
+    {
+      line: "etcdctl undo /app/ --to-revision 300450 --dry-run",
+      says: "list what differs from revision 300450",
+    },
+    {
+      line: "etcdctl undo /app/ --to-revision 300450 --only-deleted",
+      says: "bring back the keys that were deleted since",
+    },
+    {
+      line: "etcdctl undo /app/ --to-revision 300450 --keep-after 300451",
+      says: "undo revision 300451, and keep all later writes",
+    },
+  ],
+  flags: UNDO_FLAGS,
+  run: async (context, args, flags) => {
+    const request = readRequest(args, flags);
+    const report = new Report(context);
+    const cluster = { client: await context.client(), options: { timeoutMs: context.timeoutMs } };
+    const job = { ...request, context, cluster, spool: new Spool() };
+    try {
+      const plan = await prepare(job);
+      const planned = report.plan(plan, flags.on("dry-run"));
+      if (flags.on("dry-run")) return;
+      if (planned.changes > 0 && !flags.on("yes")) await confirm(context.io);
+      const made = planned.changes > 0 ? await write(job, plan, report) : new Tally();
+      const left = (planned.skipped["written-later"] ?? 0) + made.skip;
+      if (left === 0) return;
+      throw new CliError(
+        `${left} ${left === 1 ? "key was" : "keys were"} not put back. Running this again ` +
+          `overwrites later writes, unless it has --keep-after ${plan.keepAfter}`,
+        Exit.PARTIAL,
+      );
+    } finally {
+      job.spool.close();
+    }
+  },
+};
+
+async function confirm(io: CliIo): Promise<void> {
+  const stopListening = io.onTyped(() => undefined);
+  if (stopListening === undefined) {
+    throw new CliError("nothing was changed: stdin is not a terminal; confirm with --yes");
+  }
+  stopListening();
+  io.stderr('Make these changes? Type "yes": ');
+  const lines = io.stdinLines()[Symbol.asyncIterator]();
+  const { value } = await lines.next();
+  await lines.return?.();
+  if (String(value).trim() !== "yes") throw new CliError("nothing was changed: not confirmed");
+}
+
+async function write(job: Job, plan: Plan, report: Report): Promise<Tally> {
+  const { context, cluster, span, leased } = job;
+  const before = await positionOf(cluster, span);
+  checkSameHistory(plan.start, before);
+  // This is printed first, because the process may be killed.
+  context.err(
+    `Writing after revision ${before.revision}. If this is interrupted, run it again with ` +
+      `--keep-after ${plan.keepAfter}, which keeps what others write meanwhile.\n`,
+  );
+  const tally = new Tally();
+  const writer = new UndoWriter(cluster, (outcome) => {
+    tally.add(outcome);
+    if (outcome.action === "skip") report.step("not-written", outcome);
+  });
+  const stop = new AbortController();
+  const stopListening = context.io.onInterrupt((signal) =>
+    stop.abort(new CliError("interrupted", exitCodeOfSignal(signal))),
+  );
+  let isComplete = false;
+  try {
+    await writer.write(plan.steps, stop.signal);
+    isComplete = true;
+    return tally;
+  } finally {
+    stopListening();
+    const keepAfter = writer.lastRevision;
+    const revert = keepAfter === undefined ? undefined : { toRevision: before.revision, keepAfter };
+    const policy = leased === "skip" ? [] : ["--leased=live"];
+    report.outcome({ tally, isComplete, revert }, [...policy, ...job.selection]);
+  }
+}

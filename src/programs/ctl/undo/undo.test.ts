@@ -1,0 +1,272 @@
+/** `undo` from a cluster's history, against Holdfast and etcd with small limits. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { Flags, parseFlags } from "#cli";
+import { type Client, connect, op } from "#client";
+import { checkSameHistory, UndoWriter } from "#undo";
+import { AuthClient, grant, READ, READWRITE } from "../../../../test/harness/auth.ts";
+import { ctl, type CtlOptions, CtlRun } from "../../../../test/harness/ctl.ts";
+import { hasEtcd, type Server, start } from "../../../../test/harness/process.ts";
+import { undo } from "./command.ts";
+import { readRequest } from "./request.ts";
+
+const LIMITS = ["--max-txn-ops=10", "--max-request-bytes=20000", "--bcrypt-cost=4"];
+
+test("undo: every example is a valid command line", () => {
+  for (const { line } of undo.examples) {
+    const flags = new Flags(undo.flags);
+    const { args } = parseFlags(line.split(" ").slice(2), flags);
+    assert.equal(readRequest(args, flags).selection.length, 1, line);
+  }
+});
+
+test("undo: a doubtful command line is refused before anything is sent", async () => {
+  const refusals: [string[], RegExp][] = [
+    [["", "--to-revision=2"], /not empty.*--all-keys/],
+    [["--to-revision=2"], /not empty/],
+    [["a", "b", "--to-revision=2"], /one prefix/],
+    [["a", "--all-keys", "--to-revision=2"], /takes no prefix/],
+    [["a"], /needs --to-revision/],
+    [["a", "--to-revision=0"], /1 or higher/],
+    [["a", "--to-revision=2", "--leased=yes"], /skip, live, all/],
+  ];
+  for (const [words, message] of refusals) {
+    const { code, stderr } = await ctl(["undo", "--endpoints=unix://none", "--yes", ...words]);
+    assert.equal(code, 128, stderr);
+    assert.match(stderr, message);
+  }
+});
+
+test("undo: a wipe or restore after the preview is noticed", () => {
+  const seen = { revision: 9, clusterId: 1n, incarnation: "a" };
+  checkSameHistory(seen, { ...seen, revision: 10 });
+  for (const change of [{ revision: 8 }, { clusterId: 2n }, { incarnation: "b" }]) {
+    assert.throws(() => checkSameHistory(seen, { ...seen, ...change }), /wiped or restored/);
+  }
+});
+
+for (const kind of ["holdfast", "etcd"] as const) {
+  describe(`undo on ${kind}`, { skip: kind === "etcd" && !hasEtcd() && "needs etcd" }, () => {
+    let server: Server;
+    let client: Client;
+    const wordsOf = (line: string) => ["undo", `--endpoints=${server.address}`, ...line.split(" ")];
+    const run = (line: string, options?: CtlOptions) => ctl(wordsOf(line), options);
+    const put = async (key: string | Buffer, value: string, lease = 0n) =>
+      (await client.kv.put(key, value, { lease })).header.revision;
+    const remove = (key: string) => client.kv.delete(key, { prefix: true });
+    const stored = async (prefix: string) =>
+      (await client.kv.get(prefix, { prefix: true })).kvs.map(
+        ({ key, value }) => `${key.toString("latin1")}=${value.toString()}`,
+      );
+    const fill = async (prefix: string, count: number, value: string) => {
+      let revision = 0;
+      for (let at = 0; at < count; at += 5) {
+        const puts = [0, 1, 2, 3, 4].map((more) => op.put(`${prefix}${100 + at + more}`, value));
+        revision = (
+          await client.kv
+            .txn()
+            .andThen(...puts)
+            .commit()
+        ).header.revision;
+      }
+      return revision;
+    };
+    /** Runs `meanwhile` between the preview and the answer "yes". */
+    const runAround = (line: string, meanwhile: () => Promise<unknown>) => {
+      const asked = Promise.withResolvers<void>();
+      const beginsAfter = asked.promise.then(meanwhile).then(() => undefined);
+      return new CtlRun(wordsOf(line), {
+        typed: () => asked.resolve(),
+        input: "yes\n",
+        beginsAfter,
+      });
+    };
+
+    before(async () => {
+      server = await start(kind, { flags: LIMITS });
+      client = connect({ endpoints: [server.address] });
+    });
+    after(async () => {
+      client?.close();
+      await server?.dispose();
+    });
+
+    test("undo: previews, asks, writes what watchers see, and can itself be undone", async () => {
+      await put(Buffer.from("a/\xff\n", "latin1"), "binary");
+      await put("a/changed", "old");
+      const good = await put("a/same", "same");
+      const wanted = await stored("a/");
+      await client.kv.delete(Buffer.from("a/\xff\n", "latin1"));
+      await put("a/changed", "new");
+      await put("a/extra", "x");
+      const last = await put("a0", "outside");
+      const wrong = await stored("a");
+      const line = `a/ --to-revision=${good}`;
+      assert.deepEqual(await run(`${line} --dry-run --yes`), {
+        code: 0,
+        stderr: "",
+        stdout:
+          `Going back to revision ${good}, from the cluster's history:\n` +
+          '  change  a/changed\n  delete  a/extra\n  create  "a/\\xff\\n"\n' +
+          "1 to create, 1 to change, 1 to delete.\n",
+      });
+      assert.match((await run(line, { input: "yes\n" })).stderr, /not a terminal.*--yes/);
+      for (const input of ["no\n", ""]) {
+        assert.equal((await run(line, { typed: () => undefined, input })).code, 1);
+      }
+      assert.deepEqual(await stored("a"), wrong);
+      const done = await run(line, { typed: () => undefined, input: "yes\n" });
+      assert.equal(done.code, 0, done.stderr);
+      assert.deepEqual(await stored("a"), [...wanted, "a0=outside"]);
+      for await (const { events } of client.watch("a/", { prefix: true, startRevision: last })) {
+        assert.equal(events.length, 3);
+        break;
+      }
+      assert.match((await run(line)).stdout, /0 to create, 0 to change, 0 to delete/);
+      const [, revert] = /To revert this: holdfast ctl undo (.*)/.exec(done.stdout) ?? [];
+      assert.equal((await run(`${revert} --yes`)).code, 0);
+      assert.deepEqual(await stored("a"), wrong);
+    });
+
+    test("undo: --only-deleted and --exact narrow it, and -w json prints each step", async () => {
+      await put("b/1", "old");
+      await put("b/10", "old");
+      const good = await put("b/2", "old");
+      await remove("b/1");
+      const now = await put("b/2", "new");
+      const { stdout } = await run(`b/1 --exact --to-revision=${good} --yes -w json`);
+      const counts = { create: 1, change: 0, delete: 0, skipped: {} };
+      const source = "the cluster's history";
+      assert.deepEqual(
+        stdout
+          .trimEnd()
+          .split("\n")
+          .map((line) => JSON.parse(line) as unknown),
+        [
+          { type: "step", action: "create", key: btoa("b/1") },
+          { type: "plan", revision: good, source, keep_after: now, ...counts },
+          {
+            type: "result",
+            complete: true,
+            ...counts,
+            revert: { to_revision: now, keep_after: now + 1 },
+          },
+        ],
+      );
+      await run(`b/ --only-deleted --to-revision=${good} --yes`);
+      assert.deepEqual(await stored("b/"), ["b/1=old", "b/10=old", "b/2=new"]);
+    });
+
+    test("undo: keeps concurrent writes, and so does a second run with --keep-after", async () => {
+      const good = await fill("c/", 5, "old");
+      await fill("c/", 5, "wrong");
+      await remove("c/100");
+      const start = await put("c/extra", "wrong");
+      const line = `c/ --to-revision=${good}`;
+      const first = await runAround(line, async () => {
+        for (const key of ["c/100", "c/101", "c/extra"]) await put(key, "theirs");
+        await remove("c/102");
+      }).ended;
+      const wanted = ["c/100=theirs", "c/101=theirs", "c/103=old", "c/104=old", "c/extra=theirs"];
+      assert.deepEqual(await stored("c/"), wanted);
+      assert.equal(first.code, 7);
+      assert.match(first.stdout, /skip {4}c\/102 {2}\(a later write is kept\)/);
+      assert.match(first.stderr, new RegExp(`4 keys were not put back.*--keep-after ${start}\n`));
+      const second = await run(`${line} --yes --keep-after=${start}`);
+      assert.match(second.stdout, /0 to delete.\n4 skipped/);
+      assert.deepEqual(await stored("c/"), wanted);
+    });
+
+    test("undo: stays within the server's limits, stops at a signal, and continues", async () => {
+      await fill("d/large", 10, "x".repeat(3_500));
+      const good = await fill("d/small", 150, "old");
+      const wanted = (await stored("d/")).with(0, "d/large100=theirs");
+      const { header } = await remove("d/");
+      const line = `d/ --to-revision=${good}`;
+      const first = runAround(line, () => put("d/large100", "theirs"));
+      await first.until((stdout) => stdout.includes("a later write is kept"));
+      first.interrupt();
+      const { code, stdout } = await first.ended;
+      assert.equal(code, 130);
+      assert.match(stdout, /and 140 more; --dry-run lists all/);
+      assert.match(stdout, new RegExp(`Stopped: ${(await stored("d/")).length - 1} created`));
+      await run(`${line} --yes --keep-after=${header.revision}`);
+      assert.deepEqual(await stored("d/"), wanted);
+    });
+
+    test("undo: a change that was already made counts as done, and one too large is reported", async () => {
+      const outcomes: string[] = [];
+      const writer = new UndoWriter({ client, options: {} }, (step) =>
+        outcomes.push(step.action === "skip" ? step.reason : step.action),
+      );
+      const value = Buffer.from("v");
+      const change = { action: "create", key: "e/1", value, lease: 0n, modRevision: 0 } as const;
+      await writer.write([change]);
+      await writer.write([change, { ...change, key: "e/2", value: Buffer.alloc(900_000) }]);
+      assert.deepEqual(outcomes, ["create", "create", "too-large"]);
+    });
+
+    test("undo: leased keys stay as they are unless --leased says otherwise", async () => {
+      const lease = async () => (await client.lease.grant(600)).id;
+      const [alive, gone, late] = [await lease(), await lease(), await lease()];
+      await put("f/alive", "v", alive);
+      await put("f/gone", "v", gone);
+      const good = await put("f/late", "v", late);
+      await client.lease.revoke(gone);
+      await remove("f/");
+      await put("f/lock", "held", alive);
+      const line = `f/ --to-revision=${good}`;
+      assert.match((await run(`${line} --yes`)).stdout, /4 skipped: it has or had a lease/);
+      assert.deepEqual(await stored("f/"), ["f/lock=held"]);
+      const live = await runAround(`${line} --leased=live`, () => client.lease.revoke(late)).ended;
+      assert.match(live.stdout, /1 skipped: its lease has.*Done.*1 skipped: its lease has/s);
+      assert.deepEqual(await stored("f/"), ["f/alive=v"]);
+      assert.equal((await run(`${line} --leased=all --yes`)).code, 0);
+      const { kvs } = await client.kv.get("f/", { prefix: true });
+      assert.deepEqual(
+        kvs.map((kv) => kv.lease),
+        [alive, 0n, 0n],
+      );
+    });
+
+    test("undo: survives a compaction after the preview, and explains one before it", async () => {
+      await put("compact_rev_key", "1");
+      const good = await put("g", "old");
+      await put("g", "wrong");
+      const now = await put("compact_rev_key", "2");
+      const line = `--all-keys --to-revision=${good}`;
+      const done = await runAround(line, () => client.kv.compact(now)).ended;
+      assert.equal(done.code, 0, done.stderr);
+      assert.deepEqual(
+        [await stored("g"), await stored("compact")],
+        [["g=old"], ["compact_rev_key=2"]],
+      );
+      assert.match((await run(line)).stderr, /has been compacted.*--from/);
+      assert.match((await run("g --to-revision=99999")).stderr, /in the future/);
+    });
+
+    test("undo: a user undoes only what their roles cover, and a stranger nothing", async () => {
+      await put("h/mine/1", "old");
+      const good = await put("h/theirs/1", "old");
+      await remove("h/");
+      const admin = new AuthClient(server.address);
+      await admin.addUser("ann");
+      await admin.must(grant("ann", READ, "h/", "h0"));
+      await admin.must(grant("ann", READWRITE, "h/mine/", "h/mine0"));
+      await admin.enable();
+      admin.close();
+      const flags = `--to-revision=${good} --yes`;
+      const stranger = await run(`h/ ${flags}`);
+      assert.deepEqual([stranger.code, stranger.stdout], [1, ""]);
+      const ann = `${flags} --user=ann:ann-secret`;
+      assert.match((await run(`h ${ann}`)).stderr, /permission denied.*prefix that your roles/);
+      const partly = await run(`h/ ${ann}`);
+      assert.equal(partly.code, 7);
+      assert.match(
+        partly.stdout,
+        /h\/theirs\/1 {2}\(this user may not write it\)\nDone: 1 created/,
+      );
+      assert.match((await run(`h/mine/ ${ann}`)).stdout, /0 to create/);
+    });
+  });
+}
