@@ -44,6 +44,8 @@ test("decide: a key that differs is changed back, guarded by its mod revision", 
 test("decide: a later put or delete is kept, and reported only if the key needed an undo", () => {
   assert.equal(decided({ earlier, kept: 15, now: pair("new", 21) }), "written-later");
   assert.equal(decided({ earlier, kept: 15 }), "written-later");
+  const recreated = { earlier, kept: 0, now: pair("new", 21), isOnlyDeleted: true };
+  assert.equal(decided(recreated), "written-later");
   assert.equal(decided({ earlier, kept: 5, now: pair("new", 21) }), "nothing");
   assert.equal(decided({ earlier, kept: 5 }), "nothing");
   assert.equal(decided({ kept: 0, now: pair("new", 21) }), "nothing");

@@ -26,7 +26,7 @@ export interface KeyHistory {
 /** Undefined if the key needs no change. `isLeaseGone` is about the earlier pair's lease. */
 export function decide(history: KeyHistory, rules: Rules, isLeaseGone: boolean): Step | undefined {
   const { key, earlier, keptModRevision, now } = history;
-  if (rules.isOnlyDeleted && now !== undefined) return undefined;
+  if (rules.isOnlyDeleted && now !== undefined && keptModRevision !== 0) return undefined;
   const lease = isLeaseGone && rules.leased === "all" ? 0n : (earlier?.lease ?? 0n);
   const isSame =
     earlier === undefined || now === undefined
