@@ -80,7 +80,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
   undo: { uses: ["client", "key-view"], only: ["base", "errors"], usesNode: true },
 
   server: { uses: ["disaster"], ...PROCESS },
-  ctl: { only: ["base", "schema", "errors", "wire", "host", "fleet", "clients"], ...PROCESS },
+  // `ctl undo --from` reads backups with the code of utl, which it loads only then.
+  ctl: {
+    uses: ["utl"],
+    only: ["base", "schema", "errors", "wire", "host", "fleet", "clients"],
+    ...PROCESS,
+  },
   utl: { never: ["member", "peer", "api"], ...PROCESS },
   disaster: { never: ["member", "peer", "api"], ...PROCESS },
   dev: { uses: ["console"], only: ["base", "wire", "fleet", "clients"], ...PROCESS },

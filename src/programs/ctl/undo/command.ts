@@ -1,13 +1,14 @@
 /** `undo`: puts the keys under a prefix back as they were, on the running cluster. */
 import { CliError, type CliIo, Exit, exitCodeOfSignal } from "#cli";
+import { isRefusal } from "#client";
 import { checkSameHistory, positionOf, Spool, Tally, UndoWriter } from "#undo";
 import type { Command } from "../command.ts";
-import { type Job, type Plan, prepare } from "./prepare.ts";
+import { type Job, type Plan, planFromHistory } from "./plan.ts";
 import { Report } from "./report.ts";
 import { readRequest, UNDO_FLAGS } from "./request.ts";
 
 export const undo: Command = {
-  usage: "<prefix> --to-revision <revision> [options]",
+  usage: "<prefix> --to-revision <revision> | --to-time <time> [--from <location>] [options]",
   description:
     "Shows what it would create, change and delete, and asks. It then writes guarded transactions,\n" +
     "so watchers see the changes, and a key that is written meanwhile is kept and reported.\n" +
@@ -25,15 +26,21 @@ export const undo: Command = {
       line: "etcdctl undo /app/ --to-revision 300450 --keep-after 300451",
       says: "undo revision 300451, and keep all later writes",
     },
+    {
+      line: "etcdctl undo /app/ --to-time 2026-11-21T15:04:00Z --from /backups",
+      says: "go back to a time, with scheduled backups",
+    },
+    { line: "etcdctl undo /app/ --from snap.db", says: "go back to the state in a snapshot" },
   ],
   flags: UNDO_FLAGS,
   run: async (context, args, flags) => {
     const request = readRequest(args, flags);
     const report = new Report(context);
     const cluster = { client: await context.client(), options: { timeoutMs: context.timeoutMs } };
-    const job = { ...request, context, cluster, spool: new Spool() };
+    const start = await positionOf(cluster, request.span).catch(explainDenial);
+    const job = { ...request, context, cluster, start, spool: new Spool() };
     try {
-      const plan = await prepare(job);
+      const plan = await makePlan(job).catch(explainDenial);
       const planned = report.plan(plan, flags.on("dry-run"));
       if (flags.on("dry-run")) return;
       if (planned.changes > 0 && !flags.on("yes")) await confirm(context.io);
@@ -51,6 +58,33 @@ export const undo: Command = {
   },
 };
 
+async function makePlan(job: Job): Promise<Plan> {
+  const { start, keepAfter = 0, revision = 0 } = job;
+  const checkReached = (flag: string, wanted: number): void => {
+    if (wanted <= start.revision) return;
+    throw new CliError(
+      `--${flag} ${wanted} is in the future: the cluster is at revision ${start.revision}`,
+    );
+  };
+  checkReached("keep-after", keepAfter);
+  if (job.context.flags.isGiven("from")) return (await import("./from.ts")).planFromStored(job);
+  checkReached("to-revision", revision);
+  const plan = await planFromHistory(job, revision);
+  if (plan !== undefined) return plan;
+  throw new CliError(
+    `revision ${revision} has been compacted, and nothing was changed; give --from with a ` +
+      "backup location or a snapshot file",
+  );
+}
+
+function explainDenial(error: unknown): never {
+  if (!isRefusal(error, "PermissionDenied")) throw error;
+  throw new CliError(
+    `${(error as Error).message}: undo must read every key under the prefix; give a prefix ` +
+      "that your roles cover",
+  );
+}
+
 async function confirm(io: CliIo): Promise<void> {
   const stopListening = io.onTyped(() => undefined);
   if (stopListening === undefined) {
@@ -67,7 +101,7 @@ async function confirm(io: CliIo): Promise<void> {
 async function write(job: Job, plan: Plan, report: Report): Promise<Tally> {
   const { context, cluster, span, leased } = job;
   const before = await positionOf(cluster, span);
-  checkSameHistory(plan.start, before);
+  checkSameHistory(job.start, before);
   // This is printed first, because the process may be killed.
   context.err(
     `Writing after revision ${before.revision}. If this is interrupted, run it again with ` +

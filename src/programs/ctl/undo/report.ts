@@ -6,7 +6,7 @@ import { SKIP_REASONS, type SkipReason, type Step, Tally } from "#undo";
 import type { Context } from "../context.ts";
 import { hexBytes } from "../print/header.ts";
 import { goJson } from "../print/json.ts";
-import type { Plan } from "./prepare.ts";
+import type { Plan } from "./plan.ts";
 
 /** Keys that a preview lists for each action. A dry run and JSON list all. */
 const PREVIEW_KEYS = 20;
@@ -38,8 +38,10 @@ export class Report {
   }
 
   /** Prints the plan, and returns its counts. */
-  plan({ steps, revision, source, keepAfter }: Plan, isDryRun: boolean): Tally {
-    this.#text(`Going back to revision ${revision}, from ${source}:`);
+  plan({ steps, revision, source, keepAfter, timeMs }: Plan, isDryRun: boolean): Tally {
+    const time = timeMs === undefined ? undefined : new Date(timeMs).toISOString();
+    const archived = time === undefined ? "" : ` (archived at ${time})`;
+    this.#text(`Going back to revision ${revision}${archived}, from ${source}:`);
     const tally = new Tally();
     let unlisted = 0;
     for (const step of steps) {
@@ -51,7 +53,7 @@ export class Report {
     const { create, change, delete: deletes } = tally;
     this.#text(`${create} to create, ${change} to change, ${deletes} to delete.`);
     this.#skips(tally);
-    this.#json({ type: "plan", revision, source, keep_after: keepAfter, ...countsOf(tally) });
+    this.#json({ type: "plan", revision, time, source, keep_after: keepAfter, ...countsOf(tally) });
     return tally;
   }
 

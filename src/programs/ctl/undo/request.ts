@@ -1,13 +1,27 @@
 /** The command line of `undo`. */
-import { badArgs, type Flags, type FlagSpec, switchFlag, textFlag } from "#cli";
+import { badArgs, type Flags, type FlagSpec, pathFlag, switchFlag, textFlag } from "#cli";
 import { keySpan, LEASE_POLICIES, type LeasePolicy, prefixSpan, type Span } from "#undo";
 
 function revisionFlag(name: string, help: string): FlagSpec {
   return { ...textFlag(name, "", help), valueName: "revision" };
 }
 
+/** These need --from. */
+const FROM_FLAGS: readonly FlagSpec[] = [
+  textFlag("incarnation", "", "with --from: the cluster incarnation whose backups to use"),
+  switchFlag("allow-other-cluster", "with --from: accept another cluster's or incarnation's data"),
+  switchFlag("skip-hash-check", "with --from: skip the integrity check, as in snapshot restore"),
+];
+
 export const UNDO_FLAGS: readonly FlagSpec[] = [
   revisionFlag("to-revision", "go back to this revision: the last one before the mistake"),
+  textFlag(
+    "to-time",
+    "",
+    "with --from: go back to the last backup at or before this RFC 3339 time",
+  ),
+  pathFlag("from", "", "backup location or snapshot file, for a revision that is compacted"),
+  ...FROM_FLAGS,
   revisionFlag("keep-after", "keep the writes after this revision; default the current one"),
   switchFlag("only-deleted", "restore missing keys, and change or delete nothing"),
   textFlag(
@@ -28,6 +42,7 @@ export interface Request {
   readonly selection: readonly string[];
   readonly revision: number | undefined;
   readonly keepAfter: number | undefined;
+  readonly allowsOtherCluster: boolean;
   readonly isOnlyDeleted: boolean;
   readonly leased: LeasePolicy;
 }
@@ -37,14 +52,28 @@ export function readRequest(args: readonly string[], flags: Flags): Request {
   const leased = LEASE_POLICIES.find((policy) => policy === flags.text("leased"));
   if (leased === undefined) throw badArgs(`--leased must be one of ${LEASE_POLICIES.join(", ")}`);
   const revision = readRevision(flags, "to-revision");
-  if (revision === undefined) throw badArgs("undo needs --to-revision");
+  if (!flags.isGiven("from")) checkWithoutFrom(flags);
+  else if (flags.text("from") === "") throw badArgs("--from must not be empty");
   return {
     ...readSelection(args, flags),
     revision,
     keepAfter: readRevision(flags, "keep-after"),
+    allowsOtherCluster: flags.on("allow-other-cluster"),
     isOnlyDeleted: flags.on("only-deleted"),
     leased,
   };
+}
+
+function checkWithoutFrom(flags: Flags): void {
+  if (flags.isGiven("to-time")) {
+    throw badArgs(
+      "--to-time needs --from with scheduled backups, because the store keeps no times; without " +
+        "them, find the revision with `watch --prefix --rev N -w json`, and give --to-revision",
+    );
+  }
+  const given = FROM_FLAGS.find(({ name }) => flags.isGiven(name));
+  if (given !== undefined) throw badArgs(`--${given.name} needs --from`);
+  if (!flags.isGiven("to-revision")) throw badArgs("undo needs --to-revision, or --from");
 }
 
 function readSelection(args: readonly string[], flags: Flags): Pick<Request, "span" | "selection"> {

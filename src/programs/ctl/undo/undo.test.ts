@@ -1,16 +1,41 @@
-/** `undo` from a cluster's history, against Holdfast and etcd with small limits. */
+/** `undo` against Holdfast and etcd with small limits. */
 import assert from "node:assert/strict";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
 import { after, before, describe, test } from "node:test";
 import { Flags, parseFlags } from "#cli";
 import { type Client, connect, op } from "#client";
 import { checkSameHistory, UndoWriter } from "#undo";
 import { AuthClient, grant, READ, READWRITE } from "../../../../test/harness/auth.ts";
 import { ctl, type CtlOptions, CtlRun } from "../../../../test/harness/ctl.ts";
-import { hasEtcd, type Server, start } from "../../../../test/harness/process.ts";
+import {
+  hasEtcd,
+  poll,
+  type Server,
+  start,
+  temporaryDirectory,
+} from "../../../../test/harness/process.ts";
 import { undo } from "./command.ts";
 import { readRequest } from "./request.ts";
 
 const LIMITS = ["--max-txn-ops=10", "--max-request-bytes=20000", "--bcrypt-cost=4"];
+const DIRECTORY = temporaryDirectory("undo");
+const BACKUPS = join(DIRECTORY, "backups");
+const BACKUP_FLAGS = [`--backup-location=${BACKUPS}`, "--backup-log-period=100ms"];
+
+/** The revision and time in the name of the newest backup file. */
+function newestBackup(): { revision: number; time: string } {
+  const names = readdirSync(BACKUPS).flatMap((name) => readdirSync(join(BACKUPS, name)));
+  const newest =
+    names
+      .filter((name) => /\.(db|wal)$/.test(name))
+      .sort()
+      .at(-1) ?? "";
+  return { revision: Number(/_r(\d+)_/.exec(newest)?.[1]), time: newest.slice(0, 24) };
+}
+
+after(() => rmSync(DIRECTORY, { recursive: true, force: true }));
 
 test("undo: every example is a valid command line", () => {
   for (const { line } of undo.examples) {
@@ -27,6 +52,8 @@ test("undo: a doubtful command line is refused before anything is sent", async (
     [["a", "b", "--to-revision=2"], /one prefix/],
     [["a", "--all-keys", "--to-revision=2"], /takes no prefix/],
     [["a"], /needs --to-revision/],
+    [["a", "--to-time=2026-11-21T15:04:00Z"], /needs --from.*keeps no times/],
+    [["a", "--to-revision=2", "--allow-other-cluster"], /needs --from/],
     [["a", "--to-revision=0"], /1 or higher/],
     [["a", "--to-revision=2", "--leased=yes"], /skip, live, all/],
   ];
@@ -83,7 +110,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
     };
 
     before(async () => {
-      server = await start(kind, { flags: LIMITS });
+      server = await start(kind, { flags: [...LIMITS, ...(kind === "etcd" ? [] : BACKUP_FLAGS)] });
       client = connect({ endpoints: [server.address] });
     });
     after(async () => {
@@ -244,6 +271,77 @@ for (const kind of ["holdfast", "etcd"] as const) {
       assert.match((await run(line)).stderr, /has been compacted.*--from/);
       assert.match((await run("g --to-revision=99999")).stderr, /in the future/);
     });
+
+    test("undo --from: brings back compacted keys from a snapshot file", async () => {
+      const first = await put("i/1", "first");
+      await put("i/1", "second");
+      await put("i/gone", "v");
+      await remove("i/gone");
+      const last = await put("i/2", "v");
+      const path = join(DIRECTORY, `${kind}.db`);
+      await ctl(["snapshot", "save", `--endpoints=${server.address}`, path]);
+      await client.kv.compact((await remove("i/")).header.revision);
+      const bytes = readFileSync(path);
+      const refusal = async (content: Buffer, flags = "") => {
+        writeFileSync(`${path}.bad`, content);
+        const { code, stderr } = await run(`i/ --yes --from=${path}.bad${flags}`);
+        assert.notEqual(code, 0);
+        return stderr;
+      };
+      assert.match(await refusal(bytes.subarray(0, -32)), /\.bad has no checksum/);
+      assert.match(await refusal(bytes.subarray(0, -100)), /\.bad.*truncated/);
+      assert.match(await refusal(bytes, ` --to-revision=${last + 1}`), /holds revisions \d+ to/);
+      assert.match(await refusal(bytes, " --to-revision=2"), /holds revisions \d+ to/);
+      assert.match(await refusal(bytes, " --to-time=2026-11-21T15:04:00Z"), /holds no times/);
+      assert.deepEqual(await stored("i/"), []);
+      assert.equal((await run(`i/ --yes --from=${path}`)).code, 0);
+      assert.deepEqual(await stored("i/"), ["i/1=second", "i/2=v"]);
+      writeFileSync(`${path}.gz`, gzipSync(bytes));
+      const older = await run(
+        `i/ --yes --from=${path}.gz --to-revision=${first} --keep-after=${last}`,
+      );
+      assert.match(older.stderr, /Warning: revision \d+ has been compacted/);
+      assert.deepEqual(await stored("i/"), ["i/1=second", "i/2=v"]);
+      await run(`i/ --yes --from=${path}.gz --to-revision=${first}`);
+      assert.deepEqual(await stored("i/"), ["i/1=first"]);
+    });
+
+    if (kind === "holdfast") {
+      test("undo --from: finds a time in the backups, and reads them once history is gone", async () => {
+        const archived = async (revision: number) => {
+          await poll(
+            "the WAL is archived",
+            async () => newestBackup().revision === revision,
+            60_000,
+          );
+          return newestBackup().time;
+        };
+        const good = await put("j/1", "good");
+        const time = await archived(good);
+        const bad = await put("j/1", "bad");
+        await archived(bad);
+        const from = `j/ --from=${BACKUPS}`;
+        const line = `${from} --to-time=${time}`;
+        const heading = `Going back to revision ${good} (archived at ${time}), from the `;
+        assert.ok(
+          (await run(`${line} --dry-run`)).stdout.startsWith(`${heading}cluster's history`),
+        );
+        await client.kv.compact(bad);
+        const refusals: [string, RegExp][] = [
+          [`${from} --to-time=2001-01-01T00:00:00Z`, /the oldest backup in/],
+          [`${from} --to-time=2999-01-01T00:00:00Z`, /end at .*before --to-time.*--to-revision/],
+          [`${from} --to-revision=${bad + 1}`, /reach revision/],
+          [from, /needs --to-revision or --to-time/],
+          [`${from}.missing --to-revision=${good}`, /does not exist/],
+        ];
+        for (const [words, message] of refusals)
+          assert.match((await run(`${words} --yes`)).stderr, message);
+        assert.deepEqual(await stored("j/"), ["j/1=bad"]);
+        const done = await run(`${line} --yes`);
+        assert.ok(done.stdout.startsWith(`${heading}backups in`), done.stderr);
+        assert.deepEqual(await stored("j/"), ["j/1=good"]);
+      });
+    }
 
     test("undo: a user undoes only what their roles cover, and a stranger nothing", async () => {
       await put("h/mine/1", "old");

@@ -1,0 +1,60 @@
+/** Works out all steps of an undo before the first is made, so no compaction can cut it short. */
+import { badArgs } from "#cli";
+import { isRefusal } from "#client";
+import {
+  type Cluster,
+  type EarlierState,
+  planUndo,
+  type Position,
+  type Spool,
+  stateInHistory,
+  type Step,
+} from "#undo";
+import type { Context } from "../context.ts";
+import type { Request } from "./request.ts";
+
+export interface Job extends Request {
+  readonly context: Context;
+  readonly cluster: Cluster;
+  readonly spool: Spool;
+  /** The cluster's position when the command started. */
+  readonly start: Position;
+}
+
+export interface Plan {
+  readonly steps: Iterable<Step>;
+  readonly revision: number;
+  /** Where the earlier state came from, in words. */
+  readonly source: string;
+  readonly keepAfter: number;
+  /** With --to-time: when the state was archived. */
+  readonly timeMs?: number | undefined;
+}
+
+/** Undefined if the revision is compacted, or becomes so while it is read. */
+export async function planFromHistory(job: Job, revision: number): Promise<Plan | undefined> {
+  try {
+    const earlier = stateInHistory(job.cluster, job.span, revision);
+    return await planFrom(job, earlier, "the cluster's history");
+  } catch (error) {
+    if (isRefusal(error, "Compacted")) return undefined;
+    throw error;
+  }
+}
+
+export async function planFrom(job: Job, earlier: EarlierState, source: string): Promise<Plan> {
+  const { revision } = earlier;
+  const keepAfter = job.keepAfter ?? job.start.revision;
+  if (keepAfter < revision && !earlier.isForeign) {
+    throw badArgs(
+      `--keep-after ${keepAfter} is before revision ${revision}, the one to go back to`,
+    );
+  }
+  const onDeletesUnknown = (): void =>
+    job.context.err(
+      `Warning: revision ${keepAfter} has been compacted. Keys that were written after it are ` +
+        "kept, but keys that were deleted after it come back.\n",
+    );
+  const steps = await job.spool.store(planUndo({ ...job, earlier, keepAfter, onDeletesUnknown }));
+  return { steps, revision, source, keepAfter };
+}

@@ -1,0 +1,215 @@
+/**
+ * Reads the keys of an earlier state from a snapshot file or from scheduled backups, for
+ * `ctl undo --from`. It uses the code of `snapshot restore`, and a temporary directory.
+ */
+import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CLUSTER_INCARNATION } from "#apply";
+import { openLmdbBackend } from "#backend";
+import {
+  type BackupLocation,
+  listIncarnations,
+  locatePlan,
+  materialize,
+  readMeta,
+  type RestoreTarget,
+  withLocation,
+} from "#backup";
+import { CliError, type CliIo, type Flags } from "#cli";
+import { explainFileError, hostDisk, systemDigests, systemTimers } from "#host";
+import { BboltFile, verifySnapshotFile } from "#snapshot";
+import type { Write } from "#undo";
+import { decodeKeyValue } from "#wire";
+import { withPlainSnapshot } from "./restore-input.ts";
+
+export { type BackupTarget, readTarget } from "./backup-target.ts";
+
+/** Length of a revision in bucket `key`. A tombstone has one more byte. */
+const REVISION_BYTES = 17;
+
+export interface StoredState {
+  readonly revision: number;
+  /** Undefined in a snapshot of etcd. */
+  readonly incarnation: string | undefined;
+  readonly memberIds: readonly bigint[];
+  /** The writes to the wanted keys up to `revision`, oldest first. */
+  writes(isWanted: (key: string) => boolean): AsyncIterable<Write>;
+}
+
+/** The state is valid until the returned promise settles. */
+type UseState<T> = (state: StoredState) => Promise<T>;
+
+export interface Access {
+  readonly flags: Flags;
+  readonly io: CliIo;
+}
+
+export function isFile(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+}
+
+/** Without `revision`, the state is the snapshot's latest. */
+export function withSnapshotState<T>(
+  { flags, io }: Access,
+  path: string,
+  revision: number | undefined,
+  use: UseState<T>,
+): Promise<T> {
+  return withScratch(io, (scratch) =>
+    withPlainSnapshot(path, scratch, async (plainPath) => {
+      const file = await hostDisk.open(plainPath, "read");
+      const { hasChecksum } = await verifySnapshotFile(file, systemDigests.sha256()).finally(() =>
+        file.close(),
+      );
+      if (hasChecksum || flags.on("skip-hash-check")) {
+        return await withState({ path: plainPath, name: path, revision }, use);
+      }
+      throw new CliError(
+        `${path} has no checksum: it is truncated, or a copy of etcd's member/snap/db; for such ` +
+          "a copy, give --skip-hash-check",
+      );
+    }),
+  );
+}
+
+export function withBackups<T>(
+  access: Access,
+  location: string,
+  use: (backups: Backups) => Promise<T>,
+): Promise<T> {
+  return withLocation(location, { disk: hostDisk }, (opened) => use(new Backups(access, opened)));
+}
+
+export class Backups {
+  readonly #access: Access;
+  readonly #location: BackupLocation;
+
+  constructor(access: Access, location: BackupLocation) {
+    this.#access = access;
+    this.#location = location;
+  }
+
+  /** The location's path or URL. */
+  get name(): string {
+    return this.#location.store.describe("");
+  }
+
+  /** Oldest first, each with the time of its newest file. */
+  incarnations(): Promise<readonly { id: string; lastMs: number; lastRevision: number }[]> {
+    return listIncarnations(this.#location);
+  }
+
+  /** The last state that was archived at or before the target's time. Reads only file names. */
+  async resolve(target: RestoreTarget): Promise<{ revision: number; timeMs: number }> {
+    const { snapshot, segments } = await locatePlan(this.#location, target);
+    return segments.at(-1) ?? snapshot;
+  }
+
+  /** Needs temporary space for two copies of the store. */
+  async withState<T>(target: RestoreTarget, use: UseState<T>): Promise<T> {
+    const { flags, io } = this.#access;
+    const location = this.#location;
+    const plan = await locatePlan(location, target);
+    return await withScratch(io, async (scratch) => {
+      const { path, revision } = await materialize({
+        disk: hostDisk,
+        timers: systemTimers,
+        digests: systemDigests,
+        openBackend: (directory) => openLmdbBackend({ directory }),
+        location,
+        plan,
+        target,
+        skipDigests: flags.on("skip-hash-check"),
+        scratch: join(scratch, "backups"),
+      });
+      return await withState({ path, name: this.name, revision }, use);
+    });
+  }
+}
+
+/** The directory may hold a decrypted copy of the store, so a signal removes it too. */
+async function withScratch<T>(io: CliIo, use: (directory: string) => Promise<T>): Promise<T> {
+  const directory = makeScratch();
+  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  const stopListening = io.onInterrupt((signal) => {
+    remove();
+    stopListening();
+    process.kill(process.pid, signal);
+  });
+  try {
+    return await use(directory);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOSPC") throw scratchError(error);
+    throw explainFileError(error);
+  } finally {
+    remove();
+    stopListening();
+  }
+}
+
+function makeScratch(): string {
+  try {
+    return mkdtempSync(join(tmpdir(), "holdfast-undo-"));
+  } catch (error) {
+    throw scratchError(error);
+  }
+}
+
+function scratchError(error: unknown): CliError {
+  return new CliError(
+    `cannot write in ${tmpdir()}: ${(error as Error).message}; set TMPDIR to a directory with ` +
+      "space for two copies of the store",
+  );
+}
+
+async function withState<T>(
+  wanted: { readonly path: string; readonly name: string; readonly revision: number | undefined },
+  use: UseState<T>,
+): Promise<T> {
+  const file = await hostDisk.open(wanted.path, "read");
+  try {
+    const db = await BboltFile.open(file, { reusesBuffers: true });
+    const oldest = Math.max(1, (await readMeta(db)).compactRevision);
+    const newest = Math.max(oldest, Number((await db.lastKey("key"))?.readBigUInt64BE(0) ?? 0));
+    const { revision = newest } = wanted;
+    if (revision < oldest || revision > newest) {
+      throw new CliError(
+        `${wanted.name} holds revisions ${oldest} to ${newest}, not ${revision}; give one of ` +
+          "those, or another snapshot",
+      );
+    }
+    return await use({
+      revision,
+      incarnation: (await readBucket(db, "cluster")).get(CLUSTER_INCARNATION.toString()),
+      memberIds: [...(await readBucket(db, "members")).keys()].map((id) => BigInt(`0x${id}`)),
+      writes: (isWanted) => writesIn(db, revision, isWanted),
+    });
+  } finally {
+    await file.close();
+  }
+}
+
+async function readBucket(db: BboltFile, name: string): Promise<Map<string, string>> {
+  const found = new Map<string, string>();
+  for await (const rows of db.rows(name)) {
+    for (const { key, value } of rows) found.set(key.toString(), value.toString());
+  }
+  return found;
+}
+
+async function* writesIn(
+  db: BboltFile,
+  revision: number,
+  isWanted: (key: string) => boolean,
+): AsyncGenerator<Write> {
+  for await (const rows of db.rows("key")) {
+    for (const row of rows) {
+      if (row.key.readBigUInt64BE(0) > revision) return;
+      const { key, value, lease, modRevision } = decodeKeyValue(row.value);
+      if (!isWanted(key)) continue;
+      const isDelete = row.key.length > REVISION_BYTES;
+      yield { key, value: Buffer.from(value), lease, modRevision, isDelete };
+    }
+  }
+}
