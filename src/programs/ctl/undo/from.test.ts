@@ -1,6 +1,6 @@
 /** `undo --from` with data that is not from the cluster's own past. */
 import assert from "node:assert/strict";
-import { readdirSync, rmSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect } from "#client";
@@ -28,14 +28,8 @@ async function serve(t: TestContext, kind: Kind, options: StartOptions = {}) {
   return { server, kv: client.kv, run, stored };
 }
 
-function scratch(t: TestContext): string {
-  const directory = temporaryDirectory("undo");
-  t.after(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
-  return directory;
-}
-
 test("undo --from: the backups of an earlier incarnation need --allow-other-cluster", async (t) => {
-  const directory = scratch(t);
+  const directory = temporaryDirectory("undo");
   const flags = [`--backup-location=${directory}`, "--backup-log-period=100ms"];
   const files = (pattern: RegExp) =>
     readdirSync(directory).filter((member) =>
@@ -60,7 +54,7 @@ test("undo --from: the backups of an earlier incarnation need --allow-other-clus
 test("undo --from: a snapshot of another etcd is refused, even with the same member IDs", {
   skip: !hasEtcd() && "needs etcd",
 }, async (t) => {
-  const path = join(scratch(t), "snap.db");
+  const path = join(temporaryDirectory("undo"), "snap.db");
   const old = await serve(t, "etcd");
   await old.kv.put("k", "old");
   await old.run(`snapshot save ${path}`);

@@ -1,6 +1,6 @@
 /** `undo` against Holdfast and etcd with small limits. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { after, before, describe, test } from "node:test";
@@ -34,8 +34,6 @@ function newestBackup(): { revision: number; time: string } {
       .at(-1) ?? "";
   return { revision: Number(/_r(\d+)_/.exec(newest)?.[1]), time: newest.slice(0, 24) };
 }
-
-after(() => rmSync(DIRECTORY, { recursive: true, force: true }));
 
 test("undo: every example is a valid command line", () => {
   for (const { line } of undo.examples) {
