@@ -1,19 +1,15 @@
 /** deploy/ against the programs that read it. Those that are not installed are skipped. */
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
-import { generateKeyPairSync } from "node:crypto";
+import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { request } from "node:https";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import { agentSettingsOf, withAgentDefaults } from "../../src/programs/server/agent/agent-flags.ts";
 import { readCommandLine, readEnvironment } from "../../src/programs/server/config/command-line.ts";
 import { resolveConfig } from "../../src/programs/server/config/server-config.ts";
-import { Pki } from "../harness/pki.ts";
-import { freePort } from "../harness/ports.ts";
-import { poll, ROOT, run, temporaryDirectory } from "../harness/process.ts";
+import { startApiserver, whyNoApiserver } from "../harness/kube-apiserver.ts";
+import { ROOT, run, temporaryDirectory } from "../harness/process.ts";
 import { Fleet } from "./harness.ts";
 
 const ALERTS = join(ROOT, "deploy/monitoring/alerts.yaml");
@@ -96,69 +92,13 @@ test("deploy: every alert has a unit test in which it fires", () => {
   assert.deepEqual(new Set(tested), new Set(alerts));
 });
 
-const skipKube =
-  process.env["LONG_SUITE"] !== "1"
-    ? "part of the long suite"
-    : skipWithout("kube-apiserver", "conda-forge's kubernetes-server");
-
 test("deploy: a kube-apiserver that stores its data in a fleet accepts the manifest", {
-  skip: skipKube,
+  skip: whyNoApiserver(),
 }, async (t) => {
   const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);
   const store = fleet.host(1).start();
   await fleet.settled(1);
-  const pki = new Pki();
-  const { certFile, keyFile } = pki.issue("apiserver");
-  const [accountKey, tokens] = [
-    join(fleet.directory, "account.key"),
-    join(fleet.directory, "tokens"),
-  ];
-  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-  writeFileSync(accountKey, privateKey.export({ type: "pkcs1", format: "pem" }));
-  writeFileSync(tokens, "secret,admin,1,system:masters\n");
-  const port = await freePort();
-  const server = spawn(
-    "kube-apiserver",
-    [
-      ...[`--etcd-servers=${store.url}`, "--bind-address=127.0.0.1", `--secure-port=${port}`],
-      ...["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"],
-      ...[
-        `--tls-cert-file=${certFile}`,
-        `--tls-private-key-file=${keyFile}`,
-        `--token-auth-file=${tokens}`,
-      ],
-      ...[
-        `--service-account-key-file=${accountKey}`,
-        `--service-account-signing-key-file=${accountKey}`,
-      ],
-      ...["--service-account-issuer=https://localhost", "--service-cluster-ip-range=10.96.0.0/24"],
-    ],
-    { stdio: "ignore" },
-  );
-  t.after(() => void server.kill("SIGKILL"));
-  const call = (path: string, body?: unknown) =>
-    new Promise<{ status: number; body: string; warning?: unknown }>((resolve) => {
-      const headers = { authorization: "Bearer secret", "content-type": "application/json" };
-      const options = {
-        method: body === undefined ? "GET" : "POST",
-        headers,
-        ca: readFileSync(pki.caFile),
-      };
-      request(`https://127.0.0.1:${port}${path}`, options, (response) => {
-        const {
-          statusCode: status = 0,
-          headers: { warning },
-        } = response;
-        void text(response).then((answer) => resolve({ status, body: answer, warning }));
-      })
-        .on("error", (error) => resolve({ status: 0, body: error.message }))
-        .end(JSON.stringify(body));
-    });
-  await poll(
-    "kube-apiserver is ready",
-    async () => (await call("/readyz")).status === 200,
-    180_000,
-  );
+  const call = await startApiserver(t, store.url);
   // Pod security warnings then show what the strictest profile would reject.
   const labels = { "pod-security.kubernetes.io/warn": "restricted" };
   assert.equal(

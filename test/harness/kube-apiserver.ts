@@ -1,0 +1,70 @@
+/** A real kube-apiserver on loopback, without controllers, for the long suite. */
+import { spawn, spawnSync } from "node:child_process";
+import { generateKeyPairSync } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { request } from "node:https";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import type { TestContext } from "node:test";
+import { Pki } from "./pki.ts";
+import { freePort } from "./ports.ts";
+import { poll, temporaryDirectory } from "./process.ts";
+
+export interface KubeAnswer {
+  /** 0 if there was no response. */
+  readonly status: number;
+  readonly body: string;
+  readonly warning?: unknown;
+}
+
+/** Calls the API as an administrator. The method defaults to GET, and with a body to POST. */
+export type KubeCall = (path: string, body?: unknown, method?: string) => Promise<KubeAnswer>;
+
+export function whyNoApiserver(): string | false {
+  if (process.env["LONG_SUITE"] !== "1") return "part of the long suite";
+  const isInstalled = spawnSync("kube-apiserver", ["--version"]).status === 0;
+  return !isInstalled && "needs kube-apiserver (conda-forge's kubernetes-server)";
+}
+
+/** Resolves when it is ready. It is killed when the test ends. */
+export async function startApiserver(t: TestContext, storeUrl: string): Promise<KubeCall> {
+  const directory = temporaryDirectory("apiserver");
+  const pki = new Pki();
+  const { certFile, keyFile } = pki.issue("apiserver");
+  const [accountKey, tokens] = [join(directory, "account.key"), join(directory, "tokens")];
+  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
+  writeFileSync(accountKey, privateKey.export({ type: "pkcs1", format: "pem" }));
+  writeFileSync(tokens, "secret,admin,1,system:masters\n");
+  const port = await freePort();
+  const flags = [
+    `--etcd-servers=${storeUrl}`,
+    "--bind-address=127.0.0.1",
+    `--secure-port=${port}`,
+    "--advertise-address=127.0.0.1",
+    "--endpoint-reconciler-type=none",
+    `--tls-cert-file=${certFile}`,
+    `--tls-private-key-file=${keyFile}`,
+    `--token-auth-file=${tokens}`,
+    `--service-account-key-file=${accountKey}`,
+    `--service-account-signing-key-file=${accountKey}`,
+    "--service-account-issuer=https://localhost",
+    "--service-cluster-ip-range=10.96.0.0/24",
+  ];
+  const server = spawn("kube-apiserver", flags, { stdio: "ignore" });
+  t.after(() => void server.kill("SIGKILL"));
+  const call: KubeCall = (path, body, method = body === undefined ? "GET" : "POST") =>
+    new Promise((resolve) => {
+      const headers = { authorization: "Bearer secret", "content-type": "application/json" };
+      const options = { method, headers, ca: readFileSync(pki.caFile) };
+      request(`https://127.0.0.1:${port}${path}`, options, (response) => {
+        const { statusCode: status = 0 } = response;
+        const { warning } = response.headers;
+        void text(response).then((answer) => resolve({ status, body: answer, warning }));
+      })
+        .on("error", (error) => resolve({ status: 0, body: error.message }))
+        .end(JSON.stringify(body));
+    });
+  const isReady = async () => (await call("/readyz")).status === 200;
+  await poll("kube-apiserver is ready", isReady, 180_000);
+  return call;
+}
