@@ -6,6 +6,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
+import { SKIP_UNLESS_LONG } from "./long-suite.ts";
 import { Pki } from "./pki.ts";
 import { freePort } from "./ports.ts";
 import { poll, temporaryDirectory } from "./process.ts";
@@ -21,7 +22,7 @@ export interface KubeAnswer {
 export type KubeCall = (path: string, body?: unknown, method?: string) => Promise<KubeAnswer>;
 
 export function whyNoApiserver(): string | false {
-  if (process.env["LONG_SUITE"] !== "1") return "part of the long suite";
+  if (SKIP_UNLESS_LONG) return SKIP_UNLESS_LONG;
   const isInstalled = spawnSync("kube-apiserver", ["--version"]).status === 0;
   return !isInstalled && "needs kube-apiserver (conda-forge's kubernetes-server)";
 }

@@ -35,7 +35,11 @@ test("undo: objects that were deleted and compacted away come back under a runni
     return JSON.parse(body) as { items: ConfigMap[] };
   };
   const list = async (query = "") =>
-    (await must(CONFIG_MAPS + query)).items.map(({ metadata: { name, uid }, data }) => ({ name, uid, data }));
+    (await must(CONFIG_MAPS + query)).items.map(({ metadata: { name, uid }, data }) => ({
+      name,
+      uid,
+      data,
+    }));
   const revision = async () => (await client.kv.get("any")).header.revision;
 
   await must("/api/v1/namespaces", { metadata: { name: "shop" } });

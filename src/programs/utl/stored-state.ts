@@ -16,7 +16,7 @@ import {
   type RestoreTarget,
   withLocation,
 } from "#backup";
-import { CliError, type CliIo, type Flags } from "#cli";
+import { CliError, type CliIo, type Flags, readBackupAccess } from "#cli";
 import { explainFileError, hostDisk, systemDigests, systemTimers } from "#host";
 import { BboltFile, verifySnapshotFile } from "#snapshot";
 import type { Write } from "#undo";
@@ -78,7 +78,8 @@ export function withBackups<T>(
   location: string,
   use: (backups: Backups) => Promise<T>,
 ): Promise<T> {
-  return withLocation(location, { disk: hostDisk }, (opened) => use(new Backups(access, opened)));
+  const options = { disk: hostDisk, ...readBackupAccess(access.flags, access.io) };
+  return withLocation(location, options, (opened) => use(new Backups(access, opened)));
 }
 
 export class Backups {

@@ -1,10 +1,12 @@
 /** `undo --from` with data that is not from the cluster's own past. */
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { connect } from "#client";
 import { ctl } from "../../../../test/harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../../../../test/harness/long-suite.ts";
 import {
   hasEtcd,
   type Kind,
@@ -13,6 +15,7 @@ import {
   type StartOptions,
   temporaryDirectory,
 } from "../../../../test/harness/process.ts";
+import { skipWithoutS3, startS3 } from "../../../../test/harness/s3.ts";
 
 const FOREIGN = /from another cluster, or before this one was wiped.*--allow-other-cluster/;
 
@@ -23,31 +26,51 @@ async function serve(t: TestContext, kind: Kind, options: StartOptions = {}) {
     client.close();
     await server.dispose();
   });
-  const run = (line: string) => ctl([`--endpoints=${server.address}`, ...line.split(" ")]);
+  const run = (line: string) =>
+    ctl([`--endpoints=${server.address}`, ...line.split(" ")], { env: options.env ?? {} });
   const stored = async (key: string) => (await client.kv.get(key)).kvs[0]?.value.toString();
-  return { server, kv: client.kv, run, stored };
+  return { server, client, kv: client.kv, run, stored };
 }
 
-test("undo --from: the backups of an earlier incarnation need --allow-other-cluster", async (t) => {
-  const directory = temporaryDirectory("undo");
-  const flags = [`--backup-location=${directory}`, "--backup-log-period=100ms"];
-  const files = (pattern: RegExp) =>
-    readdirSync(directory).filter((member) =>
-      readdirSync(join(directory, member)).some((name) => pattern.test(name)),
-    );
-  const old = await serve(t, "holdfast", { flags });
+test("undo --from: reads an encrypted bucket, and an earlier incarnation only if allowed", {
+  skip: SKIP_UNLESS_LONG || skipWithoutS3,
+}, async (t) => {
+  const s3 = await startS3();
+  t.after(() => s3.stop());
+  const bucket = await s3.createBucket();
+  const identity = await generateX25519Identity();
+  const keyFile = join(temporaryDirectory("undo"), "key.txt");
+  writeFileSync(keyFile, identity);
+  const flags = [
+    `--backup-location=s3://${bucket}/prod`,
+    `--backup-encrypt-to=${await identityToRecipient(identity)}`,
+    "--backup-log-period=1s",
+  ];
+  const uploaded = (count: number, pattern: RegExp) => {
+    const matching = async () => (await s3.keys(bucket)).filter((key) => pattern.test(key));
+    return poll(`${pattern} is uploaded`, async () => (await matching()).length >= count, 60_000);
+  };
+  const line = `undo k --yes --to-revision=2 --from=s3://${bucket}/prod`;
+  const keyed = `${line} --identity=${keyFile}`;
+
+  const old = await serve(t, "holdfast", { flags, env: s3.env });
+  await uploaded(1, /_etcd_r1_/);
   await old.kv.put("k", "old");
-  await poll("the put is archived", async () => files(/_r2_.*\.(db|wal)$/).length === 1, 60_000);
-  const [incarnation] = readdirSync(directory)[0]?.split("-") ?? [];
+  await uploaded(1, /_log_r2_/);
+  await old.kv.compact((await old.kv.delete("k")).header.revision);
+  assert.match((await old.run(line)).stderr, /is encrypted.*--identity/);
+  const restored = await old.run(keyed);
+  assert.equal(await old.stored("k"), "old", restored.stderr);
+  const incarnation = await old.client.incarnation();
   await old.server.kill();
-  const { kv, run, stored } = await serve(t, "holdfast", { flags });
-  await poll("both have a snapshot", async () => files(/\.db$/).length === 2, 60_000);
-  const line = `undo k --yes --to-revision=2 --from=${directory}`;
-  assert.match((await run(line)).stderr, new RegExp(`For another \\(${incarnation}\\), give`));
+
+  const { kv, run, stored } = await serve(t, "holdfast", { flags, env: s3.env });
+  await uploaded(2, /_etcd_r1_/);
+  assert.match((await run(keyed)).stderr, new RegExp(`For another \\(${incarnation}\\), give`));
   await kv.put("k", "new");
-  assert.match((await run(`${line} --incarnation=${incarnation}`)).stderr, FOREIGN);
+  assert.match((await run(`${keyed} --incarnation=${incarnation}`)).stderr, FOREIGN);
   assert.equal(await stored("k"), "new");
-  const done = await run(`${line} --incarnation=${incarnation} --allow-other-cluster`);
+  const done = await run(`${keyed} --incarnation=${incarnation} --allow-other-cluster`);
   assert.equal(await stored("k"), "old", done.stderr);
 });
 

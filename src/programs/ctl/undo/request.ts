@@ -1,5 +1,13 @@
 /** The command line of `undo`. */
-import { badArgs, type Flags, type FlagSpec, pathFlag, switchFlag, textFlag } from "#cli";
+import {
+  BACKUP_ACCESS_FLAGS,
+  badArgs,
+  type Flags,
+  type FlagSpec,
+  pathFlag,
+  switchFlag,
+  textFlag,
+} from "#cli";
 import { keySpan, LEASE_POLICIES, type LeasePolicy, prefixSpan, type Span } from "#undo";
 
 function revisionFlag(name: string, help: string): FlagSpec {
@@ -8,6 +16,7 @@ function revisionFlag(name: string, help: string): FlagSpec {
 
 /** These need --from. */
 const FROM_FLAGS: readonly FlagSpec[] = [
+  ...BACKUP_ACCESS_FLAGS,
   textFlag("incarnation", "", "with --from: the cluster incarnation whose backups to use"),
   switchFlag("allow-other-cluster", "with --from: accept another cluster's or incarnation's data"),
   switchFlag("skip-hash-check", "with --from: skip the integrity check, as in snapshot restore"),
