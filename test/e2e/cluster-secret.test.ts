@@ -149,6 +149,7 @@ test("cluster secret: ctl is root, or --user; a certificate's name is its user",
   assert.match(await run("put k v", "--user=app:pw"), /permission denied/);
   const app = await issue("app");
   assert.match(await run("put k v", ...app.flags), /permission denied/);
+  assert.match(await run("cluster-health"), /^cluster is healthy$/m);
   const viaBalancer = { tls: app.tls, timeoutMs: 30_000, headers: { host: "lb.example" } };
   assert.equal((await httpGet(`${url}/version`, viaBalancer)).status, 200);
   await assert.rejects(
@@ -205,7 +206,7 @@ test("pki rotate: waits for hosts and clients, whose files work until the last s
   assert.equal(await statusAt(`${url}/version`, old.tls), 200);
   await goWorks(old);
   assert.match(await run("rotate"), /client "app" at 127.0.0.1 still uses secret/);
-  assert.match(await run("status"), /^app +\w{8} \(old\) +11\w{30} +127.0.0.1/m);
+  assert.match(await run("status"), /^app +\w{8} \(old\) +11\w{30} +[\d-]{10} +127.0.0.1/m);
 
   const renewed = await issue("app", "new");
   assert.equal(await statusAt(`${url}/version`, renewed.tls), 200);

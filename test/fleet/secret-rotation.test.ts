@@ -53,16 +53,31 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
     await run(line);
 
   const credentials = await followSecret(path, "root", assert.fail);
-  const load = new Load(t, { client: () => connect({ endpoints, tls: { credentials } }) }, "load");
+  const load = new Load(
+    t,
+    { client: () => connect({ endpoints, tls: { credentials } }) },
+    "load",
+    20,
+  );
   const first = fleet.hosts.find((host) => host !== standby) as Host;
   const rotate = () => pki(["rotate", "--hosts", first.peerUrl], env);
+  // A host that is slow to respond makes the command refuse, as it should.
+  const takeStep = (step: number): Promise<void> =>
+    poll(
+      `step ${step}`,
+      async () => (await rotate()).stdout.startsWith(`Step ${step} of 3`),
+      120_000,
+    );
   for (const step of [1, 2, 3]) {
-    assert.match((await rotate()).stdout, new RegExp(`^Step ${step} of 3`));
+    await takeStep(step);
     for (const host of fleet.hosts.filter((one) => one !== standby)) {
       copyFileSync(path, pathOf(host));
       await delay(BETWEEN_COPIES_MS);
     }
-    assert.match((await rotate()).stderr, new RegExp(`\n  ${standby.name} has another file`));
+    assert.match(
+      (await rotate()).stderr,
+      new RegExp(`\n  ${standby.name} (has another file|cannot be asked)`),
+    );
     copyFileSync(path, pathOf(standby));
   }
   await poll(
@@ -75,7 +90,7 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
   t.diagnostic(await run("health"));
   t.diagnostic((await pki(["status", "--hosts", standby.peerUrl], env)).stdout);
 
-  await rotate();
+  await takeStep(1);
   for (const host of fleet.hosts) copyFileSync(path, pathOf(host));
   await first.kill();
   const { stderr } = await pki(["rotate", "--hosts", standby.peerUrl], env);

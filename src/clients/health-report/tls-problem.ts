@@ -11,10 +11,10 @@ const NOT_VALID = /^CERT_|ALTNAME_INVALID/;
 export function tlsProblemOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
   if (UNKNOWN_CA.test(code)) {
-    return "its certificate is not trusted; pass its CA with --cacert";
+    return "its certificate is not trusted; pass its --cluster-secret-file, or its CA with --cacert";
   }
   if (REFUSED_BY_SERVER.test(code)) {
-    return "it requires a trusted client certificate; pass --cert and --key";
+    return "it requires a trusted client certificate; pass --cluster-secret-file, or --cert and --key";
   }
   return NOT_VALID.test(code) ? error.message : undefined;
 }
@@ -23,7 +23,7 @@ export function tlsProblemOf(error: Error & { code?: string }): string | undefin
 export function tlsHintOf(message: string): string {
   // A TLS port closes plaintext connections.
   if (message.endsWith('"connection lost"')) {
-    return "; if it uses TLS, use an https:// endpoint with --cacert, --cert and --key";
+    return "; if it uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert, --cert and --key";
   }
   const code = /(\w+)"$/.exec(message)?.[1] ?? "";
   const problem = tlsProblemOf(Object.assign(new Error(), { code }));

@@ -26,6 +26,7 @@ test("rejoinText: adds each lost member in turn, with the --initial-cluster of t
   assert.ok(flat.includes(start), flat);
   const ctl = "holdfast ctl --endpoints=https://h2:2379";
   const wanted = [
+    "add its --cluster-secret-file",
     `${ctl} endpoint health`,
     `${ctl} member add m1 --learner --peer-urls=https://h1:2380`,
     "--initial-cluster m2=https://h2:2380,m1=https://h1:2380 --initial-cluster-state existing",

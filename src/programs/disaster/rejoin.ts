@@ -15,12 +15,17 @@ export interface RejoinFacts {
   readonly former: readonly MemberRecord[];
 }
 
+const TLS_NOTE =
+  "The cluster uses TLS: add its --cluster-secret-file, or its certificate flags, to each command.";
+
 export function rejoinText(facts: RejoinFacts): string {
   const { own, former } = facts;
   const others = former
     .filter((member) => !sharesUrl(member, own))
     .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+  const usesTls = [...own.peerUrls, ...own.clientUrls].some((url) => url.startsWith("https:"));
   const lines = [
+    ...(usesTls ? [TLS_NOTE, ""] : []),
     "1. Start the service as usual (systemctl start etcd), or by hand:",
     "",
     ...startLines(own, facts.directory, facts.walDirectory),

@@ -2,14 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Caller, FileSummary, SecretReport } from "#host/pki";
 import { obstaclesOf } from "./rotation.ts";
-import { peerUrlOf, type Survey } from "./survey.ts";
+import { peerUrlOf, type Survey, unlisted } from "./survey.ts";
 
 const STEADY = { current: "old", revocations: "none" };
 const ADDED = { ...STEADY, next: "new" };
 const SWITCHED = { ...STEADY, current: "new", previous: "old" };
 
 function surveyOf(...hosts: (FileSummary & Partial<SecretReport>)[]): Survey {
-  const reports = hosts.map((host, at) => ({ name: `h${at}`, peerUrls: [], clients: [], ...host }));
+  const reports = hosts.map((host, at) => ({
+    name: `h${at}`,
+    peerUrls: [],
+    peers: [],
+    clients: [],
+    ...host,
+  }));
   return { reports, silent: [], isComplete: true };
 }
 
@@ -25,7 +31,7 @@ test("obstaclesOf: a step needs every host to have the file of the step before",
   assert.match(hosts({ ...surveyOf(ADDED), isComplete: false }, ADDED), /no host has listed/);
   const silent = [{ name: "h9", peerUrls: [], error: "refused" }];
   assert.equal(hosts({ ...surveyOf(ADDED), silent }, ADDED), "h9 cannot be asked: refused");
-  assert.equal(hosts({ ...surveyOf(STEADY), silent }, STEADY), "");
+  assert.equal(hosts({ ...surveyOf(STEADY), silent }, STEADY), "h9 cannot be asked: refused");
 });
 
 test("obstaclesOf: an old certificate counts until it is disconnected and replaced", () => {
@@ -34,6 +40,7 @@ test("obstaclesOf: an old certificate counts until it is disconnected and replac
     name: "app",
     serial: "1",
     isIssued: true,
+    expiresAtMs: 0,
     address: "10.0.0.7",
     connections: 0,
     idleMs: 5_000,
@@ -48,6 +55,15 @@ test("obstaclesOf: an old certificate counts until it is disconnected and replac
   assert.equal(count(old, { ...renewed, address: "10.0.0.8" }), 1);
   assert.equal(count(old, { ...renewed, idleMs: 9_000 }), 1);
   assert.equal(count({ ...old, connections: 1, isIssued: false }), 0);
+});
+
+test("unlisted: a connected host that nobody lists counts as one that cannot be asked", () => {
+  const reports = [
+    { name: "h1", peers: ["h2", "h3", "h4"] },
+    { name: "h2", peers: ["h1", "h4"] },
+  ];
+  const names = unlisted(reports, [{ name: "h3", peerUrls: [] }]).map(({ name }) => name);
+  assert.deepEqual(names, ["h4"]);
 });
 
 test("peerUrlOf: hosts, addresses and URLs → an https URL", () => {

@@ -82,14 +82,11 @@ export interface Obstacles {
   readonly clients: readonly string[];
 }
 
-/** What stands against the next step. */
+/** What stands against the next step. Even the first must not start from an outdated file. */
 export function obstaclesOf(survey: Survey, file: FileSummary): Obstacles {
-  // Adding a secret cuts nobody off, but it must not start from an outdated copy of the file.
-  const considered =
-    nextStep(file) === "add" ? { ...survey, silent: [], isComplete: true } : survey;
   const clients = clientsBehind(survey, file).map(
     ({ name, address, secretId, serial }) =>
       `client "${name}" at ${address} still uses secret ${secretId} (certificate ${serial})`,
   );
-  return { hosts: hostsBehind(considered, file), clients };
+  return { hosts: hostsBehind(survey, file), clients };
 }

@@ -22,6 +22,7 @@ const CLIENT = object({
   name: string,
   serial: string,
   isIssued: boolean,
+  expiresAtMs: number,
   address: string,
   connections: count,
   idleMs: number,
@@ -34,11 +35,12 @@ const REPORT = object({
   previous: string.optional(),
   revocations: string,
   failure: string.optional(),
+  peers: array(string),
   clients: array(CLIENT),
 });
 const MEMBERS = array(object({ name: string.optional(), peerURLs: array(string) }));
 const FLEET = object({
-  hosts: array(object({ name: string, role: string, peerUrls: array(string) })),
+  hosts: array(object({ name: string, peerUrls: array(string) })),
 });
 
 export interface HostAddress {
@@ -116,8 +118,20 @@ export async function survey({ file, urls, timeoutMs }: SurveyOptions): Promise<
       .filter(isNew)
       .map(({ name, peerUrls }) => ({ name, peerUrls: [...peerUrls] }));
   }
+  silent.push(...unlisted([...reports.values()], silent));
   const byName = (a: HostAddress, b: HostAddress): number => a.name.localeCompare(b.name);
   return { reports: [...reports.values()].sort(byName), silent: silent.sort(byName), isComplete };
+}
+
+/** A fleet lists a standby only while it responds in time, but a slow one is still connected. */
+export function unlisted(
+  reports: readonly Pick<SecretReport, "name" | "peers">[],
+  silent: readonly HostAddress[],
+): SilentHost[] {
+  const names = new Set(reports.flatMap(({ peers }) => peers));
+  for (const { name } of [...reports, ...silent]) names.delete(name);
+  const error = "it is connected, but no host lists its address; try again, or add it to --hosts";
+  return [...names].map((name) => ({ name, peerUrls: [], error }));
 }
 
 /** An agent listens for peers on one of the host's addresses, and not on loopback. */
@@ -132,7 +146,7 @@ type Get = (url: string, path: string) => Promise<HttpPage>;
 function getterOf(file: SecretFile, timeoutMs: number): Get {
   const { ca } = toolCredentials(file, "peer", "");
   const identities = secretsIn(file).map((current) => ({
-    ...toolCredentials({ ...file, current, next: undefined, previous: undefined }, "peer", "pki"),
+    ...toolCredentials({ ...file, current, next: undefined, previous: undefined }, "peer", ""),
     ca,
   }));
   // The agents' routes require this header, to keep browsers out.
@@ -176,7 +190,7 @@ async function hostsKnownTo(get: Get, url: string): Promise<HostAddress[]> {
   ]);
   return [
     ...members.map(({ name = "", peerURLs }) => ({ name, peerUrls: peerURLs })),
-    ...(fleet?.hosts ?? []).filter(({ role }) => role !== "foreign"),
+    ...(fleet?.hosts ?? []),
   ];
 }
 

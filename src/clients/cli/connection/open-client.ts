@@ -8,6 +8,8 @@ import type { CliIo } from "../io.ts";
 import { warnOfCarriageReturn } from "../password.ts";
 import { secretCredentials } from "./secret-credentials.ts";
 
+export { secretCredentials };
+
 /**
  * grpc-go raises shorter keepalive times to this. Servers disconnect a client that pings more often
  * than every 5 s, so the flag's default of 2 s would end any stream that is idle for 8 s.

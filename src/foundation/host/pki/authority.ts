@@ -56,6 +56,7 @@ export interface Holder {
   readonly serial: string;
   /** It comes from `holdfast pki client`, so it is not renewed when the secret changes. */
   readonly isIssued: boolean;
+  readonly expiresAtMs: number;
 }
 
 export class Authority {
@@ -119,7 +120,8 @@ export class Authority {
     if (ca === undefined || !leaf.verify(ca.publicKey)) return undefined;
     const serial = leaf.serialNumber.toLowerCase();
     const isIssued = isIssuedSerial(serial);
-    return { secretId: ca.secretId, name: commonNameOf(leaf), serial, isIssued };
+    const expiresAtMs = leaf.validToDate.getTime();
+    return { secretId: ca.secretId, name: commonNameOf(leaf), serial, isIssued, expiresAtMs };
   }
 
   /** Says why the holder is no longer accepted, or returns undefined. */

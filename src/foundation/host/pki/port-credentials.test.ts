@@ -35,7 +35,7 @@ async function setUp() {
     timers,
     logger,
   });
-  return { path, write, file, logger, timers, host, port };
+  return { path, write, file, logger, host, port };
 }
 
 function issued(file: SecretFile, name: string): X509Certificate {
@@ -44,7 +44,7 @@ function issued(file: SecretFile, name: string): X509Certificate {
 }
 
 test("host certificate: follows the clock in both directions, and the host's names", async () => {
-  const { port, host, timers } = await setUp();
+  const { port, host } = await setUp();
   assert.equal(port.credentials, port.credentials);
   for (const stepMs of [0, DAY_MS / 24, 400 * DAY_MS, -800 * DAY_MS]) {
     host.nowMs += stepMs;
@@ -55,7 +55,7 @@ test("host certificate: follows the clock in both directions, and the host's nam
     );
   }
   host.names = ["10.0.0.9", "::ffff:10.0.0.8"];
-  timers.advance(1_000);
+  host.nowMs += 5_000;
   assert.equal(
     new X509Certificate(port.credentials.cert).subjectAltName,
     "IP Address:10.0.0.9, IP Address:0:0:0:0:0:FFFF:A00:8",
@@ -118,11 +118,19 @@ test("Callers: remembers a bounded number of closed connections", () => {
   const callers = new Callers();
   for (let at = 0; at <= RECENT_MAX; at += 1) {
     const socket = new Socket();
-    callers.add(socket, { secretId: "s", name: "n", serial: String(at), isIssued: true }, at);
+    callers.add(
+      socket,
+      { secretId: "s", name: "n", serial: String(at), isIssued: true, expiresAtMs: 0 },
+      at,
+    );
     if (at > 0) socket.emit("close");
   }
   const socket = new Socket();
-  callers.add(socket, { secretId: "s", name: "n", serial: "last", isIssued: true }, 0);
+  callers.add(
+    socket,
+    { secretId: "s", name: "n", serial: "last", isIssued: true, expiresAtMs: 0 },
+    0,
+  );
   socket.emit("close");
   const list = callers.list(0);
   assert.equal(list.length, RECENT_MAX + 1);

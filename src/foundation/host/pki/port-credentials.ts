@@ -11,8 +11,10 @@ import type { ClusterSecret } from "./cluster-secret.ts";
 import type { Port } from "./derivation.ts";
 import type { KeyPair } from "./x509.ts";
 
-/** How often the secret file and the host's names are checked. */
+/** How often the secret file is checked, besides before each handshake. */
 const CHECK_PERIOD_MS = 1_000;
+/** Listing the interfaces is slow on a host that has many, so handshakes share the result. */
+const HOSTS_AGE_MS_MAX = 5_000;
 /** Refusals that are remembered as logged. Beyond this, the oldest may be logged again. */
 const LOGGED_REFUSALS_MAX = 1_000;
 
@@ -39,7 +41,8 @@ export class PortCredentials {
   readonly #loggedRefusals = new Set<string>();
   readonly #timer: Timer;
   #authority: Authority;
-  #hosts: readonly string[];
+  #hosts: readonly string[] = [];
+  #hostsAtMs = Number.NEGATIVE_INFINITY;
   #issued: { readonly credentials: Credentials; readonly atMs: number } | undefined;
 
   /** Call `close` when done. */
@@ -47,17 +50,14 @@ export class PortCredentials {
     this.#options = options;
     this.#authority = new Authority(options.secret.file, options.port);
     this.#callers = options.secret.callers[options.port];
-    this.#hosts = options.hosts();
-    this.#timer = options.timers.every(CHECK_PERIOD_MS, () => {
-      this.#checkHosts();
-      void this.refresh();
-    });
+    this.#timer = options.timers.every(CHECK_PERIOD_MS, () => void this.refresh());
   }
 
   /** It stays the same object until the certificate is renewed. */
   get credentials(): Credentials {
     const { port, name, clock } = this.#options;
     const nowMs = clock.wallMs();
+    this.#checkHosts(nowMs);
     // The clock may also have been set back.
     if (this.#issued !== undefined && Math.abs(nowMs - this.#issued.atMs) < RENEWAL_PERIOD_MS) {
       return this.#issued.credentials;
@@ -83,7 +83,9 @@ export class PortCredentials {
     }
   }
 
-  #checkHosts(): void {
+  #checkHosts(nowMs: number): void {
+    if (Math.abs(nowMs - this.#hostsAtMs) < HOSTS_AGE_MS_MAX) return;
+    this.#hostsAtMs = nowMs;
     const hosts = this.#options.hosts();
     if (hosts.join() === this.#hosts.join()) return;
     this.#hosts = hosts;

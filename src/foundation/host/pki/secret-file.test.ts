@@ -12,7 +12,7 @@ const FULL = {
   next: newSecret(),
   previous: newSecret(),
   revokedSerials: new Set(["11".repeat(16)]),
-  revokedNames: new Map([["system:a b#%ü\u00a0c", 2]]),
+  revokedNames: new Map([["system:a b#%ü\u00a0😀", 2]]),
 };
 
 function written(contents: string | Buffer, mode = 0o600): string {
@@ -56,6 +56,8 @@ test("secret file: damaged → an error with the line, and without the secret", 
     [`${DIGITS}\nnext ${DIGITS}`, /listed twice/],
     [`${DIGITS}\nrevoked-name app 0`, /count must be from 1/],
     [`${DIGITS}\nrevoked-serial 12`, /32 hex digits/],
+    [`${DIGITS}\nrevoked-name zo\ufffd 1`, /not percent-encoded/],
+    [`\u001b[1m${DIGITS}`, /control characters/],
     [`curent ${DIGITS}`, /expected "current"/],
   ];
   for (const [text, expected] of cases) {

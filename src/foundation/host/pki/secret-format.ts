@@ -53,7 +53,8 @@ export function formatSecretFile(file: SecretFile): string {
 }
 
 function revocationLines({ revokedSerials, revokedNames }: SecretFile): string[] {
-  const escaped = (name: string): string => name.replaceAll(/[\s%#]/g, encodeURIComponent);
+  // The file stays ASCII, so that a change of its encoding cannot lift a revocation.
+  const escaped = (name: string): string => name.replaceAll(/[^!-~]|[%#]/gu, encodeURIComponent);
   return [
     ...[...revokedSerials].map((serial) => `revoked-serial ${serial}`),
     ...[...revokedNames].map(([name, count]) => `revoked-name ${escaped(name)} ${count}`),
@@ -85,7 +86,7 @@ export function parseSecretFile(text: string, path: string): SecretFile {
       if (!SERIAL.test(value.toLowerCase())) throw new Error("a serial number has 32 hex digits");
       revokedSerials.add(value.toLowerCase());
     } else if (keyword === "revoked-name" && words.length === 3) {
-      const name = decodeURIComponent(value);
+      const name = nameOf(value);
       revokedNames.set(name, Math.max(countOf(count), revokedNames.get(name) ?? 0));
     } else {
       throw new Error(
@@ -100,6 +101,7 @@ export function parseSecretFile(text: string, path: string): SecretFile {
       .replaceAll(/[\u200b\ufeff]/g, "")
       .trim();
     try {
+      if (/(?!\t)\p{Cc}/u.test(content)) throw new Error("it has control characters");
       if (content !== "") readLine(content.split(/\s+/));
     } catch (error) {
       const { message } = error as Error;
@@ -126,6 +128,16 @@ function secretOf(word: string): Secret {
     throw new Error("the secret does not match the ID before it, so one of them was altered");
   }
   return { id, bytes };
+}
+
+function nameOf(word: string): string {
+  const fault = "the name is not percent-encoded ASCII";
+  if (!/^[!-~]+$/.test(word)) throw new Error(fault);
+  try {
+    return decodeURIComponent(word);
+  } catch (cause) {
+    throw new Error(fault, { cause });
+  }
 }
 
 function countOf(word: string): number {

@@ -21,6 +21,8 @@ export interface SecretReport extends FileSummary {
   readonly peerUrls: readonly string[];
   /** Why the file on disk cannot be used. The rest describes its last valid contents. */
   readonly failure?: string | undefined;
+  /** The names of the hosts that are connected on the peer port. */
+  readonly peers: readonly string[];
   readonly clients: readonly Caller[];
 }
 
@@ -49,7 +51,9 @@ export function withSecretReport(
       .list(Date.now())
       .sort((a, b) => rank(a) - rank(b))
       .slice(0, CLIENTS_MAX);
-    const report: SecretReport = { ...host, ...summary, failure: secret.failure, clients };
+    const names = secret.callers.peer.list(Date.now()).map(({ name }) => name);
+    const peers = [...new Set(names)].filter((name) => name !== "");
+    const report: SecretReport = { ...host, ...summary, failure: secret.failure, peers, clients };
     response.send(200, { "content-type": "application/json" }, JSON.stringify(report));
   };
   return (request, response) =>

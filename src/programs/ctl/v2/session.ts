@@ -10,9 +10,10 @@ import {
 import type { Context } from "../context.ts";
 import { CliExit, type Flags } from "#cli";
 import { goDialText } from "#cli/http-get";
-import { readPem } from "#cli/open-client";
+import { readPem, secretCredentials } from "#cli/open-client";
 
 const ENDPOINTS_DEFAULT = "http://127.0.0.1:2379,http://127.0.0.1:4001";
+const SECRET_ENDPOINT_DEFAULT = "https://127.0.0.1:2379";
 /** The connection could not be made, or no endpoint answered. */
 const EXIT_CLUSTER_UNAVAILABLE = 2;
 
@@ -37,7 +38,10 @@ export async function openV2(context: Context, flags: Flags): Promise<V2Session>
     const name = flag.toUpperCase().replaceAll("-", "_");
     return flags.text(flag) || (io.env[`ETCDCTL_${name}`] ?? "");
   };
+  const user = await userOf(context, given("username"));
   const tls = tlsOf({
+    secret: given("cluster-secret-file"),
+    secretUser: user === undefined ? "root" : "",
     ca: given("ca-file") || given("cacert"),
     cert: given("cert-file") || given("cert"),
     key: given("key-file") || given("key"),
@@ -49,8 +53,8 @@ export async function openV2(context: Context, flags: Flags): Promise<V2Session>
     given("endpoint") ||
     given("peers") ||
     (io.env["ETCDCTL_ENDPOINTS"] ?? "") ||
-    ENDPOINTS_DEFAULT;
-  const user = await userOf(context, given("username"));
+    (tls?.credentials === undefined ? ENDPOINTS_DEFAULT : SECRET_ENDPOINT_DEFAULT);
+  await tls?.credentials?.();
   const options = { endpoints: text.split(",").map((one) => one.trim()), tls };
   const client = connect(user === undefined ? options : { ...options, user });
   const isDebug = flags.on("debug");
@@ -68,15 +72,19 @@ export async function openV2(context: Context, flags: Flags): Promise<V2Session>
 }
 
 function tlsOf(names: {
+  readonly secret: string;
+  readonly secretUser: string;
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
   readonly insecureSkipVerify: boolean;
 }): TlsOptions | undefined {
-  const { ca, cert, key, insecureSkipVerify } = names;
-  if (`${ca}${cert}${key}` === "" && !insecureSkipVerify) return undefined;
+  const { secret, secretUser, ca, cert, key, insecureSkipVerify } = names;
+  if (`${secret}${ca}${cert}${key}` === "" && !insecureSkipVerify) return undefined;
   const read = (path: string): Buffer | undefined => (path === "" ? undefined : readPem(path));
-  return { ca: read(ca), cert: read(cert), key: read(key), insecureSkipVerify };
+  const files = { ca: read(ca), cert: read(cert), key: read(key) };
+  const credentials = secret === "" ? undefined : secretCredentials(secret, secretUser, files);
+  return { ...files, credentials, insecureSkipVerify };
 }
 
 async function userOf(

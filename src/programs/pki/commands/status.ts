@@ -68,10 +68,11 @@ function textOf(survey: Survey, file: FileSummary): string {
     client.name || "-",
     secretText(client.secretId),
     client.isIssued ? client.serial : "(holds the secret)",
+    client.isIssued ? new Date(client.expiresAtMs).toISOString().slice(0, 10) : "-",
     client.address,
     useOf(client),
   ]);
-  const header = ["CLIENT", "SECRET", "CERTIFICATE", "ADDRESS", "SEEN"];
+  const header = ["CLIENT", "SECRET", "CERTIFICATE", "EXPIRES", "ADDRESS", "SEEN"];
   const clients = rows.length === 0 ? [] : [columns([header, ...rows])];
   return [hosts, ...clients, adviceOf(survey, file)].join("\n");
 }
