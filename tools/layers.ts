@@ -109,7 +109,6 @@ export const ENTRY_POINTS: readonly string[] = [
   "src/index.ts",
   "src/clients/client/index.ts",
   "src/main.ts",
-  "src/foundation/s3/index.ts",
   "src/programs/guard/process/exec.ts",
   "src/programs/guard/process/watchdog.ts",
 ];

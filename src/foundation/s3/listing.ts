@@ -4,8 +4,8 @@ import { documentOf, type S3Client } from "./client.ts";
 import { invalidResponse } from "./failure.ts";
 import { childrenOf, type Element, textOf } from "./xml.ts";
 
-/** Half of what services allow, so that parsing a page takes less than 10 ms. */
-const PAGE_KEYS = 500;
+/** Services allow 1 000, but parsing that many would hold the event loop for 20 to 40 ms. */
+const PAGE_KEYS = 250;
 
 type Query = Readonly<Record<string, string>>;
 
