@@ -24,7 +24,7 @@ function requestOf(path: string, more: Partial<HttpRequest> = {}): HttpRequest {
   };
 }
 
-function gatewayOf(path: string, method: Method) {
+function gatewayOf(path: string, method: Method, refusesNames = true) {
   const time = new ManualTime();
   const gateway = new JsonGateway({
     methods: new Map([[path, method]]),
@@ -33,7 +33,7 @@ function gatewayOf(path: string, method: Method) {
     timers: time,
     messageBytesMax: 100,
     minorVersion: 7,
-    hasCertificateUsers: () => true,
+    hasCertificateUsers: () => refusesNames,
   });
   const ask = (route: string, more: Partial<HttpRequest> = {}) =>
     gateway.handle(requestOf(route, more)) as Promise<HttpResponse>;
@@ -76,6 +76,15 @@ test("gateway: headers become metadata, and Grpc-Timeout ends the call (GW-14)",
   assert.equal((await ask("/v3/kv/put", { body })).status, 429);
   const peer = { address: "127.0.0.1:1", isTls: true, certificateCommonName: "root" };
   assert.equal((await ask("/v3/kv/put", { peer })).status, 400, "a certificate is no login here");
+});
+
+test("gateway: a certificate with a common name is let in → the handler does not see the name", () => {
+  let call: ServerStream | undefined;
+  const put: Method = { kind: "unary", handle: (served) => void (call = served) };
+  const { ask } = gatewayOf("/etcdserverpb.KV/Put", put, false);
+  const peer = { address: "127.0.0.1:1", isTls: true };
+  void ask("/v3/kv/put", { peer: { ...peer, certificateCommonName: "root" } });
+  assert.deepEqual(call?.peer, peer);
 });
 
 test("gateway: a large response waits for a slow client, and arrives whole", async () => {

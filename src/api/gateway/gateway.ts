@@ -28,7 +28,7 @@ export interface JsonGatewayOptions {
   readonly messageBytesMax: number;
   /** Minor version of etcd whose error format is used. */
   readonly minorVersion: number;
-  /** Whether gRPC clients are currently authenticated by their certificate's common name. */
+  /** Whether to refuse a certificate with a common name, which names the user of a gRPC call. */
   readonly hasCertificateUsers: () => boolean;
 }
 
@@ -78,7 +78,9 @@ export class JsonGateway {
   #start(target: Target, request: HttpRequest, output: Output, timeoutMs: number): JsonCall {
     const { clock, timers } = this.#options;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const caller = { peer: request.peer, metadata: metadataOf(request), deadlineMs };
+    // As in etcd, a certificate names no user here. A browser would send it for any web page.
+    const { certificateCommonName: _, ...peer } = request.peer;
+    const caller = { peer, metadata: metadataOf(request), deadlineMs };
     const json = new JsonCall(target, caller, output, timers);
     const { call } = json;
     if (timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX) {

@@ -26,7 +26,13 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
         timers: systemTimers,
         messageBytesMax: flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
         minorVersion: config.minorVersion,
-        hasCertificateUsers: () => flags["client-cert-auth"] && routes.isAuthEnabled(),
+        // Every certificate from the cluster secret has a name, so refusing those would lock out
+        // all gateway clients.
+        hasCertificateUsers: () =>
+          flags["client-cert-auth"] &&
+          !config.clientTls.usesSecret &&
+          config.clientTls.movesFrom === undefined &&
+          routes.isAuthEnabled(),
       })
     : undefined;
   return withAccessControl(
