@@ -20,6 +20,7 @@ import {
 import { FLAGS } from "../src/programs/server/config/flag-table.ts";
 import { resolveConfig } from "../src/programs/server/config/server-config.ts";
 import { ROOT, run, temporaryDirectory } from "./harness/process.ts";
+import { argumentsOf } from "./kubernetes/pod-command.ts";
 
 const UNIT = "deploy/systemd/holdfast.service";
 const DOCKERFILE = "deploy/container/Dockerfile";
@@ -31,6 +32,7 @@ function textOf(path: string): string {
 
 interface Pod {
   readonly containers: readonly {
+    readonly command: readonly string[];
     readonly args: readonly string[];
     readonly env: readonly { readonly name: string; readonly value?: string }[];
     readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
@@ -79,9 +81,9 @@ test("deploy: every --flag and ETCD_ variable in deploy/ exists, and does someth
       named.push([path, name.toLowerCase().replaceAll("_", "-")]);
     }
     if (path !== MANIFEST) continue;
-    for (const [, name = ""] of text.matchAll(/^\s+- --([a-z-]+)=/gm)) named.push([path, name]);
+    for (const [, name = ""] of text.matchAll(/^[\s-]+ --([a-z-]+)=/gm)) named.push([path, name]);
   }
-  assert.ok(named.length > 30, String(named.length));
+  assert.ok(named.length > 25, String(named.length));
   for (const [path, name] of named) assert.ok(working.has(name), `${path}: ${name}`);
 });
 
@@ -105,7 +107,7 @@ test("deploy: the systemd unit's environment is a valid configuration without wa
   checkWarnings(warnings);
   assert.deepEqual(config.listenClientUrls, ["https://10.0.0.4:2379", "https://127.0.0.1:2379"]);
   assert.deepEqual(agentSettingsOf(config).peerUrls, ["https://10.0.0.4:2380"]);
-  assert.notEqual(config.flags["peer-trusted-ca-file"], config.flags["trusted-ca-file"]);
+  assert.equal(config.flags["cluster-secret-file"], "/etc/holdfast/cluster.secret");
   assert.deepEqual(joinEntriesOf(config)[0], {
     kind: "host",
     scheme: "https",
@@ -151,7 +153,7 @@ test("deploy: the StatefulSet's arguments are a valid configuration without warn
   const image = [...textOf(DOCKERFILE).matchAll(/^ENV (\w+)=(.*)$/gm)].map((found) =>
     found.slice(1),
   );
-  const [verb, ...args] = container.args.map(expand);
+  const [verb, ...args] = await argumentsOf(container, ["cluster"], expand);
   assert.equal(verb, "agent");
   const { settings } = readCommandLine(args);
   readEnvironment(Object.fromEntries(image), settings, (text, key) =>
@@ -193,7 +195,7 @@ test("deploy: the manifests' cross-references resolve, and their probes use exis
   ];
   for (const { name } of container.volumeMounts) assert.ok(volumes.includes(name), name);
   const mounts = container.volumeMounts.map(({ mountPath }) => mountPath);
-  for (const arg of container.args) {
+  for (const arg of [...container.args, ...container.command.join(" ").split(/\s+/)]) {
     const path = /^--[a-z-]*(?:file|dir)=(.*)$/.exec(arg)?.[1];
     if (path === undefined) continue;
     assert.ok(

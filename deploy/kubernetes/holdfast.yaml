@@ -1,5 +1,5 @@
 # Generated from deploy/helm/holdfast by `npm run chart`.
-# Create the two TLS secrets first: see docs/operating/kubernetes.md.
+# Create the cluster secret first: see docs/operating/kubernetes.md.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -104,6 +104,35 @@ spec:
                   fieldPath: metadata.namespace
             - name: PEERS
               value: holdfast-peers.$(POD_NAMESPACE).svc.cluster.local
+          command:
+            - sh
+            - -c
+            - |
+              if [ -e /tls/server/tls.crt ]; then
+                set -- "$@" \
+                  --cert-file=/tls/server/tls.crt \
+                  --key-file=/tls/server/tls.key \
+                  --trusted-ca-file=/tls/server/ca.crt \
+                  --client-cert-auth=true
+              fi
+              if [ -e /tls/peer/tls.crt ]; then
+                set -- "$@" \
+                  --peer-cert-file=/tls/peer/tls.crt \
+                  --peer-key-file=/tls/peer/tls.key \
+                  --peer-trusted-ca-file=/tls/peer/ca.crt \
+                  --peer-client-cert-auth=true \
+                  --peer-skip-client-san-verification=true
+              fi
+              if [ -e /tls/server/tls.crt ] && [ -e /tls/peer/tls.crt ]; then exec holdfast "$@"; fi
+              if [ ! -e /tls/cluster/cluster.secret ]; then
+                echo "the Secret holdfast-cluster-secret is missing or has no key cluster.secret;" \
+                  "create it as docs/operating/kubernetes.md shows, or restore it if the cluster had one" >&2
+                exit 1
+              fi
+              exec holdfast "$@" \
+                --cluster-secret-file=/tls/cluster/cluster.secret \
+                --tls-san=holdfast-client,holdfast-client.$(POD_NAMESPACE),holdfast-client.$(POD_NAMESPACE).svc,holdfast-client.$(POD_NAMESPACE).svc.cluster.local
+            - holdfast
           args:
             - agent
             - --name=$(POD_NAME)
@@ -120,16 +149,6 @@ spec:
             - --bootstrap-expect=3
             - --data-dir=/var/lib/holdfast/data
             - --listen-metrics-urls=http://0.0.0.0:2381
-            - --cert-file=/tls/server/tls.crt
-            - --key-file=/tls/server/tls.key
-            - --trusted-ca-file=/tls/server/ca.crt
-            - --client-cert-auth=true
-            - --peer-cert-file=/tls/peer/tls.crt
-            - --peer-key-file=/tls/peer/tls.key
-            - --peer-trusted-ca-file=/tls/peer/ca.crt
-            - --peer-client-cert-auth=true
-            # A wildcard certificate matches a pod only through reverse DNS, which lags a restart.
-            - --peer-skip-client-san-verification=true
             - --quota-backend-bytes=8589934592
           ports:
             - name: client
@@ -176,6 +195,9 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/holdfast
+            - name: cluster-secret
+              mountPath: /tls/cluster
+              readOnly: true
             - name: server-tls
               mountPath: /tls/server
               readOnly: true
@@ -183,14 +205,21 @@ spec:
               mountPath: /tls/peer
               readOnly: true
       volumes:
+        - name: cluster-secret
+          secret:
+            secretName: holdfast-cluster-secret
+            defaultMode: 0440
+            optional: true
         - name: server-tls
           secret:
             secretName: holdfast-server-tls
             defaultMode: 0440
+            optional: true
         - name: peer-tls
           secret:
             secretName: holdfast-peer-tls
             defaultMode: 0440
+            optional: true
   volumeClaimTemplates:
     - metadata:
         name: data

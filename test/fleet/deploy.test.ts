@@ -43,15 +43,18 @@ test("deploy: the alerts and the dashboard use only documented metrics", () => {
 
 test("deploy: the compose file gives every service a valid command and a host id of its own", async () => {
   type Service = { command: string[]; environment: Record<string, string> };
-  const { services } = parse(read("compose/compose.yaml"), { merge: true }) as {
+  const compose = parse(read("compose/compose.yaml"), { merge: true }) as {
     services: Record<string, Service>;
   };
+  const { secret: _, ...services } = compose.services;
   const ids: string[] = [];
   for (const { command, environment } of Object.values(services)) {
     const { settings } = readCommandLine([...command.slice(1), "--advertise-address=127.0.0.1"]);
     readEnvironment(environment, settings, (message) => assert.fail(message));
     const { config } = resolveConfig(await withAgentDefaults(settings));
     assert.deepEqual(config.flags.join, Object.keys(services));
+    assert.equal(config.flags["cluster-secret-file"], environment["ETCDCTL_CLUSTER_SECRET_FILE"]);
+    assert.deepEqual(config.advertisePeerUrls, ["https://127.0.0.1:2380"]);
     ids.push(agentSettingsOf(config).hostId);
   }
   assert.deepEqual(ids, Object.keys(services));

@@ -12,6 +12,8 @@ import { holdfastCommand, poll, run } from "../harness/process.ts";
 import { Fleet, type Host, Load } from "./harness.ts";
 
 const WAIT_MS_MAX = 120_000;
+/** Long enough for a busy machine. A leader that stops hands over at once anyway. */
+const TIMING = ["--election-timeout=3000", "--heartbeat-interval=300"];
 
 type Stage = "old" | "both" | "secret";
 interface Files {
@@ -56,7 +58,7 @@ class Move {
   }
 
   static async start(t: TestContext, isFleet: boolean, hasCa: boolean): Promise<Move> {
-    const flags = ["--size=3", "--bootstrap-expect=3", "--dead-after=2m"];
+    const flags = ["--size=3", "--bootstrap-expect=3", "--dead-after=2m", ...TIMING];
     const move = new Move(await Fleet.create(t, isFleet ? 4 : 3, flags), isFleet, hasCa);
     const secret = `--cluster-secret-file=${move.#secret}`;
     await holdfast("pki", "init", move.#secret);
@@ -82,7 +84,9 @@ class Move {
     const { program, args } = holdfastCommand();
     this.fleet.peerScheme = scheme;
     host.start({
-      ...(!this.#isFleet && { command: [program, ...args, `--initial-cluster=${members}`] }),
+      ...(!this.#isFleet && {
+        command: [program, ...args, ...TIMING, `--initial-cluster=${members}`],
+      }),
       flags: [
         ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
         ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
@@ -95,12 +99,13 @@ class Move {
 
   async ready(host: Host): Promise<void> {
     const path = this.voters.includes(host) ? "/readyz" : "/livez";
+    const logs = () => this.fleet.hosts.map(({ name, server }) => `--- ${name}\n${server?.tail()}`);
     const isReady = async (): Promise<boolean> => {
       assert.ok(host.isUp, host.server?.tail());
       return (await host.page(path)).status === 200;
     };
     await poll(`${host.name} is ready`, isReady, WAIT_MS_MAX).catch((error: Error) =>
-      assert.fail(`${error.message}\n${host.server?.tail()}`),
+      assert.fail(`${error.message}\n${logs().join("\n")}`),
     );
   }
 

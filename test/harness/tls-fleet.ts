@@ -1,34 +1,40 @@
 /** The three-host TLS fleet, 10.0.0.1 to 10.0.0.3, that the kubeadm and Patroni guides assume. */
-import { dirname } from "node:path";
+import { commandsOf } from "../packaging/manual.ts";
 import type { Host } from "./hosts.ts";
-import { Pki } from "./pki.ts";
+import { readPages } from "./pages.ts";
 import { holdfastCommand } from "./process.ts";
 
 export interface TlsFleet {
-  /** Gives a host `holdfast`, and the clients' CA as ca.pem and ca-key.pem. */
+  /** Gives a host `holdfast`, and a copy of the cluster secret as cluster.secret. */
   equip(host: Host): Promise<void>;
   crashLeader(): Promise<void>;
 }
 
+/** The first example of docs/operating/fleet.md. */
+function agentCommand(): string {
+  const page = readPages().find(({ path }) => path === "docs/operating/fleet.md");
+  return page?.blocks[0]?.code.trim() ?? "";
+}
+
 export async function startTlsFleet(boot: (number: number) => Promise<Host>): Promise<TlsFleet> {
-  const [clients, peers] = [new Pki(), new Pki()];
   const { program, args } = holdfastCommand();
+  const install = (host: Host): Promise<void> =>
+    host.install("holdfast", `exec ${program} ${args.join(" ")} "$@"`);
+  const first = await boot(1);
+  await install(first);
+  await first.sh(commandsOf("Create the cluster secret").join(""));
   const equip = async (host: Host): Promise<void> => {
-    await host.install("holdfast", `exec ${program} ${args.join(" ")} "$@"`);
-    await host.sh(`cp ${clients.caFile} ${dirname(clients.caFile)}/ca.key .; mv ca.key ca-key.pem`);
+    await install(host);
+    await host.sh(`cp -p ${first.directory}/cluster.secret .`);
   };
-  const hosts = [await boot(1), await boot(2), await boot(3)];
+  const hosts = [first, await boot(2), await boot(3)];
   for (const host of hosts) {
-    const tls = (prefix: string, pki: Pki): string => {
-      const { certFile, keyFile } = pki.issue(host.address, [host.address]);
-      return `--${prefix}cert-file ${certFile} --${prefix}key-file ${keyFile} \
-        --${prefix}trusted-ca-file ${pki.caFile} --${prefix}client-cert-auth`;
-    };
-    await equip(host);
+    if (host !== first) await equip(host);
+    // The hosts share a machine ID and this machine's files.
     await host.start(
       "holdfast",
-      `holdfast agent --join 10.0.0.1,10.0.0.2,10.0.0.3 --bootstrap-expect 3 --host-id ${host.address} \
-        --data-dir data --listen-metrics-urls http://127.0.0.1:2381 ${tls("", clients)} ${tls("peer-", peers)}`,
+      `${agentCommand()} --host-id ${host.address} --data-dir data \
+        --listen-metrics-urls http://127.0.0.1:2381`,
     );
   }
   for (const host of hosts) await host.until("curl -fsS http://127.0.0.1:2381/readyz");

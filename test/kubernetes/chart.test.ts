@@ -10,6 +10,7 @@ import { readCommandLine } from "../../src/programs/server/config/command-line.t
 import { resolveConfig } from "../../src/programs/server/config/server-config.ts";
 import { CHART, chartFiles, MANIFEST, renderManifest } from "../../tools/chart.ts";
 import { type CommandResult, ROOT, run, temporaryDirectory } from "../harness/process.ts";
+import { argumentsOf, type Container, type MountedSecret } from "./pod-command.ts";
 
 const skip =
   spawnSync("helm", ["version"]).status !== 0 && "needs helm (conda-forge's kubernetes-helm)";
@@ -28,7 +29,8 @@ interface StatefulSet {
   readonly template: {
     spec: {
       securityContext: Record<string, unknown>;
-      containers: { image: string; args: string[] }[];
+      containers: (Container & { image: string })[];
+      volumes: { secret: { secretName: string; optional: boolean } }[];
     };
   };
 }
@@ -56,10 +58,11 @@ async function render(values: object): Promise<string> {
 }
 
 /** The configuration that the server makes of the pod's arguments. */
-async function configOf(values: object) {
+async function configOf(values: object, secrets: readonly MountedSecret[] = ["cluster"]) {
   const [container] = specOf<StatefulSet>(await render(values), "StatefulSet").template.spec
     .containers;
-  const args = container?.args.slice(1).map((arg) => arg.replaceAll(/\$\(\w+\)/g, "pod")) ?? [];
+  const expand = (text: string): string => text.replaceAll(/\$\(\w+\)/g, "pod");
+  const [, ...args] = await argumentsOf(container ?? assert.fail("no container"), secrets, expand);
   return resolveConfig(await withAgentDefaults(readCommandLine(args).settings)).config;
 }
 
@@ -142,6 +145,52 @@ test("chart: a bucket → the pods get its flags, its credentials and the identi
   assert.match(both.stderr, /not both/);
 });
 
+test("chart: each port uses its certificates if they exist, and otherwise the cluster secret", {
+  skip,
+}, async () => {
+  const all = ["cluster", "server", "peer"] as const;
+  const [secret, server, peer] = [
+    "/tls/cluster/cluster.secret",
+    "/tls/server/tls.crt",
+    "/tls/peer/tls.crt",
+  ];
+  const cases: [object, readonly MountedSecret[], unknown[]][] = [
+    [{}, ["cluster"], [secret, "", "", false]],
+    [{}, ["server", "peer"], ["", server, peer, false]],
+    // The values of a release that is older than tls.certificates, with --reuse-values.
+    [{ certificates: null, transition: null }, ["server", "peer"], ["", server, peer, false]],
+    [{}, all, ["", server, peer, false]],
+    [{}, ["cluster", "server"], [secret, server, "", false]],
+    [{ transition: true }, all, [secret, server, peer, true]],
+    [{ transition: true }, ["cluster"], [secret, "", "", true]],
+    [{ certificates: ["server"] }, all, [secret, server, "", false]],
+    [{ certificates: [] }, all, [secret, "", "", false]],
+  ];
+  for (const [tls, secrets, expected] of cases) {
+    const { flags } = await configOf({ tls }, secrets);
+    const names = ["cluster-secret-file", "cert-file", "peer-cert-file", "tls-transition"] as const;
+    const found = names.map((name) => flags[name]);
+    assert.deepEqual(found, expected, JSON.stringify([tls, secrets]));
+  }
+});
+
+test("chart: a port has neither certificates nor the cluster secret → the pod exits and names the Secret", {
+  skip,
+}, async () => {
+  await assert.rejects(configOf({}, []), /Secret db-holdfast-cluster-secret is missing/);
+  await assert.rejects(configOf({ tls: { clusterSecret: "ours" } }, ["server"]), /Secret ours/);
+});
+
+test("chart: it renders no Secret, so no upgrade can replace one; a named certificate is required", {
+  skip,
+}, async () => {
+  const manifest = await render({ tls: { serverSecret: "ours" } });
+  assert.doesNotMatch(manifest, /^kind: Secret/m);
+  const { volumes } = specOf<StatefulSet>(manifest, "StatefulSet").template.spec;
+  const required = volumes.flatMap(({ secret }) => (secret.optional ? [] : secret.secretName));
+  assert.deepEqual(required, ["ours"]);
+});
+
 test("chart: no quota is given → 40 % of the volume, up to 8 GiB", { skip }, async () => {
   for (const [size, quota] of [
     ["1Gi", 429_496_729],
@@ -188,6 +237,9 @@ test("chart: wrong values → an error that names them", { skip }, async () => {
     [{}, /cannot name a Service/, "1st"],
     [{ fullnameOverride: "a".repeat(53) }, /more than 52 characters/],
     [{ tls: { serverSecret: "one", peerSecret: "one" } }, /any client could join/],
+    [{ tls: { enabled: false, transition: true } }, /needs tls.enabled/],
+    [{ tls: { certificates: ["client"] } }, /tls.certificates/],
+    [{ extraArgs: ["--tls-transition"] }, /--tls-transition, which the chart sets/],
     [{ backup: { restore: true } }, /needs backup.claimName/],
     [{ alerts: { enabled: true } }, /needs podMonitor.enabled/],
     [{ ...MONITORED, alerts: { enabled: true, disabled: ["Typo"] } }, /no alert Typo/],

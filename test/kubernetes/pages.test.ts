@@ -38,9 +38,16 @@ function page(heading: string): string {
   return commandsUnder("docs/operating/kubernetes.md", heading);
 }
 
+/** What the page says to use in `ctl` while the release has certificates of its own. */
+const CERTIFICATE_FLAGS =
+  "--cacert /tls/server/ca.crt --cert /tls/server/tls.crt --key /tls/server/tls.key";
+let hasCertificates = true;
+
 /** A script with the page's shell function `ctl`. */
 function withCtl(script: string): string {
-  return page("Connect").replace(/^ctl fleet status$/m, () => script);
+  const commands = page("Run commands").replace(/^ctl fleet status$/m, () => script);
+  if (!hasCertificates) return commands;
+  return commands.replace(/--cluster-secret-file \S+/, CERTIFICATE_FLAGS);
 }
 
 /** The manifest of 0.2.0, changed to fit on one small node. */
@@ -55,7 +62,8 @@ function releasedManifest(): string {
 
 async function setValues(node: Host, replicas: number): Promise<void> {
   const backup = { claimName: "backups" };
-  const values = { replicas, backup, antiAffinity: "preferred", resources: SMALL };
+  const tls = hasCertificates ? {} : { certificates: [] };
+  const values = { replicas, backup, antiAffinity: "preferred", resources: SMALL, tls };
   await node.sh("cat >values.yaml", JSON.stringify(values));
 }
 
@@ -104,7 +112,7 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
       await node.sh(`ln -s ${ROOT}/deploy deploy
     kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`);
       await node.sh("kubectl create -f -", JSON.stringify(BACKUP_CLAIM));
-      await node.sh(page("Certificates"));
+      await node.sh(page("Certificates of your own"));
       await node.sh(
         "kubectl apply -f -; kubectl rollout status statefulset/holdfast",
         releasedManifest(),
@@ -121,7 +129,22 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
     await node.sh(page("Move from the manifest to the chart"));
     await settled(node, 3);
     assert.deepEqual(await members(), original);
-    assert.equal((await node.sh(page("Connect"))).split(HOLDFAST_VERSION).length - 1, 3);
+    const status = await node.sh(withCtl("ctl fleet status"));
+    assert.equal(status.split(HOLDFAST_VERSION).length - 1, 3);
+  });
+
+  await step("the release moves to a cluster secret of its own", async () => {
+    await node.sh("mv cluster.secret store.secret");
+    await node.sh(page("Create the cluster secret"));
+    await node.sh(page("Move to the cluster secret"));
+    hasCertificates = false;
+    await settled(node, 3);
+    assert.deepEqual(await members(), original);
+    await node.sh(page("Connect"));
+    // The certificate must be valid for the name of the Service. There is no kube-proxy.
+    await node.sh(`address=$(kubectl get pod holdfast-0 -o 'jsonpath={.status.podIP}')
+      curl -fsS --cacert app/ca.pem --cert app/cert.pem --key app/key.pem \
+        --resolve holdfast-client:2379:$address https://holdfast-client:2379/health`);
   });
 
   await step("scaling up and down", async () => {
@@ -146,7 +169,9 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
     await settled(node, 3);
   });
 
-  await step("a restore", async () => {
+  await step("a restore, as a new release with the default TLS values", async () => {
+    await node.sh(`kubectl delete secret holdfast-server-tls holdfast-peer-tls
+      sed -i 's/"certificates":\\[\\]//' values.yaml`);
     await node.sh(page("Restore a backup"));
     await settled(node, 3);
   });

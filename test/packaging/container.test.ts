@@ -29,9 +29,10 @@ const COMPOSE = join(ROOT, "deploy/compose");
 interface Service {
   readonly image: string;
   readonly build?: { readonly context: string; readonly dockerfile: string };
-  readonly hostname: string;
+  readonly hostname?: string;
+  readonly entrypoint?: readonly string[];
   readonly command: readonly string[];
-  readonly environment: Readonly<Record<string, string>>;
+  readonly environment?: Readonly<Record<string, string>>;
   readonly volumes: readonly string[];
   readonly healthcheck: { readonly test: readonly string[] };
 }
@@ -39,13 +40,15 @@ interface Service {
 const { services } = parse(readFileSync(join(COMPOSE, "compose.yaml"), "utf8"), {
   merge: true,
 }) as { services: Record<string, Service> };
-const NAMES = Object.keys(services);
+/** The service that creates the cluster secret, and exits. */
+const SETUP = "secret";
+const NAMES = Object.keys(services).filter((name) => name !== SETUP);
 
 test("compose.yaml: the services share one image → only the first builds it", () => {
   const all = Object.values(services);
   assert.equal(new Set(all.map(({ image }) => image)).size, 1);
-  const builders = NAMES.filter((name) => services[name]?.build !== undefined);
-  assert.deepEqual(builders, NAMES.slice(0, 1));
+  const builders = Object.keys(services).filter((name) => services[name]?.build !== undefined);
+  assert.deepEqual(builders, [SETUP]);
 });
 
 const skip = skipWithout({
@@ -101,7 +104,7 @@ describe("container image", { skip }, () => {
 
   /** The arguments that run `command` with the service's host name, network and volume. */
   function inService(name: string, container: string, command: readonly string[]): string[] {
-    const { hostname, environment, volumes } = services[name] as Service;
+    const { hostname = name, environment = {}, volumes } = services[name] as Service;
     return [
       ...["run", ...RUNTIME, "--cap-drop=all", `--hostname=${hostname}`],
       `--network=${networks.get(name)}`,
@@ -122,8 +125,12 @@ describe("container image", { skip }, () => {
   const exec = (name: string, ...command: string[]) =>
     attempt(...inService(name, "tools", command));
 
+  /** Asks only the service's own member. A flag would conflict with the service's variable. */
+  const etcdctl = (name: string, ...args: string[]) =>
+    exec(name, "env", "ETCDCTL_ENDPOINTS=https://127.0.0.1:2379", "etcdctl", ...args);
+
   async function voters(name: string): Promise<string[]> {
-    const { stdout } = await exec(name, "etcdctl", "member", "list");
+    const { stdout } = await etcdctl(name, "member", "list");
     return [...stdout.matchAll(/, started, (\w+), .*, false$/gm)].map(([, voter = ""]) => voter);
   }
 
@@ -153,7 +160,7 @@ describe("container image", { skip }, () => {
   before(async () => {
     directory = temporaryDirectory("container");
     await buildBases();
-    const { image, build } = services[NAMES[0] ?? ""] as Service;
+    const { image, build } = services[SETUP] as Service;
     assert.ok(build !== undefined);
     const context = join(COMPOSE, build.context);
     const dockerfile = join(context, build.dockerfile);
@@ -165,7 +172,7 @@ describe("container image", { skip }, () => {
     );
     config = JSON.parse(await buildah("inspect", "--type=image", image)).OCIv1.config;
     const network = new IsolatedNetwork();
-    for (const [at, name] of NAMES.entries()) {
+    for (const [at, name] of [...NAMES, SETUP].entries()) {
       networks.set(name, network.addHost(at + 1));
       // Docker gives a new volume the same owner as its mount point in the image.
       mkdirSync(join(directory, name), 0o700);
@@ -195,6 +202,12 @@ describe("container image", { skip }, () => {
     const [kind, ...check] = (services.h1 as Service).healthcheck.test;
     assert.equal(kind, "CMD");
     assert.notEqual((await exec("h1", ...check)).code, 0);
+    const setUp = async (): Promise<string> => {
+      const { code, stderr } = await exec(SETUP, ...(services[SETUP]?.entrypoint ?? []));
+      assert.equal(code, 0, stderr);
+      return readFileSync(join(directory, SETUP, "cluster.secret"), "utf8");
+    };
+    assert.equal(await setUp(), await setUp(), "a second `up` keeps the secret");
     for (const name of NAMES) start(name);
     const voter = await findVoter();
     for (const name of NAMES) {
@@ -202,7 +215,7 @@ describe("container image", { skip }, () => {
     }
     const status = await exec("h1", "holdfast", "ctl", "fleet", "status");
     assert.match(status.stdout, /standby/, status.stderr);
-    const put = () => exec(voter, "etcdctl", "put", "greeting", "hello");
+    const put = () => etcdctl(voter, "put", "greeting", "hello");
     await until("a put succeeds", async () => (await put()).stdout === "OK\n");
   });
 
@@ -215,7 +228,7 @@ describe("container image", { skip }, () => {
     assert.equal(await container.exited, 0, container.stderr);
     running.delete(stopped);
     await until("the standby votes", async () => (await voters(standby)).includes(standby));
-    const get = () => exec(standby, "etcdctl", "get", "greeting");
+    const get = () => etcdctl(standby, "get", "greeting");
     await until("it has the data", async () => (await get()).stdout === "greeting\nhello\n");
   });
 });

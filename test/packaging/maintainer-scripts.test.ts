@@ -71,6 +71,18 @@ describe("Debian maintainer scripts", { skip }, () => {
     assert.equal(await host.sh("find /etc/systemd -lname '*/holdfast*'"), "");
   });
 
+  test("postinst: holdfast.env is created at the first installation only, and a purge deletes it", async () => {
+    const env = "/etc/holdfast/holdfast.env";
+    await host.sh(`mkdir -p /opt/holdfast/deploy; cp -r /mnt/systemd /opt/holdfast/deploy/
+      echo ETCD_CERT_FILE=/ours.pem >${env}`);
+    for (const version of ["0.3.0", "''"]) await script(`postinst configure ${version}`);
+    assert.equal(await host.sh(`cat ${env}`), "ETCD_CERT_FILE=/ours.pem");
+    await script("postrm purge");
+    await host.sh(`test ! -e ${env}`);
+    await script("postinst configure ''");
+    await host.sh(`cmp ${env} /mnt/systemd/holdfast.env`);
+  });
+
   test("postrm: systemd does not answer → a warning, and the removal goes on", async () => {
     const printed = await host.sh(`mkdir broken; ln -s /bin/false broken/systemctl
       PATH=$PWD/broken:$PATH sh /mnt/debian/postrm remove 2>&1`);

@@ -19,8 +19,12 @@ const skip = skipWithout({
 });
 
 const CHECK = commandsOf("Check the cluster").join("");
-/** The manual's environment for `holdfast ctl`. /mnt is shared, and stands in for scp. */
-const AS_CLIENT = `cd /mnt/pki\n${CHECK.match(/^export .*\n/gm)?.join("")}`;
+/** The manual's environment for `holdfast ctl`. */
+const AS_CLIENT = `${CHECK.match(/^export .*\n/gm)?.join("")}`;
+/** Where the subnet agent and the guard expect a client's files. /mnt stands in for scp. */
+const COPY_CLIENT_FILES = `install -m 0640 -g holdfast /mnt/app/ca.pem /etc/holdfast/ca.pem
+  install -m 0640 -g holdfast /mnt/app/cert.pem /etc/holdfast/client.pem
+  install -m 0640 -g holdfast /mnt/app/key.pem /etc/holdfast/client-key.pem`;
 const IS_READY = `exec 3<>/dev/tcp/127.0.0.1/2381
   printf 'GET /readyz HTTP/1.1\\r\\nHost: localhost\\r\\nConnection: close\\r\\n\\r\\n' >&3
   grep -q '^HTTP/1.1 200' <&3`;
@@ -108,16 +112,28 @@ describe("install.md under systemd", { skip }, () => {
     },
   );
 
-  step("holdfast.service: certificates, then a start on each host → a cluster serves", async () => {
-    await hosts[0].sh(`mkdir /mnt/pki; cd /mnt/pki\n${commandsOf("Create certificates").join("")}`);
+  step(
+    "holdfast.service: no secret yet → the start fails, and the log names the file",
+    async () => {
+      await hosts[0].sh("systemctl start --no-block holdfast");
+      await hosts[0].eventually("journalctl -u holdfast | grep -F /etc/holdfast/cluster.secret");
+      await hosts[0].sh("systemctl stop holdfast; test ! -e /etc/holdfast/cluster.secret");
+      // Resets NRestarts. It fails if systemd has already forgotten the stopped unit.
+      await hosts[0].attempt("systemctl reset-failed holdfast");
+    },
+  );
+
+  step("holdfast.service: one secret, then a start on each host → a cluster serves", async () => {
+    await hosts[0].sh(`cd /mnt\n${commandsOf("Create the cluster secret").join("")}`);
     for (const host of hosts) {
-      await host.sh(`cp -r /mnt/pki/${host.address}/tls .`);
+      await host.sh("cp -p /mnt/cluster.secret .");
       await host.sh(commandsOf("Start the fleet").join(""));
     }
     await onEach((host) => host.eventually(IS_READY));
-    const printed = await hosts[0].sh(`cd /mnt/pki\n${CHECK}`);
+    const printed = await hosts[0].sh(CHECK);
     assert.equal(printed.match(/started \| +h[123] /g)?.length, 3, printed);
     await onEach(assertServes);
+    await hosts[0].sh(`cd /mnt\n${commandsOf("Connect a client").join("")}`);
     const status = await hosts[0].sh(`cat /proc/${await property(hosts[0], "MainPID")}/status`);
     assert.match(status, /^Seccomp:\t2$/m);
     assert.equal(await hosts[0].sh("stat -c '%U %a' /var/lib/holdfast"), "holdfast 700");
@@ -188,11 +204,11 @@ describe("install.md under systemd", { skip }, () => {
   step("holdfast-subnet.service: on two hosts → each routes to the other's subnet", async () => {
     const pair = [hosts[0], hosts[2]] as const;
     await hosts[0].sh(`set -a; . /etc/holdfast/holdfast-subnet.env; set +a
-      cp /mnt/pki/{ca,client,client-key}.pem /etc/holdfast/
+      ${COPY_CLIENT_FILES}
       holdfast subnet init --network 10.244.0.0/16 --no-grace`);
     const subnets: string[] = [];
     for (const host of pair) {
-      await host.sh(`cp /mnt/pki/{ca,client,client-key}.pem /etc/holdfast/
+      await host.sh(`${COPY_CLIENT_FILES}
         systemctl enable --now holdfast-subnet`);
       const written = await host.sh("cat /run/flannel/subnet.env");
       subnets.push(/^FLANNEL_SUBNET=(10\.244\.\d+)\.1\/24$/m.exec(written)?.[1] ?? "none");
@@ -212,7 +228,6 @@ describe("install.md under systemd", { skip }, () => {
     await setPrimary("dc1");
     await host.sh(`printf '#!/bin/sh\\nexec sleep infinity\\n' >/usr/local/bin/replicate
       chmod +x /usr/local/bin/replicate
-      install -m 0640 -g holdfast /mnt/pki/{ca,client,client-key}.pem /etc/holdfast/
       cp /opt/holdfast/deploy/systemd/holdfast-guard.env /etc/holdfast/guard/job.env
       systemctl enable --now holdfast-guard@job`);
     await host.eventually(`${jobs} | grep 'sleep infinity'`);
@@ -250,7 +265,7 @@ describe("install.md under systemd", { skip }, () => {
     const left =
       "test ! -e /opt/holdfast; find /etc/systemd /usr -name '*holdfast*' -o -name etcd.service";
     assert.equal(await host.sh(left), "");
-    await host.sh("test -d /var/lib/holdfast/member; test -f /etc/holdfast/tls/server-key.pem");
+    await host.sh("test -d /var/lib/holdfast/member; test -f /etc/holdfast/cluster.secret");
     await host.sh(`cd /mnt/release\n${commandsOf("Debian package").join("")}`);
     await host.sh(commandsOf("Start the fleet").join(""));
     await assertServes(host);
@@ -264,7 +279,7 @@ describe("install.md under systemd", { skip }, () => {
       const own = `name=${host.name.replace("h", "m")} address=${host.address}`;
       return host.sh(commands.replace("name=m1 address=10.0.0.1", own));
     });
-    const printed = await hosts[0].sh(`cd /mnt/pki\n${CHECK}`);
+    const printed = await hosts[0].sh(CHECK);
     assert.equal(printed.match(/started \| +m[123] /g)?.length, 3, printed);
     await onEach(assertServes);
   });

@@ -18,7 +18,11 @@ import type { Architecture } from "./tree.ts";
 const TEMPLATES = join(import.meta.dirname, "debian");
 const DEBIAN_ARCHITECTURE = { x64: "amd64", arm64: "arm64" } as const;
 const GENERATOR = "holdfast-etcd-alias";
-const CONFIGURATION = ["holdfast.env", "holdfast-subnet.env"];
+/**
+ * postinst creates holdfast.env instead. As a conffile, dpkg would replace an unedited one with new
+ * defaults, and so change the TLS settings of a running cluster.
+ */
+const CONFIGURATION = ["holdfast-subnet.env"];
 
 export interface DebianOptions {
   readonly tree: string;

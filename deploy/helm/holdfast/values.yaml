@@ -33,15 +33,21 @@ user:
   # Leaves both out, for a platform that assigns a user and an fsGroup, as OpenShift does.
   assignedByPlatform: false
 
-# Two secrets, each with ca.crt, tls.crt and tls.key. Use a different CA for each: whoever has a
-# certificate from the peer CA can join the cluster. Renewed secrets need no restart.
 tls:
-  # Without TLS, every pod that reaches the ports can read, write and join. Choose before installing.
+  # Without TLS, every pod that reaches the ports can read, write and join.
   enabled: true
-  # The default is NAME-server-tls. Clients need a certificate from its CA.
+  # The Secret whose key cluster.secret holds the output of `holdfast pki init`. You create it once;
+  # the chart never writes it. The default is NAME-cluster-secret.
+  clusterSecret: ""
+  # The ports that use certificates of your own instead, if their Secret exists when a pod starts.
+  certificates: [server, peer]
+  # Those Secrets, each with ca.crt, tls.crt and tls.key. Use a different CA for each: whoever has a
+  # certificate from the peer CA can join the cluster. The defaults are NAME-server-tls and
+  # NAME-peer-tls. If you name one, the pods wait for it.
   serverSecret: ""
-  # The default is NAME-peer-tls.
   peerSecret: ""
+  # Accepts both the cluster secret and what the ports used before, to move a running cluster.
+  transition: false
 
 backup:
   # An existing ReadWriteMany claim. Setting it turns scheduled backups on.

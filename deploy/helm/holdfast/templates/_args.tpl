@@ -20,18 +20,6 @@
 - --bootstrap-expect={{ len $firstPods }}
 - --data-dir=/var/lib/holdfast/data
 - --listen-metrics-urls=http://0.0.0.0:2381
-{{- if .Values.tls.enabled }}
-- --cert-file=/tls/server/tls.crt
-- --key-file=/tls/server/tls.key
-- --trusted-ca-file=/tls/server/ca.crt
-- --client-cert-auth=true
-- --peer-cert-file=/tls/peer/tls.crt
-- --peer-key-file=/tls/peer/tls.key
-- --peer-trusted-ca-file=/tls/peer/ca.crt
-- --peer-client-cert-auth=true
-# A wildcard certificate matches a pod only through reverse DNS, which lags a restart.
-- --peer-skip-client-san-verification=true
-{{- end }}
 - --quota-backend-bytes={{ include "holdfast.quotaBytes" . }}
 {{- $backups := .Values.backup.bucket | default (printf "/backup/%s" $name) }}
 {{- if or .Values.backup.claimName .Values.backup.bucket }}
@@ -52,7 +40,14 @@
 
 {{- define "holdfast.checkExtraArgs" -}}
 {{- $own := list -}}
-{{- range include "holdfast.args" . | fromYamlArray -}}
+{{- $args := include "holdfast.args" . | fromYamlArray -}}
+{{- if .Values.tls.enabled -}}
+{{- $args = include "holdfast.secretArgs" . | fromYamlArray | concat $args (list "--tls-transition") -}}
+{{- end -}}
+{{- range include "holdfast.certificatePorts" . | fromYamlArray -}}
+{{- $args = include "holdfast.certificateArgs" . | fromYamlArray | concat $args -}}
+{{- end -}}
+{{- range $args -}}
 {{- $own = append $own (splitList "=" . | first) -}}
 {{- end -}}
 {{- range .Values.extraArgs -}}

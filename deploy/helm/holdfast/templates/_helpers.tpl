@@ -18,6 +18,10 @@ label, so its value, not a second label, tells the releases of a namespace apart
 app.kubernetes.io/name: {{ include "holdfast.name" . }}
 {{- end -}}
 
+{{- define "holdfast.clusterSecret" -}}
+{{- .Values.tls.clusterSecret | default (printf "%s-cluster-secret" (include "holdfast.name" .)) -}}
+{{- end -}}
+
 {{- define "holdfast.serverSecret" -}}
 {{- .Values.tls.serverSecret | default (printf "%s-server-tls" (include "holdfast.name" .)) -}}
 {{- end -}}

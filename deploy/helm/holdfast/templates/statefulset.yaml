@@ -2,6 +2,10 @@
 {{- if and .Values.tls.enabled (eq (include "holdfast.serverSecret" .) (include "holdfast.peerSecret" .)) -}}
 {{- fail "tls.serverSecret and tls.peerSecret are the same, so any client could join as a member; use two secrets with different CAs" -}}
 {{- end -}}
+{{- if and .Values.tls.transition (not .Values.tls.enabled) -}}
+{{- fail "tls.transition needs tls.enabled" -}}
+{{- end -}}
+{{- $certificatePorts := include "holdfast.certificatePorts" . | fromYamlArray -}}
 {{- if and .Values.backup.restore (not (or .Values.backup.claimName .Values.backup.bucket)) -}}
 {{- fail "backup.restore needs backup.claimName or backup.bucket" -}}
 {{- end -}}
@@ -100,6 +104,14 @@ spec:
             - secretRef:
                 name: {{ quote . }}
           {{- end }}
+          {{- if .Values.tls.enabled }}
+          command:
+            - sh
+            - -c
+            - |
+              {{- include "holdfast.startScript" . | nindent 14 }}
+            - holdfast
+          {{- end }}
           args:
             {{- include "holdfast.args" . | nindent 12 }}
             {{- range .Values.extraArgs }}
@@ -149,11 +161,13 @@ spec:
             - name: data
               mountPath: /var/lib/holdfast
             {{- if .Values.tls.enabled }}
-            - name: server-tls
-              mountPath: /tls/server
+            - name: cluster-secret
+              mountPath: /tls/cluster
               readOnly: true
-            - name: peer-tls
-              mountPath: /tls/peer
+            {{- end }}
+            {{- range $certificatePorts }}
+            - name: {{ . }}-tls
+              mountPath: /tls/{{ . }}
               readOnly: true
             {{- end }}
             {{- if .Values.backup.claimName }}
@@ -176,14 +190,18 @@ spec:
             optional: true
         {{- end }}
         {{- if .Values.tls.enabled }}
-        - name: server-tls
+        - name: cluster-secret
           secret:
-            secretName: {{ include "holdfast.serverSecret" . }}
+            secretName: {{ include "holdfast.clusterSecret" . }}
             defaultMode: 0440
-        - name: peer-tls
+            optional: true
+        {{- end }}
+        {{- range $certificatePorts }}
+        - name: {{ . }}-tls
           secret:
-            secretName: {{ include "holdfast.peerSecret" . }}
+            secretName: {{ include (printf "holdfast.%sSecret" .) $ }}
             defaultMode: 0440
+            optional: {{ empty (get $.Values.tls (printf "%sSecret" .)) }}
         {{- end }}
         {{- with .Values.backup.claimName }}
         - name: backup
