@@ -422,6 +422,19 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 65m, exp_samples: [] }
 
+  - name: the backup location fails, for long or briefly
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_backup_failing{job="a", instance="h1"}', values: 0 1x9 0x5 }
+      - { series: 'holdfast_backup_failing{job="a", instance="h2"}', values: 0 1x2 0 1x2 0x8 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="HoldfastBackupFailing", instance="h1"}', value: 1 }
+      - { expr: *firing, eval_time: 12m, exp_samples: [] }
+
   - name: the WAL archive stalls during writes
     interval: 1m
     input_series:

@@ -20,6 +20,7 @@ import {
   INCARNATION_WAIT_MS,
   RETRIES_MAX,
   RETRY_MS,
+  STALLED_MS,
 } from "./limits.ts";
 import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
@@ -47,6 +48,7 @@ export class BackupService {
     archivedTimeMs: 0,
     isUploading: false,
     restorable: undefined,
+    problem: undefined,
   };
   readonly #parts: BackupParts;
   readonly #uploader: SnapshotUploader;
@@ -70,7 +72,10 @@ export class BackupService {
   #isGapOpen = false;
   /** After a failure, WAL archiving is suspended until this time. */
   #collectFromMs = 0;
-  #isCollectFailing = false;
+  #collectStartedMs = 0;
+  /** Why the last attempt failed; undefined if it succeeded. */
+  #collectError: string | undefined;
+  #snapshotError: string | undefined;
   #collecting: Promise<void> | undefined;
   #snapshotting: Promise<void> | undefined;
   #isClosed = false;
@@ -120,7 +125,7 @@ export class BackupService {
   /** May hang with the backup location, so `close` races it against a timeout. */
   async #finishPendingWork(): Promise<void> {
     await this.#collecting;
-    if (this.#archiver !== undefined && !this.#isCollectFailing) {
+    if (this.#archiver !== undefined && this.#collectError === undefined) {
       await this.#archiver.collect().catch(() => undefined);
       await this.#archiver.finish().catch(() => undefined);
     }
@@ -129,8 +134,12 @@ export class BackupService {
 
   #tick(): void {
     this.#role?.tick();
-    if (this.#isClosed || this.#collecting !== undefined) return;
-    if (this.#parts.clock.monotonicMs() < this.#collectFromMs) return;
+    const nowMs = this.#parts.clock.monotonicMs();
+    const isStalled = this.#collecting !== undefined && nowMs - this.#collectStartedMs > STALLED_MS;
+    const stall = isStalled ? `archiving the WAL takes over ${STALLED_MS / 1000} s` : undefined;
+    this.metrics.problem = this.#collectError ?? this.#snapshotError ?? stall;
+    if (this.#isClosed || this.#collecting !== undefined || nowMs < this.#collectFromMs) return;
+    this.#collectStartedMs = nowMs;
     this.#collecting = this.#collect().finally(() => {
       this.#collecting = undefined;
     });
@@ -142,7 +151,7 @@ export class BackupService {
       if (this.#parts.source.isQuarantined) throw new MemberQuarantined();
       const directory = await this.#chooseDirectory();
       if (directory === undefined) return;
-      const listed = await this.#role?.update(directory, this.#isCollectFailing);
+      const listed = await this.#role?.update(directory, this.#collectError !== undefined);
       this.metrics.isUploading = this.#role?.isUploading ?? true;
       if (this.metrics.isUploading) {
         this.#archiver ??= await this.#begin(directory, listed);
@@ -151,22 +160,23 @@ export class BackupService {
       } else {
         this.#standBy();
       }
-      if (this.#isCollectFailing) this.#parts.logger.info("WAL archiving resumed");
-      this.#isCollectFailing = false;
+      if (this.#collectError !== undefined) this.#parts.logger.info("WAL archiving resumed");
+      this.#collectError = undefined;
     } catch (error) {
       this.#collectFailed(error);
     }
   }
 
   #collectFailed(error: unknown): void {
-    if (error instanceof BackupStopped) return;
+    if (error instanceof BackupStopped || this.#isClosed) return;
     const { clock, logger, settings } = this.#parts;
     // The disk may have been replaced: start over with a new archiver.
     if (codeOf(error) === "ENOENT") this.#archiver = undefined;
     this.metrics.segmentFailures += 1;
     this.#collectFromMs = clock.monotonicMs() + RETRY_MS;
-    if (this.#isCollectFailing) return;
-    this.#isCollectFailing = true;
+    const wasFailing = this.#collectError !== undefined;
+    this.#collectError = errorText(error);
+    if (wasFailing) return;
     logger.error("cannot archive the WAL; retrying every 15 s", {
       location: settings.location,
       error: errorText(error),
@@ -179,6 +189,7 @@ export class BackupService {
     this.#archiver = undefined;
     this.#isGapOpen = false;
     this.#retries = 0;
+    this.#snapshotError = undefined;
     this.metrics.restorable = undefined;
   }
 
@@ -188,7 +199,11 @@ export class BackupService {
     const { clock, location, settings, logger } = this.#parts;
     await this.#makeDirectory(directory);
     // A killed process may have left a partial snapshot, and the next one may be hours away.
-    await location.store.removeUnfinished(directory);
+    await location.store.removeUnfinished(directory).catch((error: unknown) => {
+      logger.warn("cannot remove incomplete backups; they keep using space", {
+        error: errorText(error),
+      });
+    });
     const chain = listed ?? (await this.#readChain(directory));
     this.#reportRestorable(chain);
     const archiver = new LogArchiver({
@@ -298,9 +313,11 @@ export class BackupService {
       await this.#prune(directory);
       await this.#takeSnapshot(directory);
       this.#retries = 0;
+      this.#snapshotError = undefined;
       await this.#prune(directory);
     } catch (error) {
-      if (error instanceof BackupStopped) return;
+      if (error instanceof BackupStopped || this.#isClosed) return;
+      this.#snapshotError = errorText(error);
       this.metrics.snapshotFailures += 1;
       if (error instanceof SnapshotMismatch) this.metrics.snapshotMismatches += 1;
       this.#retries = this.#retries >= RETRIES_MAX ? 0 : this.#retries + 1;

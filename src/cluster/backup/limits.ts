@@ -1,6 +1,6 @@
 /** Fixed limits of backups. What the operator can configure is in BackupSettings. */
 
-/** Rate limit for writing and verifying files, which leaves disk bandwidth to the member. */
+/** Limit on stored (compressed) bytes, which leaves disk and network bandwidth to the member. */
 export const BYTES_PER_SECOND_MAX = 32 * 1024 * 1024;
 /** Hashing the live store pauses for REST_MS after every WORK_MS of work. */
 export const WORK_MS = 2;

@@ -41,7 +41,7 @@ export interface BackupSource {
 }
 
 export interface BackupSettings extends RetentionPolicy {
-  /** The directory in which each member creates its own subdirectory. */
+  /** The directory or bucket URL in which each member creates its own subdirectory. */
   readonly location: string;
   /** Of the members that share the location, one uploads and the others stand by. */
   readonly hasOneUploader?: boolean;
@@ -82,6 +82,8 @@ export interface BackupMetrics {
   /** The index of the last archived entry. */
   archivedIndex: number;
   archivedTimeMs: number;
+  /** Why backups fail or stall at present; undefined if they work. */
+  problem: string | undefined;
   /** False while another member uploads. The newest snapshot and archived entry are then its. */
   isUploading: boolean;
   /** What the location could restore at the last full listing. Undefined unless uploading. */

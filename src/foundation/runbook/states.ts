@@ -334,6 +334,12 @@ const RESOURCE_STATES = {
       "new connections are rejected at the limit",
       "raise LimitNOFILE",
     ),
+  "backup-failing": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its backups fail: ${cause}`,
+      "a restore would lack the writes since the last backup",
+      "fix the backup location; backups resume by themselves",
+    ),
   "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
     warning(`${count} heartbeats were sent late`, "leader elections", "give it more CPU time"),
 };

@@ -45,6 +45,9 @@ export function readTarget(flags: Flags): BackupTarget | undefined {
   const hasTime = flags.isGiven("to-time");
   const hasIncarnation = flags.isGiven("incarnation");
   if (!flags.isGiven("from")) {
+    if (flags.isGiven("identity")) {
+      throw badArgs("--identity needs --from; decrypt a single file with `age -d -i KEY_FILE`");
+    }
     if (!hasRevision && !hasTime && !hasIncarnation) return undefined;
     throw badArgs("--incarnation, --to-revision and --to-time need --from");
   }

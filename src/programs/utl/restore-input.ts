@@ -7,6 +7,7 @@ import { hasBackups, withLocation } from "#backup";
 import { CliError } from "#cli";
 import { RESTORE_SCRATCH } from "#datadir";
 import { hostDisk } from "#host";
+import { isS3Url } from "#s3/location";
 import { otherFormatOf, SnapshotCorrupt } from "#snapshot";
 import { zstdFrames } from "./zstd-frames.ts";
 
@@ -23,6 +24,9 @@ export function isDirectory(path: string): boolean {
 
 /** Throws CliError if `path` is a directory, with advice that depends on what it contains. */
 export async function refuseDirectory(path: string): Promise<void> {
+  if (isS3Url(path)) {
+    throw new CliError("to restore from a bucket, give s3://BUCKET/PREFIX with --from");
+  }
   if (!isDirectory(path)) return;
   const refusal = (text: string): CliError => new CliError(`${path} is not a snapshot: ${text}`);
   if (await hostDisk.exists(`${path}/member/store`)) {

@@ -32,6 +32,11 @@ const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
   [0, "fd377a585a00", compressed("xz", "xz -d")],
   [0, "425a68", compressed("bzip2", "bunzip2")],
   [0, "04224d18", compressed("lz4", "lz4 -d")],
+  [
+    0,
+    Buffer.from("age-encryption.org/").toString("hex"),
+    { description: "encrypted with age", advice: "decrypt it with `age -d -i KEY_FILE`" },
+  ],
   [0, "504b0304", archive("zip")],
   [257, "7573746172", archive("tar")],
   [

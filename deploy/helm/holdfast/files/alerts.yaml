@@ -231,6 +231,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has made no backup for three backup periods"
           description: Check --backup-location and the logs.
+      - alert: HoldfastBackupFailing
+        expr: holdfast_backup_failing == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its backup location"
+          description: Run holdfast health, which shows the error.
       - alert: HoldfastWalArchiveStalled
         expr: >-
           time() - holdfast_backup_log_timestamp_seconds > 300

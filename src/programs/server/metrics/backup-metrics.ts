@@ -9,7 +9,7 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
   const now = (name: string, help: string, read: () => number) =>
     gauge(`holdfast_backup_${name}`, help, read);
   const sources = [
-    one("snapshots", "Backup snapshots written and verified.", () => metrics.snapshots),
+    one("snapshots", "Backup snapshots written.", () => metrics.snapshots),
     one("snapshot_failures", "Backup snapshots that failed.", () => metrics.snapshotFailures),
     one(
       "snapshot_mismatches",
@@ -46,6 +46,9 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
       () => metrics.archivedTimeMs / 1000,
     ),
     now("log_index", "Index of the last archived entry.", () => metrics.archivedIndex),
+    now("failing", "1 if the last attempt to back up failed, or if archiving stalls.", () =>
+      Number(metrics.problem !== undefined),
+    ),
     now("uploading", "1 if this member uploads backups, 0 if it stands by.", () =>
       Number(metrics.isUploading),
     ),

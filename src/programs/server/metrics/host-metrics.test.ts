@@ -122,6 +122,7 @@ function backupsAtRest(): BackupMetrics {
     archivedTimeMs: 0,
     isUploading: true,
     restorable: undefined,
+    problem: undefined,
   };
 }
 

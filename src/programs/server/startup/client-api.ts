@@ -1,7 +1,7 @@
 /** Connects a member's client ports to gRPC, the gateway, the v2 API, health and metrics. */
 import type { BackupService } from "#backup";
 import { GRPC_OVERHEAD_BYTES } from "#base";
-import type { Finding } from "#runbook";
+import { diagnose, type Finding } from "#runbook";
 import { openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { type MethodTable, GrpcServer } from "#grpc";
 import { HTTP2_LIMITS_DEFAULT } from "#http2";
@@ -101,7 +101,7 @@ export function serveClientApi(
     ],
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
-    warnings,
+    warnings: () => [...warnings(), ...backupWarnings(member.name, parts.backups)],
   });
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
@@ -116,6 +116,12 @@ export function serveClientApi(
     open: () => clientListener.open((connection) => grpc.serve(connection)),
     close: () => closeCalls(rpc, v2, grpc),
   };
+}
+
+/** Not a finding of the member: that would show on /readyz, and the error names the location. */
+function backupWarnings(name: string, backups: BackupService | undefined): Finding[] {
+  const cause = backups?.metrics.problem;
+  return cause === undefined ? [] : [diagnose("backup-failing", { name, cause })];
 }
 
 function processMetrics(
