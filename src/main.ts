@@ -50,6 +50,7 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
     return runUtl(parts, {
       stdout: (text) => printAll(STDOUT, text),
       stderr: (text) => printAll(STDERR, text),
+      env: process.env,
     });
   },
 };

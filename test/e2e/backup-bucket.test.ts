@@ -104,7 +104,12 @@ describe("backups in a bucket", { skip: skipWithoutS3 || etcdBinaries().skip }, 
     await refused(["--identity", first], /are missing from s3:.*--to-revision 2/);
     await s3.call("PUT", middle, bytes);
     proxy.inject(/^GET .*\.db/, { kind: "cut", afterBytes: 100 });
-    const restored = await restore(["--identity", wrong, "--identity", second]);
+    // As a process, which must pass its AWS_* variables on.
+    const { program, args } = holdfastCommand();
+    const command = ["utl", "snapshot", "restore", "--from", location, "--data-dir", target];
+    const identities = ["--identity", wrong, "--identity", second];
+    const options = { env: { ...proxy.env }, deadlineMs: 120_000 };
+    const restored = await run(program, [...args, ...command, ...identities], options);
     assert.match(restored.stderr, /restored snapshot.*"keys": ?3/);
 
     const snapshot = join(directory, "snapshot.db");

@@ -64,7 +64,9 @@ async function restorePlan(
     const missed = plan.newestRevision - made.revision;
     const revisionBump = options.revisionBump ?? missed + SAFE_BUMP;
     options.onState({ ...made, revisionBump });
-    const source = { snapshotPath: made.path, skipHashCheck: false, revisionBump };
+    // Without WAL files, this is the snapshot that `materialize` has just verified.
+    const skipHashCheck = plan.segments.length === 0;
+    const source = { snapshotPath: made.path, skipHashCheck, revisionBump };
     return await restoreSnapshot({ ...options, ...source });
   } finally {
     if (await disk.exists(scratch)) await disk.remove(scratch);
