@@ -59,7 +59,7 @@ async function measurePuts(end: Promise<unknown>): Promise<{ p99Ms: number; coun
   const sorted = (await Promise.all(puts)).sort((a, b) => a - b);
   return { p99Ms: sorted[Math.floor(sorted.length * 0.99)] ?? 0, count: sorted.length };
 }
-const updates = source.take(2_000).toArray();
+const updates = Array.from({ length: 2_000 }, () => source.next().value);
 const logged = (message: string): Promise<void> =>
   poll(message, () => server.log.includes(`"${message}"`), DEADLINE_MS);
 

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { pods } from "./pods.ts";
 
 test("pods: a copy has its sample's size, but its own name and hashes", () => {
-  const made = pods().take(240).toArray();
+  const source = pods();
+  const made = Array.from({ length: 240 }, () => source.next().value);
   assert.equal(new Set(made.map(({ key }) => key)).size, 240);
   assert.equal(made[120]?.value.length, made[0]?.value.length);
   const seen = new Set<string>();
