@@ -3,7 +3,7 @@ export { BackupService } from "./backup-service.ts";
 export type { RestoreTarget } from "./chain.ts";
 export { readMeta } from "./snapshot-reader.ts";
 export { type HistoryInventory, readInventory } from "./inventory.ts";
-export { hasBackups, listIncarnations, locatePlan } from "./locate.ts";
+export { hasBackups, locatePlan } from "./locate.ts";
 export { materialize } from "./materialize.ts";
 export {
   type BackupLocation,

@@ -1,5 +1,4 @@
 /** `backup verify`: restores from a backup location into a scratch directory, and removes that. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openLmdbBackend } from "#backend";
@@ -13,12 +12,11 @@ import {
   pathFlag,
   readBackupAccess,
 } from "#cli";
-import { explainFileError, hostDisk, systemClock, systemDigests, systemTimers } from "#host";
+import { hostDisk, systemClock, systemDigests, systemTimers } from "#host";
 import { checkBackupLocation, LOCATION_FLAG, readTarget, TARGET_FLAGS } from "./backup-target.ts";
 import { type Field, printerOf } from "./print.ts";
+import { withScratch } from "./scratch.ts";
 import type { UtlCommand } from "./types.ts";
-
-const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 interface Verified {
   readonly revision: number;
@@ -59,46 +57,15 @@ export const backupVerify: UtlCommand = {
     await checkBackupLocation(flags.text("from"));
     const startMs = systemClock.wallMs();
     const options = { disk: hostDisk, ...readBackupAccess(flags, io) };
+    const parent = flags.text("scratch-dir") || tmpdir();
+    const scratchPlace = { parent, name: "verify", remedy: "give another --scratch-dir" };
     const verified = await withLocation(flags.text("from"), options, (location) =>
-      withScratch(flags.text("scratch-dir") || tmpdir(), (scratch) =>
-        restoreInto(scratch, location, target),
-      ),
+      withScratch(scratchPlace, (scratch) => restoreInto(scratch, location, target)),
     );
     if (maxAgeMs > 0) checkAge(verified, startMs, maxAgeMs);
     io.stdout(format === "simple" ? sentenceOf(verified) : print(fieldsOf(verified)));
   },
 };
-
-/** The scratch directory holds decrypted data, so it is removed on a signal too. */
-async function withScratch<T>(parent: string, use: (path: string) => Promise<T>): Promise<T> {
-  let path: string;
-  try {
-    path = mkdtempSync(join(parent, "holdfast-verify-"));
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    throw new CliError(
-      `cannot create a directory in ${parent} (${code}); give another --scratch-dir`,
-    );
-  }
-  const cleanUp = (): void => {
-    rmSync(path, { recursive: true, force: true, maxRetries: 3 });
-    for (const signal of SIGNALS) process.off(signal, interrupt);
-  };
-  const interrupt = (signal: NodeJS.Signals): void => {
-    cleanUp();
-    process.kill(process.pid, signal);
-  };
-  for (const signal of SIGNALS) process.on(signal, interrupt);
-  try {
-    return await use(path);
-  } catch (error) {
-    throw (error as NodeJS.ErrnoException).code === "ENOSPC"
-      ? explainFileError(error, parent)
-      : error;
-  } finally {
-    cleanUp();
-  }
-}
 
 /** Does what `snapshot restore` does, which ends with opening the store and indexing its keys. */
 async function restoreInto(

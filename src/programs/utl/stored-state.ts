@@ -2,16 +2,16 @@
  * Reads the keys of an earlier state from a snapshot file or from scheduled backups, for
  * `ctl undo --from`. It uses the code of `snapshot restore`, and a temporary directory.
  */
-import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CLUSTER_INCARNATION } from "#apply";
 import { openLmdbBackend } from "#backend";
 import {
   type BackupLocation,
-  listIncarnations,
   locatePlan,
   materialize,
+  readInventory,
   readMeta,
   type RestoreTarget,
   withLocation,
@@ -22,6 +22,7 @@ import { BboltFile, verifySnapshotFile } from "#snapshot";
 import type { Write } from "#undo";
 import { decodeKeyValue } from "#wire";
 import { withPlainSnapshot } from "./restore-input.ts";
+import { withScratch } from "./scratch.ts";
 
 export { type BackupTarget, readTarget } from "./backup-target.ts";
 
@@ -40,6 +41,11 @@ export interface StoredState {
 /** The state is valid until the returned promise settles. */
 type UseState<T> = (state: StoredState) => Promise<T>;
 
+interface Archived {
+  readonly revision: number;
+  readonly timeMs: number;
+}
+
 export interface Access {
   readonly flags: Flags;
   readonly io: CliIo;
@@ -51,12 +57,12 @@ export function isFile(path: string): boolean {
 
 /** Without `revision`, the state is the snapshot's latest. */
 export function withSnapshotState<T>(
-  { flags, io }: Access,
+  { flags }: Access,
   path: string,
   revision: number | undefined,
   use: UseState<T>,
 ): Promise<T> {
-  return withScratch(io, (scratch) =>
+  return inScratch((scratch) =>
     withPlainSnapshot(path, scratch, async (plainPath) => {
       const file = await hostDisk.open(plainPath, "read");
       const { hasChecksum } = await verifySnapshotFile(file, systemDigests.sha256()).finally(() =>
@@ -96,23 +102,30 @@ export class Backups {
     return this.#location.store.describe("");
   }
 
-  /** Oldest first, each with the time of its newest file. */
-  incarnations(): Promise<readonly { id: string; lastMs: number; lastRevision: number }[]> {
-    return listIncarnations(this.#location);
+  /**
+   * Oldest first, each with its newest file. An incarnation has several if it was put back from a
+   * copy of its data. Rejects if there are no backups.
+   */
+  async histories(): Promise<{ incarnation: string; last: Archived | undefined }[]> {
+    const { histories } = await readInventory(this.#location);
+    return histories.map(({ incarnation, ranges, stranded }) => ({
+      incarnation,
+      last: stranded ?? ranges.at(-1)?.last,
+    }));
   }
 
   /** The last state that was archived at or before the target's time. Reads only file names. */
-  async resolve(target: RestoreTarget): Promise<{ revision: number; timeMs: number }> {
+  async resolve(target: RestoreTarget): Promise<Archived> {
     const { snapshot, segments } = await locatePlan(this.#location, target);
     return segments.at(-1) ?? snapshot;
   }
 
   /** Needs temporary space for two copies of the store. */
   async withState<T>(target: RestoreTarget, use: UseState<T>): Promise<T> {
-    const { flags, io } = this.#access;
+    const { flags } = this.#access;
     const location = this.#location;
     const plan = await locatePlan(location, target);
-    return await withScratch(io, async (scratch) => {
+    return await inScratch(async (scratch) => {
       const { path, revision } = await materialize({
         disk: hostDisk,
         timers: systemTimers,
@@ -129,39 +142,11 @@ export class Backups {
   }
 }
 
-/** The directory may hold a decrypted copy of the store, so a signal removes it too. */
-async function withScratch<T>(io: CliIo, use: (directory: string) => Promise<T>): Promise<T> {
-  const directory = makeScratch();
-  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
-  const stopListening = io.onInterrupt((signal) => {
-    remove();
-    stopListening();
-    process.kill(process.pid, signal);
-  });
-  try {
-    return await use(directory);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOSPC") throw scratchError(error);
+function inScratch<T>(use: (directory: string) => Promise<T>): Promise<T> {
+  const remedy = "set TMPDIR to a directory with space for two copies of the store";
+  return withScratch({ parent: tmpdir(), name: "undo", remedy }, use).catch((error: unknown) => {
     throw explainFileError(error);
-  } finally {
-    remove();
-    stopListening();
-  }
-}
-
-function makeScratch(): string {
-  try {
-    return mkdtempSync(join(tmpdir(), "holdfast-undo-"));
-  } catch (error) {
-    throw scratchError(error);
-  }
-}
-
-function scratchError(error: unknown): CliError {
-  return new CliError(
-    `cannot write in ${tmpdir()}: ${(error as Error).message}; set TMPDIR to a directory with ` +
-      "space for two copies of the store",
-  );
+  });
 }
 
 async function withState<T>(

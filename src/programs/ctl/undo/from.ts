@@ -32,20 +32,23 @@ export async function planFromStored(job: Job): Promise<Plan> {
 }
 
 async function planFromBackups(job: Job, backups: Backups, given: Target): Promise<Plan> {
-  const all = await backups.incarnations();
-  const own = all.find(({ id }) => id === job.start.incarnation)?.id;
+  if (given.timeMs === undefined && given.revision === undefined) {
+    throw badArgs(
+      `${backups.name} is not a snapshot file; with scheduled backups, undo needs --to-revision or --to-time`,
+    );
+  }
+  const all = await backups.histories();
+  const own = all.find((one) => one.incarnation === job.start.incarnation)?.incarnation;
   const incarnation = given.incarnation ?? (job.allowsOtherCluster ? undefined : own);
   const isOwn = incarnation !== undefined && incarnation === own;
   const target = incarnation === undefined ? given : { ...given, incarnation };
-  const newest = all.findLast(({ id }) => id === (incarnation ?? id));
-  if (target.timeMs === undefined && target.revision === undefined && newest !== undefined) {
-    throw badArgs("with scheduled backups, undo needs --to-revision or --to-time");
-  }
-  if (newest !== undefined && (target.timeMs ?? 0) > newest.lastMs) {
+  const chosen = all.filter((one) => incarnation === undefined || one.incarnation === incarnation);
+  const end = chosen.at(-1)?.last;
+  if (end !== undefined && (target.timeMs ?? 0) > end.timeMs) {
     throw new CliError(
-      `the backups in ${backups.name} end at ${new Date(newest.lastMs).toISOString()}, before ` +
+      `the backups in ${backups.name} end at ${new Date(end.timeMs).toISOString()}, before ` +
         "--to-time, so they may lack writes that should stay; wait for the next " +
-        `--backup-log-period, or give --to-revision ${newest.lastRevision} to go back to their end`,
+        `--backup-log-period, or give --to-revision ${end.revision} to go back to their end`,
     );
   }
   try {
@@ -53,7 +56,9 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
       target.revision === undefined
         ? await backups.resolve(target)
         : { revision: target.revision, timeMs: undefined };
-    const mayBeInHistory = isOwn && revision <= job.start.revision;
+    // A cluster that was put back from a copy has used revisions twice, so a time may name either.
+    const isUnique = timeMs === undefined || chosen.length === 1;
+    const mayBeInHistory = isOwn && isUnique && revision <= job.start.revision;
     const plan =
       (mayBeInHistory ? await planFromHistory(job, revision) : undefined) ??
       (await backups.withState(target, (state) =>
@@ -61,7 +66,7 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
       ));
     return { ...plan, timeMs };
   } catch (error) {
-    const others = all.map(({ id }) => id).filter((id) => id !== own);
+    const others = [...new Set(all.map((one) => one.incarnation))].filter((id) => id !== own);
     if (!isOwn || others.length === 0 || (error as Error).name !== "BackupRefused") throw error;
     throw new CliError(
       `${(error as Error).message}\nOnly this cluster's incarnation was searched. For another ` +

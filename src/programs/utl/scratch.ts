@@ -1,0 +1,45 @@
+/** A temporary directory. It may hold decrypted data, so it is removed on a signal too. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { CliError } from "#cli";
+import { explainFileError } from "#host";
+
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+export interface ScratchPlace {
+  readonly parent: string;
+  /** The command, for the directory's name. */
+  readonly name: string;
+  /** How the user chooses another parent. */
+  readonly remedy: string;
+}
+
+export async function withScratch<T>(
+  { parent, name, remedy }: ScratchPlace,
+  use: (path: string) => Promise<T>,
+): Promise<T> {
+  let path: string;
+  try {
+    path = mkdtempSync(join(parent, `holdfast-${name}-`));
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new CliError(`cannot create a directory in ${parent} (${code}); ${remedy}`);
+  }
+  const cleanUp = (): void => {
+    rmSync(path, { recursive: true, force: true, maxRetries: 3 });
+    for (const signal of SIGNALS) process.off(signal, interrupt);
+  };
+  const interrupt = (signal: NodeJS.Signals): void => {
+    cleanUp();
+    process.kill(process.pid, signal);
+  };
+  for (const signal of SIGNALS) process.on(signal, interrupt);
+  try {
+    return await use(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
+    throw new CliError(`${explainFileError(error, parent).message}; or ${remedy}`);
+  } finally {
+    cleanUp();
+  }
+}
