@@ -11,8 +11,8 @@ export interface CtlOptions {
   readonly password?: string;
   /** Simulates typing at the terminal. Called when the command starts listening for keys. */
   readonly typed?: (type: (text: string) => void) => void;
-  /** When stdin is read as lines, the first one comes once this resolves. */
-  readonly beginsAfter?: Promise<void>;
+  /** Makes stdin a terminal. Runs when the command waits for a line, before `input` is typed. */
+  readonly onPrompt?: () => unknown;
   /** When stdin is read as lines, it ends once this resolves. By default it ends at once. */
   readonly endsAfter?: Promise<void>;
 }
@@ -71,11 +71,12 @@ export class CtlRun {
       stderr: (text) => this.#take(this.#err, text),
       env: options.env ?? {},
       isTerminal: options.isTerminal ?? false,
+      isInteractive: options.onPrompt !== undefined,
       columns: 100,
       rows: 24,
       readStdin: () => Promise.resolve(input),
       stdinLines: async function* () {
-        await options.beginsAfter;
+        await options.onPrompt?.();
         yield* userLines([input], "stdin");
         await options.endsAfter;
       },

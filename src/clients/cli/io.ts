@@ -16,6 +16,8 @@ export interface CliIo extends CliOutput {
   readonly isTerminal: boolean;
   readonly columns: number;
   readonly rows: number;
+  /** Whether stdin is a terminal, so that a person can answer a question. */
+  readonly isInteractive?: boolean;
   /** All of stdin, unchanged; `userText` decodes it. Rejects when it cannot be read. */
   readStdin(): Promise<Buffer>;
   /** The lines of stdin, decoded by `userLines`. */

@@ -5,6 +5,7 @@ import { constants } from "node:os";
 import { userLines, UserTextDecoder } from "#base";
 import type { Child, ChildEnd, CliIo } from "./io.ts";
 
+const STDIN = 0;
 const STDOUT = 1;
 const STDERR = 2;
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
@@ -15,6 +16,7 @@ export function processIo(): CliIo {
     stderr: (text) => write(STDERR, text),
     env: process.env,
     isTerminal: isatty(STDOUT),
+    isInteractive: isatty(STDIN),
     get columns() {
       return process.stdout.columns ?? 80;
     },

@@ -86,11 +86,9 @@ function explainDenial(error: unknown): never {
 }
 
 async function confirm(io: CliIo): Promise<void> {
-  const stopListening = io.onTyped(() => undefined);
-  if (stopListening === undefined) {
+  if (io.isInteractive !== true) {
     throw new CliError("nothing was changed: stdin is not a terminal; confirm with --yes");
   }
-  stopListening();
   io.stderr('Make these changes? Type "yes": ');
   const lines = io.stdinLines()[Symbol.asyncIterator]();
   const { value } = await lines.next();

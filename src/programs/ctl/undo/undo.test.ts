@@ -1,5 +1,6 @@
 /** `undo` against Holdfast and etcd with small limits. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -10,7 +11,9 @@ import { checkSameHistory, UndoWriter } from "#undo";
 import { AuthClient, grant, READ, READWRITE } from "../../../../test/harness/auth.ts";
 import { ctl, type CtlOptions, CtlRun } from "../../../../test/harness/ctl.ts";
 import {
+  cleanEnv,
   hasEtcd,
+  holdfastCommand,
   poll,
   type Server,
   start,
@@ -97,15 +100,8 @@ for (const kind of ["holdfast", "etcd"] as const) {
       return revision;
     };
     /** Runs `meanwhile` between the preview and the answer "yes". */
-    const runAround = (line: string, meanwhile: () => Promise<unknown>) => {
-      const asked = Promise.withResolvers<void>();
-      const beginsAfter = asked.promise.then(meanwhile).then(() => undefined);
-      return new CtlRun(wordsOf(line), {
-        typed: () => asked.resolve(),
-        input: "yes\n",
-        beginsAfter,
-      });
-    };
+    const runAround = (line: string, meanwhile: () => Promise<unknown>) =>
+      new CtlRun(wordsOf(line), { input: "yes\n", onPrompt: meanwhile });
 
     before(async () => {
       server = await start(kind, { flags: [...LIMITS, ...(kind === "etcd" ? [] : BACKUP_FLAGS)] });
@@ -137,10 +133,10 @@ for (const kind of ["holdfast", "etcd"] as const) {
       });
       assert.match((await run(line, { input: "yes\n" })).stderr, /not a terminal.*--yes/);
       for (const input of ["no\n", ""]) {
-        assert.equal((await run(line, { typed: () => undefined, input })).code, 1);
+        assert.equal((await run(line, { onPrompt: () => undefined, input })).code, 1);
       }
       assert.deepEqual(await stored("a"), wrong);
-      const done = await run(line, { typed: () => undefined, input: "yes\n" });
+      const done = await run(line, { onPrompt: () => undefined, input: "yes\n" });
       assert.equal(done.code, 0, done.stderr);
       assert.deepEqual(await stored("a"), [...wanted, "a0=outside"]);
       for await (const { events } of client.watch("a/", { prefix: true, startRevision: last })) {
@@ -305,6 +301,21 @@ for (const kind of ["holdfast", "etcd"] as const) {
     });
 
     if (kind === "holdfast") {
+      test("undo: asks at a real terminal", async () => {
+        const good = await put("tty", "old");
+        await remove("tty");
+        const { program, args } = holdfastCommand();
+        const words = [program, ...args, "ctl", ...wordsOf(`tty --to-revision=${good}`)];
+        const command = words.map((word) => `'${word}'`).join(" ");
+        const terminal = spawn("script", ["-qec", command, "/dev/null"], { env: cleanEnv() });
+        let shown = "";
+        for await (const chunk of terminal.stdout) {
+          shown += String(chunk);
+          if (shown.endsWith('Type "yes": ')) terminal.stdin.write("yes\n");
+        }
+        assert.deepEqual(await stored("tty"), ["tty=old"], shown);
+      });
+
       test("undo --from: finds a time in the backups, and reads them once history is gone", async () => {
         const archived = async (revision: number) => {
           await poll(
