@@ -60,7 +60,9 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
     20,
   );
   const first = fleet.hosts.find((host) => host !== standby) as Host;
-  const rotate = () => pki(["rotate", "--hosts", first.peerUrl], env);
+  const ask = (command: string, { peerUrl }: Host) =>
+    pki([command, "--hosts", peerUrl, "--timeout=60s"], env);
+  const rotate = () => ask("rotate", first);
   // A host that is slow to respond makes the command refuse, as it should.
   const takeStep = (step: number): Promise<void> =>
     poll(
@@ -80,19 +82,16 @@ test("pki rotate: a fleet with a standby and authentication, under load → no w
     );
     copyFileSync(path, pathOf(standby));
   }
-  await poll(
-    "all hosts to have the file",
-    async () => (await pki(["status", "--hosts", standby.peerUrl], env)).code === 0,
-  );
+  await poll("all hosts to have the file", async () => (await ask("status", standby)).code === 0);
   await fleet.settled(3, 1);
   t.diagnostic(await load.verify());
   assert.match(await run("fleet status"), /standby/);
   t.diagnostic(await run("health"));
-  t.diagnostic((await pki(["status", "--hosts", standby.peerUrl], env)).stdout);
+  t.diagnostic((await ask("status", standby)).stdout);
 
   await takeStep(1);
   for (const host of fleet.hosts) copyFileSync(path, pathOf(host));
   await first.kill();
-  const { stderr } = await pki(["rotate", "--hosts", standby.peerUrl], env);
+  const { stderr } = await ask("rotate", standby);
   assert.match(stderr, new RegExp(`\n  ${first.name} cannot be asked: .*connection refused`));
 });
