@@ -69,7 +69,7 @@ test("fleet: loses every disk under writes → the same command on each host res
   const location = `s3://${await s3.createBucket()}/prod`;
   const identity = await generateX25519Identity();
   const fleet = await Fleet.create(t, 3, [
-    ...["--size=3", "--bootstrap-expect=3", "--dead-after=10m"],
+    ...["--size=3", "--bootstrap-expect=3", "--dead-after=10m", "--election-timeout=2000"],
     // The Raft log is released often, so a takeover must read from the WAL files.
     ...["--snapshot-count=100", "--snapshot-catchup-entries=20"],
     `--backup-location=${location}`,
