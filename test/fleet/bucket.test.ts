@@ -127,9 +127,14 @@ test("fleet: loses every disk under writes → the same command on each host res
   assert.ok(lossMs <= LOG_PERIOD_MS, `lost the writes of ${lossMs} ms`);
 
   // The restored fleet backs up beside the old backups, and the next restore would use its own.
-  await client.kv.put("after", "1");
-  await soleUploader(fleet, 1);
+  const { revision } = (await client.kv.put("after", "1")).header;
+  assert.ok(revision > verified.revision + 1e9);
+  const isBackedUp = async (): Promise<boolean> => {
+    await delay(1_000);
+    return (await utl("list")).histories[1]?.ranges.at(-1)?.to.revision === revision;
+  };
+  await poll("the new write is backed up", isBackedUp, WAIT_MS_MAX);
   const after = await utl("list");
   assert.deepEqual([after.histories[0], after.needsIncarnation], [histories[0], false]);
-  assert.ok((await utl("verify", "--identity", identityFile)).revision > verified.revision + 1e9);
+  assert.equal((await utl("verify", "--identity", identityFile)).revision, revision);
 });

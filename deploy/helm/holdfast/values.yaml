@@ -61,7 +61,8 @@ backup:
   # For `restore`: a secret whose key.txt is the age identity.
   identitySecret: ""
   periodSeconds: 900
-  retention: 24h
+  # Empty selects 24h on a claim, and 24h,hourly=7d,daily=30d in a bucket.
+  retention: ""
   # When all data volumes are empty, restore the newest backup. Otherwise the pods wait.
   restore: false
 

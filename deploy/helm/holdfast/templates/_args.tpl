@@ -28,7 +28,9 @@
 - --backup-encrypt-to={{ join "," . }}
 {{- end }}
 - --backup-period={{ int64 .Values.backup.periodSeconds }}s
-- --backup-retention={{ .Values.backup.retention }}
+{{- with .Values.backup.retention }}
+- --backup-retention={{ . }}
+{{- end }}
 {{- end }}
 {{- if .Values.backup.restore }}
 - {{ printf "--initial-restore-from=%s" $backups | quote }}
