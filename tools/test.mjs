@@ -110,6 +110,8 @@ if (!(scale > 0)) fail(`--scale "${values.scale}" is not a positive number`, 2);
 if (values.long) {
   for (const [name, runs] of Object.entries(LONG_RUNS)) env[name] ??= `${Math.ceil(runs * scale)}`;
   for (const [name, value] of Object.entries(LONG_SETTINGS)) env[name] ??= value;
+  // An odd stride reaches every position within a word.
+  env.BYTES_STRIDE ??= `${Math.ceil(1 / scale) | 1}`;
 }
 if (values.seed !== undefined) env.SEED = values.seed;
 else if (values.long) env.SEED ??= String(randomInt(2 ** 31));

@@ -14,7 +14,7 @@ import { MemoryPageFile } from "../../../test/fakes/memory-page-file.ts";
 import { storeFileOf } from "./read-only-backend.ts";
 import { PAGE_BYTES } from "./types.ts";
 
-const ROUNDS = Number(process.env["PROP_RUNS"] ?? 0) > 1_000 ? 200 : 12;
+const ROUNDS = Math.max(12, Math.ceil(Number(process.env["PROP_RUNS"] ?? 0) / 100));
 
 function temporary(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-pages-"));

@@ -9,7 +9,7 @@ import { openLmdbBackend } from "./lmdb-backend.ts";
 import { storeFileOf } from "./read-only-backend.ts";
 import { type Backend, PAGE_BYTES } from "./types.ts";
 
-const ROUNDS = Number(process.env["PROP_RUNS"] ?? 0) > 1_000 ? 2_000 : 40;
+const ROUNDS = Math.max(40, Math.ceil(Number(process.env["PROP_RUNS"] ?? 0) / 10));
 const START = Buffer.alloc(0);
 /** Long keys, so that few fit into a page and the trees are deep. */
 const KEY_BYTES = 900;
