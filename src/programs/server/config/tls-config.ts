@@ -137,7 +137,7 @@ export function checkTls(config: ServerConfig, warnings: string[]): void {
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPeerUrls } = config;
   const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];
   const { clientTls, peerTls } = config;
-  const exposed = config.advertisePeerUrls.find(isExposedUrl);
+  const exposed = [...config.advertisePeerUrls, ...listenPeerUrls].find(isExposedUrl);
   if (peerTls.usesSecret && peerTls.movesFrom === undefined && exposed !== undefined) {
     throw new ConfigError(
       `the peer URL ${exposed} would not use --cluster-secret-file; change the peer URL flags to ` +

@@ -58,6 +58,8 @@ test("configuration: a transition keeps the agent's http URLs; without one, plai
   assert.throws(() => configOf({ "tls-transition": "true" }), /needs --cluster-secret-file/);
   const plain = { ...SECRET, "initial-advertise-peer-urls": "http://10.0.0.1:2380" };
   assert.throws(() => configOf(plain), /would not use --cluster-secret-file/);
+  const open = { ...SECRET, "listen-peer-urls": "https://0.0.0.0:2380,http://0.0.0.0:2390" };
+  assert.throws(() => configOf(open), /http:\/\/0.0.0.0:2390 would not use --cluster-secret-file/);
 });
 
 test("differsInSchemeOnly: true only if the addresses are the same and a scheme is not", () => {
