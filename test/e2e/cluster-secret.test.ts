@@ -197,7 +197,7 @@ test("pki rotate: waits for hosts and clients, whose files work until the last s
   assert.match(await run("status"), /Ready for step 2 of 3/);
   assert.match(await run("rotate"), /^Step 2 of 3/);
 
-  // The member still signs with the old secret, and the new ca.pem has only the new CA.
+  // The member still has the file of step 1, and the new ca.pem has only the new CA.
   const other = await issue("other");
   assert.equal(await statusAt(`${url}/version`, other.tls), 200);
   await goWorks(other);

@@ -85,17 +85,29 @@ export class Authority {
     return this.#cas.map((ca) => caCertificate(ca, ca)).join("");
   }
 
-  /**
-   * Each CA's certificate signed by the following CA. Sent after a server's own certificate, they
-   * let a client verify it with the ca.pem of any secret in the file.
-   */
-  crossCertificates(): string {
-    const signers = this.#cas.slice(1);
-    return signers.map((signer, at) => caCertificate(this.#cas[at] as Ca, signer)).join("");
-  }
-
   /** A new key with a certificate from the current CA. */
   issue(spec: LeafSpec): KeyPair {
+    return this.#issueFrom(this.#cas[0], spec);
+  }
+
+  /**
+   * A new key with a chain that the ca.pem of any secret in the file verifies: a certificate from
+   * the newest CA, then each CA's certificate signed by the CA before it. A CA must never sign an
+   * older one. Anyone could keep that certificate, and the older secret would stay trusted after it
+   * has been dropped.
+   */
+  issueChain(spec: LeafSpec): KeyPair {
+    const { next, current, previous } = this.file;
+    const newestFirst = [next, current, previous].flatMap((secret) =>
+      this.#cas.filter(({ secretId }) => secretId === secret?.id),
+    );
+    const { cert, key } = this.#issueFrom(newestFirst[0] as Ca, spec);
+    const signers = newestFirst.slice(1);
+    const cross = signers.map((signer, at) => caCertificate(newestFirst[at] as Ca, signer));
+    return { cert: cert + cross.join(""), key };
+  }
+
+  #issueFrom(issuer: Ca, spec: LeafSpec): KeyPair {
     const { kind, name, purposes, hosts = [], nowMs, validForMs = CLOCK_SKEW_MS_MAX } = spec;
     const serial = randomBytes(16);
     serial.writeUInt8(SERIAL_KINDS[kind]);
@@ -103,7 +115,7 @@ export class Authority {
     const subject = { commonName: name, key: newKey() };
     const cert = writeCertificate({
       subject,
-      issuer: this.#cas[0],
+      issuer,
       serial,
       notBefore: new Date(nowMs - CLOCK_SKEW_MS_MAX),
       notAfter: new Date(nowMs + validForMs),

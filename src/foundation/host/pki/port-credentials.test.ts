@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { ManualTime } from "#fakes";
 import { RecordingLogger } from "../../../../test/fixtures/peer.ts";
 import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { readPem } from "../der.ts";
 import { Authority } from "./authority.ts";
 import { Callers, RECENT_MAX } from "./callers.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
@@ -60,6 +61,24 @@ test("host certificate: follows the clock in both directions, and the host's nam
     new X509Certificate(port.credentials.cert).subjectAltName,
     "IP Address:10.0.0.9, IP Address:0:0:0:0:0:FFFF:A00:8",
   );
+});
+
+test("host certificate: in a rotation it leads to both CAs, and the new CA never signs the old", async () => {
+  const { port, write, file } = await setUp();
+  const [older, newer] = [file.current, newSecret()];
+  const [oldCa, newCa] = [older, newer].map(
+    (current) => new X509Certificate(new Authority({ ...file, current }, "client").currentCa()),
+  ) as [X509Certificate, X509Certificate];
+  for (const step of [{ next: newer }, { current: newer, previous: older }]) {
+    write({ ...file, ...step });
+    await port.refresh();
+    const [leaf, cross, ...rest] = readPem(port.credentials.cert, "CERTIFICATE").map(
+      (der) => new X509Certificate(der),
+    );
+    assert.ok(leaf?.verify(newCa.publicKey), "the new CA signs the host's certificate");
+    assert.ok(cross?.publicKey.equals(newCa.publicKey) && cross.verify(oldCa.publicKey));
+    assert.deepEqual(rest, []);
+  }
 });
 
 test("ownHosts: the configured hosts and loopback, without wildcards or invalid names", () => {

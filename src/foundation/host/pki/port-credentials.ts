@@ -63,10 +63,12 @@ export class PortCredentials {
       return this.#issued.credentials;
     }
     const authority = this.#authority;
-    const purposes = port === "peer" ? (["server", "client"] as const) : (["server"] as const);
-    const own = authority.issue({ kind: "transient", name, purposes, hosts: this.#hosts, nowMs });
-    const cert = port === "client" ? own.cert + authority.crossCertificates() : own.cert;
-    this.#issued = { credentials: { cert, key: own.key, ca: authority.trustedCas() }, atMs: nowMs };
+    const spec = { kind: "transient", name, hosts: this.#hosts, nowMs } as const;
+    const own =
+      port === "peer"
+        ? authority.issue({ ...spec, purposes: ["server", "client"] })
+        : authority.issueChain({ ...spec, purposes: ["server"] });
+    this.#issued = { credentials: { ...own, ca: authority.trustedCas() }, atMs: nowMs };
     return this.#issued.credentials;
   }
 
