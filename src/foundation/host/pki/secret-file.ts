@@ -119,5 +119,9 @@ async function writeThrough(
     await handle.close();
   }
   const directory = await open(dirname(path));
-  await directory.sync().finally(() => directory.close());
+  try {
+    await directory.sync();
+  } finally {
+    await directory.close();
+  }
 }
