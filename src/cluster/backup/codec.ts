@@ -108,7 +108,12 @@ async function* through(stream: Transform, chunks: Chunks): Chunks {
     stream.end();
   };
   feed().catch((error: Error) => stream.destroy(error));
-  yield* stream;
+  try {
+    yield* stream;
+  } finally {
+    // The output can end before the input. An error of later writes would have no listener.
+    stream.destroy();
+  }
 }
 
 async function* decompress(chunks: Chunks): Chunks {

@@ -54,6 +54,20 @@ test("ThreadCodec: truncated, changed, extended or foreign input is Undecodable"
   }
 });
 
+test("ThreadCodec: several chunks of data after the frame are Undecodable, and spare other streams", async () => {
+  const plain = { ...BOTH, recipients: [] };
+  const options = { isCompressed: true, identities: undefined };
+  const other = codec.encode(chunksOf(CONTENT), plain)[Symbol.asyncIterator]();
+  await other.next();
+  const frame = await buffer(codec.encode(chunksOf(Buffer.from("short")), plain));
+  const extended = Buffer.concat([frame, Buffer.alloc(200, "x")]);
+  const decoded = codec.decode(chunksOf(extended, frame.length + 1), options);
+  await assert.rejects(buffer(decoded), { name: "Undecodable", message: /data follows/ });
+  const again = codec.decode(codec.encode(chunksOf(CONTENT), plain), options);
+  assert.ok((await buffer(again)).equals(CONTENT));
+  await buffer({ [Symbol.asyncIterator]: () => other });
+});
+
 test("ThreadCodec: a wrong identity is told apart from corruption", async () => {
   const identities = [await generateX25519Identity()];
   const decoded = codec.decode(codec.encode(chunksOf(CONTENT), BOTH), { ...WITH_KEY, identities });
