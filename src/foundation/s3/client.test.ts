@@ -81,6 +81,12 @@ test("an endpoint that is a web server → no success, and no ENOENT", async (t)
   }
 });
 
+test("an endpoint that includes the bucket → a listing names the endpoint, and is no ENOENT", async (t) => {
+  const { store } = await setUp(t, () => error(404, "NoSuchKey"));
+  await assert.rejects(store.list(""), { code: "EIO", message: /remove the bucket's name from/ });
+  await assert.rejects(readAll(store, "o"), { code: "ENOENT" });
+});
+
 test("read: the server ignores Range → an error, not the wrong bytes", async (t) => {
   const { store } = await setUp(t, () => ({ headers: { etag: '"e"' }, body: "0123" }));
   await assert.rejects(readAll(store, "o", 2), /range from byte 2 was ignored/);

@@ -146,7 +146,8 @@ export class S3Client {
           (rejectsCredentials(error) &&
             (await unlessAborted(this.#parts.credentials.replace(credentials), signal))));
       if (isCorrected) continue;
-      throw explain(error, { permission, credentialSource: source, origin: url.origin });
+      const isListing = request.key === "";
+      throw explain(error, { permission, isListing, credentialSource: source, origin: url.origin });
     }
   }
 

@@ -87,7 +87,11 @@ async function call(access: ServiceAccess, request: Call): Promise<Reply> {
   const [error] = childrenOf(rootOf(document), "Error");
   const code = textOf(error, "Code");
   const cause = sanitize(`HTTP ${status} ${code} ${textOf(error, "Message")}`, [secret]);
-  const isTransient = isTransientStatus(status) || /^(Throttling|IDPCommunicationError)/.test(code);
+  const isTransient =
+    isTransientStatus(status) ||
+    /^(Throttling|IDPCommunicationError)/.test(code) ||
+    // STS also calls a token invalid when the identity provider is slow to serve its keys.
+    (code === "InvalidIdentityToken" && cause.includes("retrieve verification key"));
   const traits = isTransient ? { isTransient } : { code: "EACCES" };
   throw new Failure(`no credentials from ${source}: ${cause}; ${remedy}`, traits);
 }

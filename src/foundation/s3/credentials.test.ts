@@ -148,6 +148,9 @@ test("web identity: STS refuses → valid credentials last; then an error withou
   await assert.rejects(use(), { code: "EACCES", message });
   state.refusal = { status: 503 };
   await assert.rejects(use(), /HTTP 503.*\(6 attempts\)/);
+  const noKey = error.replace("the.secret.jwt is bad", "Couldn't retrieve verification key");
+  state.refusal = { status: 400, body: `<ErrorResponse>${noKey}</ErrorResponse>` };
+  await assert.rejects(use(), /verification key.*\(6 attempts\)/);
 });
 
 test("web identity: configured in a profile → used", async (t) => {

@@ -68,6 +68,8 @@ export interface ServiceError {
 export interface RequestContext {
   /** The IAM action that the request needs, such as "s3:PutObject". */
   readonly permission: string;
+  /** The request is for the bucket, not for an object. */
+  readonly isListing: boolean;
   readonly credentialSource: string;
   readonly origin: string;
 }
@@ -96,6 +98,10 @@ export function explain(error: ServiceError, context: RequestContext): Failure {
 function classify(error: ServiceError, context: RequestContext): [string, FailureTraits] {
   const { status, code } = error;
   const { permission, credentialSource, origin } = context;
+  // The service took the bucket in the request's path for a key.
+  if (code === "NoSuchKey" && context.isListing) {
+    return ["remove the bucket's name from the host or path of AWS_ENDPOINT_URL", {}];
+  }
   // Any other 404 says nothing about the object, and must not look like "there is no backup".
   if (code === "NoSuchKey") {
     return ["check the location, and the bucket's lifecycle rules", { code: "ENOENT" }];
