@@ -19,6 +19,13 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
         "`age-keygen -y FILE` prints",
     );
   }
+  // The age specification advises against this, and the library does not check it.
+  const postQuantum = recipients.filter((recipient) => /^age1(tag)?pq1/.test(recipient));
+  if (postQuantum.length === 0 || postQuantum.length === recipients.length) return;
+  throw new BackupRefused(
+    "--backup-encrypt-to mixes post-quantum (age1pq1...) and classic recipients, which leaves " +
+      "the backups without post-quantum protection; give only one kind",
+  );
 }
 
 /** Reads files as `age-keygen` writes them: one key a line, and comments. Throws BackupRefused. */

@@ -2,12 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import {
+  generateHybridIdentity,
+  generateX25519Identity,
+  identityToRecipient,
+} from "age-encryption";
 import { SimulatedDisk } from "#fakes";
 import { emptyPutRequest } from "#wire";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
 import { SKIP_UNLESS_LONG } from "../../../test/harness/long-suite.ts";
-import { readIdentities } from "./age-keys.ts";
+import { checkRecipients, readIdentities } from "./age-keys.ts";
 import { writeChunks } from "./directory-store.ts";
 import { ARCHIVE_BUFFER_BYTES } from "./limits.ts";
 import type { CodingOptions } from "./location.ts";
@@ -146,6 +150,13 @@ test("backups: a location that fails or hangs is reported as a problem until it 
   hang.resolve();
   await fixture.pass(3_000);
   assert.equal(problem(), undefined);
+});
+
+test("checkRecipients: post-quantum and classic recipients must not be mixed", async () => {
+  const postQuantum = await identityToRecipient(await generateHybridIdentity());
+  await checkRecipients([postQuantum, postQuantum]);
+  await checkRecipients([recipient, recipient]);
+  await assert.rejects(checkRecipients([recipient, postQuantum]), /mixes post-quantum/);
 });
 
 test("readIdentities: reads a key file however an editor or a shell saved it", async () => {
