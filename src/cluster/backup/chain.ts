@@ -51,6 +51,8 @@ export interface RestorePlan {
   readonly segments: readonly SegmentFile[];
   /** The highest revision in this member's backups; `locatePlan` widens it to all members'. */
   readonly newestRevision: number;
+  /** Set by `locatePlan` if the newest state was asked for, and later writes cannot be restored. */
+  readonly lost?: string;
 }
 
 /** Lists the backups in `directory`, a name in `store`. A missing directory has none. */

@@ -119,6 +119,25 @@ test("locatePlan: a gap in the newest incarnation is refused, rather than restor
   assert.equal((await locatePlan(locationAt(disk, "/b"), { revision: 100 })).directory, "/b/old-1");
 });
 
+test("locatePlan: a later incarnation without a snapshot is reported as lost", async () => {
+  const orphan = segment(SAFE_BUMP + 5, SAFE_BUMP + 9);
+  const later = locationAt(
+    await locationWith({ "/b/old-1": [snapshot(100)], "/b/new-1": [orphan] }),
+    "/b",
+  );
+  const { directory, lost } = await locatePlan(later, {});
+  assert.equal(directory, "/b/old-1");
+  assert.match(lost ?? "", /^\/b\/new-1 holds later writes, up to revision \d+, but no snapshot/);
+  for (const target of [{ revision: 100 }, { timeMs: 100_000 }, { incarnation: "old" }]) {
+    assert.equal((await locatePlan(later, target)).lost, undefined);
+  }
+  const earlier = await locationWith({
+    "/b/old-1": [segment(5, 9)],
+    "/b/new-1": [snapshot(SAFE_BUMP + 9)],
+  });
+  assert.equal((await locatePlan(locationAt(earlier, "/b"), {})).lost, undefined);
+});
+
 /** Regression: all keys were deleted at second 155, and a restore to second 150 had no keys. */
 test("locatePlan: a slow clock on one member does not admit entries from after the target time", async () => {
   const archived = (behindMs: number): string[] => {

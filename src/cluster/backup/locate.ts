@@ -62,7 +62,15 @@ export async function locatePlan(
       error instanceof BackupGap && newestRevisionOf(chain) > best.newestRevision,
   );
   if (gap !== undefined && target.revision === undefined) throw gap.error;
-  return { ...best, newestRevision: Math.max(...chains.map(newestRevisionOf)) };
+  const plan = { ...best, newestRevision: Math.max(...chains.map(newestRevisionOf)) };
+  if (target.revision !== undefined || target.timeMs !== undefined) return plan;
+  // Not an error: a cluster that is lost again before its first snapshot must still come back.
+  const later = refused.find(({ chain }) => newestRevisionOf(chain) > best.newestRevision)?.chain;
+  if (later === undefined || later.snapshots.length > 0) return plan;
+  const lost =
+    `${later.directory} holds later writes, up to revision ${newestRevisionOf(later)}, but no ` +
+    "snapshot, so they cannot be restored";
+  return { ...plan, lost };
 }
 
 async function eligibleChains(

@@ -31,6 +31,15 @@ function store(root: string, directory: string, name: string, bytes: Buffer | st
   return join(root, directory, name);
 }
 
+test("backup verify: fails if only an earlier incarnation has a snapshot", async (t) => {
+  const root = directoryOf(t);
+  store(root, "aa-1", snapshotAt(10).name);
+  store(root, "bb-1", segmentAt(2_000_000_001, 2_000_000_002).name);
+  const { code, stderr } = await backup("verify", "--from", root);
+  assert.equal(code, 1);
+  assert.match(stderr, /bb-1 holds later writes, up to revision 2000000002, but no snapshot/);
+});
+
 test("backup list: shows ranges across members, single snapshots and gaps, without reading a file", async (t) => {
   const root = directoryOf(t);
   const files = {

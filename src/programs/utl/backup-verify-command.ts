@@ -89,7 +89,10 @@ async function restoreInto(
     timers: systemTimers,
     digests: systemDigests,
     openBackend: (directory) => openLmdbBackend({ directory }),
-    onPlan: ({ snapshot, segments }) => {
+    onPlan: ({ snapshot, segments, lost }) => {
+      if (lost !== undefined) {
+        throw new CliError(`${lost}; wait for the first snapshot, or check "holdfast health"`);
+      }
       seen.timeMs = (segments.at(-1) ?? snapshot).timeMs;
       seen.files = 1 + segments.length;
     },

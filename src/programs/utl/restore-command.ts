@@ -201,13 +201,15 @@ function restoreFrom(
     ...member,
     ...backups,
     ...how,
-    onPlan: ({ directory, snapshot, segments }) =>
+    onPlan: ({ directory, snapshot, segments, lost }) => {
+      if (lost !== undefined) log("restoring an earlier state", { reason: lost });
       log("restoring from backups", {
         directory,
         snapshot: snapshot.name,
         "log-files": segments.length,
         "last-file": (segments.at(-1) ?? snapshot).name,
-      }),
+      });
+    },
     onState: ({ revision, entries, digestsCompared, revisionBump }) => {
       log("replayed backups", {
         revision,

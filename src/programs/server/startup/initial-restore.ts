@@ -70,13 +70,15 @@ async function restoreFrom(
     timers: systemTimers,
     digests: systemDigests,
     openBackend: (directory) => openLmdbBackend({ directory }),
-    onPlan: ({ directory, snapshot, segments }) =>
+    onPlan: ({ directory, snapshot, segments, lost }) => {
+      if (lost !== undefined) logger.warn("restoring an earlier state", { reason: lost });
       logger.info("restoring from backups", {
         directory,
         snapshot: snapshot.name,
         "log-files": segments.length,
         "last-file": (segments.at(-1) ?? snapshot).name,
-      }),
+      });
+    },
     onState: ({ revision, entries, digestsCompared }) =>
       logger.info("replayed backups", {
         revision,
