@@ -21,7 +21,9 @@ import {
 } from "../harness/process.ts";
 import { type S3Server, SECRET_KEY, skipWithoutS3, startS3, startS3Proxy } from "../harness/s3.ts";
 
-describe("backups in a bucket", { skip: skipWithoutS3 || etcdBinaries().skip }, () => {
+describe("backups in a bucket", {
+  skip: SKIP_UNLESS_LONG || skipWithoutS3 || etcdBinaries().skip,
+}, () => {
   let s3: S3Server;
   before(async () => {
     s3 = await startS3();
@@ -129,9 +131,7 @@ describe("backups in a bucket", { skip: skipWithoutS3 || etcdBinaries().skip }, 
     assert.equal(stock.code, 0, stock.stderr);
   });
 
-  test("bucket: --initial-restore-from never takes an unreachable bucket for an empty one", {
-    skip: SKIP_UNLESS_LONG,
-  }, async (t) => {
+  test("bucket: --initial-restore-from never takes an unreachable bucket for an empty one", async (t) => {
     const { proxy, location, directory, member, archived } = await setUp(t);
     const key = join(directory, "key.txt");
     const flags = [`--backup-location=${location}`, "--backup-log-period=100ms"];
@@ -158,9 +158,7 @@ describe("backups in a bucket", { skip: skipWithoutS3 || etcdBinaries().skip }, 
     assert.equal((await reader.kv.get("kept")).count, 1);
   });
 
-  test("bucket: a full one shows in health and the metrics, and a silent one holds up no write or shutdown", {
-    skip: SKIP_UNLESS_LONG,
-  }, async (t) => {
+  test("bucket: a full one shows in health and the metrics, and a silent one holds up no write or shutdown", async (t) => {
     const { proxy, location, member, archived } = await setUp(t);
     proxy.inject(/^PUT/, { kind: "error", status: 403, code: "QuotaExceeded" }, Infinity);
     const server = await member([`--backup-location=${location}`, "--backup-log-period=100ms"]);
@@ -190,9 +188,7 @@ describe("backups in a bucket", { skip: skipWithoutS3 || etcdBinaries().skip }, 
     assert.doesNotMatch(server.tail(5), /"level":"(error|warn)"/);
   });
 
-  test("bucket: a fleet waits while it is unreachable, and bootstraps once it is known to be empty", {
-    skip: SKIP_UNLESS_LONG,
-  }, async (t) => {
+  test("bucket: a fleet waits while it is unreachable, and bootstraps once it is known to be empty", async (t) => {
     const { proxy, location, archived } = await setUp(t);
     proxy.inject(/./, { kind: "error", status: 403, code: "AccessDenied" }, Infinity);
     const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);

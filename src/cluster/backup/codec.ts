@@ -60,12 +60,12 @@ function encode(input: Chunks, { addsChecksum, isCompressed, recipients }: Encod
 }
 
 async function* decode(input: Chunks, { isCompressed, identities }: DecodeOptions): Chunks {
-  let inputError: unknown;
+  let inputError: Error | undefined;
   async function* watched(): Chunks {
     try {
       yield* input;
     } catch (error) {
-      inputError = error;
+      inputError = error as Error;
       throw error;
     }
   }

@@ -127,8 +127,9 @@ test("backups: a restore fetches several WAL files at once", async () => {
 });
 
 test("backups: a location that fails or hangs is reported as a problem until it works again", async () => {
-  let hang: PromiseWithResolvers<void> | undefined;
-  const disk = new SimulatedDisk({ delay: () => hang?.promise ?? Promise.resolve() });
+  const hang = Promise.withResolvers<void>();
+  let isHanging = false;
+  const disk = new SimulatedDisk({ delay: () => (isHanging ? hang.promise : Promise.resolve()) });
   const fixture = new Fixture(await FakeMember.open(), SETTINGS, disk);
   await backUp(fixture, {});
   const problem = () => fixture.service.metrics.problem;
@@ -140,7 +141,7 @@ test("backups: a location that fails or hangs is reported as a problem until it 
   disk.capacityBytes = Number.MAX_SAFE_INTEGER;
   await fixture.pass(30_000);
   assert.equal(problem(), undefined);
-  hang = Promise.withResolvers();
+  isHanging = true;
   await fixture.member.write(5);
   for (let second = 0; second < 80; second += 1) {
     fixture.time.advance(1_000);
