@@ -75,6 +75,13 @@ test("secret file: its group may read it, other users may not", async () => {
   await assert.rejects(readSecretFile(temporaryDirectory("secret")), /not a regular file/);
 });
 
+test("secret file: the secret is given as the path → the error does not repeat it", async () => {
+  await assert.rejects(readSecretFile(`current 1c868cf8-${DIGITS}`), (error: Error) => {
+    assert.match(error.message, /not its contents/);
+    return !error.message.includes(DIGITS) && error.cause === undefined;
+  });
+});
+
 test("secret file: replacing keeps its mode and link, and loses no concurrent change", async () => {
   const directory = temporaryDirectory("secret");
   const [target, path] = [join(directory, "target"), join(directory, "link")];

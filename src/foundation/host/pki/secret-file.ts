@@ -9,7 +9,9 @@ import { formatSecretFile, parseSecretFile, type SecretFile } from "./secret-for
 const FILE_BYTES_MAX = 1024 * 1024;
 /** Docker and Podman mount secrets here with mode 0444, for one container's processes only. */
 const CONTAINER_SECRETS = "/run/secrets/";
+const OTHERS_WRITE = 0o002;
 const OTHERS_READ_WRITE = 0o006;
+const SECRET_DIGITS = /[0-9a-f]{64}/i;
 
 const REMEDIES: Readonly<Record<string, string>> = {
   ENOENT: 'it does not exist; copy it from another host, or create it with "holdfast pki init"',
@@ -18,6 +20,13 @@ const REMEDIES: Readonly<Record<string, string>> = {
 
 function unreadable(path: string): (error: unknown) => never {
   return (error) => {
+    // The message and the cause would both show the secret.
+    if (failureOf(error) === "ENOENT" && SECRET_DIGITS.test(path)) {
+      throw new HostError(
+        "the cluster secret file does not exist, and its path looks like a secret; " +
+          "give the path of the file, not its contents",
+      );
+    }
     const reason = REMEDIES[failureOf(error)] ?? (error as Error).message;
     throw new HostError(`cluster secret file ${path} cannot be read: ${reason}`, error);
   };
@@ -35,7 +44,8 @@ export async function readSecretFile(path: string): Promise<SecretFile> {
   const found = await stat(path).catch(unreadable(path));
   if (!found.isFile()) throw new HostError(`${what} is not a regular file`);
   if (found.size > FILE_BYTES_MAX) throw new HostError(`${what} is larger than 1 MiB`);
-  if ((found.mode & OTHERS_READ_WRITE) !== 0 && !resolve(path).startsWith(CONTAINER_SECRETS)) {
+  const forbidden = resolve(path).startsWith(CONTAINER_SECRETS) ? OTHERS_WRITE : OTHERS_READ_WRITE;
+  if ((found.mode & forbidden) !== 0) {
     const mode = (found.mode & 0o777).toString(8).padStart(4, "0");
     throw new HostError(
       `${what} is open to every user of this host (mode ${mode}); run "chmod 600 ${path}", ` +
