@@ -380,15 +380,14 @@ test("tls: a refused connection → one line with the address and OpenSSL's reas
 });
 
 test("tls: a client that does not finish its handshake is closed (FR-12)", async (t) => {
-  const { port } = await secured(t, serverFiles(), { handshakeTimeoutMs: 50 });
+  const { port } = await secured(t, serverFiles(), { handshakeTimeoutMs: 1_500 });
   const silent = connectSocket({ port, host: "127.0.0.1" });
   silent.resume();
-  await once(silent, "close");
   const half = connectSocket({ port, host: "127.0.0.1" });
   half.on("error", () => {});
   half.write(Buffer.from([0x16, 3, 1, 2]));
   half.resume();
-  await once(half, "close");
+  await Promise.all([once(silent, "close"), once(half, "close")]);
   assert.match((await ask(port)).text, /hello/);
 });
 
