@@ -64,11 +64,7 @@ export function withSnapshotState<T>(
 ): Promise<T> {
   return inScratch((scratch) =>
     withPlainSnapshot(path, scratch, async (plainPath) => {
-      const file = await hostDisk.open(plainPath, "read");
-      const { hasChecksum } = await verifySnapshotFile(file, systemDigests.sha256()).finally(() =>
-        file.close(),
-      );
-      if (hasChecksum || flags.on("skip-hash-check")) {
+      if ((await hasValidChecksum(plainPath)) || flags.on("skip-hash-check")) {
         return await withState({ path: plainPath, name: path, revision }, use);
       }
       throw new CliError(
@@ -77,6 +73,16 @@ export function withSnapshotState<T>(
       );
     }),
   );
+}
+
+/** False if the file has no checksum. Throws SnapshotCorrupt for a wrong one. */
+async function hasValidChecksum(path: string): Promise<boolean> {
+  const file = await hostDisk.open(path, "read");
+  try {
+    return (await verifySnapshotFile(file, systemDigests.sha256())).hasChecksum;
+  } finally {
+    await file.close();
+  }
 }
 
 export function withBackups<T>(

@@ -10,6 +10,7 @@ import { type Client, connect, op } from "#client";
 import { checkSameHistory, UndoWriter } from "#undo";
 import { AuthClient, grant, READ, READWRITE } from "../../../../test/harness/auth.ts";
 import { ctl, type CtlOptions, CtlRun } from "../../../../test/harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../../../../test/harness/long-suite.ts";
 import {
   cleanEnv,
   hasEtcd,
@@ -74,7 +75,8 @@ test("undo: a wipe or restore after the preview is noticed", () => {
 });
 
 for (const kind of ["holdfast", "etcd"] as const) {
-  describe(`undo on ${kind}`, { skip: kind === "etcd" && !hasEtcd() && "needs etcd" }, () => {
+  const skip = kind === "etcd" && !hasEtcd() && "needs etcd";
+  describe(`undo on ${kind}`, { skip }, () => {
     let server: Server;
     let client: Client;
     const wordsOf = (line: string) => ["undo", `--endpoints=${server.address}`, ...line.split(" ")];
@@ -301,7 +303,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
     });
 
     if (kind === "holdfast") {
-      test("undo: asks at a real terminal", async () => {
+      test("undo: asks at a real terminal", { skip: SKIP_UNLESS_LONG }, async () => {
         const good = await put("tty", "old");
         await remove("tty");
         const { program, args } = holdfastCommand();
