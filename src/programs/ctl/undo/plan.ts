@@ -1,5 +1,5 @@
 /** Works out all steps of an undo before the first is made, so no compaction can cut it short. */
-import { badArgs } from "#cli";
+import { badArgs, CliError } from "#cli";
 import { isRefusal } from "#client";
 import {
   type Cluster,
@@ -50,11 +50,21 @@ export async function planFrom(job: Job, earlier: EarlierState, source: string):
       `--keep-after ${keepAfter} is before revision ${revision}, the one to go back to`,
     );
   }
-  const onDeletesUnknown = (): void =>
+  const onDeletesUnknown = (): void => {
+    const { flags } = job.context;
+    // Nobody would read the warning before a concurrent delete is overwritten.
+    if (job.keepAfter === undefined && flags.on("yes") && !flags.on("dry-run")) {
+      throw new CliError(
+        `revision ${keepAfter} was compacted while this command ran, so keys that were deleted ` +
+          "meanwhile would come back. Nothing was changed. Run it again, or accept that with " +
+          `--keep-after ${keepAfter}`,
+      );
+    }
     job.context.err(
       `Warning: revision ${keepAfter} has been compacted. Keys that were written after it are ` +
         "kept, but keys that were deleted after it come back.\n",
     );
+  };
   const steps = await job.spool.store(planUndo({ ...job, earlier, keepAfter, onDeletesUnknown }));
   return { steps, revision, source, keepAfter };
 }

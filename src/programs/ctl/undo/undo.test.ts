@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import { after, before, describe, test } from "node:test";
 import { Flags, parseFlags } from "#cli";
 import { type Client, connect, op } from "#client";
-import { checkSameHistory, UndoWriter } from "#undo";
+import { checkSameHistory, positionOf, Spool, UndoWriter } from "#undo";
 import { AuthClient, grant, READ, READWRITE } from "../../../../test/harness/auth.ts";
 import { ctl, type CtlOptions, CtlRun } from "../../../../test/harness/ctl.ts";
 import { SKIP_UNLESS_LONG } from "../../../../test/harness/long-suite.ts";
@@ -20,7 +20,9 @@ import {
   start,
   temporaryDirectory,
 } from "../../../../test/harness/process.ts";
+import type { Context } from "../context.ts";
 import { undo } from "./command.ts";
+import { planFrom } from "./plan.ts";
 import { readRequest } from "./request.ts";
 
 const LIMITS = ["--max-txn-ops=10", "--max-request-bytes=20000", "--bcrypt-cost=4"];
@@ -300,6 +302,28 @@ for (const kind of ["holdfast", "etcd"] as const) {
       assert.deepEqual(await stored("i/"), ["i/1=second", "i/2=v"]);
       await run(`i/ --yes --from=${path}.gz --to-revision=${first}`);
       assert.deepEqual(await stored("i/"), ["i/1=first"]);
+    });
+
+    test("undo: --yes is refused if a compaction hides the deletes since its start", async () => {
+      const revision = await put("hidden", "v");
+      const cluster = { client, options: {} };
+      const start = await positionOf(cluster, { from: "hidden", to: "hiddeo" });
+      await client.kv.compact((await remove("hidden")).header.revision);
+      const pair = { key: "hidden", value: Buffer.from("v"), lease: 0n, modRevision: revision };
+      const earlier = { revision, isForeign: false, pairs: () => [pair] };
+      const warnings: string[] = [];
+      const plan = (line: string) => {
+        const flags = new Flags(undo.flags);
+        const { args } = parseFlags(`hidden --from=f ${line}`.split(" "), flags);
+        const context = { flags, err: (text: string) => void warnings.push(text) } as Context;
+        const job = { ...readRequest(args, flags), context, cluster, start, spool: new Spool() };
+        return planFrom(job, earlier, "a snapshot");
+      };
+      await assert.rejects(plan("--yes"), new RegExp(`Nothing was changed.*after ${revision}`));
+      await plan("--only-deleted");
+      await plan("--yes --dry-run");
+      await plan(`--yes --keep-after=${revision}`);
+      assert.equal(warnings.length, 3);
     });
 
     if (kind === "holdfast") {
