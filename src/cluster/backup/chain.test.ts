@@ -6,11 +6,13 @@ import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
 
 /** In these files the revision is the index minus 10, and the time in seconds equals the index. */
 function snapshot(index: number) {
-  return nameSnapshotFile({ timeMs: index * 1000, revision: index - 10, index });
+  const file = nameSnapshotFile({ timeMs: index * 1000, revision: index - 10, index });
+  return { ...file, path: file.name };
 }
 
 function segment(first: number, last: number) {
-  return nameSegmentFile({ timeMs: last * 1000, revision: last - 10, first, last });
+  const file = nameSegmentFile({ timeMs: last * 1000, revision: last - 10, first, last });
+  return Object.assign(file, { path: file.name });
 }
 
 const CHAIN: Chain = {

@@ -54,7 +54,8 @@ export async function locatePlan(
       refused.push({ chain, error });
     }
   }
-  if (candidates.length === 0) throw refused[0]?.error;
+  const [latest] = refused;
+  if (candidates.length === 0 && latest !== undefined) throw latest.error;
   const best = ofNewestHistory(candidates);
   // A gap in a later history must not silently select an earlier one.
   const gap = refused.find(

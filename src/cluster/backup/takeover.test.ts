@@ -51,21 +51,23 @@ class Host {
       return this.forbidsRemoval ? refuse() : remove.apply(store, call);
     };
     const { clusterId, incarnation, published, appliedLog, maintenance } = member;
-    const source = Object.defineProperties(
-      {
-        ...{ id, clusterId, incarnation, published, appliedLog, maintenance },
-        members: () => [...member.peers].map((peer) => ({ id: peer })),
-        isRemovedMember: (peer: bigint) => member.isRemovedMember(peer),
-        readIndex: (waiter: { done(): void }) => {
-          this.frozenAt = undefined;
-          waiter.done();
-        },
+    const isQuarantined = (): boolean => this.isQuarantined;
+    const position = (): BackupSource["position"] => this.frozenAt ?? member.position;
+    const source: BackupSource = {
+      ...{ id, clusterId, incarnation, published, appliedLog, maintenance },
+      members: () => [...member.peers].map((peer) => ({ id: peer })),
+      isRemovedMember: (peer) => member.isRemovedMember(peer),
+      readIndex: (waiter) => {
+        this.frozenAt = undefined;
+        waiter.done();
       },
-      {
-        isQuarantined: { get: () => this.isQuarantined },
-        position: { get: () => this.frozenAt ?? member.position },
+      get isQuarantined() {
+        return isQuarantined();
       },
-    ) as BackupSource;
+      get position() {
+        return position();
+      },
+    };
     this.service = new BackupService({
       ...{ source, settings, location, digests: systemDigests },
       ...{ clock: this.time, timers: this.time, logger: recordingLogger(this.lines) },
