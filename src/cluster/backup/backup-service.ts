@@ -11,7 +11,7 @@ import type { Timer } from "#io";
 import { type Chain, readChain } from "./chain.ts";
 import { coverageOf } from "./coverage.ts";
 import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
-import { warnOfForeignBackups } from "./foreign-backups.ts";
+import { warnOfDroppedEncryption, warnOfForeignBackups } from "./foreign-backups.ts";
 import { joinChains, readHistory } from "./history.ts";
 import {
   CLOSE_MS,
@@ -206,6 +206,7 @@ export class BackupService {
     });
     const chain = listed ?? (await this.#readChain(directory));
     this.#reportRestorable(chain);
+    warnOfDroppedEncryption(this.#parts, [chain]);
     const archiver = new LogArchiver({
       ...this.#parts,
       directory,
@@ -223,6 +224,7 @@ export class BackupService {
       "period-ms": settings.periodMs,
       "log-period-ms": settings.logPeriodMs,
       "retention-ms": settings.retentionMs,
+      "retention-tiers": settings.retentionTiers?.map(({ every }) => every).join() ?? "none",
       "newest-backup": newest?.name ?? "none",
     });
     archiver.resume(chain);

@@ -19,7 +19,12 @@ export interface Incarnation {
   readonly lastMs: number;
   readonly firstRevision: number;
   readonly lastRevision: number;
+  /** When `lastRevision` was first backed up. An idle cluster goes on taking snapshots. */
+  readonly lastWriteMs: number;
 }
+
+/** After this long alone, a restored cluster has clearly replaced the one that it came from. */
+const REPLACED_AFTER_MS = 24 * 3_600_000;
 
 /** Oldest first. Each chain must hold a file. */
 export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
@@ -28,13 +33,18 @@ export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
     const files = own.flatMap(({ snapshots, segments }) => [...snapshots, ...segments]);
     const times = files.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
     const revisions = files.map(({ revision }) => revision).sort((a, b) => a - b);
+    const lastRevision = revisions.at(-1) as number;
+    const lastWriteMs = files
+      .filter(({ revision }) => revision === lastRevision)
+      .reduce((least, { timeMs }) => Math.min(least, timeMs), Infinity);
     return {
       id,
       chains: own.toSorted((a, b) => newestRevisionOf(b) - newestRevisionOf(a)),
       firstMs: times[0] as number,
       lastMs: times.at(-1) as number,
       firstRevision: revisions[0] as number,
-      lastRevision: revisions.at(-1) as number,
+      lastRevision,
+      lastWriteMs,
     };
   });
   return incarnations.sort((a, b) => a.firstMs - b.firstMs);
@@ -52,6 +62,17 @@ export function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
     const before = oldestFirst[at - 1];
     return before === undefined || incarnation.firstRevision > before.lastRevision + SAFE_BUMP / 2;
   });
+}
+
+/**
+ * Whether an earlier incarnation took writes beside the newest one. The newest may then be a
+ * rehearsal of a restore, and not the cluster in use.
+ */
+export function ranSideBySide(oldestFirst: readonly Incarnation[]): boolean {
+  const newest = oldestFirst.at(-1);
+  if (newest === undefined) return false;
+  const sinceMs = Math.max(newest.firstMs, newest.lastMs - REPLACED_AFTER_MS);
+  return oldestFirst.slice(0, -1).some(({ lastWriteMs }) => lastWriteMs > sinceMs);
 }
 
 /** Describes each cluster incarnation in two lines, so that an operator can pick one to restore. */

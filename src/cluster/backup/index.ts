@@ -16,3 +16,4 @@ export { restoreBackups } from "./restore-backups.ts";
 export type { RetentionPolicy, RetentionTier } from "./retention.ts";
 export { ThreadSnapshotReader } from "./thread-reader.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";
+export { windowMaxMs } from "./limits.ts";

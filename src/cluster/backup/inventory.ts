@@ -1,7 +1,7 @@
 /** What a location can restore, from a listing alone. It reads no file, so it needs no identity. */
 import { type Coverage, coverageOf } from "./coverage.ts";
 import { historyOf, joinChains } from "./history.ts";
-import { groupByIncarnation, isOneHistory } from "./incarnations.ts";
+import { groupByIncarnation, isOneHistory, ranSideBySide } from "./incarnations.ts";
 import { chainsIn } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
 
@@ -30,5 +30,8 @@ export async function readInventory(location: BackupLocation): Promise<Inventory
         ...coverageOf(joinChains(own)),
       })),
   );
-  return { histories, needsIncarnation: !isOneHistory(incarnations) };
+  return {
+    histories,
+    needsIncarnation: !isOneHistory(incarnations) || ranSideBySide(incarnations),
+  };
 }

@@ -42,3 +42,8 @@ export const STALLED_MS = 60_000;
  * cluster reached later. That is half a day at 20 000 writes/s; the WAL is archived within seconds.
  */
 export const SAFE_BUMP = 1_000_000_000;
+
+/** How far back every revision can be kept under constant writes, given the limits on files. */
+export function windowMaxMs(periodMs: number, logPeriodMs: number): number {
+  return Math.min(SNAPSHOTS_MAX * periodMs, SEGMENTS_KEPT_MAX * logPeriodMs);
+}

@@ -110,6 +110,22 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
   await assert.rejects(locatePlan(locationAt(await locationWith(same), "/b"), {}), /unrelated/);
 });
 
+test("locatePlan: the original cluster took writes after a restored copy began → the operator chooses", async () => {
+  const copy = (timeMs: number): string =>
+    nameSnapshotFile({ timeMs, revision: SAFE_BUMP + 100, index: 1 }).name;
+  const original = [snapshot(100), segment(101, 130, 700_000)];
+  const located = async (copies: string[], target: object): Promise<string> => {
+    const disk = await locationWith({ "/b/old-1": original, "/b/new-1": copies });
+    return (await locatePlan(locationAt(disk, "/b"), target)).directory;
+  };
+  for (const copies of [[copy(600_000)], [copy(600_000), copy(800_000)]]) {
+    await assert.rejects(located(copies, {}), /ran at the same time.*\n.*incarnation old/);
+    assert.equal(await located(copies, { incarnation: "old" }), "/b/old-1");
+    assert.equal(await located(copies, { revision: 120 }), "/b/old-1");
+  }
+  assert.equal(await located([copy(600_000), copy(100_000_000)], {}), "/b/new-1");
+});
+
 test("locatePlan: a gap in the newest incarnation is refused, rather than restoring the one before", async () => {
   const disk = await locationWith({
     "/b/old-1": [snapshot(100)],

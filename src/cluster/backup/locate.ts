@@ -22,6 +22,7 @@ import {
   type Incarnation,
   incarnationOf,
   isOneHistory,
+  ranSideBySide,
 } from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
@@ -77,15 +78,18 @@ export async function locatePlan(
 async function eligibleChains(
   location: BackupLocation,
   chains: readonly Chain[],
-  { incarnation }: RestoreTarget,
+  { incarnation, revision }: RestoreTarget,
 ): Promise<readonly Chain[]> {
   const all = groupByIncarnation(chains);
   const root = location.store.describe("");
   if (incarnation === undefined) {
-    if (isOneHistory(all)) return chains;
+    // Within one history, a revision belongs to one incarnation.
+    if (isOneHistory(all) && (revision !== undefined || !ranSideBySide(all))) return chains;
+    const what = isOneHistory(all)
+      ? "cluster incarnations that ran at the same time, as after a rehearsal of a restore"
+      : "unrelated cluster incarnations, as after a cluster lost its data and started empty";
     throw new BackupRefused(
-      `${root} holds backups of unrelated cluster incarnations, as after a cluster lost its ` +
-        `data and started empty:\n${await describeIncarnations(location, all)}\n` +
+      `${root} holds backups of ${what}:\n${await describeIncarnations(location, all)}\n` +
         "Choose one with --incarnation <id>, or give its directory as --from or --initial-restore-from",
     );
   }
@@ -132,7 +136,7 @@ export async function chainsIn(location: BackupLocation, target: RestoreTarget):
   if (chains.length === 0) {
     throw new BackupRefused(
       `${root} holds no backups: expected files named <time>_etcd_r<revision>_i<index>.db in ` +
-        "it or in its subdirectories",
+        "it or one level below. Give the members' --backup-location, not its parent or a single file",
     );
   }
   return chains.sort((a, b) => newestMs(b) - newestMs(a));

@@ -44,6 +44,15 @@ test("backups: a chain of plain, compressed and encrypted files restores", async
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
+test("backups: a restart without recipients beside encrypted files → a warning", async () => {
+  const fixture = await Fixture.open();
+  const isWarned = (): boolean => JSON.stringify(fixture.lines).includes("set --backup-encrypt-to");
+  for (const coding of [{}, ENCRYPTED, ENCRYPTED]) await backUp(fixture, coding);
+  assert.equal(isWarned(), false);
+  await backUp(fixture, {});
+  assert.equal(isWarned(), true);
+});
+
 test("backups: without the key, a member resumes its own history and leaves another", async () => {
   const fixture = await Fixture.open();
   await backUp(fixture, ENCRYPTED);

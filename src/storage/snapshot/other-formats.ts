@@ -35,7 +35,10 @@ const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
   [
     0,
     Buffer.from("age-encryption.org/").toString("hex"),
-    { description: "encrypted with age", advice: "decrypt it with `age -d -i KEY_FILE`" },
+    {
+      description: "encrypted with age",
+      advice: "decrypt it with `age -d -i KEY_FILE`; --identity reads only a whole backup location",
+    },
   ],
   [0, "504b0304", archive("zip")],
   [257, "7573746172", archive("tar")],

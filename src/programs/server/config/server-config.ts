@@ -2,7 +2,7 @@
  * Builds the server's configuration: the rules that involve more than one flag. Error messages are
  * etcd's where it has one.
  */
-import type { BackupSettings } from "#backup";
+import { type BackupSettings, windowMaxMs } from "#backup";
 import type { Retention } from "#member";
 import { isS3Url } from "#s3/location";
 import { readBackupRetention } from "./backup-retention.ts";
@@ -188,6 +188,14 @@ function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSett
   const isBucket = isS3Url(flags["backup-location"]);
   const retention = readBackupRetention(flags["backup-retention"], isBucket);
   if (flags["backup-location"] !== "") {
+    const maxMs = windowMaxMs(flags["backup-period"], flags["backup-log-period"]);
+    const { retentionMs } = retention;
+    if (isSet("backup-retention") && Number.isFinite(retentionMs) && retentionMs > maxMs) {
+      warnings.push(
+        `--backup-retention can keep every revision for only ${(maxMs / 3_600_000).toFixed(1)} ` +
+          "hours at these periods; use longer periods, or tiers such as 24h,daily=30d",
+      );
+    }
     return {
       location: flags["backup-location"],
       periodMs: flags["backup-period"],

@@ -29,7 +29,11 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   if (!(await withLocation(from, access, hasBackups))) {
     // A partial restore must not become a new cluster. Opening the data directory will reject it.
     if (isUnfinished) return;
-    logger.info("no backups found; bootstrapping a new cluster", { location: from });
+    logger.warn("no backups found; bootstrapping a new cluster", {
+      location: from,
+      remedy:
+        "if you expected a restore, stop this member, remove its new data directory and correct --initial-restore-from",
+    });
     return;
   }
   const identity = config.flags["initial-restore-identity"];
