@@ -33,3 +33,12 @@ test("checkBackupFlags: a bad value is refused with the remedy, and a secret in 
     });
   }
 });
+
+test("--backup-retention: longer than the limits on files allow → a warning", () => {
+  const warningsOf = (...args: string[]) =>
+    resolveConfig(readCommandLine(["--backup-location=/b", ...args]).settings).warnings.join();
+  assert.match(warningsOf("--backup-retention=30d"), /every revision for only 250\.0 hours/);
+  for (const value of ["10d", "forever", "24h,daily=30d"]) {
+    assert.doesNotMatch(warningsOf(`--backup-retention=${value}`), /every revision/);
+  }
+});
