@@ -26,7 +26,7 @@ export interface HttpClientOptions {
   readonly transition?:
     | {
         readonly secret: TlsMaterial;
-        /** `hasSecret` is undefined if no connection was made at all. */
+        /** `hasSecret` is undefined if nothing listens there. Other failures are not reported. */
         readonly onDialled: (url: string, hasSecret: boolean | undefined) => void;
       }
     | undefined;
@@ -117,19 +117,20 @@ class PeerAgent extends Agent {
     if (transition === undefined || !secured.isTls) {
       return await this.#open(isAlwaysTls === true ? secured : address, timeoutMs, this.#options);
     }
-    let hasSecret: boolean | undefined;
     try {
       const socket = await this.#open(secured, timeoutMs, { tls: transition.secret });
-      hasSecret = true;
+      transition.onDialled(address.url, true);
       return socket;
     } catch (error) {
-      // Nothing listens there, so a second attempt would fail too.
-      if ((error as NodeJS.ErrnoException).syscall === "connect") throw error;
+      const { syscall } = error as NodeJS.ErrnoException;
+      if (syscall === "connect" || syscall === "getaddrinfo") {
+        // Nothing listens there, so a second attempt would fail too.
+        transition.onDialled(address.url, undefined);
+        throw error;
+      }
       const socket = await this.#open(address, timeoutMs, this.#options);
-      hasSecret = false;
+      transition.onDialled(address.url, false);
       return socket;
-    } finally {
-      transition.onDialled(address.url, hasSecret);
     }
   }
 

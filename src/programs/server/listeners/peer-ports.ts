@@ -8,6 +8,7 @@ import {
   descriptorLimit,
   listen,
   openHttpClient,
+  systemTimers,
   type TlsMaterial,
 } from "#host";
 import type { ClusterSecret } from "#host/pki";
@@ -15,8 +16,8 @@ import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
+import { DialledPeers } from "./dialled-peers.ts";
 import { loadTls, loadTransitionTls, openClusterSecret } from "./tls-files.ts";
-import { addressOf } from "./transition-step.ts";
 
 /** A connection that sends nothing for this long is closed, to free its slot for real peers. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
@@ -46,12 +47,8 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
   const secret = await openClusterSecret(config, logger);
   const pair = await loadTls(config, "peer", logger, secret);
   const next = await loadTransitionTls(config, "peer", logger, { secret, pair });
-  const dialled = new Map<string, boolean>();
-  const onDialled = (url: string, hasSecret: boolean | undefined): void => {
-    if (hasSecret === undefined) dialled.delete(addressOf(url));
-    else dialled.set(addressOf(url), hasSecret);
-  };
-  const transition = next && { secret: next.listening, onDialled };
+  const dialled = new DialledPeers();
+  const transition = next && { secret: next.listening, onDialled: dialled.record };
   const share = connectionsMaxOf(descriptorLimit()).peers;
   const gate = new ConnectionGate(share.open, logger, share.waiting);
   let handle: HttpStreamHandler = (_request, response) =>
@@ -83,17 +80,19 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
       transition,
     });
   const http = openClient();
+  const recheck = next && dialled.recheck(http, systemTimers);
   return {
     urls: listeners.map((listener) => listener.url),
     http,
     openClient,
     tls: pair?.listening,
     secret,
-    dialled,
+    dialled: dialled.outcomes,
     open: (opened) => {
       handle = opened;
     },
     close: async () => {
+      recheck?.cancel();
       pair?.close();
       next?.close();
       await Promise.all(listeners.map((listener) => listener.close()));

@@ -9,7 +9,7 @@ export interface TransitionState {
   readonly config: Pick<ServerConfig, "name" | "clientTls" | "peerTls">;
   /** The other members. */
   readonly peers: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** By `addressOf`: whether the last connection to it used the secret. Absent if it failed. */
+  /** By `addressOf`: whether the last connection to it used the secret. Absent if it is down. */
   readonly dialled: ReadonlyMap<string, boolean>;
   /** Hosts that are no members count too, as in a fleet. */
   readonly hasStandbys: boolean;

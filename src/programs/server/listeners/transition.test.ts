@@ -13,11 +13,12 @@ import {
   newSecretFile,
   readSecretFile,
 } from "#host/pki";
-import type { Logger } from "#io";
+import type { HttpClient, Logger } from "#io";
 import { Pki } from "../../../../test/harness/pki.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { bindClientPorts } from "./client-ports.ts";
+import { DialledPeers } from "./dialled-peers.ts";
 import { OldClients, RECENT_MS } from "./old-clients.ts";
 import { bindPeerPorts, type PeerPorts } from "./peer-ports.ts";
 import { openClusterSecret } from "./tls-files.ts";
@@ -162,6 +163,32 @@ test("client port: moving from a server certificate alone → only the secret's 
   assert.equal(await userOf({ ca }), "anonymous");
   assert.equal(await userOf({ ...(await issued(theirs, "client")), ca }), "anonymous");
   assert.equal(await userOf({ ...(await issued(ours, "client")), ca }), "app");
+});
+
+test("DialledPeers: a connection fell back → that peer is dialed again until it shows the secret", () => {
+  const peers = new DialledPeers();
+  const asked: string[] = [];
+  let tick = (): void => undefined;
+  const http: HttpClient = {
+    request: ({ url }) => {
+      asked.push(url);
+      peers.record(url, true);
+      return Promise.reject(new Error("no response"));
+    },
+    close() {},
+  };
+  peers.recheck(http, {
+    every: (_ms, run) => {
+      tick = run;
+      return { cancel() {} };
+    },
+  });
+  peers.record("http://a:1", true);
+  peers.record("http://b:1", false);
+  tick();
+  tick();
+  assert.deepEqual(asked, ["http://b:1"]);
+  assert.equal(peers.outcomes.get("b:1"), true);
 });
 
 test("OldClients: a client counts while it is connected, and for a while afterwards", () => {

@@ -1,0 +1,34 @@
+/** Which peers accept the cluster secret, according to the connections of a transition. */
+import type { HttpClient, Timer, Timers } from "#io";
+import { addressOf } from "./transition-step.ts";
+
+const RECHECK_MS = 5_000;
+
+export class DialledPeers {
+  /** By `addressOf`: whether the last connection used the secret. Absent while nothing listens. */
+  readonly outcomes = new Map<string, boolean>();
+  readonly #withoutSecret = new Set<string>();
+
+  readonly record = (url: string, hasSecret: boolean | undefined): void => {
+    if (hasSecret === undefined) this.outcomes.delete(addressOf(url));
+    else this.outcomes.set(addressOf(url), hasSecret);
+    if (hasSecret === false) this.#withoutSecret.add(url);
+    else this.#withoutSecret.delete(url);
+  };
+
+  /**
+   * Keeps dialing the peers that seem to lack the secret. A handshake may only have timed out, and
+   * a member whose streams are open makes no new connection by itself.
+   */
+  recheck(http: HttpClient, timers: Pick<Timers, "every">): Timer {
+    const timeouts = { connectTimeoutMs: RECHECK_MS, answerTimeoutMs: RECHECK_MS };
+    const request = { method: "GET", target: "/version", headers: {}, isAlone: true, ...timeouts };
+    return timers.every(RECHECK_MS, () => {
+      // Only the connection matters, and `http` reports its outcome to `record`.
+      const asked = [...this.#withoutSecret].map(async (url) =>
+        (await http.request({ ...request, url })).body.destroy(),
+      );
+      void Promise.allSettled(asked);
+    });
+  }
+}
