@@ -34,13 +34,15 @@ export interface ClientPorts {
   close(): Promise<void>;
 }
 
+interface ClientPortOptions {
+  readonly secret?: ClusterSecret | undefined;
+  readonly prefersHttp1?: boolean;
+}
+
 export async function bindClientPorts(
   config: ServerConfig,
   logger: Logger,
-  {
-    secret,
-    prefersHttp1 = false,
-  }: { secret?: ClusterSecret | undefined; prefersHttp1?: boolean } = {},
+  { secret, prefersHttp1 = false }: ClientPortOptions = {},
 ): Promise<ClientPorts> {
   const { clients, metrics } = connectionsMaxOf(descriptorLimit());
   const gate = new ConnectionGate(clients.open, logger, clients.waiting);
@@ -53,7 +55,6 @@ export async function bindClientPorts(
   const clientListener = new ClientListener();
   const metricsListener = new ClientListener();
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
-  const reusePort = config.flags["socket-reuse-port"];
   const listeners: Listener[] = [];
   const bind = async (
     urls: readonly string[],
@@ -64,7 +65,7 @@ export async function bindClientPorts(
       urls,
       gate,
       logger,
-      reusePort,
+      reusePort: config.flags["socket-reuse-port"],
       prefersHttp1,
       transition,
       ...(tls && { tls }),
@@ -86,11 +87,8 @@ export async function bindClientPorts(
   };
   try {
     const { onConnection, http } = clientListener;
-    const hasOwnHttp = listenClientHttpUrls.length > 0;
-    const clientUrls = await bind(
-      listenClientUrls,
-      hasOwnHttp ? { onConnection } : { onConnection, http },
-    );
+    const handlers = listenClientHttpUrls.length > 0 ? { onConnection } : { onConnection, http };
+    const clientUrls = await bind(listenClientUrls, handlers);
     await bind(listenClientHttpUrls, { http });
     const metricsUrls = await bind(listenMetricsUrls, {
       http: metricsListener.http,

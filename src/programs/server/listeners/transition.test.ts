@@ -218,7 +218,7 @@ test("transitionStep: names hosts without the secret, then old clients, then the
   };
   assert.match(step({ dialled: new Map(), oldClients: ["x"] }), /cannot reach m2 with/);
   assert.match(step({ hasStandbys: true }), /cannot reach standby:1 with/);
-  assert.match(step({ oldClients: [..."abcdefghij"] }), /clients at a, .*h, and 2 more/);
+  assert.match(step({ oldClients: "abcdefghij".split("") }), /clients at a, .*h, and 2 more/);
   assert.match(step({}), /accepts plain text.*without --tls-transition and with https/);
   assert.equal(step({ config: configOf(SECRET) }), "undefined; undefined");
 });
