@@ -202,6 +202,11 @@ test("BackupService: partial files left by a kill are removed at the next start"
   await fixture.pass(2_000);
   assert.ok((await fixture.disk.list(DIRECTORY)).every((name) => !name.endsWith(".part")));
   assert.equal((await fixture.chain()).snapshots.length, 1);
+  const removed = fixture.lines.filter(({ message }) => message === "removed an incomplete backup");
+  assert.deepEqual(
+    removed.map(({ fields }) => fields["path"]),
+    [`${DIRECTORY}/image.part`, `${DIRECTORY}/log.part`],
+  );
 });
 
 test("BackupService: expired snapshots and their WAL files are removed, but never the newest snapshot", async () => {

@@ -199,7 +199,8 @@ export class BackupService {
     const { clock, location, settings, logger } = this.#parts;
     await this.#makeDirectory(directory);
     // A killed process may have left a partial snapshot, and the next one may be hours away.
-    await location.store.removeUnfinished(directory).catch((error: unknown) => {
+    const onRemoved = (path: string): void => logger.info("removed an incomplete backup", { path });
+    await location.store.removeUnfinished(directory, onRemoved).catch((error: unknown) => {
       logger.warn("cannot remove incomplete backups; they keep using space", {
         error: errorText(error),
       });

@@ -119,9 +119,12 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
-  async removeUnfinished(directory: string): Promise<void> {
+  async removeUnfinished(directory: string, onRemoved?: (path: string) => void): Promise<void> {
     for (const name of await this.#namesIn(directory)) {
-      if (name.endsWith(PART_SUFFIX)) await this.disk.remove(`${this.describe(directory)}/${name}`);
+      if (!name.endsWith(PART_SUFFIX)) continue;
+      const path = `${this.describe(directory)}/${name}`;
+      await this.disk.remove(path);
+      onRemoved?.(path);
     }
   }
 

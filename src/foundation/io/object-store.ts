@@ -22,8 +22,11 @@ export interface ObjectStore {
   write(name: string, chunks: AsyncIterable<Uint8Array>, expectedBytes?: number): Promise<void>;
   /** Removes an object. A missing one is no error. */
   remove(name: string): Promise<void>;
-  /** Removes what interrupted writes left in `directory`. No write to it may be in progress. */
-  removeUnfinished(directory: string): Promise<void>;
+  /**
+   * Removes what interrupted writes left in `directory`. No write to it may be in progress. A
+   * directory calls `onRemoved` for each file.
+   */
+  removeUnfinished(directory: string, onRemoved?: (path: string) => void): Promise<void>;
   /** Fails the calls in progress, and releases connections. */
   close(): Promise<void>;
 }
