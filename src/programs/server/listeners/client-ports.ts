@@ -96,17 +96,8 @@ export async function bindClientPorts(
       // A scraper on an http URL is no client that has to move.
       transition: next && { secret: next.listening },
     });
-    return {
-      clientListener,
-      metricsListener,
-      gate,
-      clientUrls,
-      metricsUrls,
-      tls,
-      oldClients,
-      stopAccepting,
-      close,
-    };
+    const served = { clientListener, metricsListener, clientUrls, metricsUrls };
+    return { ...served, gate, tls, oldClients, stopAccepting, close };
   } catch (error) {
     await close();
     throw error;

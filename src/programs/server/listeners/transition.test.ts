@@ -109,7 +109,7 @@ async function clientPort(t: TestContext, scheme: string, flags: Given) {
   const secret = await openClusterSecret(config, logger);
   const ports = await bindClientPorts(config, logger, { secret });
   t.after(() => ports.close());
-  ports.clientListener.answer(({ peer }) => {
+  ports.clientListener.answer(async ({ peer }) => {
     const headers = { user: peer.certificateCommonName ?? "anonymous" };
     return { status: 200, headers, body: "" };
   });
