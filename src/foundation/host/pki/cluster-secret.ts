@@ -4,22 +4,22 @@ import { Callers } from "./callers.ts";
 import { readSecretFile, secretFileStamp } from "./secret-file.ts";
 import { formatSecretFile, type SecretFile } from "./secret-format.ts";
 
+/** The most names, and the most serial numbers, that a warning of lost revocations lists. */
+const LOST_LOGGED_MAX = 20;
+
+type SecretLogger = Pick<Logger, "info" | "warn" | "error">;
+
 export class ClusterSecret {
   readonly path: string;
   /** Kept here, because an agent binds its client ports again whenever its role changes. */
   readonly callers = { client: new Callers(), peer: new Callers() };
-  readonly #logger: Pick<Logger, "info" | "error">;
+  readonly #logger: SecretLogger;
   #file: SecretFile;
   #stamp: string;
   #refreshing: Promise<void> | undefined;
   #failure: string | undefined;
 
-  private constructor(
-    path: string,
-    logger: Pick<Logger, "info" | "error">,
-    stamp: string,
-    file: SecretFile,
-  ) {
+  private constructor(path: string, logger: SecretLogger, stamp: string, file: SecretFile) {
     this.path = path;
     this.#logger = logger;
     this.#stamp = stamp;
@@ -27,7 +27,7 @@ export class ClusterSecret {
   }
 
   /** Throws HostError. */
-  static async open(path: string, logger: Pick<Logger, "info" | "error">): Promise<ClusterSecret> {
+  static async open(path: string, logger: SecretLogger): Promise<ClusterSecret> {
     const stamp = await secretFileStamp(path);
     return new ClusterSecret(path, logger, stamp, await readSecretFile(path));
   }
@@ -58,6 +58,7 @@ export class ClusterSecret {
       this.#stamp = stamp;
       this.#failure = undefined;
       if (formatSecretFile(file) === formatSecretFile(this.#file)) return;
+      this.#warnOfLostRevocations(file);
       this.#file = file;
       this.#logger.info("reloaded the cluster secret file", {
         current: file.current.id,
@@ -73,5 +74,24 @@ export class ClusterSecret {
         error: message,
       });
     }
+  }
+
+  #warnOfLostRevocations(next: SecretFile): void {
+    const serials = [...this.#file.revokedSerials].filter((one) => !next.revokedSerials.has(one));
+    const names = [...this.#file.revokedNames]
+      .filter(([name, count]) => (next.revokedNames.get(name) ?? 0) < count)
+      .map(([name]) => name);
+    const count = serials.length + names.length;
+    if (count === 0) return;
+    this.#logger.warn(
+      "the new cluster secret file lacks revocations that this host had, so they no longer " +
+        "apply; if an older file was copied here, copy the latest one to every host",
+      {
+        path: this.path,
+        count,
+        names: names.slice(0, LOST_LOGGED_MAX).join(),
+        serials: serials.slice(0, LOST_LOGGED_MAX).join(),
+      },
+    );
   }
 }

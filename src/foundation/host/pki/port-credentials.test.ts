@@ -173,3 +173,21 @@ test("followSecret: a running tool gets new certificates when the file changes",
     new RegExp(other.current.id),
   );
 });
+
+test("ClusterSecret: an older file undoes revocations → a warning names them", async () => {
+  const { path, write, file } = await setUp();
+  const warnings: unknown[] = [];
+  const secret = await ClusterSecret.open(path, {
+    info: () => undefined,
+    warn: (_message, fields) => void warnings.push(fields),
+    error: (message) => assert.fail(message),
+  });
+  const serial = "11".repeat(16);
+  const revokedNames = new Map(Object.entries({ app: 2, kept: 1 }));
+  write({ ...file, revokedSerials: new Set([serial]), revokedNames });
+  await secret.refresh();
+  assert.equal(warnings.length, 0);
+  write({ ...file, revokedNames: new Map(revokedNames).set("app", 1) });
+  await secret.refresh();
+  assert.deepEqual(warnings, [{ path, count: 2, names: "app", serials: serial }]);
+});

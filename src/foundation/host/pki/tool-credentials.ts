@@ -23,6 +23,8 @@ export async function followSecret(
 ): Promise<() => Promise<Credentials>> {
   const secret = await ClusterSecret.open(path, {
     info: () => undefined,
+    // The warnings are about revocations, which only hosts enforce.
+    warn: () => undefined,
     error: (message) => warn(`${message}: ${secret.failure}`),
   });
   let last: { file: SecretFile; atMs: number; credentials: Credentials } | undefined;
