@@ -179,6 +179,12 @@ const SETTING_STATES = {
       "run `holdfast pki init FILE` once, copy FILE to every host, and restart one host at a time " +
         `with \`--cluster-secret-file FILE --tls-transition\` (${TRANSITION_PAGE})`,
     ),
+  "secret-file-unusable": ({ failure }: Facts<{ failure: string }>) =>
+    warning(
+      failure,
+      "it runs on the file's last valid contents, misses revocations and rotations, and cannot restart",
+      "repair the file, which needs no restart, and check with `holdfast pki status`",
+    ),
   "tls-transition-hosts": ({ old, hosts }: Facts<{ old: string; hosts: readonly string[] }>) =>
     warning(
       `it still accepts ${old}, and cannot reach ${list(hosts)} with the cluster secret`,

@@ -1,7 +1,7 @@
 /** The warnings about a member's settings, for its log, `holdfast health` and the console. */
 import type { Logger } from "#io";
 import type { RaftMember } from "#member";
-import { type Finding, findingText } from "#runbook";
+import { diagnose, type Finding, findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import { agentExposure, peerExposure } from "../listeners/peer-exposure.ts";
@@ -22,6 +22,12 @@ export function agentWarnings(config: ServerConfig): Finding[] {
   return config.peerTls.movesFrom === undefined ? agentExposure(config) : [];
 }
 
+/** Reports a secret file that has become unusable since the start. The secret logs this itself. */
+export function secretFileWarnings(name: string, secret: PeerPorts["secret"]): Finding[] {
+  const failure = secret?.failure;
+  return failure === undefined ? [] : [diagnose("secret-file-unusable", { name, failure })];
+}
+
 /** Logs unsafe settings. Returns a function that rechecks, as certificates and auth can change. */
 export function checkSettings(parts: RunningParts): () => Finding[] {
   const { config, logger, member, ports, peerPorts, isAgent } = parts;
@@ -36,6 +42,7 @@ export function checkSettings(parts: RunningParts): () => Finding[] {
   return () => [
     ...fromAgent,
     ...exposure(),
+    ...secretFileWarnings(name, peerPorts.secret),
     ...transitionStep({
       config,
       peers: member.members().filter(({ id }) => id !== member.id),

@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { chmodSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ClusterSecret, createSecretFile, newSecretFile } from "#host/pki";
+import { RecordingLogger } from "../../../../test/fixtures/peer.ts";
+import { temporaryDirectory } from "../../../../test/harness/process.ts";
+import { secretFileWarnings } from "./setting-warnings.ts";
+
+test("secretFileWarnings: the file becomes world-readable → a warning until it is repaired", async () => {
+  const path = join(temporaryDirectory("secret"), "secret");
+  await createSecretFile(path, newSecretFile());
+  const secret = await ClusterSecret.open(path, new RecordingLogger());
+  const warningsAt = async (mode: number): Promise<string> => {
+    chmodSync(path, mode);
+    await secret.refresh();
+    return secretFileWarnings("m1", secret)
+      .map(({ severity, member, problem }) => `${severity} ${member}: ${problem}`)
+      .join();
+  };
+  assert.match(await warningsAt(0o644), /^warning m1: cluster secret file .*chmod 600/);
+  assert.equal(await warningsAt(0o600), "");
+});
