@@ -56,3 +56,12 @@ test("pki client: bad arguments → an error, and no files", async () => {
   assert.match(await errorOf(secret, "app", "--valid-for=0s"), /at least 1s/);
   assert.deepEqual(readdirSync(directory), ["secret"]);
 });
+
+test("pki revoke: by name → says that the name is not checked, and where to see names", async () => {
+  const { path } = await initialized();
+  const revoke = (...words: string[]) => pki(["revoke", `--cluster-secret-file=${path}`, ...words]);
+  const { code, stdout } = await revoke("--name", "ap");
+  assert.equal(code, 0);
+  assert.match(stdout, /name was not checked.*"holdfast pki status" lists the names/s);
+  assert.match((await revoke("--serial", "11".repeat(16))).stdout, /^Revoked (?!.*not checked)/s);
+});

@@ -11,6 +11,10 @@ import {
 } from "#host/pki";
 import { checkUserName, SECRET_FILE_FLAG, secretPathOf } from "./shared.ts";
 
+const NAME_NOT_CHECKED =
+  "The name was not checked, since no list of issued certificates is kept: a misspelled name\n" +
+  'revokes nothing. "holdfast pki status" lists the names of the clients that hosts have seen.\n';
+
 export const revoke: Command = {
   usage: "(--name <name> | --cert <file> | --serial <serial>) --cluster-secret-file <file>",
   description: [
@@ -44,6 +48,7 @@ export const revoke: Command = {
       `Revoked ${what}. This takes effect on each host when it gets the file.\n` +
         `Copy ${path} to every host, and check with "holdfast pki status".\n`,
     );
+    if (flags.isGiven("name")) io.stdout(NAME_NOT_CHECKED);
   },
 };
 
