@@ -360,3 +360,11 @@ test("config: feature gates and log options are checked by name", () => {
   assert.equal(resolve({ "log-level": "WARNING" }).log.level, "warn");
   assert.equal(refusal({ "v2-deprecation": "gone", force: "true" }), "");
 });
+
+test("config: an http URL beside the cluster secret → the warning names the secret's flag", () => {
+  const url = "http://127.0.0.1:2379";
+  const urls = { "listen-client-urls": url, "advertise-client-urls": url };
+  const text = warningsOf({ "cluster-secret-file": "secret", ...urls }).join();
+  assert.match(text, /without TLS, and --cluster-secret-file does not protect it; .* https/);
+  assert.doesNotMatch(text, /client-cert-auth/);
+});

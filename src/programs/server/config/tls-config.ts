@@ -190,8 +190,9 @@ function checkSide(
       );
     }
     if (isSecure || !hasCertificate || tls.movesFrom !== undefined) continue;
-    warnings.push(
-      `the scheme of ${url} is http: it is served without TLS, and --${prefix}client-cert-auth does not apply to it`,
-    );
+    const effect = tls.usesSecret
+      ? "--cluster-secret-file does not protect it; change the URL to https to require a certificate"
+      : `--${prefix}client-cert-auth does not apply to it`;
+    warnings.push(`the scheme of ${url} is http: it is served without TLS, and ${effect}`);
   }
 }
