@@ -15,4 +15,4 @@ export { checkMember, clusterVerdict } from "./member-check.ts";
 export { MetricsPage } from "./metrics-page.ts";
 export { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
 export { fetchDetails, isDetailsUrl, parseSelfReport } from "./self-report.ts";
-export { tlsHintOf } from "./tls-problem.ts";
+export { tlsHintOf, tlsRemedyOf } from "./tls-problem.ts";

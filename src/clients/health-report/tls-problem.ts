@@ -6,6 +6,10 @@ const UNKNOWN_CA = /SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER|UNABLE_TO_VERIFY_LEAF|
 const REFUSED_BY_SERVER = /_ALERT_(.*CERTIFICATE|UNKNOWN_CA|HANDSHAKE_FAILURE|ACCESS_DENIED)/;
 /** The server's certificate is invalid, for example expired or issued for another name. */
 const NOT_VALID = /^CERT_|ALTNAME_INVALID/;
+/** The server answered the handshake in plain text. */
+const NOT_TLS = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/;
+/** The server closed the connection without a TLS alert. */
+const CLOSED = /connection lost(: (ECONNRESET|EPIPE))?$/;
 
 /** Advice for a TLS error: a flag to pass, or the certificate's fault. Otherwise undefined. */
 export function tlsProblemOf(error: Error & { code?: string }): string | undefined {
@@ -19,13 +23,30 @@ export function tlsProblemOf(error: Error & { code?: string }): string | undefin
   return NOT_VALID.test(code) ? error.message : undefined;
 }
 
-/** A hint to append to a failed call's message, which ends with the connection's error code. */
-export function tlsHintOf(message: string): string {
-  // A TLS port closes plaintext connections.
-  if (message.endsWith('"connection lost"')) {
-    return "; if it uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert, --cert and --key";
+/** Advice for a connection error, which ends with its code. Undefined if TLS is ruled out. */
+export function tlsRemedyOf(detail: string): string | undefined {
+  // A TLS port closes plaintext connections, and those whose certificate it refuses.
+  if (CLOSED.test(detail)) {
+    return (
+      "if it uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert, " +
+      "--cert and --key; if you did, the certificate may be revoked or expired: see the reason " +
+      "of 'rejected connection' in the server's log"
+    );
   }
-  const code = /(\w+)"$/.exec(message)?.[1] ?? "";
+  const code = /\w+$/.exec(detail)?.[0] ?? "";
+  if (NOT_TLS.test(code)) {
+    return "the port does not use TLS; use an http:// endpoint, or change the server's URLs to https";
+  }
   const problem = tlsProblemOf(Object.assign(new Error(), { code }));
-  return problem ? `; ${problem}` : "";
+  if (!UNKNOWN_CA.test(code)) return problem || undefined;
+  return (
+    `${problem}; if you did, yours is for another cluster or from before a rotation: copy the ` +
+    "secret file from a host, or issue new files with `holdfast pki client`"
+  );
+}
+
+/** A hint to append to a failed call's message, which ends with the quoted connection error. */
+export function tlsHintOf(message: string): string {
+  const remedy = tlsRemedyOf(/"([^"]*)"$/.exec(message)?.[1] ?? "");
+  return remedy === undefined ? "" : `; ${remedy}`;
 }

@@ -21,7 +21,7 @@ export async function runCtl(words: readonly string[], io: CliIo): Promise<numbe
     return Exit.SUCCESS;
   } catch (error) {
     if (error instanceof CliExit) return error.exitCode;
-    noteConnection(error, io);
+    await noteConnection(error, io);
     io.stderr(`Error: ${(error as Error).message}\n`);
     return exitCodeOf(error as Error);
   }
@@ -37,12 +37,14 @@ function exitCodeOf(error: Error): number {
  * "context deadline exceeded" gives no cause. Log the underlying connection error on a separate
  * line first, so that the error message stays as scripts expect it.
  */
-function noteConnection(error: unknown, io: CliIo): void {
+async function noteConnection(error: unknown, io: CliIo): Promise<void> {
   const { cause } = error as Error;
   const { detail, endpoint } = (cause ?? error) as { detail?: string; endpoint?: string };
   if (detail === undefined) return;
   const ts = new Date().toISOString();
-  io.stderr(`${JSON.stringify({ level: "warn", ts, msg: "no response", endpoint, detail })}\n`);
+  const remedy = (await import("#health-report")).tlsRemedyOf(detail);
+  const line = { level: "warn", ts, msg: "no response", endpoint, detail, remedy };
+  io.stderr(`${JSON.stringify(line)}\n`);
 }
 
 async function run(given: readonly string[], io: CliIo): Promise<void> {

@@ -408,6 +408,10 @@ test("tlsHintOf: names the scheme or flag that fixes a TLS connection error", ()
     hintAfter("connection lost: ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED"),
     /--cert and --key/,
   );
+  assert.match(hintAfter("connection lost: ECONNRESET"), /may be revoked/);
+  assert.match(hintAfter("cannot connect to a:1: SELF_SIGNED_CERT_IN_CHAIN"), /before a rotation/);
+  assert.match(hintAfter("cannot connect to a:1: ERR_SSL_WRONG_VERSION_NUMBER"), /not use TLS/);
+  assert.equal(hintAfter("cannot connect to a:1: CERT_HAS_EXPIRED"), "");
   assert.equal(hintAfter("cannot connect to http://a:1: ECONNREFUSED"), "");
 });
 
