@@ -52,7 +52,7 @@ async function start(dataDirectory: string, location: string): Promise<string[]>
     name: "m1",
     dataDirectory,
     walDirectory: undefined,
-    flags: { "initial-restore-from": location },
+    flags: { "initial-restore-from": location, "initial-restore-identity": "" },
     initialCluster: [{ name: "m1", peerUrls: [PEER_URL] }],
     initialClusterState: "new",
     clusterToken: TOKEN,
