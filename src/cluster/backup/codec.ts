@@ -4,7 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import type { Transform } from "node:stream";
-import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
+// Node.js 20, which can embed a member, has no zstd: named imports would fail to load there.
+import zlib from "node:zlib";
 import { errorText } from "#base";
 
 export interface EncodeOptions {
@@ -48,7 +49,7 @@ const OUTPUT_BYTES = 256 * 1024;
 /** On Kubernetes objects, level 1 is twice as fast as the default, for a tenth more bytes. */
 const COMPRESSION = {
   chunkSize: OUTPUT_BYTES,
-  params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 },
+  params: { [zlib.constants.ZSTD_c_compressionLevel]: 1, [zlib.constants.ZSTD_c_checksumFlag]: 1 },
 };
 
 /** Works on the calling thread. */
@@ -56,7 +57,7 @@ export const inlineCodec: Codec = { encode, decode, close: () => Promise.resolve
 
 function encode(input: Chunks, { addsChecksum, isCompressed, recipients }: EncodeOptions): Chunks {
   let chunks = addsChecksum ? withSha256(input) : input;
-  if (isCompressed) chunks = through(createZstdCompress(COMPRESSION), freeing(chunks));
+  if (isCompressed) chunks = through(zlib.createZstdCompress(COMPRESSION), freeing(chunks));
   return recipients.length > 0 ? encrypt(chunks, recipients) : chunks;
 }
 
@@ -118,7 +119,7 @@ async function* through(stream: Transform, chunks: Chunks): Chunks {
 }
 
 async function* decompress(chunks: Chunks): Chunks {
-  const stream = createZstdDecompress({ chunkSize: OUTPUT_BYTES });
+  const stream = zlib.createZstdDecompress({ chunkSize: OUTPUT_BYTES });
   let inputBytes = 0;
   async function* counted(): Chunks {
     for await (const chunk of chunks) {
