@@ -86,10 +86,11 @@ describe("health of three members", { timeout: 120_000 }, () => {
         // On a busy machine, the two that are left may be in an election.
         let found!: CommandResult;
         await poll(
-          "a check while there is a leader",
+          "a check while both know the leader",
           async () => {
             found = await holdfast(...words, "--endpoints", all());
-            return verdicts(found.stdout)["cluster"] !== "unavailable";
+            const states = Object.values(verdicts(found.stdout));
+            return !states.includes("unavailable") && !states.includes("unhealthy");
           },
           BEGIN_MS_MAX,
         );
