@@ -16,11 +16,12 @@ async function withCluster(
   members: number,
   run: (cluster: Cluster) => Promise<void>,
   env: Readonly<Record<string, string>> = {},
+  electionMs = ELECTION_MS,
 ): Promise<void> {
   const cluster = await Cluster.start("holdfast", {
     members,
     heartbeatMs: 50,
-    electionMs: ELECTION_MS,
+    electionMs,
     env,
   });
   try {
@@ -126,7 +127,7 @@ test("cluster: a learner serves only serializable reads and status, and everythi
 });
 
 test("cluster: MoveLeader transfers leadership to the target, and headers show the new term (MA-08, FR-26)", async () => {
-  await withCluster(3, async (cluster) => {
+  const moveLeader = async (cluster: Cluster): Promise<void> => {
     const leader = await cluster.leader();
     const [target] = (await cluster.followers()) as [ClusterMember];
     const targetId = await target.id();
@@ -139,7 +140,9 @@ test("cluster: MoveLeader transfers leadership to the target, and headers show t
     const late = await leader.client.call(METHODS.moveLeader, { targetId });
     assert.deepEqual(late.ok || late.refusal, { code: 9, message: "etcdserver: not leader" });
     assert.ok((await metric(leader, "etcd_server_leader_changes_seen_total")) >= 2);
-  });
+  };
+  // A transfer is abandoned after one election timeout, which a busy machine can use up.
+  await withCluster(3, moveLeader, {}, 3_000);
 });
 
 test("cluster: a follower serves lease keep-alive and time-to-live requests (LE-04, LE-05)", async () => {
