@@ -6,6 +6,7 @@ import { ANONYMOUS, type Caller } from "#auth";
 import type { Key } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
+import { identityOfPeer } from "#io";
 import type { MemberAuth } from "#member";
 import {
   AlarmAction,
@@ -75,6 +76,16 @@ export class Access {
       return ANONYMOUS;
     }
     return { username, authRevision: store.revision };
+  }
+
+  /**
+   * Names the call's client, for fair scheduling and statistics: the user of a valid token, else
+   * `identityOfPeer`. Never throws or logs, and grants nothing.
+   */
+  identityOf(call: Pick<ServerCall, "metadata" | "peer">): string {
+    const token = this.#auth.store.isEnabled ? tokenOf(call) : undefined;
+    const user = token === undefined ? undefined : this.#auth.userOf(token);
+    return user ?? identityOfPeer(call.peer);
   }
 
   /** Checks that the caller is a user, or root, if the method requires that (CL-09, MA-10). */
@@ -155,7 +166,7 @@ export class Access {
 }
 
 /** The token in the metadata that etcd's clients and the JSON gateway send it in. */
-export function tokenOf(call: ServerCall): string | undefined {
+export function tokenOf(call: Pick<ServerCall, "metadata">): string | undefined {
   const token = call.metadata("token") ?? call.metadata("authorization");
   return token?.startsWith(BEARER) === true ? token.slice(BEARER.length) : token;
 }

@@ -224,6 +224,8 @@ export interface MemberAuth {
   readonly authorizer: Authorizer;
   /** Undefined for an invalid token, whose cause is logged. Call `prepare` first. */
   callerOf(token: string, remoteAddress: string): Caller | undefined;
+  /** The user of a valid token. Unlike `callerOf`, it neither logs nor counts as a use. */
+  userOf(token: string): string | undefined;
   /** Logs that a request was refused because its token was issued at another auth revision. */
   logOutdated(caller: Caller, remoteAddress: string): void;
   /** If needed, verifies a new JWT's signature, or awaits the entry that issued a simple token. */

@@ -17,6 +17,7 @@ export type {
 } from "./http-stream.ts";
 export type { LogFields, Logger, LogLevel } from "./log.ts";
 export type { Connection, ConnectionEvents, Listener, PeerInfo } from "./net.ts";
+export { identityOfPeer } from "./net.ts";
 export type { ObjectListing, ObjectStore } from "./object-store.ts";
 export type { Clock, Timer, Timers } from "./time.ts";
 export type {

@@ -7,6 +7,18 @@ export interface PeerInfo {
   readonly isTls: boolean;
 }
 
+const identities = new WeakMap<PeerInfo, string>();
+
+/** The common name of the peer's verified certificate, else its address without the port. */
+export function identityOfPeer(peer: PeerInfo): string {
+  let identity = identities.get(peer);
+  if (identity === undefined) {
+    identity = peer.certificateCommonName || peer.address.replace(/:\d+$/, "");
+    identities.set(peer, identity);
+  }
+  return identity;
+}
+
 /** Callbacks of a connection's owner. None is called after `onClose`. */
 export interface ConnectionEvents {
   /** `chunk` belongs to the receiver and is never written to again. */

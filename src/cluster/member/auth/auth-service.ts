@@ -99,6 +99,12 @@ export class AuthService implements MemberAuth {
     return undefined;
   }
 
+  userOf(token: string): string | undefined {
+    const found = this.#signed?.callerOf(token);
+    if (found === undefined) return this.#simple.userOf(token, this.#options.driver.nowMs);
+    return "cause" in found ? undefined : found.username;
+  }
+
   #simpleCallerOf(token: string): Caller | TokenRejection {
     const username = this.#simple.use(token, this.#options.driver.nowMs);
     if (username === undefined) return this.#simple.rejectionOf(token);

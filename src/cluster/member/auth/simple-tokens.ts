@@ -58,6 +58,12 @@ export class SimpleTokens {
     return session.username;
   }
 
+  /** Like `use`, without restarting the TTL. */
+  userOf(token: string, nowMs: number): string | undefined {
+    const session = this.#sessions.get(token);
+    return session === undefined || this.#isExpired(session, nowMs) ? undefined : session.username;
+  }
+
   /** The reason why `use` rejects the token. */
   rejectionOf(token: string): TokenRejection {
     if (this.#sessions.has(token)) return { cause: "it went unused for --auth-token-ttl" };

@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { PeerInfo } from "#io";
+import type { MemberAuth } from "#member";
+import { Access } from "./access.ts";
+
+function identityOf(peer: Omit<PeerInfo, "isTls">, token?: string, isEnabled = true): string {
+  const userOf = (given: string) => (given === "valid" ? "alice" : undefined);
+  const access = new Access({ store: { isEnabled }, userOf } as MemberAuth, true);
+  const metadata = (name: string) => (name === "token" ? token : undefined);
+  return access.identityOf({ peer: { ...peer, isTls: false }, metadata });
+}
+
+test("identity: the user, else the certificate's name, else the address without its port", () => {
+  const certified = { address: "10.0.0.1:40000", certificateCommonName: "apiserver" };
+  assert.equal(identityOf(certified, "valid"), "alice");
+  assert.equal(identityOf(certified), "apiserver");
+});
+
+test("identity: a token that is not verified changes nothing", () => {
+  assert.equal(identityOf({ address: "10.0.0.1:40000" }, "made-up"), "10.0.0.1");
+  assert.equal(identityOf({ address: "10.0.0.1:40000" }, "valid", false), "10.0.0.1");
+});
