@@ -10,6 +10,7 @@ export {
   shown,
   startsWith,
 } from "./level.ts";
+export { kubernetesKind, prettyKubernetes } from "./kubernetes/value.ts";
 export { plain } from "./paint.ts";
 export { prettyRange, prettyValue } from "./pretty.ts";
-export { kubernetesObject, prettyProtobuf } from "./protobuf.ts";
+export { prettyProtobuf } from "./protobuf.ts";

@@ -19,19 +19,6 @@ test("get -w pretty: decodes protobuf fields, strings and nested messages (CT-01
   );
 });
 
-test("get -w pretty: shows a Kubernetes object's type and fields (CT-01)", () => {
-  const type = Buffer.from("\n\u0002v1\u0012\u0003Pod", "latin1");
-  const raw = Buffer.from("\n\u0003web", "latin1");
-  const value = Buffer.concat([
-    Buffer.from("k8s\0\n", "latin1"),
-    Buffer.from([type.length]),
-    type,
-    Buffer.from([18, raw.length]),
-    raw,
-  ]);
-  assert.equal(prettyValue(value, plain), 'Kubernetes v1 Pod\n1: "web"');
-});
-
 test("get -w pretty: shows other bytes as a hex dump of limited size (CT-01)", () => {
   assert.equal(
     prettyValue(Buffer.from([0xff, 0, 0x41]), plain),

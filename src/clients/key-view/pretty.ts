@@ -3,8 +3,9 @@ import type { KeyValue, RangeResponse } from "#client";
 import { quote } from "#base";
 import { hexDump, readableText } from "./bytes.ts";
 import { prettyJson } from "./json.ts";
+import { prettyKubernetes } from "./kubernetes/value.ts";
 import { colours, type Paint, plain } from "./paint.ts";
-import { kubernetesObject, prettyProtobuf } from "./protobuf.ts";
+import { prettyProtobuf } from "./protobuf.ts";
 
 export function prettyRange({ kvs }: RangeResponse, areColoursShown: boolean): string {
   const paint = areColoursShown ? colours : plain;
@@ -24,11 +25,8 @@ function prettyPair(kv: KeyValue, paint: Paint): string {
 
 /** Formats a Kubernetes object, JSON, text, protobuf or raw bytes, with no final newline. */
 export function prettyValue(value: Buffer, paint: Paint): string {
-  const object = kubernetesObject(value);
-  if (object !== undefined) {
-    const head = paint("note", `Kubernetes ${object.apiVersion} ${object.kind}`);
-    return `${head}\n${prettyProtobuf(object.raw, paint) ?? hexDump(object.raw)}`;
-  }
+  const object = prettyKubernetes(value, paint);
+  if (object !== undefined) return object;
   const text = readableText(value);
   if (text !== undefined) return prettyJson(text, paint) ?? text.replace(/\n$/, "");
   return prettyProtobuf(value, paint) ?? hexDump(value);

@@ -6,16 +6,16 @@ import { ByteReader, MalformedError } from "#base";
 import { readableText } from "./bytes.ts";
 import type { Paint } from "./paint.ts";
 
-const DEPTH_MAX = 24;
+export const DEPTH_MAX = 24;
 const SHOWN_BYTES_MAX = 32;
 const FIELD_MAX = 100_000;
 
-type Value =
+export type Value =
   | { readonly kind: "number"; readonly value: bigint }
   | { readonly kind: "fixed"; readonly bytes: Buffer }
   | { readonly kind: "bytes"; readonly bytes: Buffer };
 
-interface Field {
+export interface Field {
   readonly number: number;
   readonly value: Value;
 }
@@ -50,7 +50,7 @@ function shown(value: Value, paint: Paint, depth: number): string {
 }
 
 /** Undefined unless all of `bytes` parses as fields. */
-function readFields(bytes: Buffer): Field[] | undefined {
+export function readFields(bytes: Buffer): Field[] | undefined {
   const reader = new ByteReader(bytes);
   const fields: Field[] = [];
   try {
@@ -86,30 +86,4 @@ function readValue(reader: ByteReader, bytes: Buffer, wireType: number): Value |
     default:
       return undefined;
   }
-}
-
-/** The envelope in which Kubernetes stores an object: its type and its encoded bytes. */
-export interface KubernetesObject {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly raw: Buffer;
-}
-
-const KUBERNETES = Buffer.from("k8s\0", "latin1");
-
-/** Undefined if `bytes` lacks the Kubernetes magic prefix. */
-export function kubernetesObject(bytes: Buffer): KubernetesObject | undefined {
-  if (!bytes.subarray(0, KUBERNETES.length).equals(KUBERNETES)) return undefined;
-  const fields = readFields(bytes.subarray(KUBERNETES.length)) ?? [];
-  const type = readFields(bytesOf(fields, 1)) ?? [];
-  return {
-    apiVersion: bytesOf(type, 1).toString("utf8"),
-    kind: bytesOf(type, 2).toString("utf8"),
-    raw: bytesOf(fields, 2),
-  };
-}
-
-function bytesOf(fields: readonly Field[], number: number): Buffer {
-  const value = fields.find((field) => field.number === number)?.value;
-  return value?.kind === "bytes" ? value.bytes : Buffer.alloc(0);
 }

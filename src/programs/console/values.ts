@@ -2,9 +2,10 @@
 import { type Document, isCollection, parseDocument, Scalar, visit } from "yaml";
 import {
   hexDump,
-  kubernetesObject,
+  kubernetesKind,
   plain,
   prettyJson,
+  prettyKubernetes,
   prettyProtobuf,
   readableText,
 } from "#key-view";
@@ -28,7 +29,7 @@ const SECRET_VALUE = new RegExp(
 export function isSecret(key: Buffer, value: Buffer): boolean {
   return (
     SECRET_KEY.test(key.toString("latin1")) ||
-    kubernetesObject(value)?.kind === "Secret" ||
+    kubernetesKind(value) === "Secret" ||
     SECRET_VALUE.test(value.toString("latin1"))
   );
 }
@@ -68,10 +69,7 @@ function decode(value: Buffer, format: ValueFormat): string | undefined {
 }
 
 function asProtobuf(value: Buffer): string | undefined {
-  const object = kubernetesObject(value);
-  if (object === undefined) return prettyProtobuf(value, plain);
-  const fields = prettyProtobuf(object.raw, plain) ?? hexDump(object.raw);
-  return `Kubernetes ${object.apiVersion} ${object.kind}\n${fields}`;
+  return prettyKubernetes(value, plain) ?? prettyProtobuf(value, plain);
 }
 
 /** Changes only the layout, and drops quotes that no version of YAML needs. */

@@ -1,0 +1,160 @@
+/**
+ * Decodes a Kubernetes object's protobuf into the tree that its JSON has. A field that the schema
+ * lacks, or that does not decode as its type, is kept under its number.
+ */
+import { parseJson } from "#base";
+import { readableText } from "../bytes.ts";
+import { DEPTH_MAX, type Field, readFields, type Value } from "../protobuf.ts";
+import { type FieldSchema, type MessageSchema, messageSchema } from "./schema.ts";
+
+/** Keys that are numbers are those of fields without a name. */
+export type TreeMap = Map<string | number, Tree>;
+export type Tree = null | boolean | number | bigint | string | Tree[] | TreeMap;
+
+/** The largest year that RFC 3339 can express is 9999. */
+const SECONDS_MAX = 253_402_300_799n;
+const NO_FIELDS: MessageSchema = new Map();
+/** managedFields nest as deep as their object, with a further level for each list. */
+const JSON_DEPTH_MAX = 100;
+
+/** Undefined if `bytes` is not a valid message. */
+export function decodeMessage(
+  bytes: Buffer,
+  schema: MessageSchema,
+  depth = 0,
+): TreeMap | undefined {
+  const fields = depth < DEPTH_MAX ? readFields(bytes) : undefined;
+  if (fields === undefined) return undefined;
+  const tree: TreeMap = new Map();
+  const unnamed = new Map<number, Tree[]>();
+  for (const { number, value } of fields) {
+    const field = schema.get(number);
+    if (field !== undefined && addField(tree, field, value, depth + 1)) continue;
+    const values = unnamed.get(number) ?? [];
+    values.push(guess(value, depth + 1));
+    unnamed.set(number, values);
+  }
+  for (const [number, values] of unnamed) {
+    tree.set(number, values.length === 1 ? (values[0] as Tree) : values);
+  }
+  return tree;
+}
+
+/** False if `value` does not fit the field. */
+function addField(tree: TreeMap, field: FieldSchema, value: Value, depth: number): boolean {
+  const { name, type, form } = field;
+  if (form === "{}") return addEntry(tree, field, value, depth);
+  const decoded = decodeValue(type, value, depth);
+  if (decoded === undefined) return false;
+  const earlier = tree.get(name);
+  if (form === "[]") {
+    if (Array.isArray(earlier)) earlier.push(decoded);
+    else tree.set(name, [decoded]);
+  } else if (name === "" && decoded instanceof Map) {
+    // The numbers of an inlined struct would be mistaken for those of the outer message.
+    for (const [key, it] of decoded) tree.set(typeof key === "number" ? `${type}.${key}` : key, it);
+  } else if (form !== "?" || Boolean(decoded)) {
+    tree.set(name, decoded);
+  }
+  return true;
+}
+
+function addEntry(tree: TreeMap, field: FieldSchema, value: Value, depth: number): boolean {
+  const entry = value.kind === "bytes" ? readFields(value.bytes) : undefined;
+  if (entry === undefined || entry.some(({ number }) => number > 2)) return false;
+  const item = valueOf(entry, 2);
+  const decoded = item === undefined ? null : decodeValue(field.type, item, depth);
+  if (decoded === undefined) return false;
+  const earlier = tree.get(field.name);
+  const map: TreeMap = earlier instanceof Map ? earlier : new Map();
+  tree.set(field.name, map.set(bytesOf(entry, 1).toString(), decoded));
+  return true;
+}
+
+/** Undefined if `value` is not of that type. */
+function decodeValue(type: string, value: Value, depth: number): Tree | undefined {
+  if (value.kind === "fixed") return undefined;
+  if (value.kind === "number") {
+    if (type === "bool") return value.value !== 0n;
+    return type === "int" ? BigInt.asIntN(64, value.value) : undefined;
+  }
+  const { bytes } = value;
+  if (type === "str") return bytes.toString();
+  if (type === "bytes") return bytes.toString("base64");
+  const schema = messageSchema(type);
+  if (schema !== undefined) {
+    const tree = decodeMessage(bytes, schema, depth);
+    const isList = schema.get(1)?.name === "=" && tree?.size === Number(tree?.has("="));
+    return isList ? (tree.get("=") ?? []) : tree;
+  }
+  const fields = readFields(bytes);
+  return fields && decodeSpecial(type, fields);
+}
+
+/** The messages that JSON shows as one value. */
+function decodeSpecial(type: string, fields: readonly Field[]): Tree | undefined {
+  switch (type) {
+    case "time":
+    case "microtime":
+      return fields.length === 0 ? null : timeOf(fields, type === "microtime");
+    case "quantity":
+      return bytesOf(fields, 1).toString();
+    case "intstr":
+      return integerOf(fields, 1) === 0n ? integerOf(fields, 2) : bytesOf(fields, 3).toString();
+    case "json":
+      return fields.length === 0 ? null : decodeJson(bytesOf(fields, 1));
+    default:
+      return undefined;
+  }
+}
+
+function timeOf(fields: readonly Field[], hasMicros: boolean): string | undefined {
+  const seconds = integerOf(fields, 1);
+  if (seconds > SECONDS_MAX || seconds < -SECONDS_MAX) return undefined;
+  const whole = new Date(Number(seconds) * 1000).toISOString().slice(0, -".000Z".length);
+  const micros = String(integerOf(fields, 2) / 1000n).padStart(6, "0");
+  return hasMicros ? `${whole}.${micros}Z` : `${whole}Z`;
+}
+
+/** JSON with an integer that a double would round stays text. */
+function decodeJson(bytes: Buffer): Tree | undefined {
+  let isExact = true;
+  const convert = (json: unknown, depth: number): Tree => {
+    if (depth > JSON_DEPTH_MAX) isExact = false;
+    if (typeof json === "number" && Math.abs(json) > Number.MAX_SAFE_INTEGER) isExact = false;
+    if (!isExact) return null;
+    if (typeof json !== "object" || json === null) return json as Tree;
+    if (Array.isArray(json)) return json.map((item) => convert(item, depth + 1));
+    return new Map(Object.entries(json).map(([key, item]) => [key, convert(item, depth + 1)]));
+  };
+  const json = parseJson(bytes.toString());
+  if (json === undefined) return undefined;
+  const tree = convert(json, 0);
+  return isExact ? tree : bytes.toString();
+}
+
+/** A value without a schema: text if it is printable, else a message if it parses, else hex. */
+function guess(value: Value, depth: number): Tree {
+  if (value.kind === "number") return value.value;
+  const { bytes } = value;
+  if (value.kind === "fixed") return `0x${Buffer.from(bytes).reverse().toString("hex")}`;
+  // A message that starts with a string in field 1 starts with a line feed.
+  const text = readableText(bytes);
+  if (text !== undefined && !text.startsWith("\n")) return text;
+  return decodeMessage(bytes, NO_FIELDS, depth) ?? text ?? `0x${bytes.toString("hex")}`;
+}
+
+function valueOf(fields: readonly Field[], number: number): Value | undefined {
+  return fields.findLast((field) => field.number === number)?.value;
+}
+
+/** Empty if the field is missing or has another wire type. */
+export function bytesOf(fields: readonly Field[], number: number): Buffer {
+  const value = valueOf(fields, number);
+  return value?.kind === "bytes" ? value.bytes : Buffer.alloc(0);
+}
+
+function integerOf(fields: readonly Field[], number: number): bigint {
+  const value = valueOf(fields, number);
+  return value?.kind === "number" ? BigInt.asIntN(64, value.value) : 0n;
+}

@@ -1,0 +1,48 @@
+/**
+ * The protobuf schemas of Kubernetes' built-in kinds, parsed from schema-table.ts on first use.
+ *
+ * Both tables are words separated by white space. A kind is `apps/v1/Deployment:Message`. A message
+ * is its name, followed by its fields as `number:name:type`. A type may end in `[]` for a list,
+ * `{}` for a map, or `?` if JSON omits its zero value.
+ */
+import { KINDS, MESSAGES } from "./schema-table.ts";
+
+export interface FieldSchema {
+  /** The JSON name. "" for an inlined struct; "=" for a list that JSON shows as the message. */
+  readonly name: string;
+  /** The name of a message, or one of the lower-case types that decode.ts knows. */
+  readonly type: string;
+  readonly form: "" | "[]" | "{}" | "?";
+}
+
+export type MessageSchema = ReadonlyMap<number, FieldSchema>;
+
+let messages: Map<string, MessageSchema> | undefined;
+
+/** Undefined for a type that is not a message. */
+export function messageSchema(type: string): MessageSchema | undefined {
+  messages ??= parseMessages();
+  return messages.get(type);
+}
+
+/** Undefined for a kind that is not built into Kubernetes, or is newer than the table. */
+export function kindSchema(apiVersion: string, kind: string): MessageSchema | undefined {
+  const prefix = `${apiVersion}/${kind}:`;
+  const row = KINDS.split(/\s/).find((word) => word.startsWith(prefix));
+  return row === undefined ? undefined : messageSchema(row.slice(prefix.length));
+}
+
+function parseMessages(): Map<string, MessageSchema> {
+  const parsed = new Map<string, MessageSchema>();
+  let fields = new Map<number, FieldSchema>();
+  for (const word of MESSAGES.trim().split(/\s/)) {
+    const [, number, name = "", type = "", form] = /^(\d+):(.*):(\w+)(.*)$/.exec(word) ?? [];
+    if (number === undefined) {
+      fields = new Map();
+      parsed.set(word, fields);
+    } else {
+      fields.set(Number(number), { name, type, form: form as FieldSchema["form"] });
+    }
+  }
+  return parsed;
+}
