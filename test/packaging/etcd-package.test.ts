@@ -63,9 +63,12 @@ describe("beside Debian's etcd-server", { skip }, () => {
     await migrate();
     await assertUndisturbedBy(INSTALL_ETCD);
     await assertUndisturbedBy("apt-get purge --yes etcd-server");
-    await host.sh("systemctl unmask etcd; systemctl restart etcd");
+    await assertUndisturbedBy("systemctl unmask etcd");
+    await host.powerOff();
+    await host.boot();
+    await host.sh("systemctl restart etcd");
+    await assertUndisturbedBy("systemctl daemon-reload");
     assert.equal(await property("Id", "etcd"), "holdfast.service");
-    await assertServedBy("holdfast");
   });
 
   test("etcd.service alias: etcd-server is installed, upgraded and removed with its unit unmasked → Holdfast keeps running", async () => {
@@ -74,6 +77,8 @@ describe("beside Debian's etcd-server", { skip }, () => {
     await assertUndisturbedBy(`systemctl disable --now etcd; systemctl reenable holdfast
       ${INSTALL_ETCD}`);
     await assertUndisturbedBy("apt-get remove --yes etcd-server");
+    assert.equal(await property("Names", "holdfast"), "holdfast.service");
+    await host.sh("systemctl stop holdfast; systemctl daemon-reload; systemctl start etcd");
     assert.equal(await property("Id", "etcd"), "holdfast.service");
     await assertUndisturbedBy(INSTALL_ETCD);
     await assertUndisturbedBy("apt-get purge --yes etcd-server");
@@ -81,7 +86,7 @@ describe("beside Debian's etcd-server", { skip }, () => {
 
   test("etcd.service alias: etcd's drop-ins remain, or holdfast.service is disabled → the alias is not created", async () => {
     const dropIns = "/etc/systemd/system/etcd.service.d";
-    await host.sh(`mkdir ${dropIns}; systemctl daemon-reload`);
+    await host.sh(`systemctl stop holdfast; mkdir ${dropIns}; systemctl daemon-reload`);
     assert.equal(await property("Names", "holdfast"), "holdfast.service");
     await host.sh(`rmdir ${dropIns}; systemctl disable holdfast`);
     assert.equal(await property("Names", "holdfast"), "holdfast.service");
