@@ -1,6 +1,6 @@
 /**
- * Builds one snapshot file of the target state: takes the newest snapshot before the target, and
- * applies the archived WAL to it entry by entry, as a member would.
+ * Rebuilds the target state: takes the newest snapshot before the target, and applies the archived
+ * WAL to it entry by entry, as a member would.
  *
  * Each file is verified: a snapshot by its SHA-256, a WAL file by its checksums and its end marker.
  * Each must also follow its predecessor in index, term, revision and cluster incarnation. A file
@@ -26,6 +26,8 @@ import { decodeNote } from "./segment-note.ts";
 import { withChecksum } from "./snapshot-file.ts";
 import { FileSnapshotReader } from "./snapshot-reader.ts";
 
+const FETCHED = "fetched.db";
+
 export interface MaterializeOptions {
   readonly disk: Disk;
   readonly timers: Timers;
@@ -40,9 +42,7 @@ export interface MaterializeOptions {
   readonly scratch: string;
 }
 
-export interface Materialized {
-  /** A snapshot file with checksum: the original one, or one in the scratch directory. */
-  readonly path: string;
+export interface Replayed {
   readonly revision: number;
   /** The number of log entries applied on top of the snapshot. */
   readonly entries: number;
@@ -50,37 +50,78 @@ export interface Materialized {
   readonly digestsCompared: number;
 }
 
+export interface Materialized extends Replayed {
+  /** A snapshot file with checksum: the original one, or one in the scratch directory. */
+  readonly path: string;
+}
+
+interface FetchedSnapshot {
+  /** Where the file is on this host. */
+  readonly path: string;
+  /** Its name in the backup location, for messages. `disk` opens it by this name too. */
+  readonly snapshotPath: string;
+  readonly disk: Disk;
+}
+
 /**
- * Rejects with BackupRefused, SnapshotCorrupt, SnapshotRefused or WalCorrupt, each of which names a
- * file, or with a disk error.
+ * Builds one snapshot file of the target state. Like the two steps below, it rejects with
+ * BackupRefused, SnapshotCorrupt, SnapshotRefused or WalCorrupt, each of which names a file, or
+ * with a disk error.
  */
-export async function materialize(given: MaterializeOptions): Promise<Materialized> {
-  const { disk, location, plan, scratch } = given;
-  for (const { path } of [plan.snapshot, ...plan.segments]) location.requireIdentity(path);
-  const inPlace = location.plainPathOf(plan.snapshot.path);
-  if (inPlace === undefined || plan.segments.length > 0) {
-    if (await disk.exists(scratch)) await disk.remove(scratch);
-    await disk.makeDirectory(scratch, 0o700);
-  }
-  const path = inPlace ?? `${scratch}/fetched.db`;
-  if (inPlace === undefined) {
-    await writeChunks(disk, path, location.read(plan.snapshot.path), { syncs: false });
-  }
-  const snapshotPath = location.store.describe(plan.snapshot.path);
-  const options = { ...given, disk: withAlias(disk, snapshotPath, path) };
-  await checkIntact(options, snapshotPath);
+export async function materialize(options: MaterializeOptions): Promise<Materialized> {
+  const { disk, digests, timers, plan, scratch } = options;
+  const fetched = await fetchSnapshot(options);
   if (plan.segments.length === 0) {
-    return { path, revision: plan.snapshot.revision, entries: 0, digestsCompared: 0 };
+    return { path: fetched.path, revision: plan.snapshot.revision, entries: 0, digestsCompared: 0 };
   }
   const directory = `${scratch}/store`;
-  await importStore({ ...options, snapshotPath, directory });
-  if (inPlace === undefined) await disk.remove(path);
+  await importStore({ ...options, ...fetched, directory });
   const backend = await options.openBackend(directory);
   try {
-    return await new Rebuild(options, new DigestingBackend(backend)).run(snapshotPath);
+    const replayed = await replaySegments(options, backend);
+    const path = `${scratch}/snapshot.db`;
+    const { snapshot } = await openBboltSnapshot({ backend, timers });
+    try {
+      await writeChunks(disk, path, withChecksum(snapshot, digests), { syncs: false });
+    } finally {
+      snapshot.close();
+    }
+    return { ...replayed, path };
   } finally {
     await backend.close();
   }
+}
+
+/** Verifies the plan's snapshot, after copying it to `scratch` unless it is a plain local file. */
+export async function fetchSnapshot(options: MaterializeOptions): Promise<FetchedSnapshot> {
+  const { location, plan, scratch } = options;
+  for (const { path } of [plan.snapshot, ...plan.segments]) location.requireIdentity(path);
+  const inPlace = location.plainPathOf(plan.snapshot.path);
+  if (inPlace === undefined || plan.segments.length > 0) {
+    if (await options.disk.exists(scratch)) await options.disk.remove(scratch);
+    await options.disk.makeDirectory(scratch, 0o700);
+  }
+  const path = inPlace ?? `${scratch}/${FETCHED}`;
+  if (inPlace === undefined) {
+    await writeChunks(options.disk, path, location.read(plan.snapshot.path), { syncs: false });
+  }
+  const snapshotPath = location.store.describe(plan.snapshot.path);
+  const disk = withAlias(options.disk, snapshotPath, path);
+  await checkIntact({ ...options, disk }, snapshotPath);
+  return { path, snapshotPath, disk };
+}
+
+/**
+ * Applies and commits the plan's WAL files to the store that was imported from its snapshot.
+ * Removes the copy that `fetchSnapshot` made, to free its space.
+ */
+export async function replaySegments(
+  options: MaterializeOptions,
+  backend: Backend,
+): Promise<Replayed> {
+  const copy = `${options.scratch}/${FETCHED}`;
+  if (await options.disk.exists(copy)) await options.disk.remove(copy);
+  return await new Rebuild(options, new DigestingBackend(backend)).run();
 }
 
 /** Checks the snapshot's SHA-256, and that it is the one that its name describes. */
@@ -117,8 +158,9 @@ class Rebuild {
     this.#backend = backend;
   }
 
-  async run(snapshotPath: string): Promise<Materialized> {
-    const { disk, digests, timers, plan, target, scratch } = this.#options;
+  async run(): Promise<Replayed> {
+    const { location, timers, plan, target } = this.#options;
+    const snapshotPath = location.store.describe(plan.snapshot.path);
     const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
     const replay = await Replay.open(this.#backend, yieldToLoop);
     checkRevision(snapshotPath, replay.revision, plan.snapshot.revision);
@@ -134,17 +176,8 @@ class Rebuild {
         target.revision,
       );
     }
-    const path = `${scratch}/snapshot.db`;
-    const { snapshot } = await openBboltSnapshot({ backend: this.#backend, timers });
-    try {
-      await writeChunks(disk, path, withChecksum(snapshot, digests), { syncs: false });
-    } finally {
-      snapshot.close();
-    }
-    const { revision: reached } = replay;
     return {
-      path,
-      revision: reached,
+      revision: replay.revision,
       entries: this.#entries,
       digestsCompared: this.#digestsCompared,
     };

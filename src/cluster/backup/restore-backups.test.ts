@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TABLES } from "#backend";
+import { restoreSnapshot } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import { openStore } from "#mvcc";
 import { Fixture } from "../../../test/fixtures/backup.ts";
 import type { RestoreTarget } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
+import { locatePlan } from "./locate.ts";
+import { materialize } from "./materialize.ts";
 import { restoreBackups } from "./restore-backups.ts";
 
 async function backedUp(): Promise<Fixture> {
@@ -17,37 +21,40 @@ async function backedUp(): Promise<Fixture> {
   return fixture;
 }
 
-/** Restores into /new on the fixture's disk, with the store in memory. */
-async function restore(fixture: Fixture, target: RestoreTarget, revisionBump?: number) {
+const MEMBER = {
+  acceptsOpenAccess: false,
+  dataDirectory: "/new/",
+  walDirectory: undefined,
+  name: "a",
+  members: [{ name: "a", peerUrls: ["http://h:1"] }],
+  clusterToken: "t",
+};
+
+/** The fixture's disk and backups, with stores in memory. */
+function partsOf({ disk, time, location }: Fixture) {
   const storages = new Map<string, StableStorage>();
   const openBackend = (directory: string) => {
     const storage = storages.get(directory) ?? new StableStorage();
     storages.set(directory, storage);
     return Promise.resolve(new MemoryBackend({ storage }));
   };
+  return { disk, clock: time, timers: systemTimers, digests: systemDigests, openBackend, location };
+}
+
+async function restore(fixture: Fixture, target: RestoreTarget, revisionBump?: number) {
+  const parts = partsOf(fixture);
   const told: number[] = [];
   const restored = await restoreBackups({
-    disk: fixture.disk,
-    clock: fixture.time,
-    timers: systemTimers,
-    digests: systemDigests,
-    openBackend,
-    location: fixture.location,
+    ...parts,
+    ...MEMBER,
     target,
     revisionBump,
-    acceptsOpenAccess: false,
-    dataDirectory: "/new/",
-    walDirectory: undefined,
-    name: "a",
-    members: [{ name: "a", peerUrls: ["http://h:1"] }],
-    clusterToken: "t",
     onPlan: () => undefined,
     onState: (state) => told.push(state.revision, state.revisionBump),
   });
-  const store = await openStore(await openBackend("/new//member/store"), {
-    yieldToLoop: () => Promise.resolve(),
-  });
-  return { restored, told, store };
+  const backend = await parts.openBackend("/new//member/store");
+  const store = await openStore(backend, { yieldToLoop: () => Promise.resolve() });
+  return { restored, told, store, backend };
 }
 
 test("restoreBackups: by default bumps the revision beyond all backups and marks it compacted", async () => {
@@ -66,6 +73,20 @@ test("restoreBackups: a bump of 0 restores the exact state, with the same HashKV
   const fixture = await backedUp();
   const { store } = await restore(fixture, {}, 0);
   assert.deepEqual(await store.hashKv(0), await fixture.member.maintenance.hashKv(0));
+});
+
+test("restoreBackups: replaying WAL files gives the rows that a snapshot of that revision gives", async () => {
+  const rowsOf = ({ backend }) =>
+    [...TABLES, "local"].map((table) => backend.scan(table, Buffer.alloc(0), undefined, Infinity));
+  const [replayed, direct] = [await backedUp(), await backedUp()];
+  const target = { revision: replayed.member.position.revision - 7 };
+  const plan = await locatePlan(direct.location, target);
+  assert.ok(plan.segments.length > 0);
+  const { path } = await materialize({ ...partsOf(direct), plan, target, scratch: "/scratch" });
+  const parts = { ...partsOf(direct), ...MEMBER, revisionBump: 5, skipHashCheck: false };
+  await restoreSnapshot({ ...parts, snapshotPath: path });
+  const backend = await parts.openBackend("/new//member/store");
+  assert.deepEqual(rowsOf(await restore(replayed, target, 5)), rowsOf({ backend }));
 });
 
 /** The service's user may be able to write only inside its data directory. */

@@ -5,6 +5,8 @@
  * cluster starts at a much higher revision and marks all earlier ones as compacted: a resumed watch
  * gets a compaction error instead of silently missing changes.
  */
+import type { Backend } from "#backend";
+import { assert } from "#base";
 import type { RestoredMember, RestoreOptions } from "#datadir";
 import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
 import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
@@ -12,25 +14,25 @@ import { codeOf } from "./errors.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
-import { type Materialized, materialize } from "./materialize.ts";
+import { fetchSnapshot, type Replayed, replaySegments } from "./materialize.ts";
 
 const ATTEMPTS_MAX = 3;
 
 export interface RestoreBackupsOptions
-  extends Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump"> {
+  extends Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump" | "replay"> {
   readonly location: BackupLocation;
   readonly target: RestoreTarget;
   /** Added to the restored revision. If undefined, the result is SAFE_BUMP above all backups. */
   readonly revisionBump: number | undefined;
   readonly skipDigests?: boolean;
   readonly onPlan: (plan: RestorePlan) => void;
-  readonly onState: (state: Materialized & { readonly revisionBump: number }) => void;
+  readonly onState: (state: Replayed & { readonly revisionBump: number }) => void;
 }
 
 /**
  * Rejects like locatePlan, materialize and restoreSnapshot, leaving nothing behind. Temporarily
- * needs space for two more copies of the store inside the data directory, because the service's
- * user may not be allowed to write to its parent.
+ * needs space for a copy of the snapshot inside the data directory, because the service's user may
+ * not be allowed to write to its parent.
  */
 export async function restoreBackups(options: RestoreBackupsOptions): Promise<RestoredMember> {
   const { location, target } = options;
@@ -57,17 +59,22 @@ async function restorePlan(
   options: RestoreBackupsOptions,
   plan: RestorePlan,
 ): Promise<RestoredMember> {
-  const { disk, dataDirectory } = options;
+  const { disk, dataDirectory, target } = options;
   const scratch = `${dataDirectory}/${RESTORE_SCRATCH}`;
+  const steps = { ...options, plan, scratch };
+  const revision = target.revision ?? (plan.segments.at(-1) ?? plan.snapshot).revision;
+  const revisionBump = options.revisionBump ?? plan.newestRevision - revision + SAFE_BUMP;
+  const replay = async (backend: Backend): Promise<number> => {
+    const replayed = await replaySegments(steps, backend);
+    assert(replayed.revision === revision, "the replay checks the revision that it ends at");
+    options.onState({ ...replayed, revisionBump });
+    return revision;
+  };
   try {
-    const made = await materialize({ ...options, plan, scratch });
-    const missed = plan.newestRevision - made.revision;
-    const revisionBump = options.revisionBump ?? missed + SAFE_BUMP;
-    options.onState({ ...made, revisionBump });
-    // Without WAL files, this is the snapshot that `materialize` has just verified.
-    const skipHashCheck = plan.segments.length === 0;
-    const source = { snapshotPath: made.path, skipHashCheck, revisionBump };
-    return await restoreSnapshot({ ...options, ...source });
+    const verified = { ...(await fetchSnapshot(steps)), skipHashCheck: true, revisionBump };
+    if (plan.segments.length > 0) return await restoreSnapshot({ ...options, ...verified, replay });
+    options.onState({ revision, entries: 0, digestsCompared: 0, revisionBump });
+    return await restoreSnapshot({ ...options, ...verified });
   } finally {
     if (await disk.exists(scratch)) await disk.remove(scratch);
   }

@@ -31,7 +31,7 @@ import {
 } from "./data-directory.ts";
 import { writeCompat } from "./etcd/compat-file.ts";
 import { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
-import { importStore } from "./import-store.ts";
+import { importStore, markImported, type RowFilter } from "./import-store.ts";
 import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
@@ -66,6 +66,8 @@ export interface RestoreOptions {
    * seen later revisions than the snapshot's get an error. 0 = no bump.
    */
   readonly revisionBump: number;
+  /** Applies later log entries to the imported store, and resolves with its revision after them. */
+  readonly replay?: ((backend: Backend) => Promise<number>) | undefined;
 }
 
 export interface RestoredMember {
@@ -221,47 +223,71 @@ async function restoreStore(
   members: readonly Identified[],
   old: OldCluster,
 ): Promise<number> {
-  const { revisionBump } = options;
+  const { revisionBump, replay } = options;
+  const newPoint = { index: members.length, term: 1 };
   let revision = 0;
-  await importStore({
-    ...options,
-    snapshotPath: options.snapshotPath,
-    directory,
-    newPoint: { index: members.length, term: 1 },
-    keeps: (table, { key, value }) => {
-      old.read(table, key, value);
-      if (table === "key") revision = Math.max(revision, Number(key.readBigUInt64BE(0)));
-      // The newest revisions may have been deletions, which compaction removes completely.
-      if (table === "meta" && isCompactRevision(key)) {
-        revision = Math.max(revision, Number(value.readBigUInt64BE(0)));
+  const keeps: RowFilter = (table, { key, value }) => {
+    old.read(table, key, value);
+    if (table === "key") revision = Math.max(revision, Number(key.readBigUInt64BE(0)));
+    // The newest revisions may have been deletions, which compaction removes completely.
+    if (table === "meta" && isCompactRevision(key)) {
+      revision = Math.max(revision, Number(value.readBigUInt64BE(0)));
+    }
+    // The new cluster starts with its own configuration and state digest.
+    if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
+    if (table === "cluster") return isV2Row(key);
+    return table !== "members" && table !== "members_removed" && table !== "alarm";
+  };
+  const finish = (backend: Backend): void => {
+    describeNewCluster(backend, members, options.acceptsOpenAccess);
+    if (revisionBump === 0) return;
+    revision += revisionBump;
+    if (!Number.isSafeInteger(revision)) {
+      throw new DataDirectoryError(
+        `--bump-revision ${revisionBump} would raise the revision beyond 2^53`,
+      );
+    }
+    bumpRevision(backend, revision);
+  };
+  if (replay === undefined) {
+    await importStore({ ...options, directory, newPoint, keeps, finish });
+    return revision;
+  }
+  // The log entries need the old cluster's rows, so those are dropped only afterwards.
+  await importStore({ ...options, directory });
+  const backend = await options.openBackend(directory);
+  try {
+    revision = await replay(backend);
+    for (const table of CLUSTER_TABLES) {
+      for (const row of backend.scan(table, Buffer.alloc(0), undefined, Infinity)) {
+        if (!keeps(table, row)) backend.delete(table, row.key);
       }
-      // The new cluster starts with its own configuration and state digest.
-      if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
-      if (table === "cluster") return isV2Row(key);
-      return table !== "members" && table !== "members_removed" && table !== "alarm";
-    },
-    finish: (backend) => {
-      const mode = readAuthMode(backend);
-      if (mode !== "off" && options.acceptsOpenAccess) writeAuthMode(backend, "off");
-      else if (mode === "on") writeAuthMode(backend, "on");
-      for (const member of members) putMember(backend, member);
-      const voters = members.map(({ id }) => id);
-      const confState = encodeConfStateRow({ ...emptyConfState(), voters });
-      backend.put("meta", META_CONF_STATE, confState);
-      // Give all restored members the same state digest, so divergence checks work from the start.
-      const digest = { index: members.length, a: 0, b: 0 };
-      backend.put("meta", META_DIGEST, encodeStateDigest(digest));
-      if (revisionBump === 0) return;
-      revision += revisionBump;
-      if (!Number.isSafeInteger(revision)) {
-        throw new DataDirectoryError(
-          `--bump-revision ${revisionBump} would raise the revision beyond 2^53`,
-        );
-      }
-      bumpRevision(backend, revision);
-    },
-  });
+    }
+    finish(backend);
+    markImported(backend, newPoint);
+    await backend.commit();
+  } finally {
+    await backend.close();
+  }
   return revision;
+}
+
+/** The tables from which a restore drops rows. */
+const CLUSTER_TABLES = ["meta", "cluster", "members", "members_removed", "alarm"] as const;
+
+function describeNewCluster(
+  backend: Backend,
+  members: readonly Identified[],
+  acceptsOpenAccess: boolean,
+): void {
+  const mode = readAuthMode(backend);
+  if (mode !== "off" && acceptsOpenAccess) writeAuthMode(backend, "off");
+  else if (mode === "on") writeAuthMode(backend, "on");
+  for (const member of members) putMember(backend, member);
+  const voters = members.map(({ id }) => id);
+  backend.put("meta", META_CONF_STATE, encodeConfStateRow({ ...emptyConfState(), voters }));
+  // Give all restored members the same state digest, so divergence checks work from the start.
+  backend.put("meta", META_DIGEST, encodeStateDigest({ index: members.length, a: 0, b: 0 }));
 }
 
 function isCompactRevision(key: Buffer): boolean {
