@@ -67,9 +67,10 @@ export const MODULES: Readonly<Record<string, Module>> = {
   backup: { uses: ["integrity"], never: ["protocol"], usesNode: true },
   fleet: { uses: ["member", "peer"], never: ["storage"] },
 
-  rpc: { never: API },
+  audit: { never: API },
+  rpc: { uses: ["audit"], never: API },
   gateway: { only: ["base", "errors", "io", "grpc"] },
-  v2http: { never: API },
+  v2http: { uses: ["audit"], never: API },
   "metrics-and-probes": { never: API },
 
   client: { only: ["base", "errors", "wire", "io", "host", "protocol"] },
@@ -138,6 +139,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/clients/cli/backup-flags.ts": "test/e2e/backup-bucket.test.ts gives the flags",
   "src/cluster/backup/inventory.ts": "src/programs/utl/backup-commands.test.ts runs it",
   "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
+  "src/programs/server/startup/audit-log.ts": "test/e2e/audit-log.test.ts uses it",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
   "src/programs/server/startup/early-callers.ts":

@@ -435,6 +435,20 @@ tests:
           - { labels: '{alertname="HoldfastBackupFailing", instance="h1"}', value: 1 }
       - { expr: *firing, eval_time: 12m, exp_samples: [] }
 
+  - name: the audit log cannot be written, or loses lines once
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_audit_failing{job="a", instance="h1"}', values: 0 1x5 0x20 }
+      - { series: 'holdfast_audit_failing{job="a", instance="h2"}', values: 0 1 0x24 }
+      - { series: 'holdfast_audit_lost_lines_total{job="a", instance="h3"}', values: 0 7x25 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="HoldfastAuditLogFailing", instance="h1"}', value: 1 }
+          - { labels: '{alertname="HoldfastAuditLogFailing", instance="h3"}', value: 1 }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
   - name: the WAL archive stalls during writes
     interval: 1m
     input_series:

@@ -238,6 +238,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write to its backup location"
           description: Run holdfast health, which shows the error.
+      - alert: HoldfastAuditLogFailing
+        expr: holdfast_audit_failing == 1 or increase(holdfast_audit_lost_lines_total[15m]) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log, or has lost lines of it"
+          description: Run holdfast health, which shows the error. Free space on the log's disk.
       - alert: HoldfastWalArchiveStalled
         expr: >-
           time() - holdfast_backup_log_timestamp_seconds > 300

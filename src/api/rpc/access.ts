@@ -83,9 +83,19 @@ export class Access {
    * `identityOfPeer`. Never throws or logs, and grants nothing.
    */
   identityOf(call: Pick<ServerCall, "metadata" | "peer">): string {
+    return this.#tokenUserOf(call) ?? identityOfPeer(call.peer);
+  }
+
+  /** The user that `callerOf` would return, for the audit log. Never throws or logs. */
+  userOf(call: ServerCall): string | undefined {
+    return tokenOf(call) === undefined
+      ? this.callerOf(call).username || undefined
+      : this.#tokenUserOf(call);
+  }
+
+  #tokenUserOf(call: Pick<ServerCall, "metadata">): string | undefined {
     const token = this.#auth.store.isEnabled ? tokenOf(call) : undefined;
-    const user = token === undefined ? undefined : this.#auth.userOf(token);
-    return user ?? identityOfPeer(call.peer);
+    return token === undefined ? undefined : this.#auth.userOf(token);
   }
 
   /** Checks that the caller is a user, or root, if the method requires that (CL-09, MA-10). */

@@ -19,7 +19,7 @@ import {
   encodeMessage,
 } from "#wire";
 import { deny } from "./access.ts";
-import { answering, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
+import { answering, attemptAsync, coldHeader, proposerOf, type RpcContext } from "./context.ts";
 
 /** Limit on a user or role name, which is a store key. If exceeded: `invalid auth management`. */
 const NAME_BYTES_MAX = 1_024;
@@ -90,7 +90,7 @@ async function change(
   deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;
-  await member.auth.change(await withHashedPassword(context, request), access.callerOf(call));
+  await member.auth.change(await withHashedPassword(context, request), proposerOf(context, call));
   call.respond(encodeMessage(AuthChangeResponseSchema, { header: coldHeader(context) }));
 }
 

@@ -2,6 +2,8 @@
  * What all services share: the member, a scratch writer, the limits and the reported version.
  * Encoding and `call.respond` happen in one synchronous step, so one writer serves all calls.
  */
+import type { Audit } from "#audit";
+import type { Caller } from "#auth";
 import { type ByteWriter, MalformedError, toError } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { MethodTable, ServerCall } from "#grpc";
@@ -28,6 +30,8 @@ export interface RpcOptions {
   readonly trustsCertificates: boolean;
   /** Extra methods, with the same checks as the others. With authentication on they need root. */
   readonly moreMethods?: MethodTable | undefined;
+  /** Undefined while the audit log is off. */
+  readonly audit?: Audit | undefined;
 }
 
 export interface RpcContext extends RpcOptions {
@@ -53,6 +57,15 @@ export function coldHeader({ member }: RpcContext) {
     revision: BigInt(member.currentRevision),
     raftTerm: BigInt(member.raftTerm),
   };
+}
+
+/** The caller to propose a change with. It carries the address that the audit log records. */
+export function proposerOf(
+  { access, audit }: RpcContext,
+  call: ServerCall,
+  caller = access.callerOf(call),
+): Caller {
+  return audit === undefined ? caller : audit.attribute(caller, call.peer);
 }
 
 export function failCall(call: ServerCall, error: EtcdError): void {

@@ -33,6 +33,7 @@ import {
   failCall,
   failThrown,
   headerOf,
+  proposerOf,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
@@ -253,5 +254,6 @@ function compact(context: RpcContext, call: ServerStream, bytes: Buffer): void {
       const finished = () => attempt(context, call, () => answer(member.currentRevision));
       member.maintenance.compactionFinished().then(finished, stopped);
     }),
+    proposerOf(context, call),
   );
 }

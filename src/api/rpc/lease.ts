@@ -23,6 +23,7 @@ import {
   coldHeader,
   failCall,
   headerOf,
+  proposerOf,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
@@ -68,6 +69,7 @@ function grant(context: RpcContext, call: ServerStream, bytes: Buffer): void {
       });
       call.respond(writer.view());
     }),
+    proposerOf(context, call),
   );
 }
 
@@ -82,7 +84,7 @@ function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
       encodeLeaseRevokeResponse(writer, headerOf(member, response.revision));
       call.respond(writer.view());
     }),
-    context.access.callerOf(call),
+    proposerOf(context, call),
   );
 }
 

@@ -26,6 +26,7 @@ import {
   coldHeader,
   failCall,
   headerOf,
+  proposerOf,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
@@ -97,6 +98,7 @@ function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {
       encodeAlarmResponse(writer, headerOf(member, response.revision), response.alarms);
       call.respond(writer.view());
     }),
+    proposerOf(context, call),
   );
 }
 

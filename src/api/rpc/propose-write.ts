@@ -6,7 +6,7 @@ import type { ApplyResponse } from "#apply";
 import type { ServerCall } from "#grpc";
 import type { Waiter } from "#member";
 import type { RequestOp } from "#wire";
-import { answering, type RpcContext } from "./context.ts";
+import { answering, proposerOf, type RpcContext } from "./context.ts";
 
 type Write = Extract<RequestOp, { kind: "put" | "deleteRange" | "txn" }>;
 
@@ -16,8 +16,8 @@ export function proposeWrite(
   write: Write,
   waiter: Waiter<ApplyResponse>,
 ): void {
-  const { access, member } = context;
-  const caller = access.callerOf(call);
+  const { member } = context;
+  const caller = proposerOf(context, call);
   if (member.auth.authorizer.checkKeys(caller, write) === undefined) {
     member.propose(write, waiter, caller);
   } else {
@@ -34,6 +34,8 @@ function proposeWhenCurrent(
 ): void {
   const { access, member } = context;
   member.readIndex(
-    answering(context, call, () => member.propose(write, waiter, access.requireWrite(call, write))),
+    answering(context, call, () =>
+      member.propose(write, waiter, proposerOf(context, call, access.requireWrite(call, write))),
+    ),
   );
 }

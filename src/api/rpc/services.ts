@@ -72,7 +72,7 @@ export function openRpc(options: RpcOptions): Rpc {
   ];
   for (const table of tables) {
     for (const [path, method] of table)
-      methods.set(path, guarded(context, { versions, gate }, method));
+      methods.set(path, audited(context, guarded(context, { versions, gate }, method)));
   }
   return {
     methods,
@@ -84,6 +84,17 @@ export function openRpc(options: RpcOptions): Rpc {
       health.stop();
     },
   };
+}
+
+/** Lets the audit log see how each call of `method` ends. */
+function audited({ audit, access }: RpcContext, method: Method): Method {
+  if (audit === undefined) return method;
+  const userOf = access.userOf.bind(access);
+  const handle = (call: ServerStream, request?: Buffer): void => {
+    audit.observeCall(call, request, userOf);
+    method.handle(call, request as Buffer);
+  };
+  return { ...method, handle };
 }
 
 interface Guards {

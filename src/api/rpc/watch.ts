@@ -81,6 +81,8 @@ class WatchCall implements WatchSink {
       this.#creating = { ...range, username: access.requireWatch(this.#call, range).username };
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
+      const caller = { peer: this.#call.peer, user: access.userOf(this.#call) };
+      this.#context.audit?.watchDenied(caller, range, error);
       this.refused(statusText(error), member.currentRevision);
       return;
     }

@@ -65,6 +65,7 @@ export class KeysApi {
     const request = parseKeyRequest(http, this.#options.clock.wallMs());
     let result = request instanceof V2Failure ? request : await this.#serve(http, request);
     if (result instanceof EtcdError) {
+      if (!isDenial(result)) this.#options.audit?.v2Failed(http, result);
       result = isDenial(result)
         ? new V2Failure(V2Code.UNAUTHORIZED, "Insufficient credentials")
         : new V2Failure(V2Code.RAFT_INTERNAL, latin1FromText(result.message));
@@ -79,7 +80,10 @@ export class KeysApi {
       if (caller instanceof EtcdError) return caller;
       const result =
         method === "PUT" || method === "POST" || method === "DELETE"
-          ? await this.#write({ ...request, method, timeMs: 0 }, caller)
+          ? await this.#write(
+              { ...request, method, timeMs: 0 },
+              this.#options.audit?.attribute(caller, http.peer) ?? caller,
+            )
           : await this.#read(request, caller, method === "HEAD");
       // On AuthOldRevision, users or roles changed meanwhile and nothing was applied, so retry.
       if (result !== errors.AuthOldRevision || attempt === ATTEMPTS_MAX) return result;
@@ -186,7 +190,10 @@ export class KeysApi {
     const { clock, member } = this.#options;
     const hub = new V2WatchHub(this.#store.index);
     this.#store.onEvent = (event, descendants) => {
-      if (event.action === "expire") this.#stats.expired += 1;
+      if (event.action === "expire") {
+        this.#stats.expired += 1;
+        this.#options.audit?.v2Expired(event.key, event.index);
+      }
       if (member.isQuarantined) hub.end();
       hub.notify({ event, atMs: clock.wallMs() }, descendants);
     };

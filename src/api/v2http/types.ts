@@ -1,3 +1,4 @@
+import type { Audit } from "#audit";
 import type { Clock, Logger, PeerTraffic, Timers } from "#io";
 import type { Member } from "#member";
 
@@ -7,6 +8,8 @@ export interface V2Options {
   readonly traffic: () => readonly PeerTraffic[];
   /** Whether the common name of a verified client certificate identifies a user. */
   readonly trustsCertificates: boolean;
+  /** Undefined while the audit log is off. */
+  readonly audit?: Audit | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;

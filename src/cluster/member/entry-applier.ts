@@ -1,5 +1,5 @@
 /** Applies committed entries to the state machine, then triggers what follows from them locally. */
-import type { Applying, ApplyOutcome } from "#apply";
+import { ALREADY_APPLIED, type Applying, type ApplyOutcome } from "#apply";
 import { exponentialBounds, Histogram, type Sliced, SlicedTask } from "#base";
 import { EtcdError, errors } from "#errors";
 import type { Consistency } from "#integrity";
@@ -8,6 +8,7 @@ import type { RevisionChanges } from "#mvcc";
 import { NONE } from "#raft";
 import type { Entry, RaftRequest } from "#wire";
 import type { AuthService } from "./auth/auth-service.ts";
+import type { ChangeObserver } from "./change-observer.ts";
 import type { Features } from "./cluster/features.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
@@ -47,6 +48,7 @@ export interface ApplyTimer {
 
 export class EntryApplier implements Applier {
   timer: ApplyTimer | undefined;
+  observer: ChangeObserver | undefined;
   /** Counts of operations applied since startup, excluding those that arrived in a snapshot. */
   readonly operations = {
     puts: 0,
@@ -58,6 +60,8 @@ export class EntryApplier implements Applier {
   readonly leaseTtlSeconds = new Histogram(exponentialBounds(1, 2, 24));
   readonly #options: EntryApplierOptions;
   #hasWarnedOfV2 = false;
+  /** What the current entry changed, kept for the observer. */
+  #changes: RevisionChanges | undefined;
   readonly #batchListeners: (() => void)[] = [];
 
   constructor(options: EntryApplierOptions) {
@@ -82,6 +86,7 @@ export class EntryApplier implements Applier {
     }
     this.operations.puts += changes.unlisted?.puts ?? 0;
     this.operations.deletes += changes.unlisted?.deletes ?? 0;
+    if (this.observer !== undefined) this.#changes = changes;
     this.#options.watch.hub.notify(changes);
   }
 
@@ -95,21 +100,32 @@ export class EntryApplier implements Applier {
     consistency.entry(entry.data);
     const started = state.current.machine.applyInSlices(entry.index, entry.term, request, isWaited);
     if (started instanceof SlicedTask)
-      return SlicedTask.start(this.#finish(request, started, startMs));
+      return SlicedTask.start(this.#finish(entry.index, request, started, startMs));
+    this.#observe(entry.index, request, started);
     if (request.operation.kind !== "put") this.#applied(request, started);
     this.#timed(request, started, startMs);
     return started;
   }
 
   *#finish(
+    index: number,
     request: RaftRequest,
     task: SlicedTask<ApplyOutcome>,
     startMs: number,
   ): Sliced<ApplyOutcome> {
     const outcome = yield* this.#options.state.current.atomically(task);
+    this.#observe(index, request, outcome);
     this.#applied(request, outcome);
     this.#timed(request, outcome, startMs);
     return outcome;
+  }
+
+  #observe(index: number, request: RaftRequest, outcome: ApplyOutcome): void {
+    if (this.observer === undefined || outcome === ALREADY_APPLIED) return;
+    const changes = this.#changes;
+    this.#changes = undefined;
+    const txnPath = this.#options.state.current.machine.lastTxnPath;
+    this.observer.applied({ index, request, outcome, changes, txnPath });
   }
 
   #timed({ operation }: RaftRequest, outcome: ApplyOutcome, startMs: number): void {

@@ -1,6 +1,8 @@
 export type { StartMode, BootstrapMember, JoinMode } from "./startup/start-mode.ts";
 export { checkDowngrade, parseDowngradeTarget } from "./cluster/cluster-version.ts";
 export { openMember, type OpenMemberOptions } from "./startup/open-member.ts";
+export type { AppliedEntry, ChangeObserver } from "./change-observer.ts";
+export type { MembershipEffect } from "./cluster/membership.ts";
 export { checkPeerUrls } from "./cluster/peer-urls.ts";
 export type { RaftMember } from "./raft-member.ts";
 export type { MemberSettings, Retention } from "./settings.ts";

@@ -17,6 +17,7 @@ import { collectMetrics } from "./metrics.ts";
 import type { MemberParts } from "./parts.ts";
 import type { Proposal } from "./replication/proposals.ts";
 import { requestTimeoutMsOf } from "./settings.ts";
+import type { ChangeObserver } from "./change-observer.ts";
 import type { ApplyTimer } from "./entry-applier.ts";
 import { publish } from "./startup/publish.ts";
 import type { Maintenance } from "./maintenance/maintenance.ts";
@@ -212,6 +213,12 @@ export class RaftMember implements Member {
 
   timeApplies(timer: ApplyTimer): void {
     this.parts.applier.timer = timer;
+  }
+
+  observeChanges(observer: ChangeObserver): void {
+    const { proposer, applier, cluster, state } = this.parts;
+    for (const part of [proposer, applier, cluster]) part.observer = observer;
+    state.onReplaced(() => observer.storeReplaced());
   }
 
   /* Timers */

@@ -58,8 +58,7 @@ function openOutput(
   if (name === "stdout") return new LineWriter(1, LOG_BACKLOG_BYTES_MAX);
   if (isStderr(name)) return new LineWriter(2, LOG_BACKLOG_BYTES_MAX);
   if (rotation === undefined) return LineWriter.open(name, LOG_BACKLOG_BYTES_MAX);
-  const file = new RotatingFile(name, rotation, onRotationError);
-  return new LineWriter((bytes) => file.descriptorFor(bytes), LOG_BACKLOG_BYTES_MAX);
+  return new LineWriter(new RotatingFile(name, rotation, onRotationError), LOG_BACKLOG_BYTES_MAX);
 }
 
 /** `time<TAB>level<TAB>caller<TAB>message<TAB>{fields}`, for people. */

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync } from "node:fs";
-import { writeFileSync, writeSync } from "node:fs";
+import { mkdirSync, renameSync, statSync, truncateSync, writeFileSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { LineWriter } from "./line-writer.ts";
 import { openLog } from "./log.ts";
 import { type LogRotation, RotatingFile } from "./rotating-file.ts";
 
@@ -30,7 +31,7 @@ async function written(directory: string, rotation: Partial<LogRotation>, lines:
     assert.fail,
   );
   for (const line of lines) {
-    writeSync(file.descriptorFor(line.length), line);
+    writeSync(await file.descriptorFor(line.length), line);
     await file.tidied;
   }
   return readdirSync(directory)
@@ -81,4 +82,37 @@ test("rotation: the logger never splits a line across two files", async (t) => {
   }
   assert.deepEqual(messagesOf(), ["one", "two", "three"]);
   assert.equal(readdirSync(join(directory, "new")).length, 3);
+});
+
+test("rotation: a file that logrotate moves or truncates → writing follows it", async (t) => {
+  const path = join(temporary(t), "a.log");
+  const writer = new LineWriter(new RotatingFile(path, KEEP_ALL, assert.fail), 100);
+  const append = (line: string): Promise<void> => {
+    writer.write(line);
+    return writer.flush(30_000);
+  };
+  await append("first\n");
+  renameSync(path, `${path}.1`);
+  await append("second\n");
+  assert.equal(readFileSync(path, "utf8"), "second\n");
+  assert.equal(statSync(path).mode & 0o777, 0o600);
+  truncateSync(path);
+  writer.write("third\n");
+  assert.equal(await writer.close(30_000), 0);
+  assert.deepEqual(readdirSync(dirname(path)), ["a.log", "a.log.1"]);
+  assert.equal(readFileSync(path, "utf8") + readFileSync(`${path}.1`, "utf8"), "third\nfirst\n");
+});
+
+test("rotation: writes fail → lines wait up to the limit, and are written later", async (t) => {
+  const directory = join(temporary(t), "logs");
+  const file = new RotatingFile(join(directory, "a.log"), KEEP_ALL, assert.fail);
+  const writer = new LineWriter(file, 8, { retryMs: 1 });
+  rmSync(directory, { recursive: true });
+  assert.equal(writer.write("one\n"), true);
+  while (writer.error === undefined) await writer.flush(1);
+  assert.deepEqual([writer.write("two\n"), writer.write("six\n")], [true, false]);
+  mkdirSync(directory);
+  assert.equal(await writer.close(30_000), 0);
+  assert.equal(writer.error, undefined);
+  assert.equal(readFileSync(join(directory, "a.log"), "utf8"), "one\ntwo\n");
 });

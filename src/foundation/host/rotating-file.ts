@@ -1,17 +1,13 @@
-/** A log file that is rotated by size, with the settings and backup names of etcd's rotation. */
-import {
-  closeSync,
-  createReadStream,
-  createWriteStream,
-  existsSync,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  renameSync,
-} from "node:fs";
-import { readdir, rm, stat } from "node:fs/promises";
+/**
+ * A log file that is rotated by size, with the settings and backup names of etcd's rotation. It
+ * follows a tool such as logrotate, which moves or truncates the file. Only the constructor blocks.
+ */
+import { close, createReadStream, createWriteStream, fstatSync, mkdirSync } from "node:fs";
+import { fstat, open, openSync, type Stats } from "node:fs";
+import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join, parse } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { promisify } from "node:util";
 import { createGzip } from "node:zlib";
 
 export interface LogRotation {
@@ -34,45 +30,59 @@ export class RotatingFile {
   readonly #rotation: LogRotation;
   readonly #onError: (error: Error) => void;
   #descriptor: number;
-  #bytes: number;
-  #isFailing = false;
+  #inode: number;
+  /** After a failed rotation: the size at which it is tried again. */
+  #retryBytes = 0;
 
-  /** Throws if the file cannot be opened. After a later error, logging continues unrotated. */
+  /** Throws if the file cannot be opened. After a failed rotation, logging continues unrotated. */
   constructor(path: string, rotation: LogRotation, onError: (error: Error) => void) {
     this.#path = path;
     this.#rotation = rotation;
     this.#onError = onError;
     mkdirSync(parse(path).dir || ".", { recursive: true });
     this.#descriptor = openSync(path, "a", 0o600);
-    this.#bytes = fstatSync(this.#descriptor).size;
+    this.#inode = fstatSync(this.#descriptor).ino;
   }
 
-  /** The descriptor to append `bytes` to. The previous write must have finished. */
-  descriptorFor(bytes: number): number {
-    if (this.#bytes > 0 && this.#bytes + bytes > this.#rotation.sizeBytesMax) {
-      // Reset the size even if rotation fails, so that it is retried only after another full file.
-      this.#bytes = 0;
-      try {
-        this.#rotate();
-        this.#isFailing = false;
-      } catch (error) {
-        // Report only the first failure: the report is logged, which may trigger another rotation.
-        if (!this.#isFailing) this.#onError(error as Error);
-        this.#isFailing = true;
-      }
-    }
-    this.#bytes += bytes;
+  /**
+   * The descriptor to append `bytes` to. The previous write must have finished. Rejects if the file
+   * is gone and cannot be created.
+   */
+  async descriptorFor(bytes: number): Promise<number> {
+    const stats = await statOf(this.#path);
+    const sizeMax = Math.max(this.#rotation.sizeBytesMax, this.#retryBytes);
+    const isFull = stats?.isFile() === true && stats.size > 0 && stats.size + bytes > sizeMax;
+    const isRotated = isFull && (await this.#rotate(stats.size));
+    if (isRotated || stats?.ino !== this.#inode) await this.#reopen();
     return this.#descriptor;
   }
 
-  #rotate(): void {
-    let atMs = Date.now();
-    while (["", ".gz"].some((end) => existsSync(this.#backupPath(atMs) + end))) atMs += 1;
-    if (existsSync(this.#path)) renameSync(this.#path, this.#backupPath(atMs));
-    const previous = this.#descriptor;
-    this.#descriptor = openSync(this.#path, "a", 0o600);
-    closeSync(previous);
+  close(): void {
+    close(this.#descriptor, (error) => error && this.#onError(error));
+  }
+
+  async #reopen(): Promise<void> {
+    const descriptor = await promisify(open)(this.#path, "a", 0o600);
+    this.close();
+    this.#descriptor = descriptor;
+    this.#inode = (await promisify(fstat)(descriptor)).ino;
+  }
+
+  async #rotate(size: number): Promise<boolean> {
+    const isTaken = async (path: string) => (await statOf(path)) ?? (await statOf(`${path}.gz`));
+    try {
+      let atMs = Date.now();
+      while (await isTaken(this.#backupPath(atMs))) atMs += 1;
+      await rename(this.#path, this.#backupPath(atMs));
+    } catch (error) {
+      // Report only the first failure: the report is logged, which may trigger another rotation.
+      if (this.#retryBytes === 0) this.#onError(error as Error);
+      this.#retryBytes = size + this.#rotation.sizeBytesMax;
+      return false;
+    }
+    this.#retryBytes = 0;
     this.tidied = this.tidied.then(() => this.#tidy()).catch(this.#onError);
+    return true;
   }
 
   /** "etcd.log" becomes "etcd-2026-01-02T15-04-05.000.log". */
@@ -104,5 +114,15 @@ export class RotatingFile {
         await rm(path);
       }
     }
+  }
+}
+
+/** Undefined if there is no such file. */
+async function statOf(path: string): Promise<Stats | undefined> {
+  try {
+    return await stat(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
   }
 }

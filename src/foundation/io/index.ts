@@ -15,7 +15,7 @@ export type {
   HttpStreamRequest,
   HttpStreamResponse,
 } from "./http-stream.ts";
-export type { LogFields, Logger, LogLevel } from "./log.ts";
+export type { LineSink, LogFields, Logger, LogLevel } from "./log.ts";
 export type { Connection, ConnectionEvents, Listener, PeerInfo } from "./net.ts";
 export { identityOfPeer } from "./net.ts";
 export type { ObjectListing, ObjectStore } from "./object-store.ts";

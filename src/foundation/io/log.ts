@@ -12,3 +12,13 @@ export interface Logger {
   isEnabled(level: LogLevel): boolean;
   child(caller: string): Logger;
 }
+
+/** An output for whole lines, with a bounded buffer. It never blocks and never throws. */
+export interface LineSink {
+  /** Queues text that ends in a line feed. False if the buffer is full: the text is dropped. */
+  write(lines: string): boolean;
+  /** Why the last attempt to write failed; undefined if it succeeded. */
+  readonly error: Error | undefined;
+  /** Writes what is queued, for at most `limitMs`. Resolves to the number of lines left over. */
+  close(limitMs: number): Promise<number>;
+}

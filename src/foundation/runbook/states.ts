@@ -346,6 +346,12 @@ const RESOURCE_STATES = {
       "a restore would lack the writes since the last backup",
       "fix the backup location; backups resume by themselves",
     ),
+  "audit-log-failing": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its audit log fails: ${cause}`,
+      "changes and denials go unrecorded on this member",
+      "free space on the audit log's disk, or speed up its reader; writing resumes by itself",
+    ),
   "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
     warning(`${count} heartbeats were sent late`, "leader elections", "give it more CPU time"),
 };

@@ -40,6 +40,7 @@ export class LocalCall implements ServerStream {
   onMessage: ((message: Buffer) => void) | undefined = undefined;
   onHalfClose: (() => void) | undefined = undefined;
   onDrain: (() => void) | undefined = undefined;
+  onStatus: ServerStream["onStatus"] = undefined;
 
   readonly #method: Method;
   readonly #metadata: CallOrigin["metadata"];
@@ -157,6 +158,7 @@ export class LocalCall implements ServerStream {
   fail(code: Code, message: string): void {
     if (this.isOver) return;
     this.isOver = true;
+    this.onStatus?.(code, message);
     const handled = this.#stats?.handled;
     if (handled !== undefined) handled[code] = (handled[code] as number) + 1;
     const releases = this.#releases;

@@ -51,6 +51,7 @@ export class Call implements Exchange, ServerStream {
   onMessage: ((message: Buffer) => void) | undefined = undefined;
   onHalfClose: (() => void) | undefined = undefined;
   onDrain: (() => void) | undefined = undefined;
+  onStatus: ServerStream["onStatus"] = undefined;
 
   readonly #host: CallHost;
   readonly #stream: Stream<Exchange>;
@@ -210,7 +211,7 @@ export class Call implements Exchange, ServerStream {
     if (this.isOver) return;
     if (this.#messageBytesLeft > 0) {
       // A message is only partly sent, so the client could not read a status. Reset the stream.
-      this.#done(code);
+      this.#done(code, message);
       this.#host.http2.resetStream(this.#stream, ErrorCode.INTERNAL_ERROR);
       return;
     }
@@ -226,7 +227,7 @@ export class Call implements Exchange, ServerStream {
   }
 
   #finish(code: Code, message: string): void {
-    this.#done(code);
+    this.#done(code, message);
     const { http2, okTrailers } = this.#host;
     if (code === Code.OK && this.#hasHeaders && this.#extraTrailers === undefined) {
       http2.sendHeaders(this.#stream, okTrailers, true);
@@ -239,8 +240,9 @@ export class Call implements Exchange, ServerStream {
     http2.sendHeaders(this.#stream, list, true);
   }
 
-  #done(code: Code): void {
+  #done(code: Code, message = ""): void {
     this.isOver = true;
+    this.onStatus?.(code, message);
     this.#entry.stats.handled[code] = (this.#entry.stats.handled[code] as number) + 1;
     this.#host.onCallEnded?.(this, this.#entry.stats, code, this.#startMs);
     if (this.#reader !== undefined) {

@@ -61,6 +61,8 @@ export interface ServerStream extends ServerCall {
   onMessage: ((message: Buffer) => void) | undefined;
   onHalfClose: (() => void) | undefined;
   onDrain: (() => void) | undefined;
+  /** Observes how the call ended, once. The message is empty if the handler did not end it. */
+  onStatus?: ((code: Code, message: string) => void) | undefined;
   /**
    * Runs `release` once when the call ends for any reason, or immediately if it has ended. Release
    * per-call resources here and nowhere else.

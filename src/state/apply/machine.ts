@@ -91,6 +91,7 @@ class StateMachine implements Machine {
   #incarnation: string | undefined;
   #fleetRecord: string | undefined;
   #featureRecord: string | undefined;
+  lastTxnPath: readonly boolean[] = [];
   onChanges: (changes: RevisionChanges) => void = () => {};
 
   constructor(parts: MachineParts) {
@@ -300,6 +301,7 @@ class StateMachine implements Machine {
     const store = this.#store;
     const budget = this.#budget;
     const path: boolean[] = [];
+    this.lastTxnPath = path;
     yield* decide(path, viewOf(store), request, budget);
     const records = this.#recordsFor(isWaited);
     const run = new TxnRun({ store, leases: this.#lessor, path, records, budget });

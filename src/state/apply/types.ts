@@ -82,6 +82,8 @@ export interface Machine {
   applyInSlices(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying;
   /** The work that the last entry took. One unit is about the cost of deleting one key. */
   readonly lastWork: number;
+  /** Whether the comparisons held, for the last transaction and then each nested one that ran. */
+  readonly lastTxnPath: readonly boolean[];
   /** The index of the last fully applied entry. */
   readonly appliedIndex: number;
   /** Advances the applied index over an empty entry or a configuration change. */

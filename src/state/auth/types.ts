@@ -1,4 +1,5 @@
 /** Users, roles and the identity of a request. */
+import type { PeerInfo } from "#io";
 import type { KeyRange } from "./key-ranges.ts";
 
 /** The name of both the user and the role that may do everything. */
@@ -34,6 +35,8 @@ export interface Caller {
   readonly username: string;
   /** The revision of the auth store when the caller was authenticated; 0 when it was not. */
   readonly authRevision: number;
+  /** The caller's connection, while the audit log is on. It is not written into the entry. */
+  readonly peer?: PeerInfo;
 }
 
 export const ANONYMOUS: Caller = { username: "", authRevision: 0 };

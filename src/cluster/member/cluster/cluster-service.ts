@@ -16,6 +16,7 @@ import type {
   Timers,
 } from "#io";
 import type { ConfState } from "#wire";
+import type { ChangeObserver } from "../change-observer.ts";
 import { ClusterChanges } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";
@@ -60,6 +61,7 @@ export interface ClusterServiceOptions {
 }
 
 export class ClusterService implements MemberCluster {
+  observer: ChangeObserver | undefined;
   readonly changes: ClusterChanges;
   readonly leadership: Leadership;
   readonly elections: Elections;
@@ -292,6 +294,7 @@ export class ClusterService implements MemberCluster {
       "member-id": formatId(id),
       "member-peer-urls": urls,
     });
+    this.observer?.membershipChanged(effect);
     if (effect.kind === "added" && id !== self) this.#prepareForMember(id, urls);
     else if (effect.kind === "updated" && id !== self) network.update(id, urls);
     else if (effect.kind === "removed" && id !== self) network.remove(id);

@@ -18,6 +18,7 @@ import {
   type RaftRequest,
   type RaftRequestHeader,
 } from "#wire";
+import type { ChangeObserver } from "../change-observer.ts";
 import type { Lifecycle } from "../lifecycle.ts";
 import type { Driver } from "./driver.ts";
 import { PROPOSALS_MAX } from "../limits.ts";
@@ -54,6 +55,7 @@ export class Proposer {
   #sequence: number;
   /** Proposals that were rejected before Raft saw them, or timed out. */
   failed = 0;
+  observer: ChangeObserver | undefined;
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -79,7 +81,7 @@ export class Proposer {
   #propose(
     operation: RaftOperation,
     waiter: Waiter<ApplyResponse>,
-    { username, authRevision }: Caller,
+    { username, authRevision, peer }: Caller,
     isLeaders: boolean,
   ): void {
     const { state, driver, lifecycle, requestBytesMax } = this.#options;
@@ -109,6 +111,7 @@ export class Proposer {
     };
     const data = marshalRaftRequest(request);
     if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
+    this.observer?.proposed(request.header.sequence, peer);
     const proposal = { data, request, waiter, atMs: nowMs, isLeaders, term: 0 };
     if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
       return proposals.hold(proposal);

@@ -1,6 +1,7 @@
 import type { BackupSettings } from "#backup";
 import type { LogOptions, TlsOptions } from "#host";
 import type { BootstrapMember, Retention } from "#member";
+import type { AuditSettings } from "./audit-config.ts";
 import type { Flags } from "./flag-table.ts";
 
 /** The TLS settings of the client listeners, or of the peer listeners and connections. */
@@ -58,6 +59,8 @@ export interface ServerConfig {
   /** Undefined if scheduled backups are disabled. */
   readonly backup: BackupSettings | undefined;
   readonly log: LogOptions;
+  /** Undefined if the audit log is off. */
+  readonly audit: AuditSettings | undefined;
   /** The etcd minor version to behave as: 4 to 7. */
   readonly minorVersion: number;
   /** The etcd minor version stored in the data directory, if any. Read after locking it. */

@@ -14,7 +14,7 @@ import {
 } from "./flags/legacy.ts";
 import { MAINTENANCE_FLAGS, UNSAFE_FLAGS } from "./flags/maintenance.ts";
 import { MEMBER_FLAGS } from "./flags/member.ts";
-import { LOGGING_FLAGS, MONITORING_FLAGS } from "./flags/monitoring.ts";
+import { AUDIT_FLAGS, LOGGING_FLAGS, MONITORING_FLAGS } from "./flags/monitoring.ts";
 import type { FlagSpec, FlagValues } from "./flags/spec.ts";
 import { TLS_FLAGS } from "./flags/tls.ts";
 
@@ -26,6 +26,7 @@ const SECTIONS = {
   "Access control": ACCESS_FLAGS,
   Monitoring: MONITORING_FLAGS,
   Logging: LOGGING_FLAGS,
+  "Audit log": AUDIT_FLAGS,
   Maintenance: MAINTENANCE_FLAGS,
   Unsafe: UNSAFE_FLAGS,
   Holdfast: HOLDFAST_FLAGS,

@@ -13,6 +13,7 @@ import { FEATURE_GATES, type Flags } from "./flag-table.ts";
 import { readBool, readDurationMs, readInteger, readList } from "./flag-value.ts";
 import { CLUSTERING_FLAGS } from "./flags/clustering.ts";
 import { readInitialCluster } from "./initial-cluster.ts";
+import { auditOf } from "./audit-config.ts";
 import { logOf } from "./log-config.ts";
 import { type ParsedFlags, parseFlags } from "./parse-flags.ts";
 import { checkTls, tlsOf, withSecretDefaults } from "./tls-config.ts";
@@ -51,6 +52,7 @@ export function resolveConfig(given: Settings): Resolved {
     retention: retentionOf(flags, warnings),
     backup: backupOf(parsed, warnings),
     log: logOf(flags, warnings),
+    audit: auditOf(flags),
     minorVersion: minorVersionOf(flags.compat),
   };
   checkLimits(flags, warnings);

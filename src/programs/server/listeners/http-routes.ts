@@ -1,4 +1,5 @@
 /** Everything that is served over plain HTTP on the client URLs, behind one handler. */
+import type { Audit } from "#audit";
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { JsonGateway, withAccessControl } from "#gateway";
 import type { MethodStats, MethodTable } from "#grpc";
@@ -12,6 +13,7 @@ export interface HttpRoutes {
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly isAuthEnabled: () => boolean;
   readonly v2: Pick<V2Api, "handle">;
+  readonly audit?: Audit | undefined;
   /** Serves the health, version and metrics paths, and responds with 404 to all others. */
   readonly monitoring: HttpHandler;
 }
@@ -35,10 +37,12 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
           routes.isAuthEnabled(),
       })
     : undefined;
+  const plain: HttpHandler = (request) => routes.v2.handle(request) ?? routes.monitoring(request);
+  // The gateway's calls are audited as gRPC calls.
+  const others = routes.audit?.observeHttp(plain) ?? plain;
   return withAccessControl(
     { corsOrigins: flags.cors, hostWhitelist: flags["host-whitelist"] },
-    (request) =>
-      gateway?.handle(request) ?? routes.v2.handle(request) ?? routes.monitoring(request),
+    (request) => gateway?.handle(request) ?? others(request),
   );
 }
 

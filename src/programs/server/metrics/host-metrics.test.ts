@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { Audit } from "#audit";
+import { LineWriter, openLog } from "#host";
 import { type MetricSource, openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { MethodStats, ServerStats } from "#grpc";
 import type { Member } from "#member";
@@ -152,13 +154,17 @@ async function metricsPage(): Promise<string> {
       }),
     }),
   ];
+  const time = new ManualTime();
+  const sink = new LineWriter(-1, 0);
+  const logger = openLog({ level: "fatal", format: "json", outputs: [] });
+  const audit = new Audit(memberAtRest(), { sink, clock: time, timers: time, logger });
   const monitoring = openMonitoring({
     member: memberAtRest(),
     timers: new ManualTime(),
     serverVersion: "3.7.1",
     minorVersion: 7,
     holdfastVersion: "0",
-    metrics,
+    metrics: [...metrics, ...audit.log.metrics()],
     variables: debugVariables,
   });
   const request = {

@@ -1,4 +1,5 @@
 /** Connects a member's client ports to gRPC, the gateway, the v2 API, health and metrics. */
+import type { Audit } from "#audit";
 import type { BackupService } from "#backup";
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { diagnose, type Finding } from "#runbook";
@@ -52,6 +53,7 @@ interface ServedParts {
   readonly peers: Peers | undefined;
   readonly warnings: () => Finding[];
   readonly backups: BackupService | undefined;
+  readonly audit: Audit | undefined;
   readonly extension: ApiExtension | undefined;
 }
 
@@ -64,11 +66,12 @@ export function serveClientApi(
   parts: ServedParts,
 ): ClientApi {
   const { clientListener, metricsListener } = ports;
-  const { peers, warnings, extension } = parts;
+  const { warnings, audit, extension } = parts;
   const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
   const rpc = openRpc({
     moreMethods: extension?.methods,
+    audit,
     trustsCertificates: config.flags["client-cert-auth"],
     member,
     timers: systemTimers,
@@ -84,7 +87,7 @@ export function serveClientApi(
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.timeApplies(applies);
   const grpc = serveGrpc(config, logger, rpc, calls, hasOwnHttp ? undefined : clientListener.http);
-  const v2 = startV2Api(config, logger, member, peers);
+  const v2 = startV2Api(config, logger, member, parts);
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
@@ -101,15 +104,16 @@ export function serveClientApi(
     ],
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
-    warnings: () => [...warnings(), ...backupWarnings(member.name, parts.backups)],
+    warnings: () => [...warnings(), ...outputWarnings(member.name, parts)],
   });
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
-  const routes = { v2, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
+  const routes = { v2, audit, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
   clientListener.answer(
     clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
   );
-  metricsListener.answer(withFleet(monitoring.metricsHandler));
+  const metricsHandler = withFleet(monitoring.metricsHandler);
+  metricsListener.answer(audit?.observeHttp(metricsHandler) ?? metricsHandler);
   metricsListener.open((connection) => connection.destroy());
   member.onBatchApplied(() => grpc.flush());
   return {
@@ -118,16 +122,19 @@ export function serveClientApi(
   };
 }
 
-/** Not a finding of the member: that would show on /readyz, and the error names the location. */
-function backupWarnings(name: string, backups: BackupService | undefined): Finding[] {
-  const cause = backups?.metrics.problem;
-  return cause === undefined ? [] : [diagnose("backup-failing", { name, cause })];
+/** Not findings of the member: those would show on /readyz, and the errors name paths. */
+function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[] {
+  const causes = [
+    ["backup-failing", backups?.metrics.problem],
+    ["audit-log-failing", audit?.log.problem],
+  ] as const;
+  return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
 }
 
 function processMetrics(
   member: RaftMember,
   { gate, tls }: ClientPorts,
-  { peers, backups, extension }: ServedParts,
+  { peers, backups, audit, extension }: ServedParts,
 ): MetricSource[] {
   return [
     ...hostMetrics(),
@@ -135,6 +142,7 @@ function processMetrics(
     ...tlsMetrics(tls),
     ...peerMetrics(member.id, () => peers?.metrics() ?? []),
     ...backupMetrics(backups?.metrics),
+    ...(audit?.log.metrics() ?? []),
     ...(extension?.metrics ?? []),
   ];
 }
@@ -143,9 +151,10 @@ function startV2Api(
   { flags }: ServerConfig,
   logger: Logger,
   member: RaftMember,
-  peers: Peers | undefined,
+  { peers, audit }: ServedParts,
 ): V2Api {
   const options = {
+    audit,
     member,
     traffic: () => peers?.metrics() ?? [],
     trustsCertificates: flags["client-cert-auth"],

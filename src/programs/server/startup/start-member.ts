@@ -15,6 +15,7 @@ import {
 } from "#host";
 import { openMember, type RaftMember, type StartMode } from "#member";
 import type { Logger } from "#io";
+import { openAuditOutput } from "./audit-log.ts";
 import { backupAccess } from "./backup-access.ts";
 import { announce, announceVersion } from "./announcement.ts";
 import { bindClientPorts } from "../listeners/client-ports.ts";
@@ -111,6 +112,8 @@ async function start(
     given.backup && (await openLocation(given.backup.location, backupAccess(given, logger)));
   undo.push(async () => location?.close());
   const lock = await prepareDirectories(given, logger, undo, supervisor);
+  const auditOutput = given.audit && (await openAuditOutput(given.audit, logger.child("audit")));
+  undo.push(async () => auditOutput?.abandon());
   const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
   undo.push(() => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
@@ -133,11 +136,12 @@ async function start(
   );
   const startMode = supervisor?.startMode ?? options.startMode;
   const member = await openMember({ ...options, startMode, auth });
+  const audit = auditOutput?.attach(member);
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const isAgent = supervisor !== undefined;
   const backups = startBackups(config, logger, member, location);
   const warnings = checkSettings({ config, logger, member, ports, peerPorts, isAgent });
-  const parts = { peers: network.peers, warnings, backups, extension: supervisor };
+  const parts = { peers: network.peers, warnings, backups, audit, extension: supervisor };
   const api = serveClientApi(config, logger, member, ports, parts);
   const version = announceVersion(member, systemTimers, logger);
   // In a fleet, the leader's agent updates the peer URLs.
@@ -166,7 +170,7 @@ async function start(
       await api.close();
       await ports.close();
       await backups?.close();
-      await member.close();
+      await member.close().finally(() => audit?.log.close());
       version.close();
       await peerPorts.close();
       await lock?.release();

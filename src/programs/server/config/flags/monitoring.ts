@@ -94,3 +94,30 @@ export const LOGGING_FLAGS = {
     help: "Log rotation settings: file size in MiB, days and number of old files to retain (0 retains all), local time in their names, and gzip compression.",
   },
 } as const satisfies FlagSpecs;
+
+export const AUDIT_FLAGS = {
+  "audit-log": {
+    kind: "string",
+    help: "File that gets a JSON line for each change and each denial, or - for stdout. Empty turns the audit log off.",
+  },
+  "audit-log-maxsize": {
+    kind: "uint",
+    default: "100",
+    help: "Size in MiB at which the audit log is rotated. 0 leaves rotation to a tool such as logrotate.",
+  },
+  "audit-log-maxbackup": {
+    kind: "uint",
+    default: "10",
+    help: "Number of rotated audit logs to retain. 0 retains all.",
+  },
+  "audit-log-maxage": {
+    kind: "uint",
+    default: "0",
+    help: "At a rotation, delete rotated audit logs that are older than this many days. 0 sets no limit.",
+  },
+  "audit-log-compress": {
+    kind: "bool",
+    default: "false",
+    help: "Compress rotated audit logs with gzip.",
+  },
+} as const satisfies FlagSpecs;

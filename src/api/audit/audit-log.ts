@@ -1,0 +1,149 @@
+/** Turns records into lines, limits those of denials, and accounts for the lines that are lost. */
+import type { Clock, LineSink, Logger, Timer, Timers } from "#io";
+import { counter, gauge, type MetricSource } from "#prometheus";
+import { DenialBudget } from "./denial-budget.ts";
+import { clip, type Fields } from "./fields.ts";
+
+const TICK_MS = 1_000;
+const DENIAL_PERIOD_MS = 60_000;
+const KIB = 1024;
+/** How long `problem` reports a loss after it has ended. */
+const LOSS_SHOWN_MS = 3_600_000;
+const CLOSE_WAIT_MS = 1_000;
+/** JSON allows these unescaped, but some tools take them for line breaks or terminal commands. */
+const UNSAFE = /[\u007f-\u009f\u2028\u2029]/g;
+
+export interface AuditLogOptions {
+  readonly sink: LineSink;
+  readonly memberName: string;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export class AuditLog {
+  readonly #options: AuditLogOptions;
+  readonly #timers: readonly Timer[];
+  /** Separate, so that unauthenticated callers cannot crowd out the denials of users. */
+  readonly #strangers = new DenialBudget(8 * KIB, 32 * KIB);
+  readonly #users = new DenialBudget(64 * KIB, 256 * KIB);
+  #lines = 0;
+  #lost = 0;
+  #suppressed = 0;
+  /** The lost lines that the log does not mention yet. */
+  #gap: { count: number; readonly since: string } | undefined;
+  #lostAtMs = Number.NEGATIVE_INFINITY;
+  #loggedError: string | undefined;
+
+  constructor(options: AuditLogOptions) {
+    this.#options = options;
+    this.#timers = [
+      options.timers.every(TICK_MS, () => this.#tick()),
+      options.timers.every(DENIAL_PERIOD_MS, () => this.#summarizeDenials()),
+    ];
+    this.write({ operation: "AuditStart" });
+  }
+
+  /** Returns the line's size in bytes. */
+  write(fields: Fields): number {
+    const line = this.#line(fields);
+    if (this.#options.sink.write(this.#gapLine() + line)) {
+      this.#gap = undefined;
+      this.#lines += 1;
+    } else {
+      this.#lose();
+    }
+    return Buffer.byteLength(line);
+  }
+
+  /** Writes a line that anyone could cause, unless its client has caused too many. */
+  writeLimited(client: { name: string; isUser: boolean }, describe: () => Fields): void {
+    const budget = client.isUser ? this.#users : this.#strangers;
+    if (!budget.spend(clip(client.name) ?? "", () => this.write(describe()))) this.#suppressed += 1;
+  }
+
+  /** What is wrong now, or was in the last hour. */
+  get problem(): string | undefined {
+    const { sink, clock } = this.#options;
+    const isRecent = clock.monotonicMs() - this.#lostAtMs < LOSS_SHOWN_MS;
+    const loss = isRecent ? `${this.#lost} lines were lost since the member started` : undefined;
+    return [sink.error?.message, loss].filter(Boolean).join("; ") || undefined;
+  }
+
+  metrics(): MetricSource[] {
+    return [
+      counter("holdfast_audit_lines_total", "Lines queued for the audit log.", () => this.#lines),
+      counter(
+        "holdfast_audit_lost_lines_total",
+        "Audit lines dropped because the buffer was full.",
+        () => this.#lost,
+      ),
+      counter(
+        "holdfast_audit_suppressed_denials_total",
+        "Denials that the audit log counted, but gave no line of their own.",
+        () => this.#suppressed,
+      ),
+      gauge("holdfast_audit_failing", "1 if the last write to the audit log failed.", () =>
+        Number(this.#options.sink.error !== undefined),
+      ),
+    ];
+  }
+
+  async close(): Promise<void> {
+    const { sink, logger } = this.#options;
+    for (const timer of this.#timers) timer.cancel();
+    this.#summarizeDenials();
+    this.write({ operation: "AuditStop" });
+    const unwritten = (await sink.close(CLOSE_WAIT_MS)) + (this.#gap?.count ?? 0);
+    if (unwritten === 0) return;
+    const error = sink.error?.message ?? "the output is too slow";
+    logger.error("audit lines were lost at shutdown", { lines: unwritten, error });
+  }
+
+  #now(): string {
+    return new Date(this.#options.clock.wallMs()).toISOString();
+  }
+
+  #line(fields: Fields): string {
+    const json = JSON.stringify({ time: this.#now(), member: this.#options.memberName, ...fields });
+    const escape = (it: string): string => `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`;
+    return `${json.replace(UNSAFE, escape)}\n`;
+  }
+
+  #gapLine(): string {
+    return this.#gap === undefined ? "" : this.#line({ operation: "LinesLost", ...this.#gap });
+  }
+
+  #lose(): void {
+    const { clock, logger } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#lostAtMs >= DENIAL_PERIOD_MS) {
+      logger.error("the audit log is losing lines; check its disk, or the reader of its output");
+    }
+    this.#lostAtMs = nowMs;
+    this.#lost += 1;
+    this.#gap ??= { count: 0, since: this.#now() };
+    this.#gap.count += 1;
+  }
+
+  #tick(): void {
+    const { sink, logger } = this.#options;
+    const error = sink.error?.message;
+    if (error !== this.#loggedError) {
+      if (error === undefined) logger.info("the audit log is being written again");
+      else logger.error("cannot write the audit log; retrying", { error });
+      this.#loggedError = error;
+    }
+    if (this.#gap !== undefined && error === undefined && sink.write(this.#gapLine())) {
+      this.#gap = undefined;
+    }
+  }
+
+  #summarizeDenials(): void {
+    for (const budget of [this.#strangers, this.#users]) {
+      const summary = budget.reset();
+      const authenticated = budget === this.#users;
+      if (summary) this.write({ operation: "DenialsSuppressed", authenticated, ...summary });
+    }
+  }
+}

@@ -1,0 +1,179 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { errors } from "#errors";
+import { ManualTime } from "#fakes";
+import { LocalCall, wholeMessages } from "#grpc";
+import type { LineSink, Logger } from "#io";
+import type { AppliedEntry, Member } from "#member";
+import type { Change } from "#mvcc";
+import { emptyPutRequest, encodePutRequest, marshal, type RaftOperation } from "#wire";
+import { Audit } from "./audit.ts";
+
+// oxlint-disable-next-line typescript/no-explicit-any
+type Line = Record<string, any>;
+
+const PEER = { address: "10.0.0.7:5000", isTls: false };
+const [SELF, OTHER] = [0xa0001n, 0xb0002n];
+
+function setUp() {
+  const time = new ManualTime();
+  const errorsLogged: string[] = [];
+  const logger = { info() {}, error: (text: string) => errorsLogged.push(text) };
+  const sink = {
+    text: "",
+    isFull: false,
+    error: undefined as Error | undefined,
+    write: (lines: string) => !sink.isFull && Boolean((sink.text += lines)),
+    close: () => Promise.resolve(0),
+  };
+  const members = () => [{ id: OTHER, name: "m2" }];
+  const member = { id: SELF, name: "m1", currentRevision: 9, members } as unknown as Member;
+  const output = { sink: sink as LineSink, logger: logger as unknown as Logger };
+  const audit = new Audit(member, { ...output, clock: time, timers: time });
+  sink.text = "";
+  const take = (): Line[] => {
+    const lines = sink.text.split(/[\n\r\v\f\u0085\u2028\u2029]/).slice(0, -1);
+    sink.text = "";
+    return lines.map((line) => JSON.parse(line) as Line);
+  };
+  const apply = (operation: RaftOperation, more: Partial<AppliedEntry> = {}, from = SELF): void => {
+    const header = { memberPrefix: Number(from & 0xffffn), sequence: 1, username: "root" };
+    const request = { header: { ...header, authRevision: 1 }, operation };
+    const outcome = { kind: "leaseCheckpoint" } as const;
+    audit.changes.applied({ index: 5, request, outcome, changes: undefined, txnPath: [], ...more });
+  };
+  const deny = (address: string, request: Buffer, user?: string): void => {
+    const method = { kind: "unary", handle: () => undefined } as const;
+    const origin = { peer: { ...PEER, address }, metadata: [], deadlineMs: 0 };
+    const ignored = wholeMessages(Boolean, () => undefined);
+    const call = new LocalCall({ path: "/etcdserverpb.KV/Put", method }, origin, ignored);
+    audit.observeCall(call, request, () => user);
+    call.fail(errors.PermissionDenied.code, errors.PermissionDenied.message);
+  };
+  return { audit, time, sink, errorsLogged, take, apply, deny };
+}
+
+const put = (key: string) => ({ kind: "put", put: { ...emptyPutRequest(), key } }) as const;
+const REVOKE = { kind: "leaseRevoke", leaseRevoke: { id: 255n } } as const;
+
+function deleting(keys: readonly string[]): Partial<AppliedEntry> {
+  const changes = keys.map((key) => ({ type: "delete", key }) as Change);
+  return { changes: { revision: 9, changes } };
+}
+
+test("audit: a key of any bytes → one line, from which the bytes come back exactly", () => {
+  const { apply, take } = setUp();
+  const text = fc.string({ unit: fc.constantFrom(...'a"\\\n\0é\u0085\u2028\ufeff\ufffd😀') });
+  const keys = fc.oneof(fc.uint8Array(), text).map((it) => Buffer.from(it));
+  const isExact = fc.property(keys, (bytes) => {
+    apply(put(bytes.toString("latin1")));
+    const lines = take();
+    assert.equal(lines.length, 1);
+    const { key, keyBase64 } = (lines[0] as Line).keys[0];
+    assert.deepEqual(
+      key === undefined ? Buffer.from(keyBase64, "base64") : Buffer.from(key),
+      bytes,
+    );
+  });
+  fc.assert(isExact, { seed: 1, numRuns: 300 });
+});
+
+test("audit: the proposing member records the address, and the others name that member", () => {
+  const { audit, apply, take } = setUp();
+  audit.changes.proposed(1, PEER);
+  apply(put("a"), {}, OTHER);
+  apply(put("a"));
+  apply(put("a"), { outcome: errors.LeaseNotFound }, OTHER);
+  const who = take().map(({ user, via, address }) => [user, via, address]);
+  assert.deepEqual(who, [
+    ["root", "m2", undefined],
+    ["root", undefined, PEER.address],
+  ]);
+});
+
+test("audit: a lease's expiry → never attributed to root", () => {
+  const { audit, apply, take } = setUp();
+  audit.changes.proposed(1, undefined);
+  apply(REVOKE, deleting(["a"]));
+  apply(REVOKE, deleting(["a"]), OTHER);
+  const keys = [{ op: "delete", key: "a" }];
+  assert.deepEqual(
+    take().map((line) => [line.operation, line.user, line.lease, line.keys]),
+    [
+      ["LeaseExpire", undefined, "ff", keys],
+      ["LeaseRevoke", undefined, "ff", keys],
+    ],
+  );
+});
+
+test("audit: proposals that are never applied → forgotten, oldest first", () => {
+  const { audit, apply, take } = setUp();
+  for (let sequence = 1; sequence <= 100_000; sequence += 1) audit.changes.proposed(sequence, PEER);
+  apply(put("a"));
+  assert.equal(take()[0]?.address, undefined);
+});
+
+test("audit: a large deletion → a bounded list, and the number of keys left out", () => {
+  const { apply, take } = setUp();
+  apply(REVOKE, deleting(Array.from({ length: 1_200 }, (_, at) => `k${at}`)));
+  apply(REVOKE, deleting(["a", "b".repeat(200_000)]));
+  const unlisted = { puts: 0, deletes: 6_000, open: assert.fail };
+  apply(REVOKE, { changes: { revision: 9, changes: [], unlisted } });
+  assert.deepEqual(
+    take().map(({ keys, deleted, keysOmitted }) => [keys.length, deleted, keysOmitted]),
+    [
+      [1_000, 1_200, 200],
+      [1, 2, 1],
+      [0, 6_000, 6_000],
+    ],
+  );
+});
+
+test("audit: a flood of denials → bounded bytes, an exact count, and users still get lines", () => {
+  const { time, sink, take, deny } = setUp();
+  const request = marshal(encodePutRequest, put("\xff".repeat(100_000)).put);
+  for (let port = 0; port < 100; port += 1) deny(`10.0.0.1:${port}`, request);
+  assert.ok(sink.text.length < 9 * 1024);
+  for (let host = 0; host < 200; host += 1) deny(`10.0.1.${host}:1`, request);
+  assert.ok(sink.text.length < 33 * 1024);
+  const written = take();
+  assert.equal(written[0]?.keys[0].truncated, true);
+  deny("10.0.0.1:1", Buffer.from([0xff]), "alice");
+  time.advance(60_000);
+  deny("10.0.0.1:1", request);
+  const [alice, summary, later] = take();
+  assert.deepEqual([alice?.user, alice?.malformed], ["alice", true]);
+  assert.deepEqual(
+    [summary?.operation, summary?.count],
+    ["DenialsSuppressed", 300 - written.length],
+  );
+  assert.equal(Object.keys(summary?.clients).length, 20);
+  assert.equal(later?.result, "denied");
+});
+
+test("audit: lines that do not fit → counted, reported, and marked where the gap is", async () => {
+  const { audit, time, sink, errorsLogged, apply, take } = setUp();
+  const lose = (count: number): void => {
+    sink.isFull = true;
+    for (let at = 0; at < count; at += 1) apply(put("lost"));
+  };
+  const operations = () => take().map(({ operation, count }) => `${operation} ${count ?? ""}`);
+  sink.error = new Error("ENOSPC");
+  lose(3);
+  time.advance(5_000);
+  assert.equal(audit.log.problem, "ENOSPC; 3 lines were lost since the member started");
+  assert.equal(errorsLogged.length, 2);
+  Object.assign(sink, { isFull: false, error: undefined });
+  apply(put("kept"));
+  assert.deepEqual(operations(), ["LinesLost 3", "Put "]);
+  lose(2);
+  sink.isFull = false;
+  time.advance(1_000);
+  assert.deepEqual(operations(), ["LinesLost 2"]);
+  time.advance(3_600_000);
+  assert.equal(audit.log.problem, undefined);
+  lose(1);
+  await audit.log.close();
+  assert.equal(errorsLogged.at(-1), "audit lines were lost at shutdown");
+});

@@ -1,0 +1,136 @@
+/**
+ * What the API layer calls while the audit log is on. Denials, logins and administration are
+ * recorded here, when their call ends. change-recorder.ts records what is applied.
+ */
+import { type Caller, parseBasicAuth } from "#auth";
+import type { Key } from "#base";
+import { Code, type EtcdError } from "#errors";
+import type { ServerCall, ServerStream } from "#grpc";
+import { type HttpHandler, type HttpRequest, identityOfPeer, type PeerInfo } from "#io";
+import type { ChangeObserver, Member } from "#member";
+import { AuditLog, type AuditLogOptions } from "./audit-log.ts";
+import { callFields, deniedKey, isAdministration, operationOf } from "./call-fields.ts";
+import { ChangeRecorder } from "./change-recorder.ts";
+import { isDenial } from "./denials.ts";
+import { clip, type Fields, keyField, peerFields } from "./fields.ts";
+
+/** These services call the KV and Lease methods, where their denials are recorded. */
+const COMPOSITE = /^\/v3(?:lock|election)pb\./;
+/** After these, the request may or may not have taken effect. */
+const UNKNOWN: ReadonlySet<Code> = new Set([
+  Code.CANCELLED,
+  Code.DEADLINE_EXCEEDED,
+  Code.UNAVAILABLE,
+]);
+
+/** The authenticated user of a call, if any. */
+type UserOf = (call: ServerCall) => string | undefined;
+
+interface Ended {
+  readonly peer: PeerInfo;
+  /** Only a user whose credentials were verified. */
+  readonly user: string | undefined;
+  readonly result: "ok" | "denied" | "failed" | "unknown";
+  readonly error: string;
+}
+
+export class Audit {
+  readonly log: AuditLog;
+  readonly changes: ChangeObserver;
+  readonly #member: Member;
+
+  constructor(member: Member, options: Omit<AuditLogOptions, "memberName">) {
+    this.log = new AuditLog({ ...options, memberName: member.name });
+    this.changes = new ChangeRecorder(this.log, member);
+    this.#member = member;
+  }
+
+  /** The caller to propose with, so that the change's line has the client's address. */
+  attribute(caller: Caller, peer: PeerInfo): Caller {
+    return { username: caller.username, authRevision: caller.authRevision, peer };
+  }
+
+  /** Call it before anything can end `call`. `request` is undefined for a bidirectional stream. */
+  observeCall(call: ServerStream, request: Buffer | undefined, userOf: UserOf): void {
+    const operation = operationOf(call.path);
+    const isAlways = isAdministration(operation);
+    // A long call can outlast its token.
+    const userAtStart = isAlways ? userOf(call) : undefined;
+    call.onStatus = (code, error) => {
+      const isDenied = code !== Code.OK && isDenial(error);
+      if (!isAlways && (!isDenied || COMPOSITE.test(call.path))) return;
+      const failure = UNKNOWN.has(code) ? "unknown" : "failed";
+      const result = code === Code.OK ? "ok" : isDenied ? "denied" : failure;
+      const isLogin = operation === "Authenticate";
+      const user = isLogin ? undefined : (userAtStart ?? userOf(call));
+      this.#record({ peer: call.peer, user, result, error }, () => {
+        const fields = request && callFields(operation, request);
+        return { operation, ...fields, user: isLogin ? this.#known(fields?.["user"]) : clip(user) };
+      });
+    };
+  }
+
+  /** A denied watch does not end its call. */
+  watchDenied(
+    { peer, user }: Pick<Ended, "peer" | "user">,
+    { key, rangeEnd }: { readonly key: Key; readonly rangeEnd: Key },
+    error: EtcdError,
+  ): void {
+    this.#record({ peer, user, result: "denied", error: error.message }, () => ({
+      operation: "Watch",
+      keys: [deniedKey("watch", key, rangeEnd)],
+    }));
+  }
+
+  v2Expired(key: Key, v2Index: number): void {
+    const keys = [{ op: "delete", ...keyField("key", key) }];
+    this.log.write({ internal: true, operation: "V2Expire", keys, v2Index, result: "ok" });
+  }
+
+  /** Records the denials of an HTTP API that is not built on gRPC, and v2 membership requests. */
+  observeHttp(next: HttpHandler): HttpHandler {
+    return async (request) => {
+      const response = await next(request);
+      const { status } = response;
+      const isChange = request.path.startsWith("/v2/members") && request.method !== "GET";
+      const failure = status === 401 ? "denied" : status < 500 ? "failed" : "unknown";
+      if (isChange && status < 300) this.#recordHttp(request, "ok", "");
+      else if (isChange || status === 401) this.#recordHttp(request, failure, `HTTP ${status}`);
+      return response;
+    };
+  }
+
+  /** For a v2 error other than 401, whose status does not tell whether a quota caused it. */
+  v2Failed(request: HttpRequest, { message }: EtcdError): void {
+    if (isDenial(message)) this.#recordHttp(request, "denied", message);
+  }
+
+  /** The query is left out, since it can hold a value. */
+  #recordHttp(request: HttpRequest, result: Ended["result"], error: string): void {
+    const { method, path, peer, headers } = request;
+    this.#record({ peer, user: undefined, result, error }, () => ({
+      user: this.#known(parseBasicAuth(headers["authorization"] ?? "")?.[0]),
+      operation: "Http",
+      method: clip(method),
+      path: clip(path),
+    }));
+  }
+
+  #record({ peer, user, result, error }: Ended, describe: () => Fields): void {
+    const line = (): Fields => ({
+      user: clip(user),
+      ...peerFields(peer),
+      ...describe(),
+      result,
+      error: clip(error),
+    });
+    if (result === "ok") return void this.log.write(line());
+    const isUser = user !== undefined || Boolean(peer.certificateCommonName);
+    this.log.writeLimited({ name: user ?? identityOfPeer(peer), isUser }, line);
+  }
+
+  /** A name that is no user's is left out: people type their password into the wrong field. */
+  #known(name: unknown): string | undefined {
+    return typeof name === "string" ? clip(this.#member.auth.store.user(name)?.name) : undefined;
+  }
+}

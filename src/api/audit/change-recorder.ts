@@ -1,0 +1,113 @@
+/**
+ * Records changes as they are applied, so a line is true whatever the client was told. Every member
+ * records every change. Only the member that proposed it knows the client's address.
+ */
+import { ROOT } from "#auth";
+import { IdTable } from "#base";
+import type { PeerInfo } from "#io";
+import type { AppliedEntry, ChangeObserver, Member, MembershipEffect } from "#member";
+import type { RaftRequest } from "#wire";
+import type { AuditLog } from "./audit-log.ts";
+import { isDenial } from "./denials.ts";
+import { entryFields, failureOf } from "./entry-fields.ts";
+import { clip, type Fields, idText, peerFields, peerUrlsField } from "./fields.ts";
+
+/** Proposals that were lost are never applied. They are forgotten after this many later ones. */
+const PROPOSALS_KEPT = 50_000;
+
+const MEMBERSHIP = {
+  added: "MemberAdded",
+  promoted: "MemberPromoted",
+  updated: "MemberUpdated",
+  removed: "MemberRemoved",
+} as const;
+
+interface Proposed {
+  readonly sequence: number;
+  /** Undefined if the member proposed it for no client. */
+  readonly peer: PeerInfo | undefined;
+}
+
+export type RecordedMember = Pick<Member, "id" | "currentRevision" | "members">;
+
+export class ChangeRecorder implements ChangeObserver {
+  readonly #log: Pick<AuditLog, "write">;
+  readonly #member: RecordedMember;
+  readonly #ownPrefix: number;
+  readonly #proposed = new IdTable<Proposed>();
+
+  constructor(log: Pick<AuditLog, "write">, member: RecordedMember) {
+    this.#log = log;
+    this.#member = member;
+    this.#ownPrefix = prefixOf(member.id);
+  }
+
+  proposed(sequence: number, peer: PeerInfo | undefined): void {
+    this.#proposed.set(sequence, { sequence, peer });
+    if (this.#proposed.size < 2 * PROPOSALS_KEPT) return;
+    for (const lost of this.#proposed.select((it) => it.sequence <= sequence - PROPOSALS_KEPT)) {
+      this.#proposed.delete(lost.sequence);
+    }
+  }
+
+  applied(entry: AppliedEntry): void {
+    const { request, index } = entry;
+    const proposed = this.#take(request);
+    const error = failureOf(entry);
+    // Denials are recorded where their call ends, which limits their rate.
+    if (error !== undefined && isDenial(error)) return;
+    // A request without an effect matters only where its client is known.
+    if (proposed?.peer === undefined && (error !== undefined || changesNothing(entry))) return;
+    const fields = entryFields(entry);
+    if (fields === undefined) return;
+    const isExpiry = fields.operation === "LeaseRevoke" && proposed && proposed.peer === undefined;
+    this.#log.write({
+      ...this.#whoOf(request, proposed),
+      ...fields,
+      operation: isExpiry ? "LeaseExpire" : fields.operation,
+      revision: request.operation.kind === "v2" ? undefined : this.#member.currentRevision,
+      index,
+      result: error === undefined ? "ok" : "failed",
+      error: clip(error),
+    });
+  }
+
+  membershipChanged(effect: MembershipEffect): void {
+    const isRemoval = effect.kind === "removed";
+    this.#log.write({
+      operation: MEMBERSHIP[effect.kind],
+      targetMember: idText(isRemoval ? effect.id : effect.member.id),
+      ...(isRemoval ? undefined : peerUrlsField(effect.member.peerUrls)),
+      result: "ok",
+    });
+  }
+
+  storeReplaced(): void {
+    this.#log.write({ operation: "StoreReplaced", revision: this.#member.currentRevision });
+  }
+
+  #take({ header }: RaftRequest): Proposed | undefined {
+    if (header.memberPrefix !== this.#ownPrefix) return undefined;
+    const proposed = this.#proposed.get(header.sequence);
+    if (proposed !== undefined) this.#proposed.delete(header.sequence);
+    return proposed;
+  }
+
+  #whoOf({ header, operation }: RaftRequest, proposed: Proposed | undefined): Fields {
+    if (proposed?.peer) return { user: clip(header.username), ...peerFields(proposed.peer) };
+    if (proposed !== undefined) return { internal: true };
+    // A leader expires leases in root's name, which other members cannot tell from a revocation.
+    const isAmbiguous = operation.kind === "leaseRevoke" && header.username === ROOT;
+    const via = this.#member.members().find(({ id }) => prefixOf(id) === header.memberPrefix);
+    return { user: isAmbiguous ? undefined : clip(header.username), via: clip(via?.name) };
+  }
+}
+
+/** The part of a member's ID that the IDs of its requests start with. */
+function prefixOf(id: bigint): number {
+  return Number(id & 0xffffn);
+}
+
+function changesNothing({ request: { operation }, changes }: AppliedEntry): boolean {
+  return changes === undefined && (operation.kind === "txn" || operation.kind === "deleteRange");
+}

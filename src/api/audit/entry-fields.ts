@@ -1,0 +1,121 @@
+/** Describes what an applied log entry changed. */
+import type { Key } from "#base";
+import { EtcdError } from "#errors";
+import type { AppliedEntry } from "#member";
+import { V2Failure } from "#v2store";
+import { AlarmAction, type RequestOp, type TxnRequest, type V2Request } from "#wire";
+import { alarmFields, authFields, type Fields, idText, keyField, rangeFields } from "./fields.ts";
+
+/** Limits on the keys that are listed for a range delete or a lease. The rest are only counted. */
+const DELETED_KEYS_MAX = 1_000;
+const DELETED_BYTES_MAX = 128 * 1024;
+
+const V2_OPERATIONS = { PUT: "V2Put", POST: "V2Post", DELETE: "V2Delete" } as const;
+
+/** Undefined for the cluster's own bookkeeping, and for entries that only read. */
+export function entryFields(entry: AppliedEntry): (Fields & { operation: string }) | undefined {
+  const { operation } = entry.request;
+  switch (operation.kind) {
+    case "put":
+      return { operation: "Put", ...writeFields([operation], entry) };
+    case "deleteRange":
+      return { operation: "DeleteRange", ...writeFields([operation], entry) };
+    case "txn": {
+      if (entry.outcome instanceof EtcdError) return { operation: "Txn" };
+      const ran = [...operationsRun(operation.txn, entry.txnPath.values())];
+      const branch = entry.txnPath[0] === true ? "success" : "failure";
+      return { operation: "Txn", branch, ...writeFields(ran, entry) };
+    }
+    case "compaction":
+      return { operation: "Compact", compactRevision: operation.compaction.revision };
+    case "leaseGrant": {
+      const { id, ttlSeconds } = operation.leaseGrant;
+      return { operation: "LeaseGrant", lease: idText(id), ttl: ttlSeconds };
+    }
+    case "leaseRevoke": {
+      const lease = idText(operation.leaseRevoke.id);
+      return { operation: "LeaseRevoke", lease, ...writeFields([], entry) };
+    }
+    case "alarm":
+      if (operation.alarm.action === AlarmAction.GET) return undefined;
+      return { operation: "Alarm", ...alarmFields(operation.alarm) };
+    case "auth": {
+      const { type } = operation.auth;
+      const name = type.replace(/^./, (first) => first.toUpperCase());
+      const isSetting = type === "enable" || type === "disable";
+      const fields = authFields(operation.auth);
+      return fields && { operation: isSetting ? `Auth${name}` : name, ...fields };
+    }
+    case "v2":
+      return v2Fields(operation.request, entry);
+    default:
+      return undefined;
+  }
+}
+
+/** The operations of the branches that ran, in order. `path` has one decision per transaction. */
+function* operationsRun(txn: TxnRequest, path: Iterator<boolean>): Generator<RequestOp> {
+  for (const operation of path.next().value === true ? txn.success : txn.failure) {
+    if (operation.kind === "txn") yield* operationsRun(operation.txn, path);
+    else yield operation;
+  }
+}
+
+function writeFields(operations: readonly RequestOp[], { changes }: AppliedEntry): Fields {
+  const deleted = changes?.changes.filter(({ type }) => type === "delete") ?? [];
+  const count = changes?.unlisted?.deletes ?? deleted.length;
+  const listed = withinLimits(deleted);
+  const listedKeys = new Set(listed.map(({ key }) => key));
+  const keys: Fields[] = [];
+  const ranges: Fields[] = [];
+  for (const operation of operations) {
+    if (operation.kind === "put") {
+      const { key, lease } = operation.put;
+      keys.push({ op: "put", ...keyField("key", key), lease: idText(lease) });
+    } else if (operation.kind === "deleteRange") {
+      const { key, rangeEnd } = operation.deleteRange;
+      if (rangeEnd !== "" || !listedKeys.has(key)) ranges.push(rangeFields(key, rangeEnd));
+    }
+  }
+  for (const { key } of listed) keys.push({ op: "delete", ...keyField("key", key) });
+  return {
+    keys,
+    deleteRanges: ranges.length === 0 ? undefined : ranges,
+    deleted: count || undefined,
+    keysOmitted: count - listed.length || undefined,
+  };
+}
+
+function withinLimits<T extends { readonly key: Key }>(deleted: readonly T[]): readonly T[] {
+  let bytes = 0;
+  const end = deleted.findIndex(({ key }, at) => {
+    bytes += key.length;
+    return at === DELETED_KEYS_MAX || bytes > DELETED_BYTES_MAX;
+  });
+  return end < 0 ? deleted : deleted.slice(0, end);
+}
+
+function v2Fields({ method, key, recursive }: V2Request, { outcome }: AppliedEntry) {
+  if (method === "SYNC") return undefined;
+  const result =
+    outcome instanceof EtcdError || outcome.kind !== "v2" ? undefined : outcome.outcome;
+  const event = result instanceof V2Failure ? undefined : result;
+  // The server chooses the key of a POST.
+  const changed = {
+    op: method === "DELETE" ? "delete" : "put",
+    ...keyField("key", event?.key ?? key),
+  };
+  return {
+    operation: V2_OPERATIONS[method],
+    keys: [changed],
+    recursive: recursive || undefined,
+    v2Index: event?.index,
+  };
+}
+
+/** Why the entry had no effect. The cause of a v2 failure is left out, since it quotes values. */
+export function failureOf({ outcome }: AppliedEntry): string | undefined {
+  if (outcome instanceof EtcdError) return outcome.message;
+  const failure = outcome.kind === "v2" ? outcome.outcome : undefined;
+  return failure instanceof V2Failure ? `v2 error ${failure.code}` : undefined;
+}

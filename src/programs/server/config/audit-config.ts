@@ -1,0 +1,33 @@
+/** The audit log's flags, validated and combined. */
+import { resolve } from "node:path";
+import type { LogRotation } from "#host";
+import { ConfigError } from "./config-error.ts";
+import type { Flags } from "./flag-table.ts";
+
+const STDOUT = ["-", "stdout", "/dev/stdout"];
+
+export interface AuditSettings {
+  /** Undefined for stdout. */
+  readonly path: string | undefined;
+  readonly rotation: LogRotation;
+}
+
+/** Undefined if the audit log is off. Throws ConfigError. */
+export function auditOf(flags: Flags): AuditSettings | undefined {
+  const given = flags["audit-log"];
+  if (given === "") return undefined;
+  const pathOf = (name: string) => (STDOUT.includes(name) ? undefined : resolve(name));
+  if (given === "stderr" || flags["log-outputs"].map(pathOf).includes(pathOf(given))) {
+    throw new ConfigError(
+      `--audit-log=${given} would mix with the server's log; give it a file or stream of its own`,
+    );
+  }
+  const rotation = {
+    sizeBytesMax: flags["audit-log-maxsize"] * 1024 * 1024 || Number.POSITIVE_INFINITY,
+    backupsMax: flags["audit-log-maxbackup"],
+    ageMsMax: flags["audit-log-maxage"] * 86_400_000,
+    isCompressed: flags["audit-log-compress"],
+    isLocalTime: false,
+  };
+  return { path: pathOf(given), rotation };
+}

@@ -1,0 +1,51 @@
+/** Opens the output of --audit-log. The audit module is loaded only if that flag is set. */
+import type { Audit } from "#audit";
+import { errorText } from "#base";
+import { LineWriter, RotatingFile, systemClock, systemTimers } from "#host";
+import type { Logger } from "#io";
+import type { RaftMember } from "#member";
+import type { AuditSettings } from "../config/audit-config.ts";
+import { ConfigError } from "../config/config-error.ts";
+
+/** The longest line, of a request of 1.5 MiB that is all keys, takes a fifth of this. */
+const BUFFER_BYTES_MAX = 16 * 1024 * 1024;
+const WRITING = { batchMs: 10, retryMs: 500 };
+const STDOUT = 1;
+
+export interface AuditOutput {
+  /** Starts recording. Call it in the event-loop iteration in which the member was opened. */
+  attach(member: RaftMember): Audit;
+  /** Closes an output that was not attached. */
+  abandon(): Promise<void>;
+}
+
+/** Throws ConfigError if the file cannot be opened. */
+export async function openAuditOutput(
+  settings: AuditSettings,
+  logger: Logger,
+): Promise<AuditOutput> {
+  const { Audit } = await import("#audit");
+  const sink = new LineWriter(targetOf(settings, logger), BUFFER_BYTES_MAX, WRITING);
+  return {
+    attach: (member) => {
+      const audit = new Audit(member, { sink, clock: systemClock, timers: systemTimers, logger });
+      member.observeChanges(audit.changes);
+      return audit;
+    },
+    abandon: async () => void (await sink.close(0)),
+  };
+}
+
+function targetOf({ path, rotation }: AuditSettings, logger: Logger): number | RotatingFile {
+  if (path === undefined) return STDOUT;
+  try {
+    return new RotatingFile(path, rotation, ({ message }) =>
+      logger.error("cannot rotate the audit log", { error: message }),
+    );
+  } catch (error) {
+    throw new ConfigError(
+      `--audit-log: cannot open ${path}: ${errorText(error)}; choose a directory that this user ` +
+        "can write, such as /var/log/holdfast under systemd, or - for stdout",
+    );
+  }
+}
