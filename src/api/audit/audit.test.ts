@@ -64,7 +64,9 @@ function deleting(keys: readonly string[]): Partial<AppliedEntry> {
 
 test("audit: a key of any bytes → one line, from which the bytes come back exactly", () => {
   const { apply, take } = setUp();
-  const text = fc.string({ unit: fc.constantFrom(...'a"\\\n\0é\u0085\u2028\ufeff\ufffd😀') });
+  const text = fc.string({
+    unit: fc.constantFrom(...Array.from('a"\\\n\0é\u0085\u2028\ufeff\ufffd😀')),
+  });
   const keys = fc.oneof(fc.uint8Array(), text).map((it) => Buffer.from(it));
   const isExact = fc.property(keys, (bytes) => {
     apply(put(bytes.toString("latin1")));

@@ -14,5 +14,5 @@ const DENIALS: ReadonlySet<string> = new Set(
 
 /** Whether an error with this text refuses a request for its credentials or for a quota. */
 export function isDenial(message: string): boolean {
-  return DENIALS.has(message) || /^holdfast: .*\bquota\b/.test(message);
+  return DENIALS.has(message) || /^holdfast: [a-z ]+ quota exceeded/.test(message);
 }

@@ -113,7 +113,8 @@ test("Kubernetes: an encrypted value → its provider and key; a truncated one �
 });
 
 test("Kubernetes: any text → YAML 1.1 and 1.2 read the same text back", () => {
-  const parts = [..."aeyxT01.-_:# \n\t\r'\"|>{[*é\u001b\u0085\u2028", "null", "2001-01-01", ".inf"];
+  const characters = Array.from("aeyxT01.-_:# \n\t\r'\"|>{[*é\u001b\u0085\u2028");
+  const parts = [...characters, "null", "2001-01-01", ".inf"];
   const text = fc.string({ unit: fc.constantFrom(...parts), maxLength: 6 });
   // kubectl does not quote ".", which the YAML 1.1 parser here takes for a number.
   const isExact = fc.property(text, text, (key, value) => {

@@ -16,7 +16,7 @@ import {
 import type { Logger, Timer } from "#io";
 import { findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
-import { openAuditOutput } from "../startup/audit-log.ts";
+import { checkAuditOutput } from "../startup/audit-log.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentWarnings } from "../startup/setting-warnings.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
@@ -57,8 +57,7 @@ export async function startAgent(
   for (const finding of agentWarnings(config)) logger.warn(findingText(finding));
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
-  // Fail now, and not only when a standby is needed as a member.
-  if (config.audit) await (await openAuditOutput(config.audit, logger)).abandon();
+  await checkAuditOutput(config, logger);
   // Finish an interrupted recovery or etcd import first, or the directory could look empty.
   await finishRecovery(hostDisk, directory);
   await resumeConversion({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });

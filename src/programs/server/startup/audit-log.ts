@@ -5,6 +5,7 @@ import { LineWriter, RotatingFile, systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
 import type { RaftMember } from "#member";
 import type { AuditSettings } from "../config/audit-config.ts";
+import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 
 /** The longest line, of a request of 1.5 MiB that is all keys, takes a fifth of this. */
@@ -19,12 +20,14 @@ export interface AuditOutput {
   abandon(): Promise<void>;
 }
 
-/** Throws ConfigError if the file cannot be opened. */
+/** Undefined if the audit log is off. Throws ConfigError if the file cannot be opened. */
 export async function openAuditOutput(
-  settings: AuditSettings,
-  logger: Logger,
-): Promise<AuditOutput> {
+  { audit: settings }: ServerConfig,
+  parent: Logger,
+): Promise<AuditOutput | undefined> {
+  if (settings === undefined) return undefined;
   const { Audit } = await import("#audit");
+  const logger = parent.child("audit");
   const sink = new LineWriter(targetOf(settings, logger), BUFFER_BYTES_MAX, WRITING);
   return {
     attach: (member) => {
@@ -34,6 +37,11 @@ export async function openAuditOutput(
     },
     abandon: async () => void (await sink.close(0)),
   };
+}
+
+/** Lets an agent fail at its start, and not only when its standby host is needed as a member. */
+export async function checkAuditOutput(config: ServerConfig, logger: Logger): Promise<void> {
+  await (await openAuditOutput(config, logger))?.abandon();
 }
 
 function targetOf({ path, rotation }: AuditSettings, logger: Logger): number | RotatingFile {

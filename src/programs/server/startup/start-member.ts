@@ -1,4 +1,5 @@
 /** Starts and stops a member with its directories, ports and backups, for every kind of caller. */
+import type { Audit } from "#audit";
 import { type BackupLocation, BackupService, openLocation, ThreadSnapshotReader } from "#backup";
 import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "#datadir";
 import {
@@ -28,7 +29,7 @@ import {
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { adoptEtcdData, VersionAdopted } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
-import { memberOptions } from "./member-options.ts";
+import { type MemberEnds, memberOptions } from "./member-options.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 import { followPeerScheme } from "./peer-scheme.ts";
 import { checkSettings } from "./setting-warnings.ts";
@@ -112,7 +113,7 @@ async function start(
     given.backup && (await openLocation(given.backup.location, backupAccess(given, logger)));
   undo.push(async () => location?.close());
   const lock = await prepareDirectories(given, logger, undo, supervisor);
-  const auditOutput = given.audit && (await openAuditOutput(given.audit, logger.child("audit")));
+  const auditOutput = await openAuditOutput(given, logger);
   undo.push(async () => auditOutput?.abandon());
   const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
   undo.push(() => peerPorts.close());
@@ -128,11 +129,7 @@ async function start(
     config,
     logger,
     { clients: ports, peers: peerPorts, callers },
-    {
-      onFatal: (error) => failure.resolve(explainFileError(error, config.dataDirectory)),
-      onReplaced: () => failure.resolve(new MemberReplaced()),
-      onRemoved: () => failure.resolve(new MemberRemoved()),
-    },
+    endsOf(config, failure.resolve),
   );
   const startMode = supervisor?.startMode ?? options.startMode;
   const member = await openMember({ ...options, startMode, auth });
@@ -170,12 +167,29 @@ async function start(
       await api.close();
       await ports.close();
       await backups?.close();
-      await member.close().finally(() => audit?.log.close());
+      await closeMember(member, audit);
       version.close();
       await peerPorts.close();
       await lock?.release();
     },
   };
+}
+
+function endsOf({ dataDirectory }: ServerConfig, fail: (error: Error) => void): MemberEnds {
+  return {
+    onFatal: (error) => fail(explainFileError(error, dataDirectory)),
+    onReplaced: () => fail(new MemberReplaced()),
+    onRemoved: () => fail(new MemberRemoved()),
+  };
+}
+
+/** The audit log closes last, since the member applies entries until it has closed. */
+async function closeMember(member: RaftMember, audit: Audit | undefined): Promise<void> {
+  try {
+    await member.close();
+  } finally {
+    await audit?.log.close();
+  }
 }
 
 /** Refuses to start a clone, except with --force-new-cluster, which contacts no old peer. */
