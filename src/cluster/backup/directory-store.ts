@@ -4,7 +4,7 @@
  */
 import { crc32 } from "node:zlib";
 import { parentOf } from "#base";
-import { LOST_AND_FOUND } from "#datadir";
+import { LOST_AND_FOUND, writeChunks } from "#datadir";
 import type { Disk, ObjectListing, ObjectStore } from "#io";
 import { codeOf } from "./errors.ts";
 import { PART_SUFFIX, readCompressedName, readName } from "./names.ts";
@@ -152,27 +152,6 @@ async function* readChunks(disk: Disk, path: string, offset: number): AsyncGener
       at += count;
       yield bytes.subarray(0, count);
     }
-  } finally {
-    await file.close();
-  }
-}
-
-/** Writes a file, replacing one that exists. A scratch file needs no sync. */
-export async function writeChunks(
-  disk: Disk,
-  path: string,
-  chunks: AsyncIterable<Uint8Array>,
-  { syncs = true } = {},
-): Promise<void> {
-  if (await disk.exists(path)) await disk.remove(path);
-  const file = await disk.open(path, "create");
-  try {
-    let offset = 0;
-    for await (const chunk of chunks) {
-      await file.write(chunk, offset);
-      offset += chunk.length;
-    }
-    if (syncs) await file.sync();
   } finally {
     await file.close();
   }

@@ -1,7 +1,7 @@
 /** Makes backup files readable at any offset: in place, in memory or in a scratch directory. */
+import { writeChunks } from "#datadir";
 import type { Disk, OpenFile } from "#io";
 import type { SegmentFile } from "./chain.ts";
-import { writeChunks } from "./directory-store.ts";
 import type { BackupLocation } from "./location.ts";
 import { MemoryFile } from "./memory-file.ts";
 

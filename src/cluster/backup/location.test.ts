@@ -7,12 +7,12 @@ import {
   generateX25519Identity,
   identityToRecipient,
 } from "age-encryption";
+import { writeChunks } from "#datadir";
 import { SimulatedDisk } from "#fakes";
 import { emptyPutRequest } from "#wire";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
 import { SKIP_UNLESS_LONG } from "../../../test/harness/long-suite.ts";
 import { checkRecipients, readIdentities } from "./age-keys.ts";
-import { writeChunks } from "./directory-store.ts";
 import { ARCHIVE_BUFFER_BYTES } from "./limits.ts";
 import type { CodingOptions } from "./location.ts";
 
@@ -31,7 +31,7 @@ async function backUp(fixture: Fixture, coding: CodingOptions): Promise<void> {
 }
 
 async function put(disk: SimulatedDisk, path: string, bytes: Buffer): Promise<void> {
-  await writeChunks(disk, path, ReadableStream.from([bytes]));
+  await writeChunks(disk, path, [bytes]);
 }
 
 test("backups: a chain of plain, compressed and encrypted files restores", async () => {

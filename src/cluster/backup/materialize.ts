@@ -12,12 +12,11 @@
 import { CLUSTER_INCARNATION } from "#apply";
 import type { Backend } from "#backend";
 import { DigestingBackend } from "#integrity";
-import { importStore, openBboltSnapshot, Replay, requestOf } from "#datadir";
+import { importStore, openBboltSnapshot, Replay, requestOf, writeChunks } from "#datadir";
 import type { Digests, Disk, OpenFile, Timers } from "#io";
 import { type LogPoint, ArchiveReader } from "#wal";
 import { type Entry, EntryType, readEntryDigest } from "#wire";
 import type { RestorePlan, RestoreTarget, SegmentFile } from "./chain.ts";
-import { writeChunks } from "./directory-store.ts";
 import { BackupRefused } from "./errors.ts";
 import { fetchSegments, withAlias } from "./fetch-files.ts";
 import type { BackupLocation } from "./location.ts";

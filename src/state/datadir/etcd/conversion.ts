@@ -47,25 +47,6 @@ export function stagedPath(paths: DataDirectory, area: Area, name: string): stri
   return `${directoryOf(paths, area)}/${name}${STAGED}`;
 }
 
-/** Writes a new file durably. Each buffer of `chunks` may be reused once the next is requested. */
-export async function stageFile(
-  disk: Disk,
-  path: string,
-  chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
-): Promise<void> {
-  const file = await disk.open(path, "create");
-  try {
-    let offset = 0;
-    for await (const chunk of chunks) {
-      await file.write(chunk, offset);
-      offset += chunk.length;
-    }
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-}
-
 export async function discardStaged({ disk, paths }: ConversionPlace): Promise<void> {
   for (const area of AREAS) {
     const directory = directoryOf(paths, area);

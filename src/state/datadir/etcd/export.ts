@@ -12,14 +12,9 @@ import { openSnapshotForEtcd } from "../bbolt-snapshot.ts";
 import { finishInstall } from "../install-store.ts";
 import { REJOIN_NOTE } from "../rejoin.ts";
 import { requestOf } from "../replay.ts";
+import { writeChunks } from "../write-chunks.ts";
 import { COMPAT_FILE } from "./compat-file.ts";
-import {
-  commitConversion,
-  type ConversionPlace,
-  discardStaged,
-  stagedPath,
-  stageFile,
-} from "./conversion.ts";
+import { commitConversion, type ConversionPlace, discardStaged, stagedPath } from "./conversion.ts";
 import { confStateOf, snapFiles, walFiles } from "./import.ts";
 import { minorOf } from "./inspect.ts";
 import { replayMembership } from "./membership.ts";
@@ -101,12 +96,12 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   const snapName = snapFileName(metadata);
   const data = encodeV2Store(membership, hasV2Api(minorVersion) ? backend : undefined);
   const snapFile = encodeSnapFile({ data, metadata });
-  await stageFile(disk, stagedPath(paths, "snap", snapName), [snapFile]);
+  await writeChunks(disk, stagedPath(paths, "snap", snapName), [snapFile]);
   const segment = encodeLog({ ...log, snapshot: metadata });
-  await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
+  await writeChunks(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
   const { snapshot } = await openSnapshotForEtcd({ backend, timers });
   try {
-    await stageFile(disk, stagedPath(paths, "snap", "db"), snapshot.read(0));
+    await writeChunks(disk, stagedPath(paths, "snap", "db"), snapshot.read(0));
   } finally {
     snapshot.close();
   }

@@ -21,14 +21,9 @@ import { FORMAT_LINE } from "../data-directory.ts";
 import { formatId } from "../ids.ts";
 import { importStore } from "../import-store.ts";
 import { sealed } from "../sealed-file.ts";
+import { writeChunks } from "../write-chunks.ts";
 import { COMPAT_FILE, encodeCompat } from "./compat-file.ts";
-import {
-  commitConversion,
-  type ConversionPlace,
-  discardStaged,
-  stagedPath,
-  stageFile,
-} from "./conversion.ts";
+import { commitConversion, type ConversionPlace, discardStaged, stagedPath } from "./conversion.ts";
 import type { EtcdState } from "./inspect.ts";
 import { CLUSTER_VERSION, type Membership } from "./v2-store.ts";
 
@@ -47,7 +42,7 @@ export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): 
   await discardStaged(options);
   try {
     await stageStore(options, state);
-    await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
+    await writeChunks(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
     // Peers may remember log positions from before an export. A new `base` makes them ignore those.
     const epoch = Math.floor(clock.wallMs() / 1_000);
     await writeBootEpoch(disk, stagedPath(paths, "member", "epoch"), {
@@ -56,9 +51,11 @@ export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): 
       base: epoch,
     });
     if (minorVersion !== undefined) {
-      await stageFile(disk, stagedPath(paths, "member", COMPAT_FILE), [encodeCompat(minorVersion)]);
+      await writeChunks(disk, stagedPath(paths, "member", COMPAT_FILE), [
+        encodeCompat(minorVersion),
+      ]);
     }
-    await stageFile(disk, stagedPath(paths, "member", "format"), [sealed(FORMAT_LINE)]);
+    await writeChunks(disk, stagedPath(paths, "member", "format"), [sealed(FORMAT_LINE)]);
   } catch (error) {
     await discardStaged(options);
     throw error;
