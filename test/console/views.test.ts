@@ -37,10 +37,9 @@ describe("console", { skip: SKIP }, () => {
   const closed = () => page.locator("dialog").waitFor({ state: "detached" });
 
   before(async () => {
-    [cluster, browser] = await Promise.all([
-      Cluster.start("holdfast", { members: 3, flags: ["--bcrypt-cost", "4"] }),
-      launch(),
-    ]);
+    // One at a time: if either fails, `after` must know the other, or the process never exits.
+    browser = await launch();
+    cluster = await Cluster.start("holdfast", { members: 3, flags: ["--bcrypt-cost", "4"] });
     client = clientOf(cluster.addresses);
     url = await serve({ allowsWrites: true });
     page = await browser.newPage({ viewport: WIDE });

@@ -13,6 +13,7 @@ import { runUtl } from "#utl";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { FrozenDisk } from "../harness/frozen-disk.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
 import {
   atExit,
   http,
@@ -23,7 +24,6 @@ import {
   temporaryDirectory,
 } from "../harness/process.ts";
 
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 const RUNS = Number(process.env["BACKUP_RUNS"] ?? (IS_LONG ? "100" : "3"));
 const KILLS = IS_LONG ? 20 : 1;
 /** Limit on the writes between two kills, so that the store does not grow while the test waits. */

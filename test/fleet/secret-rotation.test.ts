@@ -7,15 +7,15 @@ import { connect } from "#client";
 import { followSecret } from "#host/pki";
 import { pki } from "../fixtures/pki.ts";
 import { ctl } from "../harness/ctl.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll } from "../harness/process.ts";
 import { Fleet, type Host, Load } from "./harness.ts";
 
-const skip = process.env["LONG_SUITE"] !== "1" && "runs in the long suite";
 /** How long the load runs after each host has got a new file. Hosts check it every second. */
 const BETWEEN_COPIES_MS = 1_500;
 
 test("pki rotate: a fleet with a standby and authentication, under load → no write fails", {
-  skip,
+  skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   const fleet = await Fleet.create(t, 4, [
     "--bootstrap-expect=3",

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, globSync } from "node:fs";
 import { test } from "node:test";
 import { type Host, hostNetwork } from "../harness/hosts.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { namespacesMissing } from "../harness/network.ts";
 import { commandsUnder } from "../harness/pages.ts";
 import { startTlsFleet } from "../harness/tls-fleet.ts";
@@ -21,7 +22,7 @@ case "$*" in
 esac`;
 
 function whySkipped(): string | false {
-  if (process.env["LONG_SUITE"] !== "1") return "long suite only";
+  if (SKIP_UNLESS_LONG) return SKIP_UNLESS_LONG;
   const isInstalled = existsSync(UNIT) && globSync("/usr/lib/postgresql/*/bin/initdb").length > 0;
   return isInstalled ? namespacesMissing() : "patroni or postgresql is not installed";
 }

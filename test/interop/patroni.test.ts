@@ -9,6 +9,7 @@ import { chmodSync, existsSync, globSync, readFileSync, writeFileSync } from "no
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { Cluster } from "../harness/cluster.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { freePort } from "../harness/ports.ts";
 import { Background, http, poll, run, temporaryDirectory } from "../harness/process.ts";
 
@@ -18,7 +19,7 @@ const BIN = dirname(INITDB ?? "");
 const PATIENCE_MS = 180_000;
 
 function whySkipped(): string | false {
-  if (process.env["LONG_SUITE"] !== "1") return "long suite only";
+  if (SKIP_UNLESS_LONG) return SKIP_UNLESS_LONG;
   return existsSync(PATRONI) && INITDB !== undefined
     ? false
     : "patroni or postgresql is not installed";

@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { ROOT, temporaryDirectory } from "../harness/process.ts";
+import { checkOutRelease, type Release } from "../harness/release.ts";
 
 /** Files and directories of this machine, by their path in the image. */
 type Files = Readonly<Record<string, string>>;
@@ -65,9 +66,8 @@ export function builtImage(tag: string): string {
 }
 
 /** An earlier release, which runs from its sources. */
-export function releasedImage(tag: string, commit: string): string {
-  const sources = temporaryDirectory("release");
-  output("sh", ["-ec", `git archive ${commit} src package.json | tar -x -C ${sources}`]);
+export function releasedImage(tag: string, release: Release): string {
+  const sources = checkOutRelease(release);
   const launcher = '#!/bin/sh\nexec node /app/src/server/main.ts "$@"\n';
   writeFileSync(join(sources, "holdfast"), launcher, { mode: 0o755 });
   return buildImage(tag, ["holdfast"], {

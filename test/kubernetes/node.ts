@@ -5,6 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { Host } from "../harness/hosts.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { namespacesMissing } from "../harness/network.ts";
 import { buildImage, programs } from "./images.ts";
 
@@ -21,7 +22,7 @@ const NEEDED = [
 ];
 
 export function whyNoNode(): string | false {
-  if (process.env["LONG_SUITE"] !== "1") return "long suite only";
+  if (SKIP_UNLESS_LONG) return SKIP_UNLESS_LONG;
   const missing = NEEDED.filter((name) => spawnSync("which", [name]).status !== 0);
   if (!existsSync("/usr/lib/cni/bridge")) missing.push("containernetworking-plugins");
   return missing.length > 0 ? `needs ${missing.join(", ")}` : namespacesMissing();

@@ -17,7 +17,7 @@ import { builtImage, releasedImage } from "./images.ts";
 import { admitPods, importImage, prepareNode, whyNoNode } from "./node.ts";
 
 /** Release 0.2.0, whose manifest calls its image 0.1.0. */
-const RELEASE = { commit: "df50c06", image: "holdfast:0.1.0" };
+const RELEASE = { version: "0.2.0", image: "holdfast:0.1.0" } as const;
 const SMALL = { requests: { cpu: "10m", memory: "64Mi" } };
 const BACKUP_CLAIM = {
   apiVersion: "v1",
@@ -107,7 +107,7 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
   await step(
     "the manifest of 0.2.0, with every restriction of the Pod Security Standards",
     async () => {
-      await importImage(node, releasedImage(RELEASE.image, RELEASE.commit));
+      await importImage(node, releasedImage(RELEASE.image, RELEASE.version));
       await importImage(node, builtImage(`holdfast:${HOLDFAST_VERSION}`));
       await node.sh(`ln -s ${ROOT}/deploy deploy
     kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`);

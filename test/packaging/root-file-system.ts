@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 
 const SUITE = "bookworm";
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "holdfast");
@@ -24,7 +25,7 @@ export function must(program: string, ...args: string[]): string {
 
 /** Why a test cannot run, or false. `programs` maps commands to their Debian packages. */
 export function skipWithout(programs: Readonly<Record<string, string>>): string | false {
-  if (process.env.LONG_SUITE !== "1") return "long suite only";
+  if (SKIP_UNLESS_LONG) return SKIP_UNLESS_LONG;
   if (process.getuid?.() !== 0) return "needs root";
   if (process.arch !== "x64") return "needs an x64 machine";
   const missing = Object.entries(programs).filter(

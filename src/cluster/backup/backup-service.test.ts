@@ -6,9 +6,9 @@ import { SimulatedDisk } from "#fakes";
 import { emptyPutRequest } from "#wire";
 import { readMeta } from "./snapshot-reader.ts";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
+import { IS_LONG } from "../../../test/harness/long-suite.ts";
 
 /** The long suite runs more seeds. */
-const IS_LONG = process.env["LONG_SUITE"] === "1";
 const SEEDS = Number(process.env["BACKUP_SEEDS"] ?? (IS_LONG ? "20" : "1"));
 
 async function hashOf(fixture: Fixture, path: string) {

@@ -60,7 +60,8 @@ test("materialize: a file with the content of another is refused by name", async
   const fixture = await backedUp();
   const { segments } = await fixture.chain();
   const path = ({ name }: SegmentFileName): string => `${DIRECTORY}/${name}`;
-  const [, second, third] = segments as [SegmentFileName, SegmentFileName, SegmentFileName];
+  const [, second, third] = segments;
+  assert.ok(second && third);
   const bytes = await fixture.disk.readFile(path(third));
   await overwrite(fixture, path(second), bytes);
   await assert.rejects(fixture.restore({}), named(path(second)));

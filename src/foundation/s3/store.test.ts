@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { chunksOf, openStore, readAll } from "../../../test/fixtures/s3-store.ts";
+import { SKIP_UNLESS_LONG } from "../../../test/harness/long-suite.ts";
 import { poll, ROOT } from "../../../test/harness/process.ts";
 import { type S3Server, skipWithoutS3, startS3, startS3Proxy } from "../../../test/harness/s3.ts";
 import type { S3Options } from "./store.ts";
@@ -13,7 +14,7 @@ const MIB = 1024 * 1024;
 const LARGE = randomBytes(8 * MIB + 1000);
 const SMALL = LARGE.subarray(0, 200_000);
 const PART = /^PUT .*partNumber=/;
-const LONG = { skip: process.env["LONG_SUITE"] !== "1" && "only in the long suite" };
+const LONG = { skip: SKIP_UNLESS_LONG };
 const COMPLETE = /^POST .*uploadId=/;
 
 describe("s3 store", { skip: skipWithoutS3 }, () => {
