@@ -56,8 +56,23 @@ export function incarnationOf(directory: string): string {
   return name.replace(/(\.\d+)?-[^-]*$/, "");
 }
 
+/**
+ * Describes the incarnations if a restore cannot choose among them; else undefined. `revision` is
+ * the restore's target, if it has one: within one history, it belongs to one incarnation.
+ */
+export function ambiguityOf(
+  oldestFirst: readonly Incarnation[],
+  revision?: number,
+): string | undefined {
+  if (!isOneHistory(oldestFirst)) {
+    return "unrelated cluster incarnations, as after a cluster lost its data and started empty";
+  }
+  if (revision !== undefined || !ranSideBySide(oldestFirst)) return undefined;
+  return "cluster incarnations that ran at the same time, as after a rehearsal of a restore";
+}
+
 /** Whether each incarnation continues the one before it. */
-export function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
+function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
   return oldestFirst.every((incarnation, at) => {
     const before = oldestFirst[at - 1];
     return before === undefined || incarnation.firstRevision > before.lastRevision + SAFE_BUMP / 2;
@@ -68,7 +83,7 @@ export function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
  * Whether an earlier incarnation took writes beside the newest one. The newest may then be a
  * rehearsal of a restore, and not the cluster in use.
  */
-export function ranSideBySide(oldestFirst: readonly Incarnation[]): boolean {
+function ranSideBySide(oldestFirst: readonly Incarnation[]): boolean {
   const newest = oldestFirst.at(-1);
   if (newest === undefined) return false;
   const sinceMs = Math.max(newest.firstMs, newest.lastMs - REPLACED_AFTER_MS);

@@ -1,7 +1,7 @@
 /** What a location can restore, from a listing alone. It reads no file, so it needs no identity. */
 import { type Coverage, coverageOf } from "./coverage.ts";
 import { historyOf, joinChains } from "./history.ts";
-import { groupByIncarnation, isOneHistory, ranSideBySide } from "./incarnations.ts";
+import { ambiguityOf, groupByIncarnation } from "./incarnations.ts";
 import { chainsIn } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
 
@@ -14,8 +14,8 @@ export interface HistoryInventory extends Coverage {
 export interface Inventory {
   /** Oldest first. An incarnation has several if it was put back from a copy of its data. */
   readonly histories: readonly HistoryInventory[];
-  /** Whether a restore must be told which incarnation to use. */
-  readonly needsIncarnation: boolean;
+  /** Describes the incarnations, if a restore must be told which one to use. */
+  readonly ambiguity: string | undefined;
 }
 
 /** Rejects with BackupRefused if the location holds no backups or cannot be listed completely. */
@@ -30,8 +30,5 @@ export async function readInventory(location: BackupLocation): Promise<Inventory
         ...coverageOf(joinChains(own)),
       })),
   );
-  return {
-    histories,
-    needsIncarnation: !isOneHistory(incarnations) || ranSideBySide(incarnations),
-  };
+  return { histories, ambiguity: ambiguityOf(incarnations) };
 }

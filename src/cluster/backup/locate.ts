@@ -17,12 +17,11 @@ import { DirectoryStore } from "./directory-store.ts";
 import { BackupGap, BackupRefused, codeOf } from "./errors.ts";
 import { historyOf, joinChains, planHistory } from "./history.ts";
 import {
+  ambiguityOf,
   describeIncarnations,
   groupByIncarnation,
   type Incarnation,
   incarnationOf,
-  isOneHistory,
-  ranSideBySide,
 } from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
@@ -83,11 +82,8 @@ async function eligibleChains(
   const all = groupByIncarnation(chains);
   const root = location.store.describe("");
   if (incarnation === undefined) {
-    // Within one history, a revision belongs to one incarnation.
-    if (isOneHistory(all) && (revision !== undefined || !ranSideBySide(all))) return chains;
-    const what = isOneHistory(all)
-      ? "cluster incarnations that ran at the same time, as after a rehearsal of a restore"
-      : "unrelated cluster incarnations, as after a cluster lost its data and started empty";
+    const what = ambiguityOf(all, revision);
+    if (what === undefined) return chains;
     throw new BackupRefused(
       `${root} holds backups of ${what}:\n${await describeIncarnations(location, all)}\n` +
         "Choose one with --incarnation <id>, or give its directory as --from or --initial-restore-from",

@@ -40,13 +40,12 @@ export const backupList: UtlCommand = {
     await checkBackupLocation(flags.text("from"));
     const options = { disk: hostDisk, ...readBackupAccess(flags, io) };
     const inventory = await withLocation(flags.text("from"), options, readInventory);
-    const { needsIncarnation } = inventory;
+    const { ambiguity } = inventory;
+    const needsIncarnation = ambiguity !== undefined;
     const histories = inventory.histories.map(listedOf);
     if (format === "json") return io.stdout(`${JSON.stringify({ histories, needsIncarnation })}\n`);
     io.stdout(table(COLUMNS, histories.flatMap(rowsOf)));
-    if (needsIncarnation) {
-      io.stdout("These incarnations are unrelated, so a restore needs --incarnation.\n");
-    }
+    if (needsIncarnation) io.stdout(`These are ${ambiguity}, so a restore needs --incarnation.\n`);
   },
 };
 
