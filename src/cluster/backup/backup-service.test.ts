@@ -133,6 +133,17 @@ test("BackupService: a restart continues the WAL archive without a gap or an ear
   assert.equal((await fixture.chain()).snapshots.length, 2);
 });
 
+test("BackupService: the last WAL entries cannot be archived at shutdown → a warning", async () => {
+  const fixture = await Fixture.open();
+  await fixture.member.write(5);
+  await fixture.pass(12_000);
+  await fixture.member.write(5);
+  await fixture.disk.remove(DIRECTORY);
+  await fixture.service.close();
+  const warning = fixture.lines.find(({ message }) => message.startsWith("stopping without"));
+  assert.match(String(warning?.fields["error"]), /ENOENT/);
+});
+
 test("BackupService: if the Raft log is compacted before its entries are archived, a new snapshot closes the gap", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);

@@ -11,7 +11,7 @@ import type { Timer } from "#io";
 import { type Chain, readChain } from "./chain.ts";
 import { coverageOf } from "./coverage.ts";
 import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
-import { warnOfDroppedEncryption, warnOfForeignBackups } from "./foreign-backups.ts";
+import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
 import { joinChains, readHistory } from "./history.ts";
 import {
   CLOSE_MS,
@@ -78,6 +78,7 @@ export class BackupService {
   #snapshotError: string | undefined;
   #collecting: Promise<void> | undefined;
   #snapshotting: Promise<void> | undefined;
+  #hasWarnedOfPlain = false;
   #isClosed = false;
 
   constructor(parts: BackupParts) {
@@ -113,9 +114,16 @@ export class BackupService {
     this.#collector.cancel();
     this.#snapshotTimer?.cancel();
     this.#uploader.stop();
-    const timer = Promise.withResolvers<void>();
-    const deadline = this.#parts.timers.after(CLOSE_MS, timer.resolve);
-    await Promise.race([this.#finishPendingWork(), timer.promise]);
+    const timeout = Promise.withResolvers<string>();
+    const deadline = this.#parts.timers.after(CLOSE_MS, () =>
+      timeout.resolve(`the backup location took over ${CLOSE_MS} ms`),
+    );
+    const error = await Promise.race([this.#archiveRest().catch(errorText), timeout.promise]);
+    if (error !== undefined) {
+      const fields = { "archived-index": this.metrics.archivedIndex, error };
+      this.#parts.logger.warn("stopping without archiving the last WAL entries", fields);
+    }
+    await Promise.race([this.#snapshotting, timeout.promise]);
     deadline.cancel();
     this.#logPace.stop();
     await this.#parts.location.close();
@@ -123,13 +131,12 @@ export class BackupService {
   }
 
   /** May hang with the backup location, so `close` races it against a timeout. */
-  async #finishPendingWork(): Promise<void> {
+  async #archiveRest(): Promise<undefined> {
     await this.#collecting;
-    if (this.#archiver !== undefined && this.#collectError === undefined) {
-      await this.#archiver.collect().catch(() => undefined);
-      await this.#archiver.finish().catch(() => undefined);
-    }
-    await this.#snapshotting;
+    // An earlier failure has been logged.
+    if (this.#collectError !== undefined) return;
+    await this.#archiver?.collect();
+    await this.#archiver?.finish();
   }
 
   #tick(): void {
@@ -207,7 +214,7 @@ export class BackupService {
     });
     const chain = listed ?? (await this.#readChain(directory));
     this.#reportRestorable(chain);
-    warnOfDroppedEncryption(this.#parts, [chain]);
+    this.#checkEncryption([chain]);
     const archiver = new LogArchiver({
       ...this.#parts,
       directory,
@@ -253,8 +260,20 @@ export class BackupService {
     const { hasOneUploader } = settings;
     const knownIndex = published.index;
     this.#directory = await ownDirectory({ source, location, knownIndex, hasOneUploader });
-    await warnOfForeignBackups(this.#parts, this.#directory, published.revision);
+    const found = await warnOfForeignBackups(this.#parts, this.#directory, published.revision);
+    this.#checkEncryption(found);
     return this.#directory;
+  }
+
+  /** Warns once if this member's files would be the first plain ones after encrypted ones. */
+  #checkEncryption(chains: readonly Chain[]): void {
+    const { location, logger, settings } = this.#parts;
+    if (location.encoding.isEncrypted || this.#hasWarnedOfPlain || !endsEncrypted(chains)) return;
+    this.#hasWarnedOfPlain = true;
+    logger.warn(
+      "the newest backup is encrypted, but this member's will not be; set --backup-encrypt-to",
+      { location: settings.location },
+    );
   }
 
   async #makeDirectory(directory: string): Promise<void> {

@@ -1,43 +1,34 @@
 /** Warns when a member's state or settings do not fit the backups that it finds. */
+import { errorText } from "#base";
 import type { Chain } from "./chain.ts";
 import { incarnationOf } from "./incarnations.ts";
 import { listIncarnations } from "./locate.ts";
 import { encodingOf } from "./names.ts";
 import type { BackupParts } from "./types.ts";
 
-/** Warns if the newest file of `chains` is encrypted, and this member's files will not be. */
-export function warnOfDroppedEncryption(
-  { location, logger, settings }: BackupParts,
-  chains: readonly Chain[],
-): void {
-  const files = chains.flatMap(({ snapshots, segments }) => [...snapshots, ...segments]);
-  const newest = files.sort((a, b) => a.timeMs - b.timeMs).at(-1);
-  if (location.encoding.isEncrypted || !encodingOf(newest?.name ?? "").isEncrypted) return;
-  logger.warn(
-    "the newest backup is encrypted, but this member's will not be; set --backup-encrypt-to",
-    { location: settings.location },
-  );
+/** Whether the most recently written file of `chains` is encrypted. */
+export function endsEncrypted(chains: readonly Chain[]): boolean {
+  let newest = { name: "", timeMs: Number.NEGATIVE_INFINITY };
+  for (const { snapshots, segments } of chains) {
+    for (const file of [...snapshots, ...segments]) if (file.timeMs >= newest.timeMs) newest = file;
+  }
+  return encodingOf(newest.name).isEncrypted;
 }
 
 /**
  * Warns if the cluster started empty beside the backups of an earlier one that had data.
  * Call it before the member's backup `directory` is created. `revision` is the member's at startup,
- * which exceeds the earlier backups' if the cluster was restored from them. Never rejects.
+ * which exceeds the earlier backups' if the cluster was restored from them. Resolves with the
+ * backups that it listed, and never rejects.
  */
 export async function warnOfForeignBackups(
-  parts: BackupParts,
+  { location: opened, logger, settings: { location } }: BackupParts,
   directory: string,
   revision: number,
-): Promise<void> {
-  const { location: opened, logger } = parts;
-  const { location } = parts.settings;
+): Promise<readonly Chain[]> {
   try {
-    if ((await opened.store.list("")).directories.includes(directory)) return;
+    if ((await opened.store.list("")).directories.includes(directory)) return [];
     const incarnations = await listIncarnations(opened);
-    warnOfDroppedEncryption(
-      parts,
-      incarnations.flatMap(({ chains }) => chains),
-    );
     for (const { id, lastRevision, lastMs } of incarnations) {
       if (id === incarnationOf(directory) || lastRevision <= revision) continue;
       logger.warn(
@@ -52,8 +43,10 @@ export async function warnOfForeignBackups(
         },
       );
     }
+    return incarnations.flatMap(({ chains }) => chains);
   } catch (error) {
-    const fields = { location, error: (error as Error).message };
+    const fields = { location, error: errorText(error) };
     logger.warn("cannot check the backup location for backups of other clusters", fields);
+    return [];
   }
 }

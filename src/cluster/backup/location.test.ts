@@ -53,6 +53,15 @@ test("backups: a restart without recipients beside encrypted files → a warning
   assert.equal(isWarned(), true);
 });
 
+test("backups: a new member without recipients continues encrypted files → one warning", async () => {
+  const fixture = await Fixture.open({ hasOneUploader: true });
+  await backUp(fixture, ENCRYPTED);
+  await fixture.disk.rename(DIRECTORY, DIRECTORY.replace(/-\w+$/, "-ff"));
+  await backUp(fixture, {});
+  const warnings = fixture.lines.filter(({ message }) => message.includes("--backup-encrypt-to"));
+  assert.equal(warnings.length, 1);
+});
+
 test("backups: without the key, a member resumes its own history and leaves another", async () => {
   const fixture = await Fixture.open();
   await backUp(fixture, ENCRYPTED);

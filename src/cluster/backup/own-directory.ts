@@ -7,7 +7,7 @@
  */
 import { buffer } from "node:stream/consumers";
 import { formatId } from "#datadir";
-import type { ObjectStore } from "#io";
+import type { ObjectStore, OpenFile } from "#io";
 import { ArchiveReader, WalCorrupt } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, newestFileOf, readChain } from "./chain.ts";
@@ -88,8 +88,9 @@ async function isOwnHistory(
 
 /** The last entry of an archived WAL file; undefined if it is corrupt, which a restore reports. */
 async function lastEntry(location: BackupLocation, path: string): Promise<Entry | undefined> {
+  let file: OpenFile | undefined;
   try {
-    const file = new MemoryFile(path, await buffer(location.read(path)));
+    file = await openPlain(location, path);
     const reader = await ArchiveReader.open(file);
     let last: Entry | undefined;
     for await (const entries of reader.batches()) last = entries.at(-1) ?? last;
@@ -97,5 +98,13 @@ async function lastEntry(location: BackupLocation, path: string): Promise<Entry 
   } catch (error) {
     if (error instanceof WalCorrupt || error instanceof BackupRefused) return undefined;
     throw error;
+  } finally {
+    await file?.close();
   }
+}
+
+async function openPlain(location: BackupLocation, path: string): Promise<OpenFile> {
+  const inPlace = location.plainPathOf(path);
+  if (location.local && inPlace !== undefined) return location.local.disk.open(inPlace, "read");
+  return new MemoryFile(path, await buffer(location.read(path)));
 }
