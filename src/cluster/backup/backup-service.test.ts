@@ -138,6 +138,7 @@ test("BackupService: the last WAL entries cannot be archived at shutdown → a w
   await fixture.member.write(5);
   await fixture.pass(12_000);
   await fixture.member.write(5);
+  await fixture.pass(1_000);
   await fixture.disk.remove(DIRECTORY);
   await fixture.service.close();
   const warning = fixture.lines.find(({ message }) => message.startsWith("stopping without"));

@@ -82,6 +82,14 @@ test("backup list: shows ranges across members, single snapshots and gaps, witho
   assert.deepEqual([histories[0].unreachable.revision, histories[1].unreachable], [58, null]);
 });
 
+test("backup list: a rehearsed restore beside the live cluster is not called unrelated", async (t) => {
+  const root = directoryOf(t);
+  for (const { name } of [snapshotAt(10), segmentAt(11, 30)]) store(root, "aa-1", name);
+  store(root, "bb-1", snapshotAt(2_000_000_000, 20_000).name);
+  const { stdout } = await backup("list", "--from", root);
+  assert.match(stdout, /ran at the same time, .*, so a restore needs --incarnation/);
+});
+
 test("backup list and verify: a missing, empty or wrong location fails with the reason", async (t) => {
   const root = directoryOf(t);
   const cases: [string[], RegExp][] = [
