@@ -71,6 +71,14 @@ test("list: a listing that cannot be completed → an error, never a part of it"
   }
 });
 
+test("errors below 500 that the SDKs retry, and a 302 with a region → repeated", async (t) => {
+  const moved = { status: 302, headers: { "x-amz-bucket-region": "eu-west-3" } };
+  const responses = [{ status: 499 }, error(400, "RequestThrottled"), moved, { status: 204 }];
+  const { store, requests } = await setUp(t, () => responses.shift() ?? {});
+  await store.remove("o");
+  assert.match(requests[3]?.headers.authorization ?? "", /\/eu-west-3\/s3\//);
+});
+
 test("an endpoint that is a web server → no success, and no ENOENT", async (t) => {
   for (const status of [200, 404]) {
     const { store } = await setUp(t, () => ({ status, body: "<html>Hello</html>" }));

@@ -153,7 +153,7 @@ export class S3Client {
 
   /** Only the region is taken from a redirect. Requests never go to a host that a server names. */
   #correctRegion(response: HttpResponse, root: Element | undefined, signing: Signing): boolean {
-    if (![301, 307, 400].includes(response.status)) return false;
+    if (![301, 302, 307, 400].includes(response.status)) return false;
     const region = textOf(root, "Region") || String(response.headers["x-amz-bucket-region"] ?? "");
     if (!REGION.test(region) || region === signing.region) return false;
     if (region !== this.#region) this.#parts.log?.info("using the bucket's region", { region });

@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { parseJsonObject } from "#base";
 import type { Clock } from "#io";
-import { Failure, isTransientStatus, sanitize } from "./failure.ts";
+import { Failure, isTransient, isTransientStatus, sanitize } from "./failure.ts";
 import { type Env, isLoopback, parseEndpoint, variable } from "./settings.ts";
 import { unreadable } from "./shared-files.ts";
 import { readDocument, type Transport } from "./transport.ts";
@@ -87,12 +87,12 @@ async function call(access: ServiceAccess, request: Call): Promise<Reply> {
   const [error] = childrenOf(rootOf(document), "Error");
   const code = textOf(error, "Code");
   const cause = sanitize(`HTTP ${status} ${code} ${textOf(error, "Message")}`, [secret]);
-  const isTransient =
+  const mayPass =
     isTransientStatus(status) ||
     /^(Throttling|IDPCommunicationError)/.test(code) ||
     // STS also calls a token invalid when the identity provider is slow to serve its keys.
     (code === "InvalidIdentityToken" && cause.includes("retrieve verification key"));
-  const traits = isTransient ? { isTransient } : { code: "EACCES" };
+  const traits = mayPass ? { isTransient: true } : { code: "EACCES" };
   throw new Failure(`no credentials from ${source}: ${cause}; ${remedy}`, traits);
 }
 
@@ -100,7 +100,9 @@ function credentialsOf(source: string, reply: Reply, field: (name: string) => st
   const accessKeyId = field("AccessKeyId");
   const secretAccessKey = field("SecretAccessKey");
   if (accessKeyId === "" || secretAccessKey === "") {
-    const message = `the response of ${source} holds no credentials; check its address and its role`;
+    // Instance metadata reports a role that it cannot assume with status 200 and a `Code`.
+    const code = /^[\w.]{1,64}$/.test(field("Code")) ? ` (${field("Code")})` : "";
+    const message = `the response of ${source} holds no credentials${code}; check its address and its role`;
     throw new Failure(message, { isTransient: true });
   }
   const expiresAtMs = Date.parse(field("Expiration"));
@@ -205,6 +207,11 @@ export async function fromInstanceMetadata(access: ServiceAccess, base: URL): Pr
     method: "PUT",
     url: new URL("/latest/api/token", base),
     headers: { "x-aws-ec2-metadata-token-ttl-seconds": "60" },
+  }).catch((error: unknown) => {
+    if (!isTransient(error)) throw error;
+    // With a limit of 1, the response to this request does not reach a container's network.
+    const hint = "in a container, set the instance's HttpPutResponseHopLimit to 2";
+    throw new Failure(`${error.message}; ${hint}`, error.traits);
   });
   const secret = session.body.toString("utf8").trim();
   const get = (role: string): Promise<Reply> =>

@@ -19,6 +19,7 @@ async function setUp(
   const state = {
     nowMs: 0,
     issued: 0,
+    lifetimeMs: HOUR_MS,
     rejected: "",
     refusal: undefined as MockResponse | undefined,
   };
@@ -35,7 +36,7 @@ async function setUp(
     if (url.endsWith("/security-credentials/")) return { body: "role\n" };
     state.issued += 1;
     const [AccessKeyId, Token] = [`KEY${state.issued}`, `token${state.issued}`];
-    const Expiration = new Date(Date.now() + HOUR_MS).toISOString();
+    const Expiration = new Date(Date.now() + state.lifetimeMs).toISOString();
     const common = { AccessKeyId, SecretAccessKey: "secret", Expiration };
     if (method === "GET") return { body: JSON.stringify({ ...common, Token }) };
     const fields = Object.entries({ ...common, SessionToken: Token });
@@ -197,4 +198,21 @@ test("instance metadata: allowed → IMDSv2", async (t) => {
       ["GET", "/latest/meta-data/iam/security-credentials/role", "session"],
     ],
   );
+});
+
+test("instance metadata: expired credentials, then an outage → they stay in use", async (t) => {
+  const { use, state } = await setUp(t, () => ({}), true);
+  state.lifetimeMs = -HOUR_MS;
+  assert.deepEqual([await use(), await use()], ["KEY1 token1", "KEY1 token1"]);
+  state.refusal = { status: 503 };
+  state.nowMs += HOUR_MS;
+  assert.equal(await use(), "KEY1 token1");
+});
+
+test("instance metadata: no session, or a role that cannot be assumed → the cause", async (t) => {
+  const { use, state } = await setUp(t, () => ({}), true);
+  state.refusal = { status: 504 };
+  await assert.rejects(use(), /HttpPutResponseHopLimit/);
+  state.refusal = { body: '{"Code":"AssumeRoleUnauthorizedAccess"}' };
+  await assert.rejects(use(), /no credentials \(AssumeRoleUnauthorizedAccess\)/);
 });

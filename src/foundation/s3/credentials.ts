@@ -150,7 +150,8 @@ export class CredentialCache {
   async #fetch(): Promise<Credentials> {
     const startMs = this.#clock.monotonicMs();
     const credentials = await this.#find();
-    const { lifetimeMs } = credentials;
+    // During an outage, instance metadata serves expired credentials that AWS still accepts.
+    const lifetimeMs = credentials.lifetimeMs > 0 ? credentials.lifetimeMs : Infinity;
     const usableMs = Math.max(lifetimeMs - RENEW_BEFORE_MS, lifetimeMs / 2);
     const renewAtMs = startMs + (lifetimeMs === Infinity ? RECHECK_MS : usableMs);
     this.#cached = { credentials, renewAtMs, expiresAtMs: startMs + lifetimeMs };

@@ -54,7 +54,8 @@ export function sanitize(text: string, secrets: readonly (string | undefined)[])
 }
 
 export function isTransientStatus(status: number): boolean {
-  return status === 408 || status === 429 || (status >= 500 && status !== 501 && status !== 507);
+  // 499 comes from nginx, for a request that was cut off.
+  return [408, 429, 499].includes(status) || (status >= 500 && status !== 501 && status !== 507);
 }
 
 export interface ServiceError {
@@ -78,7 +79,7 @@ const BAD_KEY = /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidSecurity|Unau
 const BAD_TOKEN = /^(ExpiredToken|InvalidToken|InvalidTokenId|TokenRefreshRequired)$/;
 const FULL = /QuotaExceeded|StorageFull|InsufficientCapacity/;
 const LOCKED = /^(ObjectLocked|RetentionPolicyNotMet|ObjectUnderActiveHold)/;
-const THROTTLED = /^(SlowDown|Throttl|TooManyRequests|RequestLimitExceeded)/;
+const THROTTLED = /^(SlowDown|Throttl|RequestThrottled|TooManyRequests|RequestLimitExceeded)/;
 /** Transient, although their status is below 500. The last three mean damage in transit. */
 const TRANSIENT =
   /^(InternalError|ServiceUnavailable|RequestTimeout|OperationAborted|IncompleteBody|BadDigest|XAmzContentSHA256Mismatch)$/;

@@ -123,6 +123,7 @@ test("bucketUrl: the bucket is in the host name only where DNS and certificates 
     [{}, "dot.ted", "eu-west-1", "https://s3.eu-west-1.amazonaws.com/dot.ted/"],
     [{}, "Old_Name", "us-east-1", "https://s3.us-east-1.amazonaws.com/Old_Name/"],
     [{}, "plain", "cn-north-1", "https://plain.s3.cn-north-1.amazonaws.com.cn/"],
+    [{}, "plain", "eusc-de-east-1", "https://plain.s3.eusc-de-east-1.amazonaws.eu/"],
     [custom, "plain", "auto", "http://host:9000/base/plain/"],
     [
       { ...custom, AWS_S3_ADDRESSING_STYLE: "virtual" },

@@ -8,6 +8,11 @@ import { readSharedFile, type Section, unreadable } from "./shared-files.ts";
 export type Env = Readonly<Record<string, string | undefined>>;
 
 const ATTEMPTS_DEFAULT = 6;
+/** By the first word of a region: China and the European Sovereign Cloud. */
+const PARTITION_DOMAINS = new Map<string | undefined, string>([
+  ["cn", "amazonaws.com.cn"],
+  ["eusc", "amazonaws.eu"],
+]);
 export const REGION = /^[\w-]{1,63}$/;
 
 /** An empty variable is unset. A value from a Kubernetes secret often ends with a line break. */
@@ -116,7 +121,7 @@ export function parseEndpoint(text: string, source: string): URL {
 }
 
 function awsEndpoint(service: string, region: string): URL {
-  const domain = region.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
+  const domain = PARTITION_DOMAINS.get(region.split("-")[0]) ?? "amazonaws.com";
   return new URL(`https://${service}.${region}.${domain}`);
 }
 

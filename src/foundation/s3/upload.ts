@@ -16,6 +16,7 @@ const BUFFERED_BYTES = 32 * MIB;
 const FIRST_BUFFER_BYTES = 64 * 1024;
 /** Copied in one iteration of the event loop. */
 const COPY_BYTES = 512 * 1024;
+const XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/";
 const OBJECT_TYPE = { "content-type": "application/octet-stream" };
 
 /** R2 requires parts of equal size, so it is fixed at the start, for twice the estimate. */
@@ -127,7 +128,9 @@ export class Upload {
       method: "POST",
       query: { uploadId },
       headers: { "content-type": "application/xml" },
-      body: Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`),
+      body: Buffer.from(
+        `<CompleteMultipartUpload xmlns="${XMLNS}">${parts.join("")}</CompleteMultipartUpload>`,
+      ),
       isLongTransfer: true,
       isSlow: true,
     } as const;
