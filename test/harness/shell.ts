@@ -15,14 +15,14 @@ export class Shell {
   readonly #env: Record<string, string>;
   readonly #children = new Set<ChildProcess>();
 
-  constructor(directory: string) {
+  constructor(directory: string, env: Readonly<Record<string, string>> = {}) {
     this.directory = directory;
     const { program, args } = holdfastCommand();
     const script = join(directory, "holdfast");
     const words = [program, ...args].map((word) => `'${word}'`).join(" ");
     writeFileSync(script, `#!/bin/sh\nexec ${words} "$@"\n`);
     chmodSync(script, 0o755);
-    this.#env = { PATH: `${directory}:${process.env["PATH"] ?? ""}` };
+    this.#env = { ...env, PATH: `${directory}:${process.env["PATH"] ?? ""}` };
     atExit(() => void this.killAll());
   }
 

@@ -15,8 +15,16 @@ export interface RejoinFacts {
   readonly former: readonly MemberRecord[];
 }
 
-const TLS_NOTE =
-  "The cluster uses TLS: add its --cluster-secret-file, or its certificate flags, to each command.";
+/** Variables, because the command that promotes a member runs `holdfast ctl` twice. */
+const TLS_LINES = [
+  "The cluster uses TLS. With a cluster secret, first run this in each shell, with your path:",
+  "",
+  "   export ETCD_CLUSTER_SECRET_FILE=FILE ETCDCTL_CLUSTER_SECRET_FILE=FILE",
+  "",
+  "With certificates, add their flags to each member's command, and export ETCDCTL_CACERT,",
+  "ETCDCTL_CERT and ETCDCTL_KEY.",
+  "",
+];
 
 export function rejoinText(facts: RejoinFacts): string {
   const { own, former } = facts;
@@ -25,7 +33,7 @@ export function rejoinText(facts: RejoinFacts): string {
     .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
   const usesTls = [...own.peerUrls, ...own.clientUrls].some((url) => url.startsWith("https:"));
   const lines = [
-    ...(usesTls ? [TLS_NOTE, ""] : []),
+    ...(usesTls ? TLS_LINES : []),
     "1. Start the service as usual (systemctl start etcd), or by hand:",
     "",
     ...startLines(own, facts.directory, facts.walDirectory),
