@@ -74,7 +74,7 @@ function Figures({ cluster }: { cluster: ClusterView }) {
   ];
   if (backupAtMs !== undefined) {
     const age = `${durationText((atMs - backupAtMs) / 1000)} ago`;
-    figures.push(["Last verified backup", backupAtMs === 0 ? "None" : age]);
+    figures.push(["Last backup", backupAtMs === 0 ? "None" : age]);
   }
   if (restorable !== undefined) {
     const { oldestMs, continuousSinceMs, newestMs } = restorable;
