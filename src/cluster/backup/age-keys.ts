@@ -5,6 +5,11 @@
 import type { Disk } from "#io";
 import { BackupRefused, codeOf } from "./errors.ts";
 
+/** Whether a key was given in place of a path, which must then not be logged. */
+export function holdsSecretKey(text: string): boolean {
+  return /AGE-SECRET-KEY-(PQ-)?1/i.test(text);
+}
+
 /** Throws BackupRefused unless each is a public key that age can encrypt to. */
 export async function checkRecipients(recipients: readonly string[]): Promise<void> {
   if (recipients.length === 0) return;
@@ -65,7 +70,7 @@ function problemOf(line: string): string {
 }
 
 async function readText(disk: Disk, path: string): Promise<string> {
-  if (/AGE-SECRET-KEY-(PQ-)?1/i.test(path)) {
+  if (holdsSecretKey(path)) {
     throw new BackupRefused("an identity is given as the path of its file, not as the key itself");
   }
   const bytes = await disk.readFile(path).catch((error: unknown) => {

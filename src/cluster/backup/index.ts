@@ -1,4 +1,4 @@
-export { checkRecipients } from "./age-keys.ts";
+export { checkRecipients, holdsSecretKey } from "./age-keys.ts";
 export { BackupService } from "./backup-service.ts";
 export type { RestoreTarget } from "./chain.ts";
 export { readMeta } from "./snapshot-reader.ts";

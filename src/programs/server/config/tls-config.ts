@@ -47,7 +47,7 @@ function movesFrom(flags: Flags, prefix: Prefix): TlsSide["movesFrom"] {
   return urls.some((url) => url.startsWith("http:")) ? "plain" : undefined;
 }
 
-function isTlsUrl(url: string): boolean {
+export function isTlsUrl(url: string): boolean {
   return /^(https|unixs):/.test(url);
 }
 

@@ -21,14 +21,20 @@ export class DialledPeers {
    * a member whose streams are open makes no new connection by itself.
    */
   recheck(http: HttpClient, timers: Pick<Timers, "every">): Timer {
-    const timeouts = { connectTimeoutMs: RECHECK_MS, answerTimeoutMs: RECHECK_MS };
-    const request = { method: "GET", target: "/version", headers: {}, isAlone: true, ...timeouts };
     return timers.every(RECHECK_MS, () => {
       // Only the connection matters, and `http` reports its outcome to `record`.
-      const asked = [...this.#withoutSecret].map(async (url) =>
-        (await http.request({ ...request, url })).body.destroy(),
-      );
-      void Promise.allSettled(asked);
+      for (const url of this.#withoutSecret) void probePeer(url, http, RECHECK_MS);
     });
   }
+}
+
+/** Connects anew. Resolves with the error, or with undefined after a response of any status. */
+export function probePeer(url: string, http: HttpClient, timeoutMs: number): Promise<unknown> {
+  const timeouts = { connectTimeoutMs: timeoutMs, answerTimeoutMs: timeoutMs };
+  return http
+    .request({ method: "GET", url, target: "/version", headers: {}, isAlone: true, ...timeouts })
+    .then(
+      ({ body }) => void body.destroy(),
+      (error: unknown) => error,
+    );
 }

@@ -1,7 +1,7 @@
 /** Detects whether clients can connect to the peer port, which bypasses authentication. */
 import { diagnose, type Finding } from "#runbook";
 import type { TlsMaterial } from "#host";
-import { isExposedUrl } from "../config/tls-config.ts";
+import { isExposedUrl, isTlsUrl } from "../config/tls-config.ts";
 
 export interface PortSettings {
   readonly name: string;
@@ -10,8 +10,6 @@ export interface PortSettings {
   readonly peerTls: TlsMaterial | undefined;
   readonly isAuthEnabled: boolean;
 }
-
-const IS_TLS = /^(https|unixs):/;
 
 /** Reports an agent's peer port that other hosts can reach without TLS. */
 export function agentExposure({
@@ -33,7 +31,7 @@ function causeOf(settings: PortSettings): string | undefined {
   if (!isAuthEnabled && clientTls?.asksForCertificate !== true) return undefined;
   const plain = listenPeerUrls.find(isExposedUrl);
   if (plain !== undefined) return `${plain} does not use TLS`;
-  if (peerTls === undefined || !listenPeerUrls.some((url) => IS_TLS.test(url))) return undefined;
+  if (peerTls === undefined || !listenPeerUrls.some(isTlsUrl)) return undefined;
   if (!peerTls.asksForCertificate) return "it asks for no certificate";
   if (peerTls.restrictsNames) return undefined;
   if (peerTls.anchors.length === 0) return "it trusts every CA of the system";

@@ -11,6 +11,7 @@ import { failureOf, HostError, hostDisk, openHttpClient } from "#host";
 import type { HttpClient } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
+import { probePeer } from "../listeners/dialled-peers.ts";
 
 /** In the data directory, while the member last ran with only the secret on its peer port. */
 const SWITCHED_FILE = "fixtures/cluster-secret-only";
@@ -42,21 +43,10 @@ export async function refuseEarlySwitch(config: ServerConfig, http: HttpClient):
 
 /** False if the peer is down, which tells nothing. */
 async function lacksSecret(url: string, http: HttpClient): Promise<boolean> {
-  const failure = await probe(url, http);
+  const failure = await probePeer(url, http, ANSWER_MS_MAX);
   if (failure === undefined) return false;
   if (failure instanceof HostError || failureOf(failure).startsWith("ERR_SSL_")) return true;
   if (!url.startsWith("http:")) return false;
   const plain = openHttpClient();
-  return (await probe(url, plain).finally(() => plain.close())) === undefined;
-}
-
-/** Resolves with the error, or with undefined after a response of any status. */
-function probe(url: string, http: HttpClient): Promise<unknown> {
-  const timeouts = { connectTimeoutMs: ANSWER_MS_MAX, answerTimeoutMs: ANSWER_MS_MAX };
-  return http
-    .request({ method: "GET", url, target: "/version", headers: {}, isAlone: true, ...timeouts })
-    .then(
-      ({ body }) => void body.destroy(),
-      (error: unknown) => error,
-    );
+  return (await probePeer(url, plain, ANSWER_MS_MAX).finally(() => plain.close())) === undefined;
 }
