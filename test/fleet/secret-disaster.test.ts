@@ -13,7 +13,8 @@ const WAIT_MS = 60_000;
 
 /** Three hosts that have stored a key, of which the second and third are then lost. */
 async function loseQuorum(t: TestContext, isFleet: boolean) {
-  const fleet = await Fleet.create(t, 3, ["--bootstrap-expect=3", "--size=3"]);
+  const flags = ["--bootstrap-expect=3", "--size=3", "--election-timeout=2000"];
+  const fleet = await Fleet.create(t, 3, flags);
   fleet.peerScheme = "https";
   const [secret, out] = [join(fleet.directory, "secret"), join(fleet.directory, "app")];
   await pki(["init", secret]);

@@ -28,7 +28,7 @@ export class DialledPeers {
   }
 }
 
-/** Connects anew. Resolves with the error, or with undefined after a response of any status. */
+/** Uses a new connection. Resolves with the error, or with undefined after any response. */
 export function probePeer(url: string, http: HttpClient, timeoutMs: number): Promise<unknown> {
   const timeouts = { connectTimeoutMs: timeoutMs, answerTimeoutMs: timeoutMs };
   return http
