@@ -204,6 +204,19 @@ describe("console", { skip: SKIP }, () => {
     await inspect(page, "usage");
   });
 
+  test("console: the load view shows clients and prefixes, and markup in a key as text", async () => {
+    await client.kv.put("<img src=x>/a", "1");
+    await follow("Load");
+    await see("127.0.0.1", "table");
+    await follow("By prefix");
+    await follow("5 min");
+    await follow("In/s");
+    await see("In/s ↓", "table");
+    await see("<img src=x>/", "table");
+    await inspect(page, "load");
+    await client.kv.delete("<img src=x>/a");
+  });
+
   test("console: a compacted revision is shown as compacted", async () => {
     await client.kv.compact((await client.kv.get("x")).header.revision);
     await page.goto(`${url}/keys?rev=2`);

@@ -11,7 +11,7 @@ import { Fleet, type Host } from "../fleet/harness.ts";
 import { AuthClient, request } from "../harness/auth.ts";
 import { METHODS } from "../harness/client.ts";
 import { ctl } from "../harness/ctl.ts";
-import { ROOT } from "../harness/process.ts";
+import { poll, ROOT } from "../harness/process.ts";
 
 /** Placed in a key, a value, a user name and the command line; no open route may reveal it. */
 const SECRET = "classified";
@@ -156,6 +156,20 @@ test("open routes with authentication enabled", async (t) => {
       }
     });
   }
+
+  await t.test("/health/load and top --by: only root gets names; /metrics has none", async () => {
+    const user = `${SECRET}:${SECRET}-secret`;
+    assert.equal((await ask(`${host.url}/health/load`, as(basic(user)))).status, 403);
+    assert.equal((await ask(`${host.url}/health/load?seconds=x`, as(root))).status, 400);
+    const top = (...words: string[]) => ctl([fleet.endpoints, "top", "--by=client", ...words]);
+    assert.match((await top()).stderr, /needs credentials; pass --user/);
+    assert.match((await top(`--user=${user}`)).stderr, /needs a user with the role root/);
+    await poll("the user's requests are counted under its name", async () => {
+      const { stdout } = await top("--user=root:root-secret", "--window=1m");
+      return stdout.includes(`\n${SECRET} `);
+    });
+    assert.ok(!(await ask(`${host.url}/metrics`)).body.includes(SECRET));
+  });
 
   await t.test("/debug/vars: root gets the command line", async () => {
     assert.ok((await ask(`${host.url}/debug/vars`, as(root))).body.includes(SECRET));

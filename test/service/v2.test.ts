@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HttpChannel, HttpResponse, Logger } from "#io";
+import { ClientLoad } from "#load";
 import { openV2Api, type V2Api } from "#v2http";
 import { Service } from "./harness.ts";
 
@@ -16,7 +17,9 @@ const QUIET: Logger = {
 
 function apiOf({ member, time }: Service, isServed = true): V2Api {
   const peers = { traffic: () => [], trustsCertificates: false };
-  return openV2Api({ member, ...peers, clock: time, timers: time, logger: QUIET }, isServed);
+  const host = { clock: time, timers: time, logger: QUIET };
+  const load = new ClientLoad({ ...host, slowMs: 300 });
+  return openV2Api({ member, ...peers, ...host, load }, isServed);
 }
 
 function ask(

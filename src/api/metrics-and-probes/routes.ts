@@ -4,6 +4,7 @@
  */
 import type { Finding } from "#runbook";
 import { EtcdError, errors } from "#errors";
+import type { ClientLoad } from "#load";
 import type { Member } from "#member";
 import {
   type HttpHandler,
@@ -24,6 +25,7 @@ import {
 } from "./checks.ts";
 import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
+import { loadPage } from "./load-page.ts";
 import { healthMetrics, memberMetrics } from "./member-metrics.ts";
 
 export interface MonitoringOptions {
@@ -41,8 +43,10 @@ export interface MonitoringOptions {
   readonly variables: () => Readonly<Record<string, unknown>>;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates?: boolean;
-  /** Unsafe settings, shown to users on /health/details. They do not affect health. */
-  readonly warnings?: () => readonly Finding[];
+  /** Shown to users on /health/details, such as unsafe settings. They do not affect health. */
+  readonly warnings?: (isRoot: boolean) => readonly Finding[];
+  /** Served on /health/load. */
+  readonly load?: ClientLoad;
 }
 
 const WRONG_CREDENTIALS: ReadonlySet<EtcdError> = new Set([
@@ -87,14 +91,25 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
       probes.set(`/${type}/${name}`, route).set(`/${type}/${CHECK_ALIASES[name] ?? name}`, route);
     }
   }
-  const details = byAudience(options, (who) => detailsOf(member, who, options.warnings?.() ?? []));
+  const details = byAudience(options, (who) =>
+    json(
+      detailsOf(member, who, who === "stranger" ? [] : (options.warnings?.(who === "root") ?? [])),
+    ),
+  );
   const all = new Map<string, Route>([
     ...probes,
     ["/version", () => Promise.resolve(version(options))],
-    ["/debug/vars", byAudience(options, (audience) => debugVariables(options, audience))],
+    ["/debug/vars", byAudience(options, (audience) => json(debugVariables(options, audience)))],
     ["/health/details", details],
     ["/care", details],
   ]);
+  const { load } = options;
+  if (load !== undefined) {
+    all.set(
+      "/health/load",
+      byAudience(options, (who, { query }) => loadPage(load, who, query)),
+    );
+  }
   return { handler: router(all), metricsHandler: router(probes) };
 }
 
@@ -117,11 +132,14 @@ function json(body: unknown): HttpResponse {
 }
 
 /** A page whose content depends on who asks. Wrong credentials get 401. */
-function byAudience(options: MonitoringOptions, page: (audience: Audience) => unknown): Route {
+function byAudience(
+  options: MonitoringOptions,
+  page: (audience: Audience, request: HttpRequest) => HttpResponse,
+): Route {
   const { member, trustsCertificates = false } = options;
   return async (request) => {
     try {
-      return json(page(await audienceOf(member.auth, request, trustsCertificates)));
+      return page(await audienceOf(member.auth, request, trustsCertificates), request);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       if (!WRONG_CREDENTIALS.has(error)) return plainResponse(503, `${error.message}\n`);

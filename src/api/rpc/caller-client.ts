@@ -31,6 +31,7 @@ import {
   type TxnResponse,
   type WatchEvent,
 } from "#wire";
+import { meterTxn } from "./metering.ts";
 
 export interface WatchedRange {
   readonly key: Key;
@@ -57,15 +58,18 @@ export class CallerClient {
   }
 
   async range(request: RangeRequest): Promise<RangeResponse> {
+    this.#call.meter?.keys(request.key, request.rangeEnd);
     return decodeRangeResponse(await this.#unary("KV/Range", marshal(encodeRangeRequest, request)));
   }
 
   async txn(request: TxnRequest): Promise<TxnResponse> {
+    meterTxn(this.#call, request);
     return decodeTxnResponse(await this.#unary("KV/Txn", marshal(encodeTxnRequest, request)));
   }
 
   /** Resolves to the store's revision afterwards. */
   async delete(key: Key): Promise<number> {
+    this.#call.meter?.keys(key, "");
     const request = marshal(encodeDeleteRangeRequest, { ...emptyDeleteRangeRequest(), key });
     return decodeDeleteRangeResponse(await this.#unary("KV/DeleteRange", request)).revision;
   }

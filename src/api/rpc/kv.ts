@@ -39,6 +39,7 @@ import {
 } from "./context.ts";
 import { gatherRange } from "./gather-range.ts";
 import { isStreamable, serveLargeRange } from "./large-range.ts";
+import { meterTxn } from "./metering.ts";
 import { emptyResponseTo, isTooDeepForSomeMember, namesKey } from "./nested-txn.ts";
 import { proposeWrite } from "./propose-write.ts";
 import { serveRangeStream } from "./range-stream.ts";
@@ -114,6 +115,7 @@ class WriteCall implements Waiter<ApplyResponse> {
 
 function put(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodePutRequest(bytes);
+  call.meter?.keys(request.key, "");
   const refusal = checkPut(request);
   if (refusal !== undefined) return failCall(call, refusal);
   proposeWrite(context, call, { kind: "put", put: request }, new WriteCall(context, call));
@@ -121,6 +123,7 @@ function put(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 
 function deleteRange(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeDeleteRangeRequest(bytes);
+  call.meter?.keys(request.key, request.rangeEnd);
   const refusal = checkDeleteRange(request);
   if (refusal !== undefined) return failCall(call, refusal);
   const waiter = new WriteCall(context, call);
@@ -129,6 +132,7 @@ function deleteRange(context: RpcContext, call: ServerStream, bytes: Buffer): vo
 
 function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeRangeRequest(bytes);
+  call.meter?.keys(request.key, request.rangeEnd);
   const refusal = checkRange(request);
   if (refusal !== undefined) return failCall(call, refusal);
   if (request.serializable) return serveRange(context, call, request);
@@ -177,6 +181,7 @@ function serveRange(context: RpcContext, call: ServerStream, request: RangeReque
 
 function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeTxnRequest(bytes);
+  meterTxn(call, request);
   const refusal = checkTxn(request, context.txnOpsMax);
   if (refusal !== undefined) return failCall(call, refusal);
   if (!isReadOnlyTxn(request)) return writeTxn(context, call, request);

@@ -38,6 +38,7 @@ export function serveRangeStream(
   serveRange: (context: RpcContext, call: ServerStream, bytes: Buffer) => void,
 ): void {
   const request = decodeRangeRequest(bytes);
+  call.meter?.keys(request.key, request.rangeEnd);
   const refusal = checkRange(request) ?? checkStreamable(request);
   if (refusal !== undefined) return failCall(call, refusal);
   if (request.sortTarget !== SortTarget.KEY) return serveRange(context, asUnaryRange(call), bytes);

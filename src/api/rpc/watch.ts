@@ -14,6 +14,7 @@ import {
 } from "#wire";
 import { headerOf, type RpcContext } from "./context.ts";
 import { HeaderCache } from "./header-cache.ts";
+import { countEvents } from "./metering.ts";
 import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
@@ -77,6 +78,7 @@ class WatchCall implements WatchSink {
   #create(request: WatchCreateRequest): void {
     const { access, member } = this.#context;
     const range = { key: request.key === "" ? "\0" : request.key, rangeEnd: request.rangeEnd };
+    this.#call.meter?.keys(range.key, range.rangeEnd);
     try {
       this.#creating = { ...range, username: access.requireWatch(this.#call, range).username };
     } catch (error) {
@@ -103,7 +105,11 @@ class WatchCall implements WatchSink {
   }
 
   created(watchId: WatchId, revision: number): boolean {
-    if (this.#creating !== undefined) this.#permissions.add(watchId, this.#creating);
+    const watched = this.#creating;
+    if (watched !== undefined) {
+      this.#permissions.add(watchId, watched);
+      this.#call.meter?.watchOpened(watchId, watched.key, watched.rangeEnd);
+    }
     return this.#respond(watchId, revision, { created: true, canceled: false });
   }
 
@@ -113,6 +119,7 @@ class WatchCall implements WatchSink {
 
   canceled(watchId: WatchId, revision: number, compactRevision: number): boolean {
     this.#permissions.delete(watchId);
+    this.#call.meter?.watchClosed(watchId);
     return this.#respond(watchId, revision, {
       created: false,
       canceled: true,
@@ -126,6 +133,7 @@ class WatchCall implements WatchSink {
   }
 
   events(watchId: WatchId, revision: number, encodedEvents: Buffer, isFragment: boolean): boolean {
+    this.#call.meter?.events(watchId, countEvents(encodedEvents));
     const { writer } = this.#context;
     writer.reset();
     encodeWatchResponseHead(writer, this.#headers.at(revision), watchId, isFragment);

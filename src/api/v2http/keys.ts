@@ -2,11 +2,21 @@
 import type { Caller } from "#auth";
 import { latin1FromText, SlicedTask } from "#base";
 import { EtcdError, errors } from "#errors";
-import type { HttpChannel, HttpRequest, HttpResponse, Timer, Timers } from "#io";
+import {
+  type CallMeter,
+  type HttpChannel,
+  type HttpRequest,
+  type HttpResponse,
+  identityOfPeer,
+  type Timer,
+  type Timers,
+} from "#io";
+import { Meter } from "#load";
 import { actionOf, V2Code, type V2Event, V2Failure, V2Permissions, type V2Reader } from "#v2store";
 import type { V2Request } from "#wire";
 import { isDenial, type V2Access } from "./access.ts";
-import { type KeyRequest, parseKeyRequest } from "./key-request.ts";
+import { KEYS_PATH, type KeyRequest, parseKeyRequest } from "./key-request.ts";
+import { meteredKeyOf, meteredResponse } from "./metered.ts";
 import { eventJson, failureResponse, listingJson, methodNotAllowed } from "./render.ts";
 import type { StoreStats } from "./stats.ts";
 import type { V2Options } from "./types.ts";
@@ -62,29 +72,43 @@ export class KeysApi {
 
   async handle(http: HttpRequest): Promise<HttpResponse> {
     if (!METHODS.includes(http.method)) return methodNotAllowed(METHODS);
+    const call = { path: `${http.method} ${KEYS_PATH}`, peer: http.peer, user: "" };
+    const identityOf = (): string => call.user || identityOfPeer(call.peer);
+    const meter = new Meter(this.#options.load, call, identityOf, true);
+    meter.received(http.target.length + http.body.length);
     const request = parseKeyRequest(http, this.#options.clock.wallMs());
-    let result = request instanceof V2Failure ? request : await this.#serve(http, request);
+    let result =
+      request instanceof V2Failure ? request : await this.#serve(http, request, call, meter);
     if (result instanceof EtcdError) {
       if (!isDenial(result)) this.#options.audit?.v2Failed(http, result);
       result = isDenial(result)
         ? new V2Failure(V2Code.UNAUTHORIZED, "Insufficient credentials")
         : new V2Failure(V2Code.RAFT_INTERNAL, latin1FromText(result.message));
     }
-    return result instanceof V2Failure ? failureResponse(result, this.#clusterId) : result;
+    const response =
+      result instanceof V2Failure ? failureResponse(result, this.#clusterId) : result;
+    return meteredResponse(response, meter);
   }
 
-  async #serve(http: HttpRequest, request: KeyRequest): Promise<Result> {
+  async #serve(
+    http: HttpRequest,
+    request: KeyRequest,
+    call: { user: string },
+    meter: CallMeter,
+  ): Promise<Result> {
     const { method } = http;
     for (let attempt = 1; ; attempt += 1) {
       const caller = await this.#access.callerOf(http);
       if (caller instanceof EtcdError) return caller;
+      call.user = caller.username;
+      meter.keys(meteredKeyOf(request), "");
       const result =
         method === "PUT" || method === "POST" || method === "DELETE"
           ? await this.#write(
               { ...request, method, timeMs: 0 },
               this.#options.audit?.attribute(caller, http.peer) ?? caller,
             )
-          : await this.#read(request, caller, method === "HEAD");
+          : await this.#read(request, caller, method === "HEAD", meter);
       // On AuthOldRevision, users or roles changed meanwhile and nothing was applied, so retry.
       if (result !== errors.AuthOldRevision || attempt === ATTEMPTS_MAX) return result;
     }
@@ -100,7 +124,12 @@ export class KeysApi {
     return new Promise((resolve) => member.readIndex({ done: resolve, refused: resolve }));
   }
 
-  async #read(request: KeyRequest, caller: Caller, isHead: boolean): Promise<Result> {
+  async #read(
+    request: KeyRequest,
+    caller: Caller,
+    isHead: boolean,
+    meter: CallMeter,
+  ): Promise<Result> {
     const { member, clock, timers } = this.#options;
     if (request.quorum) {
       const refusal = await this.#catchUp();
@@ -108,7 +137,7 @@ export class KeysApi {
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
     // As in etcd, `wait=true` is ignored if `quorum=true` is set too.
-    if (request.wait && !request.quorum) return this.#wait(request, caller);
+    if (request.wait && !request.quorum) return this.#wait(request, caller, meter);
     const denial = this.#permissions().checkRead(caller, request.key);
     if (denial !== undefined) return denial;
     const { index } = member.v2;
@@ -144,7 +173,11 @@ export class KeysApi {
     return { status: prevNode === undefined ? 201 : 200, headers: this.#headers(index), body };
   }
 
-  #wait({ key, recursive, waitIndex, stream }: KeyRequest, caller: Caller): Result {
+  #wait(
+    { key, recursive, waitIndex, stream }: KeyRequest,
+    caller: Caller,
+    meter: CallMeter,
+  ): Result {
     if (this.#isClosed) return errors.Stopped;
     const permissions = this.#permissions();
     const denial = permissions.check(caller, "read", key, recursive ? "directory" : "file");
@@ -162,9 +195,14 @@ export class KeysApi {
       key,
       recursive,
       nextIndex: waitIndex === 0 ? index + 1 : waitIndex,
-      deliver: (timed) => isHidden(timed.event) || response.deliver(timed),
+      deliver: (timed) => {
+        if (isHidden(timed.event)) return true;
+        meter.events(0, 1);
+        return response.deliver(timed);
+      },
       end: () => response.end(),
     };
+    meter.watchOpened(0, meteredKeyOf({ key, recursive }), "");
     const open = (channel: HttpChannel): void => response.open(channel);
     return (
       hub.add(watcher) ?? { status: 200, headers: this.#headers(index), body: "", stream: open }

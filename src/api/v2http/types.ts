@@ -1,5 +1,6 @@
 import type { Audit } from "#audit";
 import type { Clock, Logger, PeerTraffic, Timers } from "#io";
+import type { ClientLoad } from "#load";
 import type { Member } from "#member";
 
 export interface V2Options {
@@ -10,6 +11,7 @@ export interface V2Options {
   readonly trustsCertificates: boolean;
   /** Undefined while the audit log is off. */
   readonly audit?: Audit | undefined;
+  readonly load: ClientLoad;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;

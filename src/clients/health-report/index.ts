@@ -16,3 +16,13 @@ export { MetricsPage } from "./metrics-page.ts";
 export { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
 export { fetchDetails, isDetailsUrl, parseSelfReport } from "./self-report.ts";
 export { tlsHintOf, tlsRemedyOf } from "./tls-problem.ts";
+export {
+  type ClusterLoad,
+  heaviest,
+  LOAD_HISTORY_SECONDS,
+  type LoadQuery,
+  type LoadRates,
+  pollLoad,
+  RootNeeded,
+} from "./load.ts";
+export { isIdle, LOAD_COLUMNS, type LoadColumn, loadCells } from "./load-columns.ts";

@@ -96,7 +96,7 @@ export async function pollCluster(
 }
 
 /** A member with --tls-transition advertises http, but an https endpoint for it wins. */
-function preferringTls(member: ClusterMember, endpoints: readonly string[]): ClusterMember {
+export function preferringTls(member: ClusterMember, endpoints: readonly string[]): ClusterMember {
   const clientUrls = member.clientUrls.map((url) => {
     const secure = url.replace(/^http:/, "https:");
     return endpoints.includes(secure) ? secure : url;
@@ -104,7 +104,7 @@ function preferringTls(member: ClusterMember, endpoints: readonly string[]): Clu
   return { ...member, clientUrls };
 }
 
-async function listMembers(
+export async function listMembers(
   reader: ClusterReader,
   endpoints: readonly string[],
 ): Promise<Pick<SelfReport, "clusterId" | "members">> {

@@ -27,10 +27,13 @@ type Fields = Readonly<Record<string, unknown>>;
 const DETAILS_PATH = "/health/details";
 /** Where Holdfast 0.2.0 and earlier serve the details page. */
 const OLD_DETAILS_PATH = "/care";
+export const LOAD_PATH = "/health/load";
 
 /** Whether the request should carry the user's credentials. */
 export function isDetailsUrl(url: string): boolean {
-  return url.endsWith(DETAILS_PATH) || url.endsWith(OLD_DETAILS_PATH);
+  return (
+    url.endsWith(DETAILS_PATH) || url.endsWith(OLD_DETAILS_PATH) || url.includes(`${LOAD_PATH}?`)
+  );
 }
 
 /** Fetches the details page of the member at `clientUrl`, whatever its release. */

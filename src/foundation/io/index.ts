@@ -48,3 +48,4 @@ export {
   type PeerFeature,
   RUNS_ELSEWHERE,
 } from "./peers.ts";
+export type { CallMeter } from "./call-meter.ts";

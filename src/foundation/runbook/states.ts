@@ -352,6 +352,14 @@ const RESOURCE_STATES = {
       "changes and denials go unrecorded on this member",
       "free space on the audit log's disk, or speed up its reader; writing resumes by itself",
     ),
+  "dominant-client": ({ client, percent }: Facts<{ client?: string; percent: number }>) =>
+    warning(
+      `requests are queuing, and ${client === undefined ? "one client" : `the client "${client}"`} ` +
+        `causes ${percent} % of the load`,
+      "slow or refused requests",
+      `see \`holdfast ctl top --by client\`${client === undefined ? " as root" : ""}, ` +
+        "then fix that client or limit it",
+    ),
   "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
     warning(`${count} heartbeats were sent late`, "leader elections", "give it more CPU time"),
 };

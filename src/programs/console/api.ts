@@ -172,6 +172,22 @@ export interface SubnetsView {
   readonly malformed: readonly { readonly key: string; readonly error: string }[];
 }
 
+interface LoadCells {
+  /** The row's share of the sorted column, from 0 to 1. */
+  readonly share: number;
+  /** One text for each column. */
+  readonly cells: readonly string[];
+}
+
+export interface LoadView {
+  readonly columns: readonly { readonly name: string; readonly title: string }[];
+  /** Names are printable text, not keys. */
+  readonly rows: readonly (LoadCells & { readonly name: string })[];
+  readonly other: LoadCells | undefined;
+  readonly total: LoadCells;
+  readonly members: readonly { readonly name: string; readonly problem?: string }[];
+}
+
 /** What an undo would do, or has done. */
 export interface UndoView {
   readonly counts: Readonly<Record<"create" | "change" | "delete" | "skip", number>>;
@@ -215,6 +231,7 @@ export interface Calls {
     { prefix: Key; from: Key; revision: number },
     { groups: PrefixUsage[]; next: Key | undefined; revision: number; remaining: number },
   ];
+  load: [{ by: string; seconds: number; sort: string }, LoadView];
   leases: [{ page: number }, LeasesView];
   guards: [{ prefix: string }, GuardsView];
   subnets: [{ prefix: string }, SubnetsView];

@@ -1,6 +1,7 @@
 /** The table of API calls. */
 import type { CallName, ResponseOf } from "./api.ts";
 import { countKeys, listKeys, measureUsage, readKey, waitForChange } from "./keys.ts";
+import { readLoad } from "./load.ts";
 import { type Fields, Refusal } from "./request.ts";
 import type { Auth, Connection, Sessions } from "./sessions.ts";
 import { readGuards, readLeases, readSubnets } from "./tables.ts";
@@ -53,6 +54,7 @@ const HANDLERS: Handlers = {
   changes: ({ client, fields, signal }) => waitForChange(client, fields, signal),
   key: ({ client, fields }) => readKey(client, fields),
   usage: ({ client, fields }) => measureUsage(client, fields),
+  load: ({ monitor, fields }) => readLoad((query) => monitor.load(query), fields),
   leases: ({ client, fields }) => readLeases(client, fields),
   guards: ({ client, fields }) => readGuards(client, fields),
   subnets: ({ client, fields }) => readSubnets(client, fields),

@@ -2,11 +2,15 @@
 import { type Client, isRefusal, type TlsOptions } from "#client";
 import { httpGet } from "#cli/http-get";
 import {
+  type ClusterLoad,
   type ClusterReader,
   assess,
   isDetailsUrl,
   listByFirst,
+  type LoadQuery,
   pollCluster,
+  pollLoad,
+  RootNeeded,
   tlsHintOf,
 } from "#health-report";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
@@ -63,6 +67,17 @@ export class Monitor {
     await this.refresh();
     if (this.#state instanceof Refusal) throw this.#state;
     return { ...this.#state, samples: this.#samples };
+  }
+
+  /** Asks the members now: they keep the history of their load themselves. */
+  async load(query: LoadQuery): Promise<ClusterLoad> {
+    const failures: unknown[] = [];
+    try {
+      return await pollLoad(this.#reader(failures), this.#client.endpoints, query);
+    } catch (error) {
+      if (!(error instanceof RootNeeded)) throw failures.find(isAboutCredentials) ?? error;
+      throw new Refusal("denied", "This view names users and keys, so it needs the role root.");
+    }
   }
 
   close(): void {

@@ -94,7 +94,7 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Cluster",
     name: "top",
-    summary: "Shows live request rates, lag and sizes",
+    summary: "Shows the live load by member, client or prefix",
     load: async () => (await import("./top/command.ts")).top,
   },
   {

@@ -3,7 +3,7 @@
  * The handler cannot tell it from a call over HTTP/2, so the same checks apply to both.
  */
 import { Code } from "#errors";
-import type { PeerInfo } from "#io";
+import type { CallMeter, PeerInfo } from "#io";
 import type { MethodStats } from "./method-stats.ts";
 import type { Method, ServerStream } from "./types.ts";
 
@@ -34,6 +34,7 @@ export class LocalCall implements ServerStream {
   readonly deadlineMs: number;
   readonly queuedBytes = 0;
   isOver = false;
+  meter: CallMeter | undefined = undefined;
   /** Set while the handler accepts no request messages. `onResume` is called when that ends. */
   isPaused = false;
   onResume: (() => void) | undefined = undefined;
@@ -147,6 +148,7 @@ export class LocalCall implements ServerStream {
 
   #deliver(chunk: Buffer): void {
     this.#messageBytesLeft -= chunk.length;
+    this.meter?.sent(chunk.length);
     if (!this.#receiver.onChunk(chunk)) this.#isFull = true;
     if (this.#messageBytesLeft === 0 && this.#method.kind === "unary") this.end();
   }
@@ -161,6 +163,7 @@ export class LocalCall implements ServerStream {
     this.onStatus?.(code, message);
     const handled = this.#stats?.handled;
     if (handled !== undefined) handled[code] = (handled[code] as number) + 1;
+    this.meter?.ended(code);
     const releases = this.#releases;
     this.#releases = [];
     for (const release of releases) release();

@@ -12,7 +12,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "#http2";
-import type { PeerInfo } from "#io";
+import type { CallMeter, PeerInfo } from "#io";
 import type { Exchange } from "./exchange.ts";
 import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";
@@ -48,6 +48,7 @@ export class Call implements Exchange, ServerStream {
   readonly path: string;
   readonly deadlineMs: number;
   isOver = false;
+  meter: CallMeter | undefined = undefined;
   onMessage: ((message: Buffer) => void) | undefined = undefined;
   onHalfClose: (() => void) | undefined = undefined;
   onDrain: (() => void) | undefined = undefined;
@@ -145,6 +146,7 @@ export class Call implements Exchange, ServerStream {
     if (!this.#hasHeaders) this.#sendHeaders();
     const at = http2.reserveData(this.#stream, MESSAGE_PREFIX_BYTES + length, false);
     this.#entry.stats.messagesSent += 1;
+    this.meter?.sent(length);
     if (at >= 0) {
       const { buffer } = http2.output;
       writePrefix(buffer, at, length);
@@ -191,6 +193,7 @@ export class Call implements Exchange, ServerStream {
       "chunks must not exceed the announced message length",
     );
     this.#messageBytesLeft -= chunk.length;
+    this.meter?.sent(chunk.length);
     const isOpen =
       chunk.length === 0 || this.#host.http2.sendData(this.#stream, asBuffer(chunk), false, isLent);
     if (this.#messageBytesLeft === 0) this.#endUnary();
@@ -244,6 +247,7 @@ export class Call implements Exchange, ServerStream {
     this.isOver = true;
     this.onStatus?.(code, message);
     this.#entry.stats.handled[code] = (this.#entry.stats.handled[code] as number) + 1;
+    this.meter?.ended(code);
     this.#host.onCallEnded?.(this, this.#entry.stats, code, this.#startMs);
     if (this.#reader !== undefined) {
       this.#reader.close();

@@ -6,7 +6,7 @@
  * answering one that is over is allowed and does nothing.
  */
 import type { Code } from "#errors";
-import type { PeerInfo } from "#io";
+import type { CallMeter, PeerInfo } from "#io";
 
 export interface ServerCall {
   /** The method's full path, such as "/etcdserverpb.KV/Put". */
@@ -16,6 +16,8 @@ export interface ServerCall {
   readonly deadlineMs: number;
   /** The call completed, failed, was canceled, timed out or lost its connection. */
   readonly isOver: boolean;
+  /** If set, it is told of the bytes that the call sends, and of its end. */
+  meter: CallMeter | undefined;
   /** First value of a request header, ASCII, by lower-case name. */
   metadata(name: string): string | undefined;
   /** All fields of the request's header block, pseudo-header fields first. */

@@ -6,6 +6,7 @@ import { call, setSession, useCall } from "./client.tsx";
 import { Cluster } from "./cluster.tsx";
 import { Events } from "./events.tsx";
 import { Keys } from "./keys.tsx";
+import { Load } from "./load.tsx";
 import { Empty, Form, Problem, type ViewProps } from "./parts.tsx";
 import { Link, useRoute } from "./router.tsx";
 import { Fleet, Guards, Leases, Subnets } from "./tables.tsx";
@@ -15,6 +16,7 @@ const VIEWS: readonly [path: string, title: string, view: FunctionComponent<View
   ["/", "Cluster", Cluster],
   ["/keys", "Keys", Keys],
   ["/usage", "Usage", Usage],
+  ["/load", "Load", Load],
   ["/events", "Events", Events],
   ["/leases", "Leases", Leases],
   ["/guards", "Guards", Guards],

@@ -90,7 +90,11 @@ export function Badge({ tone, children }: Parent & { tone: Tone }) {
   return <span class={`badge ${tone}`}>{children}</span>;
 }
 
-export function Table(props: { label: string; head: string[]; rows: ComponentChildren[][] }) {
+export function Table(props: {
+  label: string;
+  head: ComponentChildren[];
+  rows: ComponentChildren[][];
+}) {
   return (
     <div class="scroll" tabIndex={0} role="group" aria-label={props.label}>
       <table>

@@ -1,11 +1,12 @@
 /** `top`: a live view of the cluster's activity. */
 import { CLEAR_SCREEN } from "#base";
-import { badArgs, CliError, durationFlag, Exit, type Flags, switchFlag } from "#cli";
+import { badArgs, CliError, durationFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { type ClusterReader, type ClusterPoll, pollCluster } from "#health-report";
 import { isPausedFor } from "../pause.ts";
+import { isQuitKey, LOAD_FLAGS, showLoad } from "./load.ts";
 import { topPage } from "./page.ts";
 
 /** A short timeout, so that an unresponsive member does not delay the refresh. */
@@ -16,20 +17,38 @@ export const top: Command = {
   description:
     "Shows the leader and, for each member, its lag in entries, requests per second, watchers,\n" +
     "sizes and the 99th percentile of WAL sync time. On a terminal it refreshes until q or\n" +
-    "Ctrl-C; otherwise, or with --once, it prints one sample of one --interval.",
+    "Ctrl-C; otherwise, or with --once, it prints one sample of one --interval.\n\n" +
+    "--by client and --by prefix show who causes the load, and on which keys, summed over all\n" +
+    "members, for now or for any time in the last hour. TIME/S is the time from arrival to response\n" +
+    "of all requests in a second, and WAIT/S the part of it spent in the queue. With authentication\n" +
+    "on, this needs the role root. -w json prints one sample.",
   examples: [
     { line: "etcdctl top", says: "monitor the local member's cluster" },
     { line: "etcdctl top --once --interval 10s", says: "average over ten seconds" },
+    { line: "etcdctl top --by client", says: "find the client that loads the cluster" },
+    { line: "etcdctl top --by prefix --sort out", says: "find the keys that are read most" },
+    { line: "etcdctl top --by client --ago 10m --window 2m", says: "look back at an incident" },
   ],
   flags: [
     switchFlag("once", "print one sample and exit"),
     durationFlag("interval", "1s", "refresh interval"),
+    textFlag("by", "member", "one row for each member, client or prefix", [
+      "member",
+      "client",
+      "prefix",
+    ]),
+    ...LOAD_FLAGS,
   ],
   run: async (context, args, flags) => {
     if (args.length > 0) throw badArgs("top takes no arguments");
     if (flags.durationMs("interval") < 100) {
       throw badArgs("--interval must be at least 100ms");
     }
+    const by = flags.text("by");
+    if (by === "client" || by === "prefix") return await showLoad(context, flags, by);
+    if (by !== "member") throw badArgs("--by must be member, client or prefix");
+    const given = LOAD_FLAGS.find(({ name }) => flags.isGiven(name));
+    if (given !== undefined) throw badArgs(`--${given.name} needs --by client or --by prefix`);
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }
@@ -75,9 +94,4 @@ async function takeSample(
 ): Promise<{ readonly poll: ClusterPoll; readonly atMs: number }> {
   const poll = await pollCluster(reader);
   return { poll, atMs: performance.now() };
-}
-
-/** Whether the input has q or Ctrl-C, which arrives as a character in raw mode. */
-function isQuitKey(text: string): boolean {
-  return /[q\u0003]/.test(text);
 }

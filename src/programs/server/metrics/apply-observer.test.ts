@@ -25,9 +25,9 @@ test("durations: docs/reference/metrics.md lists every metric of the observers",
     new URL("../../../../docs/reference/metrics.md", import.meta.url),
     "utf8",
   );
-  const flags = { metrics: "basic", "warning-unary-request-duration": 1 };
+  const flags = { metrics: "basic" };
   const logger = {} as Logger;
-  const observers = [new ApplyObserver(1, time, logger), new CallObserver(flags, time, logger)];
+  const observers = [new ApplyObserver(1, time, logger), new CallObserver(flags, time)];
   for (const { name, type, help } of observers.flatMap((observer) => observer.metrics())) {
     assert.ok(page.includes(`| \`${name}\` | ${type} | ${help} |`), name);
   }

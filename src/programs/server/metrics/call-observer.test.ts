@@ -2,16 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
 import { MethodStats, type ServerCall } from "#grpc";
-import type { Logger } from "#io";
 import { ManualTime } from "#fakes";
 import { CallObserver } from "./call-observer.ts";
 
-function observe(metrics: string): { counts: string[]; warnings: unknown[] } {
-  const warnings: unknown[] = [];
-  const logger = { warn: (_, fields) => void warnings.push(fields?.["response type"]) } as Logger;
+function observe(metrics: string): string[] {
   const time = new ManualTime();
-  const flags = { metrics, "warning-unary-request-duration": 300 };
-  const observer = new CallObserver(flags, time, logger);
+  const observer = new CallObserver({ metrics }, time);
   const put = new MethodStats("/etcdserverpb.KV/Put", "unary");
   const snapshot = new MethodStats("/etcdserverpb.Maintenance/Snapshot", "server_stream");
   for (const [method, code, ms] of [
@@ -23,7 +19,7 @@ function observe(metrics: string): { counts: string[]; warnings: unknown[] } {
     const call = { path: method.method, peer: { address: "a:1" } } as ServerCall;
     observer.onCallEnded(call, method, code, time.monotonicMs() - ms);
   }
-  const counts = observer
+  return observer
     .metrics()
     .flatMap((metric) =>
       (metric.type === "histogram" ? metric.histograms() : [])
@@ -33,22 +29,18 @@ function observe(metrics: string): { counts: string[]; warnings: unknown[] } {
             `${metric.name} ${Object.values(labels)[0]} ${histogram.count}`,
         ),
     );
-  return { counts, warnings };
 }
 
-test("call observer: counts gRPC calls by type and success, and logs only slow unary calls", () => {
-  assert.deepEqual(observe("basic"), {
-    counts: [
-      "etcd_server_request_duration_seconds true 2",
-      "etcd_server_request_duration_seconds false 1",
-      "etcd_disk_backend_snapshot_duration_seconds undefined 1",
-    ],
-    warnings: ["Put"],
-  });
+test("call observer: counts gRPC calls by type and success", () => {
+  assert.deepEqual(observe("basic"), [
+    "etcd_server_request_duration_seconds true 2",
+    "etcd_server_request_duration_seconds false 1",
+    "etcd_disk_backend_snapshot_duration_seconds undefined 1",
+  ]);
 });
 
 test("call observer: --metrics=extensive adds a latency histogram for each gRPC method", () => {
-  assert.deepEqual(observe("extensive").counts.slice(0, 2), [
+  assert.deepEqual(observe("extensive").slice(0, 2), [
     "grpc_server_handling_seconds Put 3",
     "grpc_server_handling_seconds Snapshot 1",
   ]);

@@ -1,7 +1,7 @@
-/** Times gRPC calls: etcd's duration metrics, and the warning for a slow unary request. */
-import { exponentialBounds, Histogram, LogBudget } from "#base";
+/** Times gRPC calls for etcd's duration metrics. */
+import { exponentialBounds, Histogram } from "#base";
 import type { CallEnded, MethodStats } from "#grpc";
-import type { Clock, Logger } from "#io";
+import type { Clock } from "#io";
 import type { MetricSource } from "#metrics-and-probes";
 import type { Flags } from "../config/flag-table.ts";
 
@@ -67,39 +67,20 @@ export class CallObserver {
     ...spec,
     histogram: new Histogram(spec.bounds),
   }));
-  readonly #warnings = new LogBudget();
   readonly #isExtensive: boolean;
-  readonly #slowMs: number;
   readonly #clock: Clock;
-  readonly #logger: Logger;
 
-  constructor(
-    flags: Pick<Flags, "metrics" | "warning-unary-request-duration">,
-    clock: Clock,
-    logger: Logger,
-  ) {
+  constructor(flags: Pick<Flags, "metrics">, clock: Clock) {
     this.#isExtensive = flags.metrics === "extensive";
-    this.#slowMs = flags["warning-unary-request-duration"];
     this.#clock = clock;
-    this.#logger = logger;
   }
 
-  readonly onCallEnded: CallEnded = (call, method, code, startMs) => {
-    const nowMs = this.#clock.monotonicMs();
-    const seconds = (nowMs - startMs) / 1000;
+  readonly onCallEnded: CallEnded = (_call, method, code, startMs) => {
+    const seconds = (this.#clock.monotonicMs() - startMs) / 1000;
     const { handling, request, own } = this.#byMethod.get(method) ?? this.#add(method);
     handling?.observe(seconds);
     (code === 0 ? request?.true : request?.false)?.observe(seconds);
     if (code === 0) own?.observe(seconds);
-    if (nowMs - startMs <= this.#slowMs || method.type !== "unary") return;
-    if (!this.#warnings.take(nowMs)) return;
-    this.#logger.warn("request stats", {
-      "time spent": `${(nowMs - startMs).toFixed(3)}ms`,
-      "expected-duration": `${this.#slowMs}ms`,
-      remote: call.peer.address,
-      "response type": call.path,
-      "grpc-code": code,
-    });
   };
 
   #add(stats: MethodStats): Histograms {

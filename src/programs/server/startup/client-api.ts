@@ -7,6 +7,7 @@ import { openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { type MethodTable, GrpcServer } from "#grpc";
 import { HTTP2_LIMITS_DEFAULT } from "#http2";
 import { systemClock, systemTimers } from "#host";
+import { ClientLoad, dominantClientOf, meteredMethods } from "#load";
 import type { RaftMember } from "#member";
 import type { Peers } from "#peer";
 import { openRpc, type Rpc } from "#rpc";
@@ -83,11 +84,24 @@ export function serveClientApi(
     electionTimeoutMs: flags["election-timeout"],
   });
   const hasOwnHttp = config.listenClientHttpUrls.length > 0;
-  const calls = new CallObserver(flags, systemClock, logger.child("rpc"));
+  const calls = new CallObserver(flags, systemClock);
+  const load = new ClientLoad({
+    clock: systemClock,
+    timers: systemTimers,
+    logger: logger.child("rpc"),
+    slowMs: flags["warning-unary-request-duration"],
+  });
+  const methods = meteredMethods(rpc.methods, load, rpc.identityOf);
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.timeApplies(applies);
-  const grpc = serveGrpc(config, logger, rpc, calls, hasOwnHttp ? undefined : clientListener.http);
-  const v2 = startV2Api(config, logger, member, parts);
+  const grpc = serveGrpc(
+    config,
+    logger,
+    methods,
+    calls,
+    hasOwnHttp ? undefined : clientListener.http,
+  );
+  const v2 = startV2Api(config, logger, member, parts, load);
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
@@ -104,11 +118,16 @@ export function serveClientApi(
     ],
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
-    warnings: () => [...warnings(), ...outputWarnings(member.name, parts)],
+    warnings: (isRoot) => [
+      ...warnings(),
+      ...outputWarnings(member.name, parts),
+      ...loadWarnings(member.name, load, isRoot),
+    ],
+    load,
   });
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
-  const routes = { v2, audit, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
+  const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods };
   clientListener.answer(
     clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
   );
@@ -118,7 +137,7 @@ export function serveClientApi(
   member.onBatchApplied(() => grpc.flush());
   return {
     open: () => clientListener.open((connection) => grpc.serve(connection)),
-    close: () => closeCalls(rpc, v2, grpc),
+    close: () => closeCalls(rpc, v2, grpc).finally(() => load.close()),
   };
 }
 
@@ -129,6 +148,14 @@ function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[
     ["audit-log-failing", audit?.log.problem],
   ] as const;
   return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
+}
+
+/** Only root learns the client's name. */
+function loadWarnings(name: string, load: ClientLoad, isRoot: boolean): Finding[] {
+  const dominant = dominantClientOf(load);
+  if (dominant === undefined) return [];
+  const { client, percent } = dominant;
+  return [diagnose("dominant-client", { name, percent, ...(isRoot && { client }) })];
 }
 
 function processMetrics(
@@ -152,10 +179,12 @@ function startV2Api(
   logger: Logger,
   member: RaftMember,
   { peers, audit }: ServedParts,
+  load: ClientLoad,
 ): V2Api {
   const options = {
     audit,
     member,
+    load,
     traffic: () => peers?.metrics() ?? [],
     trustsCertificates: flags["client-cert-auth"],
     clock: systemClock,
@@ -182,12 +211,12 @@ async function closeCalls(rpc: Rpc, v2: V2Api, grpc: GrpcServer): Promise<void> 
 function serveGrpc(
   config: ServerConfig,
   logger: Logger,
-  rpc: Rpc,
+  methods: MethodTable,
   { onCallEnded }: CallObserver,
   http: ClientListener["http"] | undefined,
 ): GrpcServer {
   return new GrpcServer({
-    methods: rpc.methods,
+    methods,
     clock: systemClock,
     timers: systemTimers,
     logger: logger.child("grpc"),

@@ -1,0 +1,29 @@
+/** Decides whether one client overloads a member at the expense of others. */
+import type { ClientLoad } from "./client-load.ts";
+
+const PERIOD_SECONDS = 30;
+/** A member is overloaded if, on average, this many requests are waiting in its queue. */
+const WAITING_MIN = 1;
+/** The share of the time of all requests from which a client dominates. */
+const SHARE_MIN = 0.75;
+
+export interface DominantClient {
+  /** Printable. */
+  readonly client: string;
+  readonly percent: number;
+}
+
+/**
+ * Undefined unless requests queue up, most of their time is one client's, and another client uses
+ * keys too. A member's only client may load it as it likes.
+ */
+export function dominantClientOf(load: Pick<ClientLoad, "report">): DominantClient | undefined {
+  const { rows, other } = load.report("client", PERIOD_SECONDS);
+  const total = (counter: "timeMs" | "waitMs" | "keyRequests"): number =>
+    rows.reduce((sum, row) => sum + row[counter], other[counter]);
+  if (total("waitMs") < WAITING_MIN * PERIOD_SECONDS * 1000) return undefined;
+  const timeMs = total("timeMs");
+  const heavy = rows.find((row) => row.timeMs > SHARE_MIN * timeMs);
+  if (heavy === undefined || heavy.keyRequests === total("keyRequests")) return undefined;
+  return { client: heavy.name, percent: Math.floor((100 * heavy.timeMs) / timeMs) };
+}

@@ -1,0 +1,87 @@
+/** The load of the last hour under one grouping: by the second for a minute, then by the minute. */
+import { type Row, Table } from "./table.ts";
+
+export const SLOTS = 60;
+export const MINUTE_MS = 60_000;
+/** Rows kept for each past second and minute, and rows in a report. */
+const ROWS_KEPT = 100;
+/** A report gives a row to a name that only has watches if it has this share of them. */
+const WATCH_SHARE_MIN = 0.001;
+
+/** The counts between two monotonic times. */
+export interface Period {
+  readonly table: Table;
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+export class History {
+  #live = new Table();
+  #liveStartMs: number;
+  #minute = new Table();
+  #minuteStartMs: number;
+  readonly #seconds: Period[] = [];
+  readonly #minutes: Period[] = [];
+  /** Open watches by name. It has at most one entry for each. */
+  readonly #watches = new Map<string, number>();
+  #watchCount = 0;
+
+  constructor(nowMs: number) {
+    this.#liveStartMs = nowMs;
+    this.#minuteStartMs = nowMs;
+  }
+
+  /** The row in which `name` is counted now. */
+  rowOf(name: string): Row {
+    return this.#live.rowOf(name);
+  }
+
+  addWatches(name: string, change: number): void {
+    const count = (this.#watches.get(name) ?? 0) + change;
+    if (count === 0) this.#watches.delete(name);
+    else this.#watches.set(name, count);
+    this.#watchCount += change;
+  }
+
+  /** Ends the current second. */
+  tick(nowMs: number): void {
+    const table = this.#live;
+    table.close();
+    this.#minute.add(table);
+    keep(this.#seconds, { table, startMs: this.#liveStartMs, endMs: nowMs });
+    this.#live = new Table();
+    this.#liveStartMs = nowMs;
+    if (nowMs - this.#minuteStartMs < MINUTE_MS) return;
+    keep(this.#minutes, { table: this.#minute, startMs: this.#minuteStartMs, endMs: nowMs });
+    this.#minute = new Table();
+    this.#minuteStartMs = nowMs;
+  }
+
+  /**
+   * The counts of the `lengthMs` that ended `agoMs` before the last tick, with the watches that are
+   * open now. Beyond the last minute, the period is widened to the minutes that it overlaps.
+   */
+  sum(lengthMs: number, agoMs: number): Period {
+    const toMs = this.#liveStartMs - agoMs;
+    const fromMs = toMs - lengthMs;
+    const minute = { table: this.#minute, startMs: this.#minuteStartMs, endMs: this.#liveStartMs };
+    // Ticks come late, so an overlap of under half a second does not count.
+    const periods = (
+      lengthMs + agoMs <= MINUTE_MS ? this.#seconds : [...this.#minutes, minute]
+    ).filter(({ startMs, endMs }) => endMs > fromMs + 500 && startMs <= toMs - 500);
+    const table = new Table();
+    for (const period of periods) table.add(period.table);
+    for (const [name, count] of agoMs === 0 ? this.#watches : []) {
+      const hasRow = count >= this.#watchCount * WATCH_SHARE_MIN || table.has(name);
+      (hasRow ? table.rowOf(name) : table.other).watches += count;
+    }
+    table.fold(ROWS_KEPT);
+    return { table, startMs: periods[0]?.startMs ?? toMs, endMs: periods.at(-1)?.endMs ?? toMs };
+  }
+}
+
+function keep(periods: Period[], period: Period): void {
+  period.table.fold(ROWS_KEPT);
+  periods.push(period);
+  if (periods.length > SLOTS) periods.shift();
+}

@@ -1,0 +1,174 @@
+/**
+ * Charges one call to a client's row and a prefix's row. Every cost goes to both, so that the two
+ * groupings have the same totals. A stream keeps its rows, and looks them up again once a second.
+ */
+import type { Key } from "#base";
+import { Code } from "#errors";
+import type { CallMeter, PeerInfo } from "#io";
+import { type ClientLoad, escaped, keyText } from "./client-load.ts";
+import { NAME_LENGTH_MAX, NO_KEY, prefixOf } from "./prefix.ts";
+import type { Row } from "./table.ts";
+
+const LOGGED_KEY_BYTES_MAX = 256;
+
+export interface MeteredCall {
+  /** The method, for the log. */
+  readonly path: string;
+  readonly peer: PeerInfo;
+}
+
+export class Meter<Call extends MeteredCall> implements CallMeter {
+  readonly #load: ClientLoad;
+  readonly #call: Call;
+  readonly #identityOf: (call: Call) => string;
+  /** Undefined for a call that may rightly stay open for long. */
+  #startMs: number | undefined;
+  #client: Row | undefined = undefined;
+  #prefix: Row | undefined = undefined;
+  /** The prefix of each open watch. */
+  #watches: Map<number | bigint, Row> | undefined = undefined;
+  /** The request is not yet charged, because its keys are not yet known. */
+  #isPending = false;
+  #isEnded = false;
+  #key = "";
+  #rangeEnd = "";
+  #bytesIn = 0;
+  #bytesOut = 0;
+  #waitMs = 0;
+
+  /** `identityOf` is asked at the first charge, by when the call's token has been verified. */
+  constructor(load: ClientLoad, call: Call, identityOf: (call: Call) => string, isTimed: boolean) {
+    this.#load = load;
+    this.#call = call;
+    this.#identityOf = identityOf;
+    this.#startMs = isTimed ? load.clock.monotonicMs() : undefined;
+  }
+
+  /** A request has arrived: the call's only one, or the next on a stream. */
+  received(bytes: number): void {
+    this.keys("", "");
+    this.#isPending = true;
+    this.#bytesIn = bytes;
+  }
+
+  keys(key: Key, rangeEnd: Key): void {
+    if (!this.#isPending) return;
+    this.#isPending = false;
+    this.#key = key;
+    this.#rangeEnd = rangeEnd;
+    const client = this.#clientRow();
+    const prefix = this.#load.prefixes.rowOf(prefixOf(key, rangeEnd));
+    this.#prefix = prefix;
+    client.requests += 1;
+    prefix.requests += 1;
+    client.bytesIn += this.#bytesIn;
+    prefix.bytesIn += this.#bytesIn;
+    if (key === "" && rangeEnd === "") return;
+    client.keyRequests += 1;
+    prefix.keyRequests += 1;
+  }
+
+  waited(ms: number): void {
+    this.#waitMs += ms;
+  }
+
+  sent(bytes: number): void {
+    this.keys("", "");
+    this.#bytesOut += bytes;
+    this.#clientRow().bytesOut += bytes;
+    this.#prefixRow().bytesOut += bytes;
+  }
+
+  watchOpened(id: number | bigint, key: Key, rangeEnd: Key): void {
+    if (this.#isEnded) return;
+    const { clients, prefixes } = this.#load;
+    const prefix = prefixes.rowOf(prefixOf(key, rangeEnd));
+    this.#startMs = undefined;
+    this.#watches ??= new Map();
+    this.#watches.set(id, prefix);
+    clients.addWatches(this.#clientRow().name, 1);
+    prefixes.addWatches(prefix.name, 1);
+  }
+
+  watchClosed(id: number | bigint): void {
+    const prefix = this.#watches?.get(id);
+    if (prefix === undefined) return;
+    this.#watches?.delete(id);
+    this.#load.clients.addWatches(this.#clientRow().name, -1);
+    this.#load.prefixes.addWatches(prefix.name, -1);
+  }
+
+  events(id: number | bigint, count: number): void {
+    const known = this.#watches?.get(id);
+    if (known === undefined) return;
+    this.keys("", "");
+    this.#prefix = known;
+    const prefix = this.#prefixRow();
+    if (prefix !== known) this.#watches?.set(id, prefix);
+    prefix.events += count;
+    this.#clientRow().events += count;
+  }
+
+  ended(code: number): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.keys("", "");
+    if (this.#watches !== undefined) for (const id of this.#watches.keys()) this.watchClosed(id);
+    if (this.#startMs === undefined) return this.#charge(isFailure(code, false), 0);
+    const nowMs = this.#load.clock.monotonicMs();
+    const tookMs = nowMs - this.#startMs;
+    this.#charge(isFailure(code, true), tookMs);
+    if (tookMs > this.#load.slowMs) this.#warn(nowMs, tookMs, code);
+  }
+
+  #charge(hasFailed: boolean, tookMs: number): void {
+    const client = this.#clientRow();
+    const prefix = this.#prefixRow();
+    client.timeMs += tookMs;
+    prefix.timeMs += tookMs;
+    client.waitMs += this.#waitMs;
+    prefix.waitMs += this.#waitMs;
+    if (!hasFailed) return;
+    client.failed += 1;
+    prefix.failed += 1;
+  }
+
+  #warn(nowMs: number, tookMs: number, code: number): void {
+    const logged = (key: Key): string =>
+      keyText(key.slice(0, LOGGED_KEY_BYTES_MAX)) +
+      (key.length > LOGGED_KEY_BYTES_MAX ? "..." : "");
+    this.#load.warnSlow(nowMs, () => ({
+      "time spent": `${tookMs.toFixed(3)}ms`,
+      "time waited": `${this.#waitMs.toFixed(3)}ms`,
+      "expected-duration": `${this.#load.slowMs}ms`,
+      user: escaped(this.#clientRow().name),
+      remote: this.#call.peer.address,
+      "response type": this.#call.path,
+      ...(this.#key !== "" && { key: logged(this.#key) }),
+      ...(this.#rangeEnd !== "" && { "range-end": logged(this.#rangeEnd) }),
+      "request size": this.#bytesIn,
+      "response size": this.#bytesOut,
+      "grpc-code": code,
+    }));
+  }
+
+  #clientRow(): Row {
+    const row = this.#client;
+    if (row !== undefined && !row.isClosed) return row;
+    const name = row?.name ?? this.#identityOf(this.#call).slice(0, NAME_LENGTH_MAX);
+    this.#client = this.#load.clients.rowOf(name);
+    return this.#client;
+  }
+
+  #prefixRow(): Row {
+    const row = this.#prefix;
+    if (row !== undefined && !row.isClosed) return row;
+    this.#prefix = this.#load.prefixes.rowOf(row?.name ?? NO_KEY);
+    return this.#prefix;
+  }
+}
+
+/** Canceling is how a client ends a watch or stops waiting for a lock. */
+function isFailure(code: number, isTimed: boolean): boolean {
+  return code !== Code.OK && (isTimed || code !== Code.CANCELLED);
+}

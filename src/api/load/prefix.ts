@@ -1,0 +1,54 @@
+/** Chooses the prefix under which a key is counted, so that one kind of object makes one row. */
+import type { Key } from "#base";
+
+/** The rows for requests that name no key, and for ranges over the whole store. */
+export const NO_KEY = "(no key)";
+const ALL_KEYS = "(all keys)";
+
+/** Longer prefixes and client names are cut. */
+export const NAME_LENGTH_MAX = 128;
+/** A directory with this many digits is taken for an ID, of which there may be millions. */
+const ID_DIGITS = 4;
+const SLASH = 0x2f;
+const DOT = 0x2e;
+
+/**
+ * A key's first two directories, up to the first that looks like an ID. Kubernetes names a custom
+ * resource by group and kind, so a second directory with a dot is followed by a third.
+ */
+export function prefixOf(key: Key, rangeEnd: Key): string {
+  if (rangeEnd === "\0" && (key === "\0" || key === "")) return ALL_KEYS;
+  if (key === "") return NO_KEY;
+  const length = Math.min(key.length, NAME_LENGTH_MAX);
+  let end = key.charCodeAt(0) === SLASH ? 1 : 0;
+  let directories = 0;
+  let digits = 0;
+  let hasDot = false;
+  for (let at = end; at < length; at += 1) {
+    const code = key.charCodeAt(at);
+    if (code > 0x39) continue;
+    if (code === SLASH) {
+      end = at + 1;
+      directories += 1;
+      if (directories >= 3 || (directories === 2 && !hasDot)) break;
+      digits = 0;
+      hasDot = false;
+    } else if (code === DOT) hasDot = true;
+    else if (code >= 0x30) digits += 1;
+    if (code < 0x20 || digits === ID_DIGITS) break;
+  }
+  return key.slice(0, end > 0 ? end : flatPrefixLength(key, length));
+}
+
+/** Without directories: the leading letters and a separator after them, else the first byte. */
+function flatPrefixLength(key: Key, length: number): number {
+  let at = 0;
+  while (at < length && isLetter(key.charCodeAt(at))) at += 1;
+  if (at === 0) return 1;
+  return at < length && ":-_.|#".includes(key.charAt(at)) ? at + 1 : at;
+}
+
+function isLetter(code: number): boolean {
+  const lower = code | 0x20;
+  return lower >= 0x61 && lower <= 0x7a;
+}

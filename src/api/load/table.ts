@@ -1,0 +1,141 @@
+/**
+ * Counts by name, in bounded memory. A full table folds its lightest rows into one row, `other`, so
+ * totals stay exact. A row's weight is its largest share of any counter: a client with few requests
+ * but most of the bytes is as heavy as one with most of the requests.
+ */
+
+export const COUNTERS = [
+  "requests",
+  "keyRequests",
+  "failed",
+  "bytesIn",
+  "bytesOut",
+  "events",
+  "timeMs",
+  "waitMs",
+  "watches",
+] as const;
+
+export type Counts = Record<(typeof COUNTERS)[number], number>;
+
+export class Row implements Counts {
+  readonly name: string;
+  /** Calls, and messages on a watch or keep-alive stream. */
+  requests = 0;
+  /** The requests that name a key, which those of monitoring tools do not. */
+  keyRequests = 0;
+  failed = 0;
+  bytesIn = 0;
+  bytesOut = 0;
+  events = 0;
+  /** From arrival to response, summed over the requests. Includes `waitMs`. */
+  timeMs = 0;
+  waitMs = 0;
+  /** Set only in reports: the watches that are open now. */
+  watches = 0;
+  /** The table no longer counts in this row. Whoever holds it must look the name up again. */
+  isClosed = false;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  add(more: Counts): void {
+    this.requests += more.requests;
+    this.keyRequests += more.keyRequests;
+    this.failed += more.failed;
+    this.bytesIn += more.bytesIn;
+    this.bytesOut += more.bytesOut;
+    this.events += more.events;
+    this.timeMs += more.timeMs;
+    this.waitMs += more.waitMs;
+    this.watches += more.watches;
+  }
+}
+
+const ROWS_MAX = 4_096;
+const ROWS_AFTER_FOLD = 512;
+
+export class Table {
+  readonly other = new Row("");
+  #rows = new Map<string, Row>();
+
+  get rows(): Iterable<Row> {
+    return this.#rows.values();
+  }
+
+  has(name: string): boolean {
+    return this.#rows.has(name);
+  }
+
+  /** Creates the row if needed, which may close others. */
+  rowOf(name: string): Row {
+    return this.#rows.get(name) ?? this.#insert(name);
+  }
+
+  #insert(name: string): Row {
+    if (this.#rows.size >= ROWS_MAX) this.fold(ROWS_AFTER_FOLD);
+    const row = new Row(detached(name));
+    this.#rows.set(row.name, row);
+    return row;
+  }
+
+  add(table: Table): void {
+    this.other.add(table.other);
+    for (const row of table.rows) this.rowOf(row.name).add(row);
+  }
+
+  total(): Row {
+    const total = new Row("");
+    total.add(this.other);
+    for (const row of this.rows) total.add(row);
+    return total;
+  }
+
+  /** Keeps the `count` heaviest rows. A row with over `COUNTERS.length / count` always stays. */
+  fold(count: number): void {
+    if (this.#rows.size <= count) return;
+    const total = this.total();
+    const rows = [...this.rows];
+    const weights = new Float64Array(rows.length);
+    rows.forEach((row, at) => void (weights[at] = weightOf(row, total)));
+    const sorted = weights.toSorted();
+    const lightest = sorted[rows.length - count] as number;
+    let ties = sorted.lastIndexOf(lightest) + 1 - (rows.length - count);
+    this.#rows = new Map();
+    rows.forEach((row, at) => {
+      const weight = weights[at] as number;
+      if (weight > lightest || (weight === lightest && ties-- > 0)) this.#rows.set(row.name, row);
+      else {
+        row.isClosed = true;
+        this.other.add(row);
+      }
+    });
+  }
+
+  /** Ends the counting in this table. */
+  close(): void {
+    for (const row of this.rows) row.isClosed = true;
+  }
+}
+
+function weightOf(row: Counts, total: Counts): number {
+  return Math.max(
+    row.requests / (total.requests || 1),
+    row.failed / (total.failed || 1),
+    row.bytesIn / (total.bytesIn || 1),
+    row.bytesOut / (total.bytesOut || 1),
+    row.events / (total.events || 1),
+    row.timeMs / (total.timeMs || 1),
+    row.waitMs / (total.waitMs || 1),
+    row.watches / (total.watches || 1),
+  );
+}
+
+/** V8 makes a slice of this length or more point into its source, which may be a key of 1 MB. */
+const SLICE_LENGTH_MIN = 13;
+
+/** A copy of `name` that keeps no longer string alive: V8 flattens a joined string to slice it. */
+function detached(name: string): string {
+  return name.length < SLICE_LENGTH_MIN ? name : ` ${name}`.slice(1);
+}

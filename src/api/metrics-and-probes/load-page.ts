@@ -1,0 +1,30 @@
+/** GET /health/load: this member's load by client or by prefix. It names users and keys. */
+import { type ClientLoad, HISTORY_SECONDS } from "#load";
+import { type HttpResponse, plainResponse } from "#io";
+import type { Audience } from "./audience.ts";
+
+export function loadPage(
+  load: ClientLoad,
+  audience: Audience,
+  query: URLSearchParams,
+): HttpResponse {
+  if (audience !== "root") {
+    const status = audience === "stranger" ? 401 : 403;
+    const refused = plainResponse(status, "permission denied: this page needs the role root\n");
+    return { ...refused, headers: { ...refused.headers, "www-authenticate": "Bearer" } };
+  }
+  const by = query.get("by") ?? "client";
+  if (by !== "client" && by !== "prefix") return plainResponse(400, "by: use client or prefix\n");
+  const seconds = secondsOf(query.get("seconds") ?? "5");
+  const ago = secondsOf(query.get("ago") ?? "0");
+  if (!(seconds >= 1 && seconds + ago <= HISTORY_SECONDS)) {
+    const rule = `use whole seconds, from 1 to ${HISTORY_SECONDS} together`;
+    return plainResponse(400, `seconds and ago: ${rule}\n`);
+  }
+  const body = JSON.stringify(load.report(by, seconds, ago));
+  return { status: 200, headers: { "content-type": "application/json" }, body };
+}
+
+function secondsOf(text: string): number {
+  return /^\d+$/.test(text) ? Number(text) : Number.NaN;
+}

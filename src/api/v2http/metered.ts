@@ -1,0 +1,49 @@
+/** Counts a request to /v2/keys and its response in the member's load. */
+import type { Key } from "#base";
+import { Code } from "#errors";
+import type { CallMeter, HttpChannel, HttpResponse } from "#io";
+
+/** A recursive request counts under the directory that it names, not under that one's parent. */
+export function meteredKeyOf({ key, recursive }: { key: Key; recursive: boolean }): Key {
+  return recursive && key !== "/" ? `${key}/` : key;
+}
+
+/** Charges the response, and ends the call when its last byte is written. */
+export function meteredResponse(response: HttpResponse, meter: CallMeter): HttpResponse {
+  const { stream, body, status } = response;
+  if (stream !== undefined) {
+    return { ...response, stream: (channel) => stream(meteredChannel(channel, meter)) };
+  }
+  meter.sent(Buffer.byteLength(body));
+  // A missing key or a failed comparison is an answer, as in the v3 API.
+  meter.ended(status < 400 || status === 404 || status === 412 ? Code.OK : Code.UNKNOWN);
+  return response;
+}
+
+function meteredChannel(channel: HttpChannel, meter: CallMeter): HttpChannel {
+  const metered: HttpChannel = {
+    onDrain: undefined,
+    onClose: undefined,
+    onMessage: undefined,
+    write: (text) => {
+      meter.sent(Buffer.byteLength(text));
+      return channel.write(text);
+    },
+    pause: () => channel.pause(),
+    resume: () => channel.resume(),
+    end: () => {
+      meter.ended(Code.OK);
+      channel.end();
+    },
+    abort: () => {
+      meter.ended(Code.UNKNOWN);
+      channel.abort();
+    },
+  };
+  channel.onDrain = () => metered.onDrain?.();
+  channel.onClose = () => {
+    meter.ended(Code.CANCELLED);
+    metered.onClose?.();
+  };
+  return metered;
+}
