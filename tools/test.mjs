@@ -110,6 +110,7 @@ if (!(scale > 0)) fail(`--scale "${values.scale}" is not a positive number`, 2);
 if (values.long) {
   for (const [name, runs] of Object.entries(LONG_RUNS)) env[name] ??= `${Math.ceil(runs * scale)}`;
   for (const [name, value] of Object.entries(LONG_SETTINGS)) env[name] ??= value;
+  env.LONG_SCALE = `${scale}`;
   // An odd stride reaches every position within a word.
   env.BYTES_STRIDE ??= `${Math.ceil(1 / scale) | 1}`;
 }

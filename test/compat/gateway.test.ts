@@ -4,10 +4,10 @@ import { test, type TestContext } from "node:test";
 import { Prng } from "#base";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { base64, fetchJson, gateway, type Json, openLines } from "../harness/http-api.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { randomRuns } from "../harness/long-suite.ts";
 import { numberFromEnv, start } from "../harness/process.ts";
 
-const REQUESTS = numberFromEnv("GATEWAY_REQUESTS", IS_LONG ? 10_000 : 600);
+const REQUESTS = numberFromEnv("GATEWAY_REQUESTS", randomRuns(600, 10_000));
 const SEED = numberFromEnv("GATEWAY_SEED", 1);
 const LEASES = ["11", "12", "7587848875341262341"];
 /** Fields whose values differ between servers, so only their presence is compared. */

@@ -4,11 +4,11 @@ import { after, before, test } from "node:test";
 import { Prng } from "#base";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { fetchJson, type Json, type JsonAnswer, openLines, v2 } from "../harness/http-api.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { IS_LONG, randomRuns } from "../harness/long-suite.ts";
 import { holdfastCommand, numberFromEnv, run, type Server, start } from "../harness/process.ts";
 
 const { skip, etcdctl } = etcdBinaries("3.4");
-const REQUESTS = numberFromEnv("V2_REQUESTS", IS_LONG ? 10_000 : 800);
+const REQUESTS = numberFromEnv("V2_REQUESTS", randomRuns(800, 10_000));
 
 const servers: Server[] = [];
 before(async () => {

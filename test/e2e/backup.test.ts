@@ -13,7 +13,7 @@ import { runUtl } from "#utl";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { FrozenDisk } from "../harness/frozen-disk.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { IS_LONG, randomRuns } from "../harness/long-suite.ts";
 import {
   atExit,
   http,
@@ -24,8 +24,8 @@ import {
   temporaryDirectory,
 } from "../harness/process.ts";
 
-const RUNS = Number(process.env["BACKUP_RUNS"] ?? (IS_LONG ? "100" : "3"));
-const KILLS = IS_LONG ? 20 : 1;
+const RUNS = Number(process.env["BACKUP_RUNS"] ?? randomRuns(3, 100));
+const KILLS = randomRuns(1, 20);
 /** Limit on the writes between two kills, so that the store does not grow while the test waits. */
 const RUN_WRITES = 1_000;
 /** Timeout for a start and two snapshots on a busy machine. */
@@ -175,10 +175,11 @@ describe("backups", () => {
     });
     assert.equal(readdirSync(location).length, 3);
     const own = (name: string): string => join(location, name);
+    // A member's first WAL file can end before its first snapshot.
     const oldest = readdirSync(location).map((name) =>
       Math.min(
         ...filesIn(location)
-          .filter((path) => path.includes(name))
+          .filter((path) => path.includes(name) && path.endsWith(".db"))
           .map(revisionOf),
       ),
     );
@@ -226,7 +227,7 @@ describe("backups", () => {
       if (wasWriting) await server.says(/removed an incomplete backup.*image\.part/);
     }
     t.diagnostic(`killed while a snapshot was written: ${kills} of ${KILLS}`);
-    if (IS_LONG) assert.ok(kills > 0, "no snapshot was under way");
+    if (KILLS >= 10) assert.ok(kills > 0, "no snapshot was under way");
     const loaded = load(server.address, 90_000);
     await poll("writes", () => loaded.count > 50);
     const { revision } = await loaded.stop();

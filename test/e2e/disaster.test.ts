@@ -9,13 +9,13 @@ import { test, type TestContext } from "node:test";
 import { Prng } from "#base";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { IS_LONG, randomRuns } from "../harness/long-suite.ts";
 import { http, numberFromEnv, poll, temporaryDirectory } from "../harness/process.ts";
 import { Shell } from "../harness/shell.ts";
 
 const SEED = numberFromEnv("SEED", 1);
 /** Number of recovery runs in which each command is killed once and rerun. Run n uses SEED + n. */
-const KILLED = numberFromEnv("DISASTER_RUNS", IS_LONG ? 50 : 1);
+const KILLED = numberFromEnv("DISASTER_RUNS", randomRuns(1, 50));
 const STORY_MS_MAX = 180_000;
 const WRITERS = 8;
 const ACKNOWLEDGED_MIN = 600;

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { randomRuns } from "../harness/long-suite.ts";
 import { run } from "../harness/process.ts";
 import { FAULTS } from "./sim-world.ts";
 
-const SEEDS = IS_LONG ? 1_000 : 20;
+const SEEDS = randomRuns(20, 1_000);
 
 test("fleet simulation: keeps one cluster and a quorum with data, changes one member at a time, and converges", async () => {
   const args = [join(import.meta.dirname, "sim-main.ts"), "1", String(SEEDS)];

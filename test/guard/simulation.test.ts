@@ -6,12 +6,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { SwitchError, Switcher } from "../../src/programs/guard/switchover.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { randomRuns } from "../harness/long-suite.ts";
 import { numberFromEnv } from "../harness/process.ts";
 import { KEY, REGISTRY, SimulatedGuard, startBeater } from "./simulated-guard.ts";
 import { SimulatedHost, SimulatedStore, SimulatedTime } from "./simulated-store.ts";
 
-const SWITCHOVERS = numberFromEnv("GUARD_SWITCHOVERS", IS_LONG ? 10_000 : 250);
+const SWITCHOVERS = numberFromEnv("GUARD_SWITCHOVERS", randomRuns(250, 10_000));
 const SWITCHOVERS_PER_SEED = 10;
 const FIRST_SEED = numberFromEnv("SEED", 1);
 /** Covers the largest maxStaleMs and stopMs below. */

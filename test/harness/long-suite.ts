@@ -3,3 +3,9 @@ export const IS_LONG = process.env["LONG_SUITE"] === "1";
 
 /** The `skip` option of a test that only the long suite runs. */
 export const SKIP_UNLESS_LONG = !IS_LONG && "in the long suite";
+
+/** How many random runs a test makes: `short`, or in the long suite `long` times its `--scale`. */
+export function randomRuns(short: number, long: number): number {
+  const scale = Number(process.env["LONG_SCALE"] ?? "1");
+  return IS_LONG ? Math.max(short, Math.ceil(long * scale)) : short;
+}

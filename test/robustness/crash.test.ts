@@ -11,7 +11,7 @@ import { basename, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { Prng } from "#base";
 import { METHODS, TestClient } from "../harness/client.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { IS_LONG, randomRuns } from "../harness/long-suite.ts";
 import {
   numberFromEnv,
   type Server,
@@ -196,7 +196,7 @@ describe("damaged data directory", () => {
     const { frames } = lastWalFile(original);
     const random = new Prng(SEED);
     const inside = frames.slice(0, -2);
-    for (let round = 0; round < (IS_LONG ? 60 : 4); round++) {
+    for (let round = 0; round < randomRuns(4, 60); round++) {
       const frame = random.pick(inside);
       const at = frame.offset + 8 + random.below(frame.recordBytes);
       await onCopy(async (directory) => {

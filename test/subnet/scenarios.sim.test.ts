@@ -6,12 +6,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Problem } from "../../src/programs/subnet/agent/problems.ts";
 import { parseLease } from "#subnet-store";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { randomRuns } from "../harness/long-suite.ts";
 import { numberFromEnv } from "../harness/process.ts";
 import type { Data } from "./sim/store.ts";
 import { HOUR_MS, type SimulatedHost, STATE_FILE, SUBNET_FILE, World } from "./sim/world.ts";
 
-const RUNS = numberFromEnv("SUBNET_RUNS", IS_LONG ? 500 : 20);
+const RUNS = numberFromEnv("SUBNET_RUNS", randomRuns(20, 500));
 const FIRST_SEED = numberFromEnv("SEED", 1);
 
 class Run {

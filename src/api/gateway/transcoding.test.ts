@@ -12,7 +12,7 @@ import {
   toBinary,
   toJson,
 } from "@bufbuild/protobuf";
-import { IS_LONG } from "../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../test/harness/long-suite.ts";
 import { SERVICES, schemaTable } from "../../../tools/gateway-schema.ts";
 import { Prng } from "#base";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
@@ -22,7 +22,7 @@ import { ROUTES } from "./routes.ts";
 import { methodTypes } from "./schema.ts";
 import { SCHEMA_TABLE } from "./schema-table.ts";
 
-const ROUNDS = IS_LONG ? 2_000 : 40;
+const ROUNDS = randomRuns(40, 2_000);
 const METHODS = SERVICES.flatMap((service) =>
   service.methods.map((method) => ({ method, path: `/${service.typeName}/${method.name}` })),
 );

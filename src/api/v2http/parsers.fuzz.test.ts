@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { Prng } from "#base";
 import { V2Code, V2Failure } from "#v2store";
 import { parseBasicAuth } from "#auth";
-import { IS_LONG } from "../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../test/harness/long-suite.ts";
 import { parseKeyRequest } from "./key-request.ts";
 import { failureResponse } from "./render.ts";
 
-const ROUNDS = IS_LONG ? 500_000 : 10_000;
+const ROUNDS = randomRuns(10_000, 500_000);
 const headers = { "content-type": "application/x-www-form-urlencoded" };
 
 function parse(target: string, body: string) {

@@ -6,10 +6,10 @@ import { SimulatedDisk } from "#fakes";
 import { emptyPutRequest } from "#wire";
 import { readMeta } from "./snapshot-reader.ts";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
-import { IS_LONG } from "../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../test/harness/long-suite.ts";
 
 /** The long suite runs more seeds. */
-const SEEDS = Number(process.env["BACKUP_SEEDS"] ?? (IS_LONG ? "20" : "1"));
+const SEEDS = Number(process.env["BACKUP_SEEDS"] ?? randomRuns(1, 20));
 
 async function hashOf(fixture: Fixture, path: string) {
   const file = await fixture.disk.open(path, "read");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { segmentAt, snapshotAt } from "../../../test/fixtures/backup-files.ts";
-import { IS_LONG } from "../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../test/harness/long-suite.ts";
 import { type Chain, lastFileOf, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
 import { planHistory } from "./history.ts";
 import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "./limits.ts";
@@ -18,7 +18,7 @@ const TIERS: RetentionPolicy = {
     { every: "daily", keepMs: 30 * DAY_MS },
   ],
 };
-const SEEDS = IS_LONG ? 300 : 8;
+const SEEDS = randomRuns(8, 300);
 
 /** Regression: with retention equal to the period, each new snapshot removed all earlier files. */
 test("expiredFiles: keeps the newest snapshot that is at least retentionMs old, and expires all earlier files", () => {

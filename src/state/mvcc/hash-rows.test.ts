@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng } from "#base";
-import { IS_LONG } from "../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../test/harness/long-suite.ts";
 import { hashRows } from "./hash-rows.ts";
 import { openStore } from "./restore.ts";
 import type { MvccStore } from "./store.ts";
 
-const SEEDS = IS_LONG ? 500 : 12;
+const SEEDS = randomRuns(12, 500);
 const yieldToLoop = (): Promise<void> => Promise.resolve();
 
 async function* rowsOf(backend: MemoryBackend) {

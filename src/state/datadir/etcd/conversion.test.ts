@@ -8,7 +8,7 @@ import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { encodeLog, type LogContent, readWal } from "#wal";
 import { ConfChangeType, encodeConfChange, type Entry, EntryType, marshal } from "#wire";
-import { IS_LONG } from "../../../../test/harness/long-suite.ts";
+import { randomRuns } from "../../../../test/harness/long-suite.ts";
 import { findDataDirectory, isEtcdDirectory, pathsOf } from "../data-directory.ts";
 import {
   fill,
@@ -27,7 +27,7 @@ import { encodeSnapFile, encodeV2Store, snapFileName } from "./v2-store.ts";
 const ROOT = "/data";
 const paths = pathsOf(ROOT, "/volume/wal");
 const DB = `${paths.snapshots}/db`;
-const SEEDS = IS_LONG ? 20 : 2;
+const SEEDS = randomRuns(2, 20);
 const SELF = memberOf(7n);
 const MEMBERSHIP = { members: [SELF], removed: [5n], version: "3.5.0" };
 const SNAPSHOT = { index: 10, term: 2, confState: confStateOf(MEMBERSHIP) };
