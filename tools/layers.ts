@@ -54,11 +54,15 @@ export const MODULES: Readonly<Record<string, Module>> = {
   auth: { never: DATA_MODEL },
   v2store: { uses: ["auth"], never: DATA_MODEL },
   alarm: { never: DATA_MODEL },
+  quotas: { uses: ["mvcc"], never: DATA_MODEL },
   apply: {
-    uses: ["alarm", "auth", "lease", "mvcc", "v2store"],
+    uses: ["alarm", "auth", "lease", "mvcc", "quotas", "v2store"],
     never: [...DATA_MODEL, "snapshot"],
   },
-  datadir: { uses: ["alarm", "apply", "auth", "lease", "mvcc", "v2store"], never: ["protocol"] },
+  datadir: {
+    uses: ["alarm", "apply", "auth", "lease", "mvcc", "quotas", "v2store"],
+    never: ["protocol"],
+  },
 
   integrity: { never: ["http2", "grpc"] },
   member: { uses: ["integrity"], never: ["http2", "grpc"] },
@@ -168,6 +172,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   "key-view": "src/programs/ctl/keys/",
   pki: "src/programs/pki/",
   undo: "src/programs/ctl/undo/",
+  quotas: "src/state/apply/",
   peer: "src/cluster/peer/",
   backend: "test/contract/",
   prometheus: "test/service/",

@@ -342,6 +342,25 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastCorruption", instance="h1"}', value: 1 }
 
+  - name: a prefix fills up, and its quota refuses writes
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_quota_prefix_usage_max_ratio{job="a", instance="h1", mode="enforced"}', values: 0.89x9 0.95x19 0.5x30 }
+      - { series: 'holdfast_quota_exceeded_total{job="a", instance="h1", action="refused", limit="keys"}', values: 0x19 3x40 }
+      - { series: 'holdfast_quota_exceeded_total{job="a", instance="h1", action="warned", limit="rate"}', values: 0+5x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 12m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="HoldfastPrefixQuotaNear"}', value: 1 }
+      - expr: *firing
+        eval_time: 22m
+        exp_samples:
+          - { labels: '{alertname="HoldfastPrefixQuotaNear"}', value: 1 }
+          - { labels: '{alertname="HoldfastQuotaRefusals"}', value: 1 }
+      - { expr: *firing, eval_time: 40m, exp_samples: [] }
+
   - name: descriptors run out
     interval: 1m
     input_series:

@@ -260,7 +260,8 @@ const EMPTY_RESPONSE = {
 
 function outcomeOf(error: unknown): Outcome {
   const text = error instanceof Error ? error.message : String(error);
-  return { kind: NEVER_DONE.has(error) ? "refused" : "unknown", error: text };
+  const isOverQuota = error instanceof EtcdError && error.id === "PrefixQuotaExceeded";
+  return { kind: NEVER_DONE.has(error) || isOverQuota ? "refused" : "unknown", error: text };
 }
 
 function plain(revision: number, ttlSeconds = 0): Response {

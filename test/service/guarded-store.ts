@@ -1,6 +1,7 @@
 /** A member with authentication on, and calls to it that carry a token. */
 import assert from "node:assert/strict";
 import { LocalCall, wholeMessages } from "#grpc";
+import type { PeerInfo } from "#io";
 import {
   authRequest,
   grant,
@@ -24,6 +25,8 @@ export interface OpenCall {
 /** ann may read and write own/, read pub/ and write drop/. */
 export class GuardedStore {
   readonly service: Service;
+  /** Where calls come from. */
+  peer: PeerInfo = { address: "127.0.0.1:1", isTls: false };
   root = "";
   ann = "";
 
@@ -51,7 +54,7 @@ export class GuardedStore {
     const method = this.service.rpc.methods.get(path);
     assert.ok(method !== undefined, path);
     const caller = {
-      peer: { address: "127.0.0.1:1", isTls: false },
+      peer: this.peer,
       metadata: token === undefined ? [] : [{ name: "token", value: token }],
       deadlineMs: Number.POSITIVE_INFINITY,
     };

@@ -20,6 +20,7 @@ const USAGE = `npm run sim -- [options]
   --faults a,b   only these kinds: ${FAULT_KINDS.join(" ")}
                  (--faults none: none at all)
   --locks        lock and election clients in every run (default: the seed chooses)
+  --quotas       set, change and delete quotas in every run (default: the seed chooses)
   --disk-loss    instead of faults, wipe one disk, a majority or all, and follow the advice
   --trace FILE   every message, call, fault and log line of the (last) run
   --replay FILE  the run of a case that was kept, instead of seeds
@@ -40,6 +41,7 @@ function parse() {
       faults: { type: "string" },
       "disk-loss": { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
+      quotas: { type: "boolean", default: false },
       trace: { type: "string" },
       replay: { type: "string" },
       results: { type: "string" },
@@ -134,6 +136,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
         ? {}
         : { members: positive("members", flags.members, USAGE) }),
       ...(flags.locks ? { hasLocks: true } : {}),
+      ...(flags.quotas ? { hasQuotas: true, hasLocks: false } : {}),
       ...(flags.faults === undefined ? {} : { faults: kindsOf(flags.faults) }),
       ...(flags.trace === undefined ? {} : { traceFile: flags.trace }),
     });

@@ -15,6 +15,9 @@ const LOCKS_SHARE = 0.15;
 /** A member that applies an entry wrongly can grant a lock wrongly, until that is detected. */
 const NOT_WITH_LOCKS: readonly FaultKind[] = ["leftOut", "wrongValue", "twice"];
 
+/** Share of the other plans in which quotas are set, changed and deleted. */
+const QUOTAS_SHARE = 0.3;
+
 export interface Plan {
   readonly seed: number;
   readonly members: number;
@@ -28,6 +31,8 @@ export interface Plan {
   readonly hasWitness?: boolean;
   /** Lock and election clients run instead of the profile of `traffic`. */
   readonly hasLocks?: boolean;
+  /** An operator sets, changes and deletes prefix quotas. */
+  readonly hasQuotas?: boolean;
   readonly traffic: TrafficPlan;
   /** The faults to inject, sorted by time. */
   readonly faults: readonly Fault[];
@@ -41,6 +46,8 @@ export interface PlanOptions {
   readonly faults?: readonly FaultKind[];
   /** By default the seed chooses, unless `faults` is given. */
   readonly hasLocks?: boolean;
+  /** Likewise. */
+  readonly hasQuotas?: boolean;
 }
 
 export const SIMULATED_MS = 60_000;
@@ -53,7 +60,8 @@ export function makePlan(options: PlanOptions): Plan {
   const [sizes, shape, schedule] = [part(), part(), part()];
   const [traffic, repair, store] = [part(), part(), part()];
   const members = options.members ?? sizes.pick([1, 3, 3, 3, 3, 5]);
-  const hasLocks = options.hasLocks ?? (options.faults === undefined && part().chance(LOCKS_SHARE));
+  const isFree = options.faults === undefined;
+  const hasLocks = options.hasLocks ?? (isFree && part().chance(LOCKS_SHARE));
   const kinds = options.faults ?? (hasLocks ? lockKinds : planKinds)(schedule, members);
   return {
     seed,
@@ -74,6 +82,7 @@ export function makePlan(options: PlanOptions): Plan {
     drift: shape.pick([0.01, 0.1, 2, 15]),
     hasWitness: shape.chance(0.5),
     hasLocks,
+    hasQuotas: options.hasQuotas ?? (isFree && !hasLocks && part().chance(QUOTAS_SHARE)),
     traffic: planTraffic(traffic),
     faults: planFaults(schedule, simulatedMs, kinds),
   };

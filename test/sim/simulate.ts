@@ -8,6 +8,7 @@ import { Schedule } from "./faults/schedule.ts";
 import { LockTraffic } from "./lock-traffic.ts";
 import { CheckFailed, type Failure, failureOf, type Outcome } from "./outcome.ts";
 import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
+import { QuotaOperator } from "./quotas.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface SimulateOptions extends PlanOptions {
@@ -80,11 +81,15 @@ async function run(
 ): Promise<void> {
   await cluster.startAll();
   traffic.start();
+  const quotas = new QuotaOperator(cluster, new Prng(plan.traffic.seed + 1));
+  if (plan.hasQuotas === true) quotas.start();
   await schedule.during(plan.simulatedMs);
+  quotas.stop();
   await traffic.finish();
   await cluster.heal();
   await traffic.settle();
   traffic.check(schedule.compacted);
+  if (plan.hasQuotas === true) quotas.check();
   await cluster.sameHash();
   // A diverged member that an operator removed has exited, and serves nothing.
   const astray = cluster.nodes.find(

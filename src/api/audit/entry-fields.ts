@@ -4,7 +4,15 @@ import { EtcdError } from "#errors";
 import type { AppliedEntry } from "#member";
 import { V2Failure } from "#v2store";
 import { AlarmAction, type RequestOp, type TxnRequest, type V2Request } from "#wire";
-import { alarmFields, authFields, type Fields, idText, keyField, rangeFields } from "./fields.ts";
+import {
+  alarmFields,
+  authFields,
+  type Fields,
+  idText,
+  keyField,
+  quotaFields,
+  rangeFields,
+} from "./fields.ts";
 
 /** Limits on the keys that are listed for a range delete or a lease. The rest are only counted. */
 const DELETED_KEYS_MAX = 1_000;
@@ -45,6 +53,11 @@ export function entryFields(entry: AppliedEntry): (Fields & { operation: string 
       const isSetting = type === "enable" || type === "disable";
       const fields = authFields(operation.auth);
       return fields && { operation: isSetting ? `Auth${name}` : name, ...fields };
+    }
+    case "quota": {
+      if (operation.action === "count") return undefined;
+      const name = operation.action === "set" ? "QuotaSet" : "QuotaDelete";
+      return { operation: name, ...quotaFields(operation.quota) };
     }
     case "v2":
       return v2Fields(operation.request, entry);

@@ -2,7 +2,7 @@
 import { PermissionType } from "#auth";
 import { bytesFromLatin1, type Key, latin1FromBytes } from "#base";
 import type { PeerInfo } from "#io";
-import { AlarmAction, type AlarmRequest, alarmName, type AuthRequest } from "#wire";
+import { AlarmAction, type AlarmRequest, alarmName, type AuthRequest, type QuotaSpec } from "#wire";
 
 /** Part of a line. Undefined fields are left out. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -30,6 +30,16 @@ export function rangeFields(key: Key, rangeEnd: Key, bytesMax = Number.POSITIVE_
     ...keyField("key", key.slice(0, bytesMax)),
     ...(rangeEnd === "" ? undefined : keyField("rangeEnd", rangeEnd.slice(0, bytesMax))),
     truncated: Math.max(key.length, rangeEnd.length) > bytesMax || undefined,
+  };
+}
+
+export function quotaFields(quota: QuotaSpec): Fields {
+  return {
+    ...(quota.user === "" ? keyField("prefix", quota.prefix) : { targetUser: clip(quota.user) }),
+    maxBytes: quota.bytesMax || undefined,
+    maxKeys: quota.keysMax || undefined,
+    maxRequestsPerSecond: quota.requestsPerSecondMax || undefined,
+    warnOnly: quota.isWarnOnly || undefined,
   };
 }
 

@@ -56,6 +56,11 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "auth/role/grant": "RoleGrantPermission",
     "auth/role/revoke": "RoleRevokePermission",
   },
+  "holdfastpb.Quota": {
+    "quota/set": "QuotaSet",
+    "quota/delete": "QuotaDelete",
+    "quota/list": "QuotaList",
+  },
   "v3lockpb.Lock": { "lock/lock": "Lock", "lock/unlock": "Unlock" },
   "v3electionpb.Election": {
     "election/campaign": "Campaign",

@@ -166,6 +166,12 @@ export const SCHEMA_TABLE: SchemaTable = {
     "/v3electionpb.Election/Leader": ["v3electionpb.LeaderRequest", "v3electionpb.LeaderResponse"],
     "/v3electionpb.Election/Observe": ["v3electionpb.LeaderRequest", "v3electionpb.LeaderResponse"],
     "/v3electionpb.Election/Resign": ["v3electionpb.ResignRequest", "v3electionpb.ResignResponse"],
+    "/holdfastpb.Quota/QuotaSet": ["holdfastpb.QuotaSetRequest", "holdfastpb.QuotaSetResponse"],
+    "/holdfastpb.Quota/QuotaDelete": [
+      "holdfastpb.QuotaDeleteRequest",
+      "holdfastpb.QuotaDeleteResponse",
+    ],
+    "/holdfastpb.Quota/QuotaList": ["holdfastpb.QuotaListRequest", "holdfastpb.QuotaListResponse"],
   },
   messages: {
     "etcdserverpb.RangeRequest": [
@@ -555,6 +561,32 @@ export const SCHEMA_TABLE: SchemaTable = {
     ],
     "v3electionpb.ResignRequest": [[1, "leader", "v3electionpb.LeaderKey"]],
     "v3electionpb.ResignResponse": [[1, "header", "etcdserverpb.ResponseHeader"]],
+    "holdfastpb.QuotaSetRequest": [
+      [1, "prefix", "bytes"],
+      [2, "user", "string"],
+      [3, "max_bytes", "int64"],
+      [4, "max_keys", "int64"],
+      [5, "max_requests_per_second", "int64"],
+      [6, "warn_only", "bool"],
+    ],
+    "holdfastpb.QuotaSetResponse": [[1, "header", "etcdserverpb.ResponseHeader"]],
+    "holdfastpb.QuotaDeleteRequest": [
+      [1, "prefix", "bytes"],
+      [2, "user", "string"],
+    ],
+    "holdfastpb.QuotaDeleteResponse": [[1, "header", "etcdserverpb.ResponseHeader"]],
+    "holdfastpb.QuotaListRequest": [],
+    "holdfastpb.QuotaListResponse": [
+      [1, "header", "etcdserverpb.ResponseHeader"],
+      [2, "quotas", "holdfastpb.QuotaStatus", "repeated"],
+    ],
+    "holdfastpb.QuotaStatus": [
+      [1, "quota", "holdfastpb.QuotaSetRequest"],
+      [2, "used_bytes", "int64"],
+      [3, "used_keys", "int64"],
+      [4, "counting", "bool"],
+      [5, "requests_per_second", "int64"],
+    ],
   },
   enums: {
     "etcdserverpb.RangeRequest.SortOrder": { NONE: 0, ASCEND: 1, DESCEND: 2 },

@@ -3,11 +3,12 @@ import { type Finding, parseFindings } from "#runbook";
 import { formatDigest } from "#integrity";
 import type { Member } from "#member";
 import type { Audience } from "./audience.ts";
+import { quotaFindings } from "./quota-report.ts";
 
 /**
  * An unauthenticated caller sees only what response headers, /version, /metrics and /readyz show.
  * As over gRPC, the member list needs a user and store hashes need root, as do repair events, which
- * may quote hashes and keys. `needs` names the privilege that would show more.
+ * may quote hashes and keys, and quotas. `needs` names the privilege that would show more.
  */
 export function detailsOf(
   member: Member,
@@ -32,6 +33,7 @@ export function detailsOf(
   const { stateDigest: digest } = member;
   return {
     ...forUsers,
+    warnings: [...warnings, ...quotaFindings(member)],
     digest: digest === undefined ? null : { index: digest.index, value: formatDigest(digest) },
     log: member.repairEvents,
   };

@@ -3,6 +3,7 @@ import { type ErrorId, errors } from "#errors";
 import type { Member, MemberMetrics } from "#member";
 import { alarmName } from "#wire";
 import type { CheckCounts } from "./checks.ts";
+import { quotaMetrics } from "./quota-report.ts";
 import { counter, gauge, histogramOf, type MetricSource, type Sample } from "#prometheus";
 import { eventKindName } from "#runbook";
 
@@ -25,6 +26,7 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
     ...watchMetrics(metrics),
     ...leaseMetrics(metrics),
     ...integrityMetrics(member, metrics),
+    ...quotaMetrics(member.quotas),
     ...checkMetrics(checks),
   ];
 }

@@ -98,6 +98,12 @@ export class Access {
     return token === undefined ? undefined : this.#auth.userOf(token);
   }
 
+  /** The name that request rate quotas apply to: the user or, without authentication, the CN. */
+  rateLimitedUserOf(call: ServerCall): string {
+    if (this.#auth.store.isEnabled) return this.callerOf(call).username;
+    return call.peer.certificateCommonName ?? "";
+  }
+
   /** Checks that the caller is a user, or root, if the method requires that (CL-09, MA-10). */
   admit(call: ServerCall, request: Buffer | undefined): void {
     if (!this.#auth.store.isEnabled) return;

@@ -38,6 +38,9 @@ export interface WatchedRange {
   readonly rangeEnd: Key;
 }
 
+/** A step of a client's call. It does not count toward the client's request rate. */
+export class InternalCall extends LocalCall {}
+
 /** Every method rejects with an EtcdError that has the text that the client would have got. */
 export class CallerClient {
   readonly #methods: MethodTable;
@@ -137,7 +140,7 @@ export class CallerClient {
     assert(method !== undefined, `${path} is not in the method table`);
     const { peer, deadlineMs } = this.#call;
     const caller = { peer, deadlineMs, metadata: this.#call.metadataAll() };
-    const call = new LocalCall({ path, method }, caller, receiver);
+    const call = new InternalCall({ path, method }, caller, receiver);
     call.start();
     return call;
   }

@@ -19,7 +19,12 @@ const ELECTIONS_WITHOUT_LEADER = 3;
 const GRACE_ELECTION_TIMEOUTS = 2;
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
-const STATE_SERVICES = ["/etcdserverpb.KV/", "/etcdserverpb.Lease/", "/etcdserverpb.Watch/"];
+const STATE_SERVICES = [
+  "/etcdserverpb.KV/",
+  "/etcdserverpb.Lease/",
+  "/etcdserverpb.Watch/",
+  "/holdfastpb.Quota/",
+];
 const RANGE = "/etcdserverpb.KV/Range";
 /** Streams that stay open until their client ends them. */
 const ENDLESS: ReadonlySet<string> = new Set([
@@ -119,7 +124,7 @@ function wantsLeader(call: ServerCall): boolean {
   return call.metadata("hasleader") === "true";
 }
 
-/** Whether the gRPC method uses the replicated state: KV, Lease, Watch and Snapshot do. */
+/** Whether the gRPC method uses the replicated state: KV, Lease, Watch, Quota and Snapshot do. */
 function usesState(path: string): boolean {
   return path === SNAPSHOT || STATE_SERVICES.some((service) => path.startsWith(service));
 }

@@ -26,6 +26,7 @@ import { HealthService } from "./health.ts";
 import { kvMethods } from "./kv.ts";
 import { leaseMethods } from "./lease.ts";
 import { maintenanceMethods } from "./maintenance.ts";
+import { limitRate, quotaMethods } from "./quota.ts";
 import { watchMethods } from "./watch.ts";
 
 /** How often open streams and health watchers are checked for a change in quarantine. */
@@ -66,6 +67,7 @@ export function openRpc(options: RpcOptions): Rpc {
     clusterMethods(context),
     maintenanceMethods(context),
     authMethods(context),
+    quotaMethods(context),
     concurrencyMethods(context, methods),
     health.methods(),
     options.moreMethods ?? [],
@@ -127,6 +129,7 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Method
     const isUnary = kind === "unary";
     const admit = (call: ServerStream, request: Buffer): void => {
       access.admit(call, request);
+      limitRate(context, call);
       handle(call, request);
     };
     return {

@@ -79,6 +79,7 @@ export class KeysApi {
     const request = parseKeyRequest(http, this.#options.clock.wallMs());
     let result =
       request instanceof V2Failure ? request : await this.#serve(http, request, call, meter);
+    const isOverRate = result instanceof EtcdError && result.id === "RateQuotaExceeded";
     if (result instanceof EtcdError) {
       if (!isDenial(result)) this.#options.audit?.v2Failed(http, result);
       result = isDenial(result)
@@ -87,7 +88,7 @@ export class KeysApi {
     }
     const response =
       result instanceof V2Failure ? failureResponse(result, this.#clusterId) : result;
-    return meteredResponse(response, meter);
+    return meteredResponse(isOverRate ? { ...response, status: 429 } : response, meter);
   }
 
   async #serve(
@@ -102,6 +103,8 @@ export class KeysApi {
       if (caller instanceof EtcdError) return caller;
       call.user = caller.username;
       meter.keys(meteredKeyOf(request), "");
+      const refusal = attempt === 1 ? this.#limitRate(http, request, caller) : undefined;
+      if (refusal !== undefined) return refusal;
       const result =
         method === "PUT" || method === "POST" || method === "DELETE"
           ? await this.#write(
@@ -112,6 +115,16 @@ export class KeysApi {
       // On AuthOldRevision, users or roles changed meanwhile and nothing was applied, so retry.
       if (result !== errors.AuthOldRevision || attempt === ATTEMPTS_MAX) return result;
     }
+  }
+
+  /** As in the v3 API, watches and TTL refreshes do not count toward a user's request rate. */
+  #limitRate(http: HttpRequest, request: KeyRequest, caller: Caller): EtcdError | undefined {
+    const { quotas, auth } = this.#options.member;
+    const isExempt =
+      http.method === "GET" ? request.wait : http.method === "PUT" && request.refresh;
+    if (!quotas.limitsUsers || isExempt) return undefined;
+    const user = auth.store.isEnabled ? caller.username : http.peer.certificateCommonName;
+    return quotas.admit(user ?? "");
   }
 
   #permissions(): V2Permissions {

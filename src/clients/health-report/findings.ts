@@ -48,7 +48,19 @@ export function clusterFindings(poll: ClusterPoll, voting: Voting): Finding[] {
     ...(isSplit ? [diagnose("different-clusters", { name: "", clusters })] : []),
     ...(isExplained ? [] : quorumFindings(voting)),
     ...ownerlessAlarms(poll),
+    ...prefixQuotaFindings(poll),
   ];
+}
+
+function isAboutPrefixQuota({ state }: Finding): boolean {
+  return state.startsWith("prefix-quota-");
+}
+
+/** Every member reports the same prefixes. Take them from the one that has applied the most. */
+function prefixQuotaFindings({ members }: ClusterPoll): Finding[] {
+  const reports = members.flatMap(({ report }) => report ?? []);
+  const [newest] = reports.sort((a, b) => b.revision - a.revision);
+  return newest?.warnings.filter(isAboutPrefixQuota) ?? [];
 }
 
 function quorumFindings({ failureTolerance, voters, hasMissing, hasLeader }: Voting): Finding[] {
@@ -123,7 +135,7 @@ export function memberFindings(
     ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
     ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
     ...resourceFindings(poll, row, context),
-    ...(report?.warnings ?? []),
+    ...(report?.warnings.filter((warning) => !isAboutPrefixQuota(warning)) ?? []),
   ];
 }
 

@@ -10,7 +10,7 @@ export interface SelfReport {
   readonly revision: number;
   readonly members: readonly ClusterMember[];
   readonly findings: readonly Finding[];
-  /** Unsafe settings. */
+  /** Unsafe settings and, for root, quotas that are nearly full or exceeded. */
   readonly warnings: readonly Finding[];
   /** The privilege needed to see more. "user": no credentials were sent, so `members` is empty. */
   readonly needs: "user" | "root" | undefined;

@@ -24,6 +24,8 @@ import { AppliedLog } from "./log/applied-log.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
 import { RaftStorage } from "./log/raft-storage.ts";
 import { PeerSide } from "./peer-side.ts";
+import { QuotaFence } from "./quotas/quota-fence.ts";
+import { QuotaService } from "./quotas/quota-service.ts";
 import { MemberRepair } from "./repair/member-repair.ts";
 import { Replacements } from "./repair/replacements.ts";
 import { RollbackRecovery } from "./repair/rollback-recovery.ts";
@@ -68,6 +70,7 @@ export class MemberParts {
   readonly watch: WatchPump;
   readonly reads: LocalReads;
   readonly auth: AuthService;
+  readonly quotas: QuotaService;
   readonly applier: EntryApplier;
   readonly stalls: StallDetector;
   readonly leases: LeaseService;
@@ -133,6 +136,13 @@ export class MemberParts {
     this.watch = this.#newWatchPump();
     this.reads = new LocalReads({ state, integrity: this.repair, watch: this.watch });
     this.auth = this.#newAuth();
+    this.quotas = new QuotaService({
+      ...environment,
+      state,
+      driver,
+      proposer,
+      features: this.features,
+    });
     this.applier = this.#newApplier();
     this.stalls = this.#newStallDetector();
     this.leases = this.#newLeaseService(forwarder);
@@ -199,7 +209,9 @@ export class MemberParts {
   #attachDriver(): void {
     const { state, stateRepair, snapshots, watch, reads } = this;
     const { detector } = this.rollback;
-    this.driver.attach({
+    const { features, storage, driver } = this;
+    const fence = new QuotaFence({ ...this.environment, state, features, storage, driver });
+    driver.attach({
       applier: this.applier,
       isHeldBack: () => state.current.backend.overlayBytes > OVERLAY_BYTES_MAX,
       isApplyHeld: () => stateRepair.isApplyHeld,
@@ -210,13 +222,15 @@ export class MemberParts {
           return detector.mayCampaign;
         },
         takes: (message) => detector.takes(message),
-        sends: (message) => detector.sends(this.#withClaim(message)),
+        sends: (message) => fence.allows(message) && detector.sends(this.#withClaim(message)),
       },
       events: {
         leadershipChanged: () => this.#leadershipChanged(),
         evidence: (evidence) => this.#invariantViolated(evidence),
         digestReported: (from, digest) => stateRepair.consistency.reported(from, digest),
-        sendSnapshot: (message) => snapshots.send(message),
+        sendSnapshot: (message) => {
+          if (fence.allows(message)) snapshots.send(message);
+        },
         installSnapshot: (snapshot) => snapshots.install(snapshot),
         damaged: (error) => {
           state.current.abandon();

@@ -31,6 +31,7 @@ import type {
   MemberKv,
   MemberLeases,
   MemberMetrics,
+  MemberQuotas,
   MemberStatus,
   Waiter,
 } from "./types.ts";
@@ -39,6 +40,7 @@ export class RaftMember implements Member {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly auth: MemberAuth;
+  readonly quotas: MemberQuotas;
   readonly features: MemberFeatures;
   readonly name: string;
   readonly kv: MemberKv;
@@ -65,6 +67,7 @@ export class RaftMember implements Member {
     this.name = attributes.name;
     this.clusterId = clusterId;
     this.auth = parts.auth;
+    this.quotas = parts.quotas;
     this.features = parts.features;
     this.#attributes = attributes;
     this.kv = parts.reads;
@@ -246,6 +249,7 @@ export class RaftMember implements Member {
     watch.hub.tick(nowMs);
     reads.tick(nowMs);
     this.parts.auth.tick(nowMs);
+    this.parts.quotas.tick();
     if (this.#isPublished) this.parts.features.tick(nowMs, this.#attributes);
     if (driver.reads.isBusy) driver.wake();
   }

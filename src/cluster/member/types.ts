@@ -9,11 +9,13 @@ import type { RepairEventKind, RepairEventRow } from "#integrity";
 import type { EtcdError } from "#errors";
 import type { HashOutcome, RangeCursor, RangeQuery, Store } from "#mvcc";
 import type { LeaseAnswer, PeerFeature, PeerRelease } from "#io";
+import type { LimitKind, Usage } from "#quotas";
 import type { V2Reader } from "#v2store";
 import type { WatchSink, WatchStats, WatchStream } from "#watch";
 import type {
   AlarmMember,
   AuthRequest,
+  QuotaSpec,
   RangeRequest,
   RangeResponse,
   RaftOperation,
@@ -241,6 +243,31 @@ export interface MemberAuth {
   onChange(listener: () => void): () => void;
 }
 
+/** A quota and its usage. That of a user is as seen by this member. */
+export interface QuotaStatus extends Readonly<Usage> {
+  readonly spec: QuotaSpec;
+  /** The prefix's existing keys are still being counted, and its limits are not yet enforced. */
+  readonly isCounting: boolean;
+  /** The user's requests in the last full second, including refused ones. */
+  readonly requestsPerSecond: number;
+}
+
+/** Quotas for prefixes and users. Promises reject with an EtcdError. */
+export interface MemberQuotas {
+  /** As applied on this member: prefixes in order, then users in order. */
+  list(): QuotaStatus[];
+  /** Creates or replaces a quota. Fails if a member lacks support for quotas. */
+  set(spec: QuotaSpec, caller: Caller): Promise<void>;
+  /** Deletes the quota of the prefix or user in `spec`. Call `Member.readIndex` first. */
+  delete(spec: QuotaSpec, caller: Caller): Promise<void>;
+  /** Whether any user has a request rate quota. */
+  readonly limitsUsers: boolean;
+  /** Counts one request of `user`. Returns the error that refuses it, if any. */
+  admit(user: string): EtcdError | undefined;
+  /** Requests over a limit since startup. */
+  readonly exceeded: Record<"refused" | "warned", Record<LimitKind, number>>;
+}
+
 /** A member that keeps the cluster from using a feature. */
 export interface FeatureObstacle {
   readonly id: bigint;
@@ -260,6 +287,7 @@ export interface MemberFeatures {
 export interface Member extends MemberInfo, MemberDiagnostics {
   readonly features: MemberFeatures;
   readonly auth: MemberAuth;
+  readonly quotas: MemberQuotas;
   /** The v2 API's keys. A snapshot replaces this object. */
   readonly v2: V2Reader;
   readonly kv: MemberKv;

@@ -49,7 +49,7 @@ export interface PeerMember {
 }
 
 /** Features that older releases lack, and that may be used only if every member supports them. */
-export const PEER_FEATURES = ["auth", "v2"] as const;
+export const PEER_FEATURES = ["auth", "quota", "v2"] as const;
 export type PeerFeature = (typeof PEER_FEATURES)[number];
 
 /** The Holdfast version and features of a member. */

@@ -25,6 +25,7 @@ export {
   keyValueModRevision,
   keyValueValue,
   keyValueVersion,
+  valueBytesOf,
   marshalKeyValue,
   borrowKeyValue,
 } from "./key-value.ts";
@@ -64,6 +65,7 @@ export {
 export { emptyV2Request } from "./v2-request.ts";
 export { marshal } from "./marshal.ts";
 export * from "./messages.ts";
+export { decodeQuota, EMPTY_QUOTA, type QuotaMessage, quotaMessageOf } from "./quota.ts";
 export {
   decodeConfChange,
   decodeConfChangeV2,

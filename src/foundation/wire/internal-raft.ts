@@ -21,6 +21,7 @@ import {
   decodeAuthRequest,
   encodeAuthRequest,
 } from "./auth-operations.ts";
+import { encodeMessage } from "./cold.ts";
 import { fieldBig, fieldBool, fieldUint, fieldUtf8 } from "./fields.ts";
 import {
   emptyDeleteRangeRequest,
@@ -53,10 +54,13 @@ import {
   EntryType,
   type MemberAttributes,
   type PutRequest,
+  type QuotaAction,
   type RaftOperation,
   type RaftRequest,
   type RaftRequestHeader,
 } from "./messages.ts";
+import { QuotaSetRequestSchema } from "./quota-schemas.ts";
+import { decodeQuota, quotaMessageOf } from "./quota.ts";
 import { emptyTxnRequest, encodeTxnRequest, readTxnRequest } from "./txn.ts";
 import { encodeV2Request, isV2Request, readV2Request } from "./v2-request.ts";
 
@@ -69,6 +73,8 @@ const HEADER_FIELD = 100;
 /** Field numbers for alarm requests that etcd and releases before 0.3.0 must skip. */
 const OPTIONAL_ALARM_FIELD = 2004;
 const REWRITTEN_ALARM_FIELD = 2005;
+/** Field numbers of the quota operations, which only Holdfast 0.3.0 and later can apply. */
+const QUOTA_FIELD_OF = { set: 2010, delete: 2011, count: 2012 } as const;
 
 /** Field numbers of the operations. */
 const FIELD_OF = {
@@ -183,6 +189,7 @@ type V3Operation = Exclude<RaftOperation, { kind: "v2" | "v2FromEtcd" }>;
 
 function fieldOf(operation: V3Operation): number {
   if (operation.kind === "auth") return authRequestField(operation.auth.type);
+  if (operation.kind === "quota") return QUOTA_FIELD_OF[operation.action];
   if (operation.kind === "alarm" && operation.alarm.isOptional) return OPTIONAL_ALARM_FIELD;
   return operation.kind === "unknown" ? operation.tag : FIELD_OF[operation.kind];
 }
@@ -250,6 +257,9 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
       return;
     case "auth":
       writer.raw(encodeAuthRequest(operation.auth));
+      return;
+    case "quota":
+      writer.raw(encodeMessage(QuotaSetRequestSchema, quotaMessageOf(operation.quota)));
       return;
     case "unknown":
       return;
@@ -407,9 +417,19 @@ function readOperation(reader: ByteReader, field: number, before: RaftOperation)
       if (field === OPTIONAL_ALARM_FIELD) alarm.isOptional = true;
       return { kind: "alarm", alarm };
     }
+    case QUOTA_FIELD_OF.set:
+      return readQuotaOperation(reader, "set");
+    case QUOTA_FIELD_OF.delete:
+      return readQuotaOperation(reader, "delete");
+    case QUOTA_FIELD_OF.count:
+      return readQuotaOperation(reader, "count");
     default:
       return readRareOperation(reader, field, before);
   }
+}
+
+function readQuotaOperation({ buffer, pos, end }: ByteReader, action: QuotaAction): RaftOperation {
+  return { kind: "quota", action, quota: decodeQuota(buffer.subarray(pos, end)) };
 }
 
 /** The fields that `readOperation` does not read itself. */

@@ -2,7 +2,15 @@
  * mvccpb.KeyValue, byte for byte as Go marshals it: fields in order of their numbers, zeros left
  * out. HashKV covers these bytes (MA-06), so no other encoding of the same pair is ever stored.
  */
-import { ByteReader, type ByteWriter, type Key } from "#base";
+import {
+  ByteReader,
+  type ByteWriter,
+  type Key,
+  sizeOfBig,
+  sizeOfBytes,
+  sizeOfInt,
+  sizeOfUint,
+} from "#base";
 import { EMPTY, fieldBig, fieldBytes, fieldInt, fieldLatin1 } from "./fields.ts";
 import { marshal, marshalBorrowed } from "./marshal.ts";
 import type { EncodedKeyValue, KeyValue } from "./messages.ts";
@@ -24,6 +32,18 @@ export function marshalKeyValue(kv: KeyValue): EncodedKeyValue {
 /** Like `marshalKeyValue`, without a copy. Valid only until the next message is encoded. */
 export function borrowKeyValue(kv: KeyValue): EncodedKeyValue {
   return marshalBorrowed(encodeKeyValue, kv);
+}
+
+/** The length of the value in an encoded pair of `recordBytes`, given the pair's other fields. */
+export function valueBytesOf(recordBytes: number, kv: Omit<KeyValue, "value">): number {
+  const sizeOf = (field: number): number => (field === 0 ? 0 : 1 + sizeOfInt(field));
+  const numbers = sizeOf(kv.createRevision) + sizeOf(kv.modRevision) + sizeOf(kv.version);
+  const lease = kv.lease === 0n ? 0 : 1 + sizeOfBig(kv.lease);
+  // What is left after the other fields and the value's tag: its length, as a varint, and itself.
+  const rest = recordBytes - (1 + sizeOfBytes(kv.key.length)) - numbers - lease - 1;
+  if (rest <= 0) return 0;
+  const atLeast = rest - sizeOfUint(rest);
+  return sizeOfBytes(atLeast) === rest ? atLeast : atLeast + 1;
 }
 
 export function decodeKeyValue(bytes: Buffer, lo = 0, hi = bytes.length): KeyValue {

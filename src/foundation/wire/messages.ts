@@ -239,11 +239,26 @@ export type RaftOperation =
     }
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
   | { kind: "auth"; auth: AuthRequest }
+  | { kind: "quota"; action: QuotaAction; quota: QuotaSpec }
   | { kind: "v2"; request: V2Request }
   /** A v2 request written by an etcd member. Ignored, because etcd's v2 store is not imported. */
   | { kind: "v2FromEtcd"; isWrite: boolean }
   /** An operation that this version does not know; see apply/decode-entry.ts. */
   | { kind: "unknown"; tag: number };
+
+/** "count": count the next of the keys that a prefix had before its quota was set. */
+export type QuotaAction = "set" | "delete" | "count";
+
+/** A quota for `user` if that is not empty, and otherwise for `prefix`. A limit of 0 is none. */
+export interface QuotaSpec {
+  readonly prefix: Key;
+  readonly user: string;
+  readonly bytesMax: number;
+  readonly keysMax: number;
+  readonly requestsPerSecondMax: number;
+  /** Requests over a limit are logged and counted, but not refused. */
+  readonly isWarnOnly: boolean;
+}
 
 /** A write of the v2 API. Times are milliseconds since the Unix epoch, and 0 means none. */
 export interface V2Request {

@@ -6,6 +6,7 @@ const endpoint = () => import("./commands/endpoint.ts");
 const fleet = () => import("./fleet/commands.ts");
 const alarm = () => import("./commands/alarm.ts");
 const downgrade = () => import("./commands/downgrade.ts");
+const quota = () => import("./quota/commands.ts");
 const memberV2 = () => import("./v2/member.ts");
 
 /** Also available as `holdfast health`. It is the same for both APIs. */
@@ -139,6 +140,24 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
     name: "alarm disarm",
     summary: "Clears the alarms",
     load: async () => (await alarm()).alarmDisarm,
+  },
+  {
+    group: "Cluster",
+    name: "quota set",
+    summary: "Limits the size of a prefix, or the request rate of a user",
+    load: async () => (await quota()).quotaSet,
+  },
+  {
+    group: "Cluster",
+    name: "quota list",
+    summary: "Lists the quotas and their usage",
+    load: async () => (await quota()).quotaList,
+  },
+  {
+    group: "Cluster",
+    name: "quota delete",
+    summary: "Deletes a quota",
+    load: async () => (await quota()).quotaDelete,
   },
   {
     group: "Cluster",

@@ -15,6 +15,7 @@ import { assert, type Sliced, SlicedTask, WorkBudget } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { Lessor } from "#lease";
 import type { RevisionChanges, Store, WriteTransaction } from "#mvcc";
+import { QuotaTable, type Tally } from "#quotas";
 import { V2Permissions, V2Store } from "#v2store";
 import type {
   AlarmRequest,
@@ -25,6 +26,7 @@ import type {
   LeaseGrantRequest,
   MemberAttributes,
   PutRequest,
+  RaftOperation,
   RaftRequest,
   RangeRequest,
   TxnRequest,
@@ -78,6 +80,7 @@ class StateMachine implements Machine {
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
   readonly v2: V2Store;
+  readonly quotas: QuotaTable;
   readonly bootstrap: BootstrapRecord;
   readonly #backend: Backend;
   readonly #store: Store;
@@ -92,6 +95,8 @@ class StateMachine implements Machine {
   #fleetRecord: string | undefined;
   #featureRecord: string | undefined;
   lastTxnPath: readonly boolean[] = [];
+  /** Counts the writes of the open transaction, if any prefix has a quota. */
+  #tally: Tally | undefined;
   onChanges: (changes: RevisionChanges) => void = () => {};
 
   constructor(parts: MachineParts) {
@@ -102,6 +107,7 @@ class StateMachine implements Machine {
     this.#settings = parts.settings ?? DEFAULT_APPLY_SETTINGS;
     this.#budget = new WorkBudget(this.#settings.sliceUnits);
     this.v2 = new V2Store(parts.backend);
+    this.quotas = new QuotaTable(parts.backend, parts.store);
     this.auth = new AuthStore(parts.backend);
     this.authorizer = new Authorizer(this.auth, (id) => parts.store.leasedKeys(id) ?? []);
     this.#members = new MemberTable(parts.backend);
@@ -162,7 +168,7 @@ class StateMachine implements Machine {
   get holdsData(): boolean {
     const { auth, v2 } = this;
     if (this.#store.currentRevision > 1 || this.#lessor.size > 0 || v2.isActive) return true;
-    return auth.userNames().length > 0 || auth.roleNames().length > 0;
+    return this.quotas.isUsed || auth.userNames().length > 0 || auth.roleNames().length > 0;
   }
 
   get appliedIndex(): number {
@@ -251,6 +257,8 @@ class StateMachine implements Machine {
         return this.#setDowngrade(operation.enabled, operation.version);
       case "auth":
         return this.#changeAuth(index, operation.auth, header);
+      case "quota":
+        return this.#quota(index, operation, header);
       case "v2":
         return this.#v2(operation.request, header);
       case "v2FromEtcd":
@@ -270,7 +278,9 @@ class StateMachine implements Machine {
     if (put.ignoreValue || put.ignoreLease) {
       if (this.#store.get(put.key, 0) === undefined) return errors.KeyNotFound;
     }
-    const tx = this.#store.begin();
+    const excess = this.quotas.limitsPrefixes ? this.quotas.checkPut(put) : undefined;
+    if (excess !== undefined) return excess;
+    const tx = this.#begin();
     const response = executePut(tx, put, isWaited);
     this.#publish(tx);
     return { kind: "put", put: response };
@@ -286,7 +296,7 @@ class StateMachine implements Machine {
     if (denial !== undefined) return denial;
     if (request.key === "") return errors.EmptyKey;
     const records = this.#recordsFor(isWaited);
-    const tx = this.#store.begin();
+    const tx = this.#begin();
     const deleteRange = yield* executeDelete(tx, request, records, this.#budget);
     if (records !== undefined) yield* records.read();
     this.#publish(tx);
@@ -307,7 +317,11 @@ class StateMachine implements Machine {
     const run = new TxnRun({ store, leases: this.#lessor, path, records, budget });
     const refusal = run.check(request);
     if (refusal !== undefined) return refusal;
-    const tx = store.begin();
+    if (this.quotas.limitsPrefixes) {
+      const excess = yield* this.quotas.checkTxn(run.operations(request), budget);
+      if (excess !== undefined) return excess;
+    }
+    const tx = this.#begin();
     const txn = yield* run.execute(tx, request);
     txn.revision = tx.revision;
     if (records !== undefined) yield* records.read();
@@ -337,8 +351,14 @@ class StateMachine implements Machine {
     return isWaited ? new ResponseRecords(this.#settings, this.#budget) : undefined;
   }
 
+  #begin(): WriteTransaction {
+    this.#tally = this.quotas.limitsPrefixes ? this.quotas.newTally() : undefined;
+    return this.#store.begin(this.#tally);
+  }
+
   /** Makes the writes visible to readers and watchers. Apply must not yield after this call. */
   #publish(tx: WriteTransaction): void {
+    if (this.#tally !== undefined) this.quotas.commit(this.#tally);
     const changes = tx.end();
     if (changes !== undefined) this.onChanges(changes);
   }
@@ -369,7 +389,7 @@ class StateMachine implements Machine {
     const denial = this.authorizer.checkLease(caller, "write", id);
     if (denial !== undefined) return denial;
     if (!this.#lessor.startRevoke(id)) return errors.LeaseNotFound;
-    const tx = this.#store.begin();
+    const tx = this.#begin();
     yield* tx.deleteLeased(id, this.#budget);
     assert(this.#store.leasedKeys(id, 0)?.length === 0, "apply: a key must not outlive its lease");
     this.#lessor.finishRevoke(id);
@@ -389,6 +409,18 @@ class StateMachine implements Machine {
   #changeAuth(index: number, request: AuthRequest, caller: Caller): ApplyOutcome {
     const denial = needsRoot(request) ? this.authorizer.checkRoot(caller) : undefined;
     return denial ?? applyAuthRequest(this.auth, request) ?? { kind: "auth", index };
+  }
+
+  #quota(
+    index: number,
+    { action, quota }: Extract<RaftOperation, { kind: "quota" }>,
+    caller: Caller,
+  ): ApplyOutcome {
+    this.quotas.noteEntry(index);
+    if (this.#alarms.isCorrupt) return errors.Corrupt;
+    // Only the leader proposes a count, on behalf of no user.
+    const denial = action === "count" ? undefined : this.authorizer.checkRoot(caller);
+    return denial ?? this.quotas.apply(action, quota, this.#budget) ?? { kind: "quota" };
   }
 
   #alarm(request: AlarmRequest): ApplyOutcome {

@@ -116,6 +116,18 @@ export class TxnRun {
     }
   }
 
+  /** The operations that will run, in order, with those of nested transactions in their place. */
+  operations(txn: TxnRequest): RequestOp[] {
+    this.#at = 0;
+    return this.#operations(txn);
+  }
+
+  #operations(txn: TxnRequest): RequestOp[] {
+    return this.#branch(txn).flatMap((one) =>
+      one.kind === "txn" ? this.#operations(one.txn) : one,
+    );
+  }
+
   /** Runs the operations in order; reads see the writes before them (TX-09). */
   execute(tx: WriteTransaction, txn: TxnRequest): Sliced<TxnResponse> {
     this.#at = 0;

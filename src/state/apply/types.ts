@@ -6,6 +6,7 @@ import type { SlicedTask } from "#base";
 import type { Authorizer, AuthReader } from "#auth";
 import type { EtcdError } from "#errors";
 import type { RevisionChanges } from "#mvcc";
+import type { QuotaReader } from "#quotas";
 import type {
   AlarmMember,
   ConfState,
@@ -39,6 +40,7 @@ export type ApplyResponse =
   | { readonly kind: "alarm"; readonly alarms: AlarmMember[]; readonly revision: number }
   /** `index` is the entry's log index, which becomes part of a "simple" auth token. */
   | { readonly kind: "auth"; readonly index: number }
+  | { readonly kind: "quota" }
   | { readonly kind: "clusterVersionSet" }
   | { readonly kind: "memberAttributesSet" }
   | { readonly kind: "downgradeInfoSet" };
@@ -96,12 +98,13 @@ export interface Machine {
   readonly auth: AuthReader;
   readonly authorizer: Authorizer;
   readonly v2: V2Reader;
+  readonly quotas: QuotaReader;
   /**
    * 16 random hex digits that distinguish clusters with the same ids and revisions. A restore gets
    * a new one (docs/operating/backup.md). Undefined until decided.
    */
   readonly incarnation: string | undefined;
-  /** Whether the store holds a key, lease, user or role, or has ever held a key. */
+  /** Whether the store holds a key, lease, user, role or quota, or has ever held a key. */
   readonly holdsData: boolean;
   readonly bootstrap: Pick<BootstrapRecord, "origin" | "tokenIds">;
   /** The JSON that `holdfast agent` processes share (src/cluster/fleet/record.ts), if any. */

@@ -1,21 +1,37 @@
 /** What a snapshot says about the cluster that it came from, in rows that a restore drops. */
-import { type EtcdTable, META_DIGEST } from "#backend";
+import { type EtcdTable, META_CONSISTENT_INDEX, META_DIGEST } from "#backend";
 import { MalformedError } from "#base";
-import { AlarmType, decodeAlarmMember, optionalAlarmIn } from "#wire";
+import { AlarmType, decodeAlarmMember, decodeStateDigest, optionalAlarmIn } from "#wire";
 
 export class OldCluster {
   readonly #alarms = new Set<string>();
   #isHoldfast = false;
   #version = "";
+  #appliedIndex = 0;
+  #digestIndex: number | undefined;
 
   /** To be called for each row of the snapshot. */
   read(table: EtcdTable, key: Buffer, value: Buffer): void {
     if (table === "alarm") this.#alarms.add(alarmName(key));
-    else if (table === "meta") this.#isHoldfast ||= key.equals(META_DIGEST);
+    else if (table === "meta") this.#readMeta(key, value);
     else if (table === "cluster" && key.toString() === "incarnation") this.#isHoldfast = true;
     else if (table === "cluster" && key.toString() === "clusterVersion") {
       this.#version = value.toString();
     }
+  }
+
+  #readMeta(key: Buffer, value: Buffer): void {
+    if (key.equals(META_DIGEST)) {
+      this.#isHoldfast = true;
+      this.#digestIndex = decodeStateDigest(value)?.index;
+    } else if (key.toString() === META_CONSISTENT_INDEX) {
+      this.#appliedIndex = Number(value.readBigUInt64BE(0));
+    }
+  }
+
+  /** If not, etcd may have written to the store, without updating the usage of its quotas. */
+  get isDigestCurrent(): boolean {
+    return this.#digestIndex === this.#appliedIndex;
   }
 
   get alarms(): string[] {

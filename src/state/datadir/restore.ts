@@ -3,8 +3,8 @@
  *
  * All members are restored from the same file with the same member list and token, so they start at
  * the same point: the index that a bootstrap reaches with one entry per member (RA-06). Keys,
- * leases and users come from the snapshot. Its members, cluster version and alarms are dropped; the
- * new cluster raises an alarm again if its cause remains.
+ * leases, users and quotas come from the snapshot. Its members, cluster version and alarms are
+ * dropped; the new cluster raises an alarm again if its cause remains.
  *
  * The WAL starts with a snapshot record at that index instead of the bootstrap entries, so that no
  * follower can ever be caught up from the log alone, without the store.
@@ -17,6 +17,7 @@ import { readAuthMode, writeAuthMode } from "#auth";
 import { type Backend, META_DIGEST } from "#backend";
 import type { Clock, Digests, Disk, Timers } from "#io";
 import { openStore } from "#mvcc";
+import { isQuotaDefinitionRow, restartCounts } from "#quotas";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
 import { isV2Row } from "#v2store";
 import { createWal } from "#wal";
@@ -235,11 +236,12 @@ async function restoreStore(
     }
     // The new cluster starts with its own configuration and state digest.
     if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
-    if (table === "cluster") return isV2Row(key);
+    if (table === "cluster") return isV2Row(key) || isQuotaDefinitionRow(key);
     return table !== "members" && table !== "members_removed" && table !== "alarm";
   };
   const finish = (backend: Backend): void => {
     describeNewCluster(backend, members, options.acceptsOpenAccess);
+    if (replay === undefined && !old.isDigestCurrent) restartCounts(backend);
     if (revisionBump === 0) return;
     revision += revisionBump;
     if (!Number.isSafeInteger(revision)) {

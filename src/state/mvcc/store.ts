@@ -6,11 +6,11 @@
  */
 import { type Backend, BackendFailed } from "#backend";
 import { assert, type Key } from "#base";
-import type { EncodedKeyValue } from "#wire";
+import { type EncodedKeyValue, valueBytesOf } from "#wire";
 import { type CheckpointFile, recordsUntilCheckpoint } from "./checkpoint.ts";
 import type { Compaction } from "./compaction.ts";
 import { hashRecords } from "./hash-kv.ts";
-import type { KeyIndex } from "./key-index.ts";
+import { type KeyIndex, LATEST } from "./key-index.ts";
 import { CHECKPOINT_RECORDS, NEXT_CHANGE_KEYS, SORTED_LEASE_KEYS_MAX } from "./limits.ts";
 import { isEmptySpan, refusalOf, spanOf, type Span } from "./range.ts";
 import { keyOnlyRecord, LoadedRecord, readRecord, recordSize, StoredRecord } from "./records.ts";
@@ -28,6 +28,7 @@ import type {
   RecordRef,
   RevisionChanges,
   RevisionPin,
+  WriteObserver,
   WriteTransaction,
 } from "./types.ts";
 import { StoreTransaction, type TransactionHost } from "./write-transaction.ts";
@@ -172,10 +173,23 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     return readRecord(this.backend, this.index.main, this.index.sub);
   }
 
-  begin(): WriteTransaction {
+  valueBytes(key: Key): number | undefined {
+    const { index } = this;
+    const slot = index.slotOf(key);
+    if (slot === -1 || !index.locateSlot(slot, LATEST)) return undefined;
+    return valueBytesOf(recordSize(this.backend, index.main, index.sub), {
+      key,
+      createRevision: index.slots.create(slot),
+      modRevision: index.main,
+      version: index.slots.version(slot),
+      lease: index.lease(slot),
+    });
+  }
+
+  begin(observer?: WriteObserver): WriteTransaction {
     assert(!this.#isWriting, "a write transaction is already open");
     this.#isWriting = true;
-    return new StoreTransaction(this);
+    return new StoreTransaction(this, observer);
   }
 
   endTransaction(changeCount: number): void {

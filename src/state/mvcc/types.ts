@@ -101,6 +101,11 @@ export interface WriteTransaction {
   end(): RevisionChanges | undefined;
 }
 
+export interface WriteObserver {
+  /** Called before a key is put or, if `valueBytes` is undefined, deleted. It may not exist. */
+  beforeWrite(key: Key, valueBytes: number | undefined): void;
+}
+
 /** A range pinned at a revision and read in slices. */
 export interface RangeCursor {
   readonly revision: number;
@@ -165,7 +170,12 @@ export interface Store {
   openRange(query: RangeQuery): RangeCursor | "compacted" | "future";
   /** The live record of one key at a revision (0 = current); undefined when there is none. */
   get(key: Key, revision: number): EncodedKeyValue | undefined;
-  begin(): WriteTransaction;
+  /**
+   * The length of a key's newest value, even if an open transaction wrote it; undefined if the key
+   * does not exist. The value is not read.
+   */
+  valueBytes(key: Key): number | undefined;
+  begin(observer?: WriteObserver): WriteTransaction;
   /** Marks `revision` compacted at once; `compactStep` removes the records later. */
   compact(revision: number): CompactOutcome;
   /** Removes at most `maxRecords`; false when done. member/ paces it, off the hot path. */

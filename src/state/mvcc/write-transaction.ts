@@ -15,6 +15,7 @@ import type {
   RangeQuery,
   RecordRef,
   RevisionChanges,
+  WriteObserver,
   WriteTransaction,
 } from "./types.ts";
 
@@ -39,6 +40,7 @@ export interface TransactionHost {
 /** Writes go straight to the index and backend, without rollback: callers validate first. */
 export class StoreTransaction implements WriteTransaction {
   readonly #host: TransactionHost;
+  readonly #observer: WriteObserver | undefined;
   /** The revision that this transaction makes, if it changes anything. */
   readonly #main: number;
   /** The transaction's changes; emptied once there are more than LISTED_CHANGES_MAX. */
@@ -47,8 +49,9 @@ export class StoreTransaction implements WriteTransaction {
   #puts = 0;
   #isOpen = true;
 
-  constructor(host: TransactionHost) {
+  constructor(host: TransactionHost, observer: WriteObserver | undefined) {
     this.#host = host;
+    this.#observer = observer;
     this.#main = host.currentRevision + 1;
   }
 
@@ -73,6 +76,7 @@ export class StoreTransaction implements WriteTransaction {
     const { index, backend } = this.#host;
     const main = this.#main;
     const sub = this.#count;
+    this.#observer?.beforeWrite(key, value.length);
     index.put(key, main, sub, lease);
     const pair = {
       key,
@@ -132,6 +136,7 @@ export class StoreTransaction implements WriteTransaction {
     const { index, backend } = this.#host;
     const main = this.#main;
     const sub = this.#count;
+    this.#observer?.beforeWrite(key, undefined);
     if (!index.tombstone(key, main, sub)) return false;
     backend.put("key", revisionKey(main, sub, true), tombstoneRecord(key));
     if (this.#counted()) this.#list({ type: "delete", key, record: deletedRecord(key, main), sub });

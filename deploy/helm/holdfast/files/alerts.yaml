@@ -187,6 +187,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found corrupt data"
           description: Run holdfast ctl repair log, and check the hardware.
+      - alert: HoldfastPrefixQuotaNear
+        expr: max by (job) (holdfast_quota_prefix_usage_max_ratio) >= 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A prefix in {{ $labels.job }} uses 90% or more of its quota"
+          description: Run holdfast ctl quota list. Delete keys, or raise the limit.
+      - alert: HoldfastQuotaRefusals
+        expr: max by (job, limit) (increase(holdfast_quota_exceeded_total{action="refused"}[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A quota on {{ $labels.limit }} refuses requests in {{ $labels.job }}"
+          description: Run holdfast ctl quota list. The members' logs name the prefix or user.
       - alert: HoldfastFileDescriptors
         expr: >-
           os_fd_used / os_fd_limit > 0.8

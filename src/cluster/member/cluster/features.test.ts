@@ -15,6 +15,7 @@ function setUp() {
     featureRecord: undefined as string | undefined,
     members: () => [1n, 2n].map((id) => ({ id, name: `m${id}` })),
     auth: { isUsed: false },
+    quotas: { isUsed: false },
     v2: { isActive: false },
   };
   const announced = new Map([1n, 2n].map((id) => [id, { ...NEW }]));

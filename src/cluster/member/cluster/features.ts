@@ -38,6 +38,7 @@ const EMPTY: FeatureRecord = { members: {}, inUse: [] };
 
 const IS_IN_USE: Readonly<Record<PeerFeature, (machine: Machine) => boolean>> = {
   auth: (machine) => machine.auth.isUsed,
+  quota: (machine) => machine.quotas.isUsed,
   v2: (machine) => machine.v2.isActive,
 };
 
@@ -94,12 +95,17 @@ export class Features implements MemberFeatures {
     this.#wasUnsafeMix = isUnsafe;
   }
 
+  /** Whether the member can apply the feature's entries; undefined if nothing is known about it. */
+  supports(id: bigint, feature: PeerFeature): boolean | undefined {
+    return decideSupport(this.#factsOf(id), feature);
+  }
+
   obstacles(feature: PeerFeature): FeatureObstacle[] {
     const { machine } = this.#options.state.current;
     const obstacles: FeatureObstacle[] = [];
     for (const { id, name } of machine.members()) {
       if (id === this.#options.id) continue;
-      const isSupported = decideSupport(this.#factsOf(id), feature);
+      const isSupported = this.supports(id, feature);
       // A member that was added and has not started yet must not stop a feature that is in use.
       if (isSupported ?? IS_IN_USE[feature](machine)) continue;
       obstacles.push({ id, name, release: this.releaseOf(id) });

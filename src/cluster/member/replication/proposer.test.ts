@@ -15,7 +15,7 @@ import {
 import { PROPOSALS_MAX } from "../limits.ts";
 import { Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";
-import { Quota } from "../alarms/quota.ts";
+import { BackendQuota } from "../alarms/backend-quota.ts";
 
 const ID = 0xabcd_0000_0000_1234n;
 const WALL_MS = 1_700_000_000_000;
@@ -27,7 +27,7 @@ function setUp() {
   const answers: string[] = [];
   const world = { isStopped: false, alarms: 0, wakes: 0, isFull: false, hasOldRelease: false };
   const backend = new MemoryBackend();
-  const quota = new Quota(backend, 0);
+  const quota = new BackendQuota(backend, 0);
   quota.admits = () => !world.isFull;
   const current = { quota, backend, hasLeaseCapacity: true };
   const proposer = new Proposer({

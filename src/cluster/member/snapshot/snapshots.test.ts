@@ -216,6 +216,7 @@ async function healing() {
     clock: { monotonicMs: () => 0 },
     logger: { info: () => undefined, warn: () => undefined },
     storage: { isFull: false },
+    network: { isHoldfast: () => true },
     inbox: { receive: async () => "/data/snapshot", remove: () => Promise.resolve() },
     openBackend: () => Promise.resolve(new MemoryBackend()),
     openStore: async () => {

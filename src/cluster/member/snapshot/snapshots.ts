@@ -5,7 +5,7 @@
  * A received snapshot is turned into a store beside the current one before Raft hears of it. When
  * Raft accepts it, only a WAL record and two renames remain.
  */
-import type { AppliedPoint, Backend } from "#backend";
+import { type AppliedPoint, type Backend, META_DIGEST } from "#backend";
 import { errorText, exponentialBounds, Histogram } from "#base";
 import {
   type DataDirectory,
@@ -30,9 +30,11 @@ import type {
   SnapshotSource,
   Timers,
 } from "#io";
+import { deleteQuotas } from "#quotas";
 import type { Wal } from "#wal";
 import {
   type ConfState,
+  decodeStateDigest,
   emptyRaftMessage,
   type Message,
   MessageType,
@@ -308,15 +310,21 @@ export class Snapshots {
 
   async #import(
     { path, format }: { readonly path: string; readonly format: SnapshotFormat },
-    { digest, context }: Message,
+    { digest, context, from }: Message,
     { index, term }: SnapshotMetadata,
   ): Promise<void> {
     const { disk, timers, paths, openBackend, logger } = this.#options;
     const point = { index, term };
     logger.info("installing a snapshot", { ...point, format, path });
     const options = { disk, snapshotPath: path, directory: paths.incoming, openBackend, point };
-    if (format === "bbolt") await importStore({ ...options, timers });
-    else {
+    if (format === "bbolt") {
+      // An etcd cluster restored from a Holdfast snapshot has quota rows, but ignores them.
+      const finish = (backend: Backend): void => {
+        const isOurs = decodeStateDigest(backend.get("meta", META_DIGEST))?.index === index;
+        if (!isOurs && !this.#options.network.isHoldfast(from)) deleteQuotas(backend);
+      };
+      await importStore({ ...options, timers, finish });
+    } else {
       const yieldToLoop = (): Promise<void> => new Promise((resolve) => timers.soon(resolve));
       const areRecordsChecked = context.equals(RESYNC);
       await takeStore({ ...options, yieldToLoop, digest, areRecordsChecked });

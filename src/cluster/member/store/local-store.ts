@@ -30,7 +30,7 @@ import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
-import { Quota } from "../alarms/quota.ts";
+import { BackendQuota } from "../alarms/backend-quota.ts";
 import { CompactionWorker } from "../compaction/compaction-worker.ts";
 import { hashStore } from "../maintenance/store-snapshot.ts";
 
@@ -76,7 +76,7 @@ export class LocalStore {
   readonly lessor: Lessor;
   readonly alarmSet: AlarmSet;
   readonly machine: Machine;
-  readonly quota: Quota;
+  readonly quota: BackendQuota;
   readonly pacer: CommitPacer;
   readonly compactionWorker: CompactionWorker;
   readonly checkpointer: IndexCheckpointer;
@@ -139,7 +139,7 @@ export class LocalStore {
       alarms: this.alarmSet,
       settings: this.#applySettings,
     });
-    this.quota = new Quota(backend, settings.quotaBytes);
+    this.quota = new BackendQuota(backend, settings.quotaBytes);
     this.pacer = new CommitPacer({
       backend,
       interval: settings.commitInterval,

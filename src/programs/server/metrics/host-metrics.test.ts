@@ -80,6 +80,7 @@ function memberAtRest(): Member {
         snapshotsBeingApplied: 0,
       },
     },
+    quotas: { list: () => [], exceeded: { refused: { keys: 0 } } },
   } as unknown as Member;
 }
 

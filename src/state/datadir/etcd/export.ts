@@ -3,6 +3,7 @@ import { openAlarms } from "#alarm";
 import { readAuthMode } from "#auth";
 import type { Backend } from "#backend";
 import type { Clock, Timers } from "#io";
+import { readQuotas } from "#quotas";
 import { V2Store } from "#v2store";
 import { encodeLog, type LogContent, readWal, walExists } from "#wal";
 import { type Entry, entryForEtcd, isHiddenFromEtcd } from "#wire";
@@ -83,6 +84,14 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   if (openAlarms(backend).scoped.includes(log.metadata.nodeId)) {
     throw refusal(options, "its store is quarantined; start the member and let it be repaired");
   }
+  const { prefixes, users } = readQuotas(backend);
+  if (prefixes.length + users.length > 0) {
+    throw refusal(
+      options,
+      "the cluster has quotas, which etcd cannot enforce; start the member, and delete them with " +
+        "`holdfast ctl quota delete`",
+    );
+  }
   const committed = log.entries.filter(({ index }) => index <= log.hardState.commit);
   const minorVersion = minorOf(replayMembership(membership, committed, membership).version);
   if (log.entries.some((entry) => isUnknownTo(minorVersion, entry))) {
@@ -132,6 +141,7 @@ async function readLog(
 /** Whether this etcd version would panic when applying the entry. */
 function isUnknownTo(minorVersion: number | undefined, entry: Entry): boolean {
   const kind = requestOf(entry)?.operation.kind ?? "";
+  if (kind === "quota") return true;
   if (minorVersion === 4) return ENTRIES_SINCE_35.includes(kind);
   return kind === "v2" && !hasV2Api(minorVersion);
 }

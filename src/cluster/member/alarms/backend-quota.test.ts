@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Backend } from "#backend";
 import { QUOTA_BYTES_DEFAULT } from "#base";
-import { Quota } from "./quota.ts";
+import { BackendQuota } from "./backend-quota.ts";
 
 function backendWith(sizes: { inUse: number; overlayBytes: number }): Backend {
   return {
@@ -13,16 +13,16 @@ function backendWith(sizes: { inUse: number; overlayBytes: number }): Backend {
   } as unknown as Backend;
 }
 
-test("Quota: 0 means the default, and a negative value means no limit (QU-01)", () => {
+test("BackendQuota: 0 means the default, and a negative value means no limit (QU-01)", () => {
   const backend = backendWith({ inUse: QUOTA_BYTES_DEFAULT, overlayBytes: 0 });
-  assert.equal(new Quota(backend, 0).limitBytes, 2 * 1024 ** 3);
-  assert.equal(new Quota(backend, 0).admits(1, 0), false);
-  assert.equal(new Quota(backend, -1).admits(1, 0), true);
+  assert.equal(new BackendQuota(backend, 0).limitBytes, 2 * 1024 ** 3);
+  assert.equal(new BackendQuota(backend, 0).admits(1, 0), false);
+  assert.equal(new BackendQuota(backend, -1).admits(1, 0), true);
 });
 
-test("Quota: counts used and uncommitted bytes, but not free pages (QU-02)", () => {
+test("BackendQuota: counts used and uncommitted bytes, but not free pages (QU-02)", () => {
   const sizes = { inUse: 900, overlayBytes: 0 };
-  const quota = new Quota(backendWith(sizes), 1000);
+  const quota = new BackendQuota(backendWith(sizes), 1000);
   assert.equal(quota.admits(99, 0), true);
   assert.equal(quota.admits(100, 0), false, "reaching the quota is too much");
   sizes.overlayBytes = 50;
@@ -30,23 +30,23 @@ test("Quota: counts used and uncommitted bytes, but not free pages (QU-02)", () 
   assert.equal(quota.admits(49, 0), true);
 });
 
-test("Quota: always admits a request that costs nothing (QU-03)", () => {
-  const quota = new Quota(backendWith({ inUse: 5000, overlayBytes: 0 }), 1000);
+test("BackendQuota: always admits a request that costs nothing (QU-03)", () => {
+  const quota = new BackendQuota(backendWith({ inUse: 5000, overlayBytes: 0 }), 1000);
   assert.equal(quota.admits(0, 0), true);
 });
 
-test("Quota: sees space freed by compaction without a defragmentation (QU-05)", () => {
+test("BackendQuota: sees space freed by compaction without a defragmentation (QU-05)", () => {
   const sizes = { inUse: 5000, overlayBytes: 0 };
-  const quota = new Quota(backendWith(sizes), 1000);
+  const quota = new BackendQuota(backendWith(sizes), 1000);
   assert.equal(quota.admits(1, 0), false);
   sizes.inUse = 10;
   assert.equal(quota.admits(1, 100), true);
 });
 
-test("Quota: the store's fixed overhead does not count, so usage can fall below a small quota again (QU-05)", () => {
+test("BackendQuota: the store's fixed overhead does not count, so usage can fall below a small quota again (QU-05)", () => {
   const sizes = { total: 106_496, inUse: 147_456, fixed: 81_920 };
   const backend = { sizeBytes: () => sizes, overlayBytes: 0 } as unknown as Backend;
-  const quota = new Quota(backend, 53_248);
+  const quota = new BackendQuota(backend, 53_248);
   assert.equal(quota.admits(300, 0), false);
   sizes.inUse = 90_112;
   assert.equal(quota.admits(300, 1), true, "a disarmed alarm is not raised again on an old size");

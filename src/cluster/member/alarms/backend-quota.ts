@@ -9,7 +9,7 @@ import { QUOTA_BYTES_DEFAULT } from "#base";
 /** While requests fit within the quota, the store's size is read at most this often. */
 const REFRESH_MS = 100;
 
-export class Quota {
+export class BackendQuota {
   readonly #backend: Backend;
   /** 0 = no limit. */
   readonly limitBytes: number;

@@ -1,0 +1,91 @@
+/**
+ * Prefix and user quotas as metrics and as findings. Anyone may read the metrics, so they name no
+ * prefix or user. The findings do, and are for root only.
+ */
+import { humanBytes } from "#base";
+import type { Member, QuotaStatus } from "#member";
+import type { MetricSource } from "#prometheus";
+import { describeQuota } from "#quotas";
+import { diagnose, type Finding } from "#runbook";
+
+/** The share of a limit from which a prefix is nearly full. The alert rule has the same. */
+const NEARLY_FULL = 0.9;
+/** Findings of each kind, fullest first. `holdfast ctl quota list` shows the rest. */
+const FINDINGS_MAX = 10;
+
+type Mode = "enforced" | "warn_only";
+const MODES: readonly Mode[] = ["enforced", "warn_only"];
+
+function modeOf({ spec }: QuotaStatus): Mode {
+  return spec.isWarnOnly ? "warn_only" : "enforced";
+}
+
+function shareOf(used: number, limit: number): number {
+  return limit === 0 ? 0 : used / limit;
+}
+
+/** The largest share of any of a prefix's limits that is in use; 0 for a user. */
+function fullnessOf({ spec, bytes, keys }: QuotaStatus): number {
+  return Math.max(shareOf(bytes, spec.bytesMax), shareOf(keys, spec.keysMax));
+}
+
+export function quotaMetrics(quotas: Member["quotas"]): MetricSource[] {
+  const all = quotas.list();
+  const byMode = (value: (inMode: QuotaStatus[]) => number) => () =>
+    MODES.map((mode) => ({
+      labels: { mode },
+      value: value(all.filter((one) => modeOf(one) === mode)),
+    }));
+  return [
+    {
+      name: "holdfast_quotas",
+      help: "Prefix and user quotas that are set, by mode.",
+      type: "gauge",
+      samples: byMode((inMode) => inMode.length),
+    },
+    {
+      name: "holdfast_quota_prefix_usage_max_ratio",
+      help: "The share of its byte or key limit that the fullest prefix uses, by mode.",
+      type: "gauge",
+      samples: byMode((inMode) => Math.max(0, ...inMode.map(fullnessOf))),
+    },
+    {
+      name: "holdfast_quota_exceeded_total",
+      help: "Requests over a prefix or user quota, by limit and by action taken.",
+      type: "counter",
+      samples: () =>
+        Object.entries(quotas.exceeded).flatMap(([action, counts]) =>
+          Object.entries(counts).map(([limit, value]) => ({ labels: { action, limit }, value })),
+        ),
+    },
+  ];
+}
+
+/** Findings about prefixes concern the cluster. Those about request rates concern this member. */
+export function quotaFindings({ quotas, name }: Pick<Member, "name" | "quotas">): Finding[] {
+  const all = quotas.list();
+  const factsOf = ({ spec }: QuotaStatus, usage: string) => {
+    return { name: "", quota: describeQuota(spec), usage, isWarnOnly: spec.isWarnOnly };
+  };
+  const prefixes = all
+    .filter((one) => fullnessOf(one) >= NEARLY_FULL)
+    .sort((a, b) => fullnessOf(b) - fullnessOf(a))
+    .map((one) => {
+      const state = fullnessOf(one) >= 1 ? "prefix-quota-full" : "prefix-quota-nearly-full";
+      return diagnose(state, factsOf(one, usageOf(one)));
+    });
+  const users = all
+    .filter(({ spec, requestsPerSecond }) => requestsPerSecond > spec.requestsPerSecondMax)
+    .sort((a, b) => b.requestsPerSecond - a.requestsPerSecond)
+    .map((one) => {
+      const usage = `${one.requestsPerSecond} of ${one.spec.requestsPerSecondMax} per second`;
+      return diagnose("rate-quota-exceeded", { ...factsOf(one, usage), name });
+    });
+  return [...prefixes.slice(0, FINDINGS_MAX), ...users.slice(0, FINDINGS_MAX)];
+}
+
+function usageOf({ spec, bytes, keys }: QuotaStatus): string {
+  return shareOf(bytes, spec.bytesMax) > shareOf(keys, spec.keysMax)
+    ? `${humanBytes(bytes)} of ${humanBytes(spec.bytesMax)}`
+    : `${keys} of ${spec.keysMax} keys`;
+}

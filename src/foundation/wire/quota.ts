@@ -1,0 +1,42 @@
+/** A quota's definition, as holdfastpb.QuotaSetRequest. Log entries hold the same message. */
+import { bytesFromLatin1, latin1FromBytes } from "#base";
+import { decodeMessage } from "./cold.ts";
+import type { QuotaSpec } from "./messages.ts";
+import { QuotaSetRequestSchema } from "./quota-schemas.ts";
+import type { MessageShape } from "./schema.ts";
+
+export type QuotaMessage = MessageShape<typeof QuotaSetRequestSchema.fields>;
+
+/** A quota with no limits. It names a quota to delete or to count. */
+export const EMPTY_QUOTA: QuotaSpec = {
+  prefix: "",
+  user: "",
+  bytesMax: 0,
+  keysMax: 0,
+  requestsPerSecondMax: 0,
+  isWarnOnly: false,
+};
+
+export function quotaMessageOf(quota: QuotaSpec): QuotaMessage {
+  return {
+    prefix: bytesFromLatin1(quota.prefix),
+    user: quota.user,
+    maxBytes: BigInt(quota.bytesMax),
+    maxKeys: BigInt(quota.keysMax),
+    maxRequestsPerSecond: BigInt(quota.requestsPerSecondMax),
+    warnOnly: quota.isWarnOnly,
+  };
+}
+
+/** Also decodes QuotaDeleteRequest, which has the first two fields. Throws MalformedError. */
+export function decodeQuota(bytes: Buffer): QuotaSpec {
+  const message = decodeMessage(QuotaSetRequestSchema, bytes);
+  return {
+    prefix: latin1FromBytes(message.prefix),
+    user: message.user,
+    bytesMax: Number(message.maxBytes),
+    keysMax: Number(message.maxKeys),
+    requestsPerSecondMax: Number(message.maxRequestsPerSecond),
+    isWarnOnly: message.warnOnly,
+  };
+}

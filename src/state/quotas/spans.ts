@@ -1,0 +1,47 @@
+/** Ranges of keys, and reading the keys in them page by page. */
+import type { Key } from "#base";
+import type { Store } from "#mvcc";
+import { firstKeyOf } from "./rows.ts";
+
+/** The keys from `lo` up to, but not including, `hi`. */
+export interface Span {
+  readonly lo: Key;
+  readonly hi: Key;
+}
+
+/** Sorts after every key, since keys are one-byte strings. */
+const NO_END = "\u0100";
+
+export function spanOfRange(key: Key, rangeEnd: Key): Span {
+  if (rangeEnd === "") return { lo: key, hi: `${key}\0` };
+  return { lo: key, hi: rangeEnd === "\0" ? NO_END : rangeEnd };
+}
+
+export function spanOfPrefix(prefix: Key): Span {
+  let last = prefix.length - 1;
+  while (prefix[last] === "\xff") last -= 1;
+  const lo = firstKeyOf(prefix);
+  if (last === -1) return { lo, hi: NO_END };
+  return { lo, hi: prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1) };
+}
+
+/** The parts of `spans` that lie in `bounds`, in order and without overlaps. */
+export function disjointWithin(spans: readonly Span[], bounds: Span): Span[] {
+  const parts: Span[] = [];
+  let from = bounds.lo;
+  for (const span of spans.toSorted((a, b) => Number(a.lo > b.lo) - Number(a.lo < b.lo))) {
+    const lo = span.lo > from ? span.lo : from;
+    const hi = span.hi < bounds.hi ? span.hi : bounds.hi;
+    if (lo >= hi) continue;
+    parts.push({ lo, hi });
+    from = hi;
+  }
+  return parts;
+}
+
+/** The first `limit` live keys of a span. Reads the key index only. */
+export function keysIn(store: Store, { lo, hi }: Span, limit: number): Key[] {
+  const rangeEnd = hi === NO_END ? "\0" : hi;
+  const query = { key: lo, rangeEnd, revision: 0, limit, countOnly: false, keysOnly: false };
+  return store.locate(query).map(({ key }) => key);
+}

@@ -1,0 +1,230 @@
+/**
+ * The cluster's quotas and the usage of each prefix, as part of the state machine.
+ *
+ * Usage follows each write as it is applied. Keys that are older than their quota are counted in
+ * steps, one log entry each, so that every member has the same count at the same index, and other
+ * entries are applied in between.
+ */
+import type { Backend } from "#backend";
+import { humanBytes, type Sliced, type WorkBudget } from "#base";
+import { Code, EtcdError } from "#errors";
+import type { Store } from "#mvcc";
+import type { PutRequest, QuotaAction, QuotaSpec, RequestOp } from "#wire";
+import {
+  checkQuota,
+  describeQuota,
+  QUOTAS_MAX,
+  quotaNotFound,
+  TOO_MANY_QUOTAS,
+} from "./definition.ts";
+import { freedUnder, netWritesOf } from "./net-writes.ts";
+import { PrefixIndex } from "./prefix-index.ts";
+import {
+  deleteRow,
+  readQuotas,
+  uncounted,
+  writeLastIndex,
+  writePrefix,
+  writeUser,
+} from "./rows.ts";
+import { keysIn, spanOfPrefix } from "./spans.ts";
+import { Tally } from "./tally.ts";
+import type { Excess, PrefixQuota, Usage } from "./types.ts";
+
+/** Keys that one entry counts. All members must agree on it, so it can never change. */
+const COUNT_STEP_KEYS = 1_024;
+
+export type QuotaReader = Pick<
+  QuotaTable,
+  "has" | "isUsed" | "lastIndex" | "onExcess" | "prefixes" | "users"
+>;
+
+export class QuotaTable {
+  /** The index of the last quota entry in this cluster's log, or 0. */
+  lastIndex: number;
+  /** Called for each quota that an entry is refused by, or exceeds with a warning. */
+  onExcess: (excess: Excess) => void = () => {};
+  readonly #backend: Backend;
+  readonly #store: Store;
+  readonly #users: Map<string, QuotaSpec>;
+  #index: PrefixIndex;
+
+  constructor(backend: Backend, store: Store) {
+    const { prefixes, users, lastIndex } = readQuotas(backend);
+    this.#backend = backend;
+    this.#store = store;
+    this.#users = new Map(users.map((spec) => [spec.user, spec]));
+    this.#index = new PrefixIndex(prefixes);
+    this.lastIndex = lastIndex;
+  }
+
+  /** Sorted by prefix. */
+  get prefixes(): readonly Readonly<PrefixQuota>[] {
+    return this.#index.quotas;
+  }
+
+  get users(): ReadonlyMap<string, QuotaSpec> {
+    return this.#users;
+  }
+
+  get isUsed(): boolean {
+    return this.limitsPrefixes || this.#users.size > 0;
+  }
+
+  get limitsPrefixes(): boolean {
+    return this.#index.quotas.length > 0;
+  }
+
+  /** Whether the prefix or user that `spec` names has a quota. */
+  has({ prefix, user }: QuotaSpec): boolean {
+    return user === "" ? this.#index.get(prefix) !== undefined : this.#users.has(user);
+  }
+
+  /* Quota entries */
+
+  /** Call it for every quota entry, even a refused one: etcd cannot read that either. */
+  noteEntry(index: number): void {
+    this.lastIndex = index;
+    writeLastIndex(this.#backend, index);
+  }
+
+  apply(action: QuotaAction, spec: QuotaSpec, budget: WorkBudget): EtcdError | undefined {
+    if (action === "set") return this.#set(spec, budget);
+    if (!this.has(spec)) return quotaNotFound(spec);
+    if (action === "delete") this.#delete(spec);
+    else if (spec.user === "") this.#count(this.#index.get(spec.prefix) as PrefixQuota, budget);
+    return undefined;
+  }
+
+  #set(spec: QuotaSpec, budget: WorkBudget): EtcdError | undefined {
+    const invalid = checkQuota(spec);
+    if (invalid !== undefined) return invalid;
+    const isFull = this.prefixes.length + this.#users.size >= QUOTAS_MAX;
+    if (isFull && !this.has(spec)) return TOO_MANY_QUOTAS;
+    if (spec.user !== "") {
+      this.#users.set(spec.user, spec);
+      writeUser(this.#backend, spec);
+      return undefined;
+    }
+    let quota = this.#index.get(spec.prefix);
+    if (quota === undefined) {
+      quota = uncounted(spec);
+      this.#index = new PrefixIndex([...this.#index.quotas, quota]);
+    }
+    quota.spec = spec;
+    this.#count(quota, budget);
+    return undefined;
+  }
+
+  #delete(spec: QuotaSpec): void {
+    deleteRow(this.#backend, spec);
+    if (spec.user !== "") return void this.#users.delete(spec.user);
+    const others = this.#index.quotas.filter((quota) => quota.spec.prefix !== spec.prefix);
+    this.#index = new PrefixIndex(others);
+  }
+
+  /** Counts the next keys, if any are left, and stores the quota. */
+  #count(quota: PrefixQuota, budget: WorkBudget): void {
+    if (quota.uncountedFrom !== undefined) {
+      const rest = { ...spanOfPrefix(quota.spec.prefix), lo: quota.uncountedFrom };
+      const keys = keysIn(this.#store, rest, COUNT_STEP_KEYS + 1);
+      quota.uncountedFrom = keys.length > COUNT_STEP_KEYS ? keys.pop() : undefined;
+      for (const key of keys) quota.bytes += key.length + (this.#store.valueBytes(key) as number);
+      quota.keys += keys.length;
+      budget.spend(keys.length);
+    }
+    writePrefix(this.#backend, quota);
+  }
+
+  /* Writes */
+
+  /** Returns the error that refuses a valid put, if it would grow a prefix beyond its quota. */
+  checkPut({ key, value, ignoreValue }: PutRequest): EtcdError | undefined {
+    if (ignoreValue) return undefined;
+    // Far from the limits, the size of the old value does not matter.
+    const atMost = { bytes: key.length + value.length, keys: 1 };
+    if (this.#index.covering(key).every((quota) => !exceeds(quota, atMost))) return undefined;
+    const tally = this.newTally();
+    tally.beforeWrite(key, value.length);
+    return this.#enforce(tally);
+  }
+
+  /** As `checkPut`, for the net effect of the operations that a transaction will execute. */
+  *checkTxn(operations: readonly RequestOp[], budget: WorkBudget): Sliced<EtcdError | undefined> {
+    const store = this.#store;
+    const writes = yield* netWritesOf(operations, store, budget);
+    const tally = this.newTally();
+    for (const [key, valueBytes] of writes.puts) {
+      tally.beforeWrite(key, valueBytes);
+      if (budget.spend(1)) yield;
+    }
+    for (const [quota, change] of tally.changes) {
+      if (!exceeds(quota, change)) continue;
+      const freed = yield* freedUnder(quota.spec.prefix, writes, store, budget);
+      change.bytes -= freed.bytes;
+      change.keys -= freed.keys;
+    }
+    return this.#enforce(tally);
+  }
+
+  #enforce({ changes }: Tally): EtcdError | undefined {
+    const warnings: Excess[] = [];
+    for (const [quota, change] of changes) {
+      if (!exceeds(quota, change)) continue;
+      const excess = excessOf(quota, change);
+      if (!quota.spec.isWarnOnly) {
+        this.onExcess(excess);
+        return refusalOf(excess);
+      }
+      warnings.push(excess);
+    }
+    for (const excess of warnings) this.onExcess(excess);
+    return undefined;
+  }
+
+  /** To be given to `Store.begin`, and to `commit` when the write transaction ends. */
+  newTally(): Tally {
+    return new Tally(this.#index, this.#store);
+  }
+
+  commit({ changes }: Tally): void {
+    for (const [quota, { bytes, keys }] of changes) {
+      if (bytes === 0 && keys === 0) continue;
+      // The usage is too low if a release without quotas has written to this store.
+      quota.bytes = Math.max(0, quota.bytes + bytes);
+      quota.keys = Math.max(0, quota.keys + keys);
+      writePrefix(this.#backend, quota);
+    }
+  }
+}
+
+function growsBeyond(limit: number, used: number, growth: number): boolean {
+  return limit > 0 && growth > 0 && used + growth > limit;
+}
+
+function exceeds({ spec, bytes, keys, uncountedFrom }: PrefixQuota, change: Usage): boolean {
+  if (uncountedFrom !== undefined) return false;
+  return (
+    growsBeyond(spec.bytesMax, bytes, change.bytes) || growsBeyond(spec.keysMax, keys, change.keys)
+  );
+}
+
+function excessOf({ spec, bytes, keys }: PrefixQuota, change: Usage): Excess {
+  const kind = growsBeyond(spec.keysMax, keys, change.keys) ? "keys" : "bytes";
+  const [used, limit] =
+    kind === "keys"
+      ? [keys, `${spec.keysMax} keys`]
+      : [bytes, `${spec.bytesMax} bytes (${humanBytes(spec.bytesMax)})`];
+  const text = `${describeQuota(spec)} holds ${used} of ${limit}, and the write adds ${change[kind]}`;
+  return { spec, kind, text };
+}
+
+/** Not RESOURCE_EXHAUSTED: that is also the code of NOSPACE, and as HTTP 429 it invites retries. */
+function refusalOf({ text }: Excess): EtcdError {
+  return new EtcdError(
+    "PrefixQuotaExceeded",
+    Code.FAILED_PRECONDITION,
+    `holdfast: prefix quota exceeded: ${text}; delete keys under the prefix, or raise the limit ` +
+      "with `holdfast ctl quota set`",
+  );
+}

@@ -1,0 +1,31 @@
+/**
+ * Quotas that an operator sets for a key prefix or a user. They are replicated state, unlike the
+ * backend quota (--quota-backend-bytes), which limits one member's store file.
+ */
+import type { Key } from "#base";
+import type { QuotaSpec } from "#wire";
+
+/** The live keys under a prefix, and the bytes of their keys and values; or a change in those. */
+export interface Usage {
+  bytes: number;
+  keys: number;
+}
+
+export interface PrefixQuota extends Usage {
+  spec: QuotaSpec;
+  /**
+   * While the keys that existed before the quota are being counted: the usage covers only the keys
+   * below this one, and the limits are not enforced. Undefined once all are counted.
+   */
+  uncountedFrom: Key | undefined;
+}
+
+export type LimitKind = "bytes" | "keys" | "rate";
+
+/** A request that goes over a limit. It is refused, unless the quota is warn-only. */
+export interface Excess {
+  readonly spec: QuotaSpec;
+  readonly kind: LimitKind;
+  /** What is over which limit, in words. */
+  readonly text: string;
+}
