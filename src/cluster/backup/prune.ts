@@ -4,6 +4,7 @@
  */
 import { errorText } from "#base";
 import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
+import { codeOf } from "./errors.ts";
 import { joinChains, type MemberChain, readHistory } from "./history.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
 import { expiredFiles } from "./retention.ts";
@@ -24,7 +25,7 @@ export class Pruner {
 
   /**
    * Resolves with the files that remain in the member's chain, or with undefined while pruning is
-   * paused. `directory` is the member's own. Rejects if listing fails.
+   * paused. `directory` is the member's own. Rejects if listing fails, or the location is closed.
    */
   async prune(directory: string): Promise<Chain | undefined> {
     const { source, location, clock, settings } = this.#parts;
@@ -75,6 +76,8 @@ export class Pruner {
         removed.add(file);
         failuresInRow = 0;
       } catch (error) {
+        // The member is stopping, which says nothing about the location.
+        if (codeOf(error) === "ECANCELED") throw error;
         failure ??= { path: store.describe(file.path), error: errorText(error) };
         failuresInRow += 1;
       }

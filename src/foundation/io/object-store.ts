@@ -3,7 +3,7 @@
  * separated by "/". An object is written once, and is either whole or absent.
  *
  * Errors are rejections whose message names the object and the remedy. Their `code` is "ENOENT" for
- * a missing object and "EACCES" for denied access.
+ * a missing object, "EACCES" for denied access, and "ECANCELED" for a call that `close` ended.
  */
 export interface ObjectStore {
   /** The path or URL of `name`, for messages. "" is the root. It holds no secret. */
