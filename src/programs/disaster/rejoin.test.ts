@@ -26,7 +26,7 @@ test("rejoinText: adds each lost member in turn, with the --initial-cluster of t
   assert.ok(flat.includes(start), flat);
   const ctl = "holdfast ctl --endpoints=https://h2:2379";
   const wanted = [
-    "add its --cluster-secret-file",
+    "export ETCD_CLUSTER_SECRET_FILE=FILE ETCDCTL_CLUSTER_SECRET_FILE=FILE",
     `${ctl} endpoint health`,
     `${ctl} member add m1 --learner --peer-urls=https://h1:2380`,
     "--initial-cluster m2=https://h2:2380,m1=https://h1:2380 --initial-cluster-state existing",
