@@ -7,9 +7,11 @@ import { type TlsFiles, useClientTls } from "./load/dial.ts";
 import type { Job, JobAnswer } from "./load/jobs.ts";
 import { runKube } from "./load/kube-run.ts";
 import { runLargeRead } from "./load/large-read.ts";
+import { runListFlood } from "./load/list-flood.ts";
 import { preload } from "./load/preload.ts";
 import { awaitReady } from "./load/ready.ts";
 import { runRequests } from "./load/requests.ts";
+import { runSteadyPuts } from "./load/steady-puts.ts";
 import { runWatch } from "./load/watch-run.ts";
 
 function run(job: Job): Promise<Figures> {
@@ -26,6 +28,10 @@ function run(job: Job): Promise<Figures> {
       return runKube(job);
     case "large-read":
       return runLargeRead(job);
+    case "list-flood":
+      return runListFlood(job);
+    case "steady-puts":
+      return runSteadyPuts(job);
   }
 }
 

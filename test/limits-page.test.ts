@@ -11,8 +11,17 @@ import {
 import { BUDGET_LOW_SHARE, GRPC_LIMITS_DEFAULT as GRPC } from "../src/protocol/grpc/limits.ts";
 import { connectionsMaxOf } from "#host";
 import { HANDSHAKE_TIMEOUT_MS, HEADERS_TIMEOUT_MS } from "../src/foundation/host/listen.ts";
+import {
+  REQUEST_OVERHEAD_BYTES,
+  WAITING_BYTES_MAX,
+} from "../src/foundation/scheduler/scheduler.ts";
 import { LEASE_TTL_ELECTIONS_MIN } from "../src/cluster/member/leases/lease-service.ts";
-import { PROPOSALS_MAX, READS_WAITING_MAX } from "../src/cluster/member/limits.ts";
+import {
+  FORWARDED_BYTES_MAX,
+  PROPOSALS_MAX,
+  READS_SHED,
+  READS_WAITING_MAX,
+} from "../src/cluster/member/limits.ts";
 import { requestTimeoutMsOf } from "../src/cluster/member/settings.ts";
 import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/store/local-store.ts";
 import { readCommandLine } from "../src/programs/server/config/command-line.ts";
@@ -63,8 +72,10 @@ test("limits page: requests → the values in the code", () => {
     "Operations in a transaction": [TXN_OPS_MAX],
     "Longest lease TTL": [LEASE_TTL_SECONDS_MAX * 1_000],
     "Shortest lease TTL": [LEASE_TTL_ELECTIONS_MIN],
+    "Requests waiting for the main thread": [WAITING_BYTES_MAX, REQUEST_OVERHEAD_BYTES],
     "Pending writes per member": [PROPOSALS_MAX],
-    "Pending linearizable reads": [READS_WAITING_MAX],
+    "Forwarded writes waiting on the leader": [FORWARDED_BYTES_MAX],
+    "Pending linearizable reads": [READS_WAITING_MAX, READS_SHED],
     "Request time": [timeoutMs(0), timeoutMs(1) - timeoutMs(0)],
     "HTTP request body ([more](http-api.md#limits))": [GRPC.httpBodyBytesMax, 413],
     "Store size": [QUOTA_BYTES_DEFAULT],

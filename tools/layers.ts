@@ -36,6 +36,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   io: { uses: ["base", "errors", "wire"] },
   host: { uses: ["base", "errors", "io"], ...PROCESS },
   prometheus: { uses: ["base"] },
+  scheduler: { uses: ["base", "io"] },
   schema: { uses: ["base"] },
   s3: { uses: ["base", "io", "host"], ...PROCESS },
 
@@ -73,7 +74,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
-  gateway: { only: ["base", "errors", "io", "grpc"] },
+  gateway: { only: ["base", "errors", "io", "scheduler", "grpc"] },
   load: { only: ["base", "errors", "io", "grpc"] },
   v2http: { uses: ["audit", "load"], never: API },
   "metrics-and-probes": { uses: ["load"], never: API },

@@ -63,6 +63,25 @@ export interface LargeReadJob extends JobBase {
   readonly seconds: number;
 }
 
+/** Each of `clients` callers reads all preloaded keys in a single Range, again and again. */
+export interface ListFloodJob {
+  readonly kind: "list-flood";
+  readonly ports: readonly number[];
+  readonly keys: number;
+  readonly clients: number;
+  readonly connections: number;
+  readonly warmupSeconds: number;
+  readonly seconds: number;
+}
+
+/** Sends `rate` small puts a second on one connection, and reports their latency. */
+export interface SteadyPutsJob extends JobBase {
+  readonly kind: "steady-puts";
+  readonly rate: number;
+  readonly warmupSeconds: number;
+  readonly seconds: number;
+}
+
 /** Creates, lists, updates and deletes `objects` objects as kube-apiserver would. */
 export interface KubeJob {
   readonly kind: "kube";
@@ -71,7 +90,15 @@ export interface KubeJob {
   readonly serverPids: readonly number[];
 }
 
-export type Job = AwaitReadyJob | PreloadJob | RequestsJob | WatchJob | LargeReadJob | KubeJob;
+export type Job =
+  | AwaitReadyJob
+  | PreloadJob
+  | RequestsJob
+  | WatchJob
+  | LargeReadJob
+  | ListFloodJob
+  | SteadyPutsJob
+  | KubeJob;
 
 export type JobAnswer =
   | { readonly kind: "done"; readonly figures: Figures }

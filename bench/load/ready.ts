@@ -41,7 +41,7 @@ async function attempt(port: number, request: Buffer): Promise<boolean> {
   }
 }
 
-function pause(ms: number): Promise<void> {
+export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => {
     setTimeout(resolve, ms);
   });

@@ -9,6 +9,7 @@ import type { ApplyResponse } from "#apply";
 import { Prng } from "#base";
 import { deriveMemberId, formatId } from "#datadir";
 import { EtcdError, errors } from "#errors";
+import { requesterOf } from "#scheduler";
 import { systemDigests } from "#host";
 import type { MembershipChange, MemberSettings, Waiter } from "#member";
 import { type LinkConditions, ManualTime, SimulatedNetwork } from "#fakes";
@@ -311,8 +312,9 @@ export class Cluster {
   }
 
   propose(node: ClusterNode, operation: RaftOperation): Promise<ApplyResponse> {
+    const requester = requesterOf({ address: "client:1", isTls: false });
     return this.ask(node, (member, waiter) =>
-      member.propose(operation, waiter, systemCaller(member.auth.store)),
+      member.propose(operation, waiter, systemCaller(member.auth.store), requester),
     );
   }
 

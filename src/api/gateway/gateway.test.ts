@@ -5,6 +5,7 @@ import { Code } from "#errors";
 import type { Method, ServerStream } from "#grpc";
 import type { HttpChannel, HttpRequest, HttpResponse } from "#io";
 import { ManualTime } from "#fakes";
+import { Scheduler } from "#scheduler";
 import { encodeMessage, SnapshotResponseSchema } from "#wire";
 import { withAccessControl } from "./access-control.ts";
 import { JsonGateway } from "./gateway.ts";
@@ -31,6 +32,7 @@ function gatewayOf(path: string, method: Method, refusesNames = true) {
     stats: new Map(),
     clock: time,
     timers: time,
+    scheduler: new Scheduler(time, time),
     messageBytesMax: 100,
     minorVersion: 7,
     hasCertificateUsers: () => refusesNames,

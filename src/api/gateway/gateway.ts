@@ -5,6 +5,7 @@
 import { Code } from "#errors";
 import { type MethodStats, type MethodTable, parseTimeout } from "#grpc";
 import type { Clock, HttpChannel, HttpRequest, HttpResponse, Timers } from "#io";
+import type { Scheduler } from "#scheduler";
 import { JsonCall, type Target } from "./json-call.ts";
 import { metadataOf } from "./metadata.ts";
 import { ChannelOutput, HttpOutput, JSON_HEADERS, type Output } from "./outputs.ts";
@@ -24,6 +25,7 @@ export interface JsonGatewayOptions {
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly scheduler: Scheduler;
   /** Largest request once it is encoded as protobuf. */
   readonly messageBytesMax: number;
   /** Minor version of etcd whose error format is used. */
@@ -81,7 +83,7 @@ export class JsonGateway {
     // As in etcd, a certificate names no user here. A browser would send it for any web page.
     const { certificateCommonName: _, ...peer } = request.peer;
     const caller = { peer, metadata: metadataOf(request), deadlineMs };
-    const json = new JsonCall(target, caller, output, timers);
+    const json = new JsonCall(target, caller, output, this.#options.scheduler);
     const { call } = json;
     if (timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX) {
       const expire = (): void => call.fail(Code.DEADLINE_EXCEEDED, "context deadline exceeded");

@@ -11,7 +11,7 @@ import {
   type Method,
   type MethodStats,
 } from "#grpc";
-import type { Timers } from "#io";
+import type { Scheduler } from "#scheduler";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
 import type { Output } from "./outputs.ts";
@@ -42,7 +42,7 @@ export class JsonCall implements LocalReceiver {
   onInputTaken = (): void => {};
   readonly #target: Target;
   readonly #output: Output;
-  readonly #timers: Timers;
+  readonly #scheduler: Scheduler;
   readonly #inputs: JsonReader[] = [];
   #hasRequest = false;
   #isFeeding = false;
@@ -53,10 +53,10 @@ export class JsonCall implements LocalReceiver {
   #isOutputFull = false;
   #isPumping = false;
 
-  constructor(target: Target, caller: CallOrigin, output: Output, timers: Timers) {
+  constructor(target: Target, caller: CallOrigin, output: Output, scheduler: Scheduler) {
     this.#target = target;
     this.#output = output;
-    this.#timers = timers;
+    this.#scheduler = scheduler;
     this.call = new LocalCall(target, caller, this);
     this.call.onResume = () => this.#feedSoon();
     output.onDrain = () => {
@@ -84,7 +84,7 @@ export class JsonCall implements LocalReceiver {
   #feedSoon(): void {
     if (this.#isFeeding || this.#inputs.length === 0) return;
     this.#isFeeding = true;
-    this.#timers.soon(() => {
+    this.#scheduler.later(this.call, () => {
       this.#isFeeding = false;
       this.#feed();
     });
@@ -167,7 +167,7 @@ export class JsonCall implements LocalReceiver {
   #pumpSoon(): void {
     if (this.#isPumping || this.#isOutputFull) return;
     this.#isPumping = true;
-    this.#timers.soon(() => {
+    this.#scheduler.later(this.call, () => {
       this.#isPumping = false;
       this.#backlog.shift()?.();
       if (this.#backlog.length > 0) this.#pumpSoon();

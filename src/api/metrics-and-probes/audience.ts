@@ -3,6 +3,7 @@ import { type Caller, parseBasicAuth } from "#auth";
 import { errors } from "#errors";
 import type { HttpRequest } from "#io";
 import type { MemberAuth } from "#member";
+import { requesterOf } from "#scheduler";
 
 /** The caller's privilege level. While authentication is off, every caller counts as root. */
 export type Audience = "stranger" | "user" | "root";
@@ -29,10 +30,10 @@ async function callerOf(auth: MemberAuth, request: HttpRequest, header: string):
   if (credentials !== undefined) {
     let isGone = false;
     request.onGone(() => void (isGone = true));
-    return auth.checkPassword(...credentials, () => isGone);
+    return auth.checkPassword(...credentials, () => isGone, requesterOf(request.peer));
   }
   const token = header.replace(/^Bearer /, "");
-  await auth.prepare(token);
+  await auth.prepare(token, requesterOf(request.peer));
   const caller = auth.callerOf(token, request.peer.address);
   if (caller === undefined) throw errors.InvalidAuthToken;
   return caller;

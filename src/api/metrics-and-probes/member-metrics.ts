@@ -19,6 +19,7 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
   return [
     ...serverMetrics(options),
     ...proposalMetrics(member, metrics),
+    ...schedulerMetrics(member, metrics),
     ...clusterMetrics(metrics),
     ...storeMetrics(member, metrics),
     ...compactionMetrics(metrics),
@@ -102,6 +103,43 @@ function proposalMetrics(member: Member, metrics: MemberMetrics): MetricSource[]
       "etcd_server_proposals_failed_total",
       "Proposals that failed.",
       () => metrics.proposalsFailed,
+    ),
+  ];
+}
+
+function schedulerMetrics({ scheduler }: Member, { batching }: MemberMetrics): MetricSource[] {
+  const byQueue = (thread: number, proposals: number): Sample[] => [
+    { labels: { queue: "main_thread" }, value: thread },
+    { labels: { queue: "proposals" }, value: proposals },
+  ];
+  return [
+    {
+      name: "holdfast_scheduler_waiting",
+      help: "Requests and slices of work that wait for their turn, by queue.",
+      type: "gauge",
+      samples: () => byQueue(scheduler.waiting, batching.waiting),
+    },
+    {
+      name: "holdfast_scheduler_refused_total",
+      help: "Requests of the heaviest client that were refused because a queue was full, by queue.",
+      type: "counter",
+      samples: () => byQueue(scheduler.refused, batching.shed),
+    },
+    {
+      name: "holdfast_scheduler_wait_seconds",
+      help: "Time that work waited for the main thread. Work that ran at once is not counted.",
+      type: "histogram",
+      histograms: () => [{ histogram: scheduler.waitSeconds }],
+    },
+    gauge(
+      "holdfast_scheduler_contended",
+      "1 while turns and batches are kept short for a light client beside heavy ones.",
+      () => Number(scheduler.isContended),
+    ),
+    gauge(
+      "holdfast_scheduler_proposal_window_bytes",
+      "Limit on proposals that are in Raft and not yet applied, with 1 KiB added for each.",
+      () => batching.window,
     ),
   ];
 }

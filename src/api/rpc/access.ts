@@ -57,7 +57,7 @@ export class Access {
   /** A promise to await before `callerOf` can resolve the call's token; undefined if not needed. */
   prepare(call: ServerCall): Promise<void> | undefined {
     const token = tokenOf(call);
-    return token === undefined ? undefined : this.#auth.prepare(token);
+    return token === undefined ? undefined : this.#auth.prepare(token, call);
   }
 
   /** `ANONYMOUS` without credentials, and while authentication is off. */

@@ -74,7 +74,7 @@ export function authMethods(context: RpcContext): [string, Method][] {
 
 async function authenticate(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {
   const { name, password } = decodeMessage(AuthenticateRequestSchema, bytes);
-  const token = await context.member.auth.login(name, password, () => call.isOver);
+  const token = await context.member.auth.login(name, password, () => call.isOver, call);
   call.respond(encodeMessage(AuthenticateResponseSchema, { header: coldHeader(context), token }));
 }
 

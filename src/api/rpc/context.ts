@@ -10,6 +10,7 @@ import type { MethodTable, ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
 import type { Member, Waiter } from "#member";
 import type { Logger, Timers } from "#io";
+import type { Job } from "#scheduler";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "#wire";
 import type { Access } from "./access.ts";
 import type { RangeBuffers } from "./range-buffers.ts";
@@ -110,6 +111,50 @@ export function attemptNext(context: RpcContext, call: ServerCall, step: () => v
     if (quarantine === undefined) step();
     else failCall(call, quarantine);
   });
+}
+
+/** Runs `step`, guarded like `attemptNext`, when the client's next share of the thread comes. */
+export function attemptLater(context: RpcContext, call: ServerCall, step: () => void): void {
+  context.member.scheduler.later(call, () => attemptNext(context, call, step));
+}
+
+/** Runs `step` like `attempt`: at once, or in the client's turn if the member is busy. */
+export function attemptInTurn(
+  context: RpcContext,
+  call: ServerCall,
+  requestBytes: number,
+  step: () => void,
+): void {
+  context.member.scheduler.submit(call, requestBytes, new CallJob(context, call, step));
+}
+
+class CallJob implements Job {
+  readonly #context: RpcContext;
+  readonly #call: ServerCall;
+  readonly #step: () => void;
+
+  constructor(context: RpcContext, call: ServerCall, step: () => void) {
+    this.#context = context;
+    this.#call = call;
+    this.#step = step;
+  }
+
+  run(): void {
+    if (!this.#call.isOver) attempt(this.#context, this.#call, this.#step);
+  }
+
+  refuse(): void {
+    failCall(this.#call, errors.TooManyRequests);
+  }
+}
+
+/** Runs `read` once it is linearizable. A round confirms many at once, so each takes a turn. */
+export function readInTurn(context: RpcContext, call: ServerCall, read: () => void): void {
+  const waiter: Waiter<void> = {
+    done: () => attemptInTurn(context, call, 0, read),
+    refused: (error) => refuseCall(context, call, error),
+  };
+  context.member.readIndex(waiter, call);
 }
 
 /**

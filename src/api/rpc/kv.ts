@@ -29,11 +29,12 @@ import {
 import {
   answering,
   attempt,
-  attemptNext,
+  attemptLater,
   failCall,
   failThrown,
   headerOf,
   proposerOf,
+  readInTurn,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
@@ -136,29 +137,7 @@ function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const refusal = checkRange(request);
   if (refusal !== undefined) return failCall(call, refusal);
   if (request.serializable) return serveRange(context, call, request);
-  context.member.readIndex(new RangeCall(context, call, request));
-}
-
-class RangeCall implements Waiter<void> {
-  readonly #context: RpcContext;
-  readonly #call: ServerStream;
-  readonly #request: RangeRequest;
-
-  constructor(context: RpcContext, call: ServerStream, request: RangeRequest) {
-    this.#context = context;
-    this.#call = call;
-    this.#request = request;
-  }
-
-  done(): void {
-    attempt(this.#context, this.#call, () => {
-      serveRange(this.#context, this.#call, this.#request);
-    });
-  }
-
-  refused(error: EtcdError): void {
-    refuseCall(this.#context, this.#call, error);
-  }
+  readInTurn(context, call, () => serveRange(context, call, request));
 }
 
 function serveRange(context: RpcContext, call: ServerStream, request: RangeRequest): void {
@@ -187,7 +166,7 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   if (!isReadOnlyTxn(request)) return writeTxn(context, call, request);
   const serve = () => serveReadTxn(context, call, request);
   if (isSerializable(request)) return serve();
-  context.member.readIndex(answering(context, call, serve));
+  readInTurn(context, call, serve);
 }
 
 function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
@@ -213,11 +192,10 @@ function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnReque
   const step = (): void => {
     if (call.isOver) return;
     const outcome = started.step();
-    if (outcome === undefined) later();
+    if (outcome === undefined) attemptLater(context, call, step);
     else answer(outcome);
   };
-  const later = (): void => context.timers.soon(() => attemptNext(context, call, step));
-  later();
+  attemptLater(context, call, step);
 }
 
 function respondTxn(context: RpcContext, call: ServerStream, response: TxnResponse): void {

@@ -19,7 +19,7 @@ import {
   SortTarget,
   sizeFramedPair,
 } from "#wire";
-import { attemptNext, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
+import { attemptLater, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
 import { ListCursor } from "./list-cursor.ts";
 import { RANGE_BUFFER_BYTES } from "./range-buffers.ts";
 
@@ -106,7 +106,7 @@ class LargeRange {
   }
 
   #later(step: () => void): void {
-    this.#context.timers.soon(() => attemptNext(this.#context, this.#call, step));
+    attemptLater(this.#context, this.#call, step);
   }
 
   /** Fails the call and returns true if the revision was compacted. */
@@ -187,7 +187,7 @@ class LargeRange {
     writer.reset();
     if (!this.#encodeTail(writer, cursor)) return;
     const tail = writer.take();
-    this.#call.onDrain = () => attemptNext(this.#context, this.#call, () => this.#send(tail));
+    this.#call.onDrain = () => this.#later(() => this.#send(tail));
     this.#call.beginMessage(this.#bytes + tail.length);
     this.#send(tail);
   }

@@ -70,6 +70,7 @@ function grant(context: RpcContext, call: ServerStream, bytes: Buffer): void {
       call.respond(writer.view());
     }),
     proposerOf(context, call),
+    call,
   );
 }
 
@@ -85,6 +86,7 @@ function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
       call.respond(writer.view());
     }),
     proposerOf(context, call),
+    call,
   );
 }
 

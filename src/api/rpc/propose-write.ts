@@ -19,7 +19,7 @@ export function proposeWrite(
   const { member } = context;
   const caller = proposerOf(context, call);
   if (member.auth.authorizer.checkKeys(caller, write) === undefined) {
-    member.propose(write, waiter, caller);
+    member.propose(write, waiter, caller, call);
   } else {
     proposeWhenCurrent(context, call, write, waiter);
   }
@@ -35,7 +35,12 @@ function proposeWhenCurrent(
   const { access, member } = context;
   member.readIndex(
     answering(context, call, () =>
-      member.propose(write, waiter, proposerOf(context, call, access.requireWrite(call, write))),
+      member.propose(
+        write,
+        waiter,
+        proposerOf(context, call, access.requireWrite(call, write)),
+        call,
+      ),
     ),
   );
 }

@@ -17,10 +17,10 @@ import {
   sizeFramedPair,
 } from "#wire";
 import {
-  answering,
-  attemptNext,
+  attemptLater,
   failCall,
   headerOf,
+  readInTurn,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
@@ -48,7 +48,7 @@ export function serveRangeStream(
     new RangeStream(context, call, request).start();
   };
   if (request.serializable) return start();
-  context.member.readIndex(answering(context, call, start));
+  readInTurn(context, call, start);
 }
 
 function checkStreamable(request: RangeRequest): EtcdError | undefined {
@@ -82,7 +82,7 @@ class RangeStream {
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
   }
 
-  readonly #guardedStep = (): void => attemptNext(this.#context, this.#call, () => this.#step());
+  readonly #stepLater = (): void => attemptLater(this.#context, this.#call, () => this.#step());
 
   start(): void {
     const counted = this.#context.member.kv.range({
@@ -105,7 +105,7 @@ class RangeStream {
     });
     if ("code" in cursor) return refuseCall(this.#context, this.#call, cursor);
     this.#cursor = cursor;
-    this.#call.onDrain = this.#guardedStep;
+    this.#call.onDrain = this.#stepLater;
     this.#call.atEnd(() => this.#close());
     this.#step();
   }
@@ -134,7 +134,7 @@ class RangeStream {
       return this.#sendLast(this.#chunk);
     }
     if (this.#isChunkFull() && !this.#sendChunk()) return;
-    this.#context.timers.soon(this.#guardedStep);
+    this.#stepLater();
   }
 
   #isChunkFull(): boolean {

@@ -16,6 +16,7 @@ import { concurrencyMethods } from "./concurrency.ts";
 import {
   attempt,
   attemptAsync,
+  attemptInTurn,
   quarantineErrorOf,
   failCall,
   failThrown,
@@ -31,6 +32,12 @@ import { watchMethods } from "./watch.ts";
 
 /** How often open streams and health watchers are checked for a change in quarantine. */
 const QUARANTINE_CHECK_MS = 1_000;
+
+/**
+ * The methods that wait for their client's turn. Lease renewals, probes and administration do not.
+ * Locks and elections do through the KV calls that they make, and logins in the password queue.
+ */
+const SCHEDULED = /^\/etcdserverpb\.(KV\/(?!Compact)|Lease\/)/;
 
 export interface Rpc {
   readonly methods: MethodTable;
@@ -74,7 +81,7 @@ export function openRpc(options: RpcOptions): Rpc {
   ];
   for (const table of tables) {
     for (const [path, method] of table)
-      methods.set(path, audited(context, guarded(context, { versions, gate }, method)));
+      methods.set(path, audited(context, guarded(context, { versions, gate }, path, method)));
   }
   return {
     methods,
@@ -118,24 +125,33 @@ function afterPreparing(
 ): void {
   attemptAsync(context, call, async () => {
     await preparing;
+    call.identity = context.access.identityOf(call);
     if (!call.isOver) next();
   });
 }
 
-function guarded(context: RpcContext, { versions, gate }: Guards, method: Method): Method {
+function guarded(
+  context: RpcContext,
+  { versions, gate }: Guards,
+  path: string,
+  method: Method,
+): Method {
   const { access } = context;
   if (method.kind !== "stream") {
     const { kind, handle } = method;
     const isUnary = kind === "unary";
+    const isScheduled = SCHEDULED.test(path);
     const admit = (call: ServerStream, request: Buffer): void => {
       access.admit(call, request);
       limitRate(context, call);
-      handle(call, request);
+      if (isScheduled) attemptInTurn(context, call, request.length, () => handle(call, request));
+      else handle(call, request);
     };
     return {
       kind,
       handle: (call, request) => {
         try {
+          call.identity = access.identityOf(call);
           const refusal =
             versions.note(call, !isUnary) ??
             (isUnary ? gate.unary(call, request) : gate.stream(call));
@@ -154,6 +170,7 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Method
   return {
     ...method,
     handle: (call: ServerStream) => {
+      call.identity = access.identityOf(call);
       const refusal = versions.note(call, true) ?? gate.stream(call);
       if (refusal !== undefined) return failCall(call, refusal);
       addIncarnation(context, call);

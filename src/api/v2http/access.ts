@@ -3,6 +3,7 @@ import { ANONYMOUS, type Caller, parseBasicAuth } from "#auth";
 import { EtcdError, errors } from "#errors";
 import type { HttpRequest } from "#io";
 import type { MemberAuth } from "#member";
+import { requesterOf } from "#scheduler";
 
 const DENIALS: ReadonlySet<EtcdError> = new Set([
   errors.AuthFailed,
@@ -38,7 +39,7 @@ export class V2Access {
     const credentials = parseBasicAuth(header);
     if (credentials === undefined) return errors.AuthFailed;
     try {
-      return await this.#auth.checkPassword(...credentials, () => false);
+      return await this.#auth.checkPassword(...credentials, () => false, requesterOf(peer));
     } catch (error) {
       if (error instanceof EtcdError) return error;
       throw error;

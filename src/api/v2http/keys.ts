@@ -9,9 +9,9 @@ import {
   type HttpResponse,
   identityOfPeer,
   type Timer,
-  type Timers,
 } from "#io";
 import { Meter } from "#load";
+import { type Requester, requesterOf } from "#scheduler";
 import { actionOf, V2Code, type V2Event, V2Failure, V2Permissions, type V2Reader } from "#v2store";
 import type { V2Request } from "#wire";
 import { isDenial, type V2Access } from "./access.ts";
@@ -30,6 +30,8 @@ const CHECK_PERIOD_MS = 500;
 const ATTEMPTS_MAX = 3;
 
 type Result = HttpResponse | V2Failure | EtcdError;
+/** Runs a slice of work in the client's next turn. */
+type Later = (run: () => void) => void;
 
 export class KeysApi {
   readonly #options: V2Options;
@@ -105,13 +107,21 @@ export class KeysApi {
       meter.keys(meteredKeyOf(request), "");
       const refusal = attempt === 1 ? this.#limitRate(http, request, caller) : undefined;
       if (refusal !== undefined) return refusal;
-      const result =
+      const requester = { ...requesterOf(http.peer, caller.username), meter };
+      const serve = (): Promise<Result> =>
         method === "PUT" || method === "POST" || method === "DELETE"
-          ? await this.#write(
+          ? this.#write(
               { ...request, method, timeMs: 0 },
               this.#options.audit?.attribute(caller, http.peer) ?? caller,
+              requester,
             )
-          : await this.#read(request, caller, method === "HEAD", meter);
+          : this.#read(request, caller, method === "HEAD", requester);
+      const result = await new Promise<Result>((resolve) =>
+        this.#options.member.scheduler.submit(requester, http.body.length, {
+          run: () => resolve(serve()),
+          refuse: () => resolve(errors.TooManyRequests),
+        }),
+      );
       // On AuthOldRevision, users or roles changed meanwhile and nothing was applied, so retry.
       if (result !== errors.AuthOldRevision || attempt === ATTEMPTS_MAX) return result;
     }
@@ -141,21 +151,22 @@ export class KeysApi {
     request: KeyRequest,
     caller: Caller,
     isHead: boolean,
-    meter: CallMeter,
+    requester: Requester & { readonly meter: CallMeter },
   ): Promise<Result> {
-    const { member, clock, timers } = this.#options;
+    const { member, clock } = this.#options;
+    const later: Later = (run) => member.scheduler.later(requester, run);
     if (request.quorum) {
       const refusal = await this.#catchUp();
       if (refusal !== undefined) return refusal;
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
     // As in etcd, `wait=true` is ignored if `quorum=true` is set too.
-    if (request.wait && !request.quorum) return this.#wait(request, caller, meter);
+    if (request.wait && !request.quorum) return this.#wait(request, caller, requester.meter);
     const denial = this.#permissions().checkRead(caller, request.key);
     if (denial !== undefined) return denial;
     const { index } = member.v2;
     const started = member.v2.get(request.key, request);
-    const nodes = started instanceof SlicedTask ? await finish(started, timers) : started;
+    const nodes = started instanceof SlicedTask ? await finish(started, later) : started;
     this.#stats.count("get", !(nodes instanceof V2Failure));
     if (nodes instanceof V2Failure) return nodes;
     const headers = this.#headers(index);
@@ -163,18 +174,22 @@ export class KeysApi {
     const first = chunks.next();
     if (first.done === true) return { status: 200, headers, body: first.value };
     const stream = (channel: HttpChannel): void =>
-      isHead ? channel.end() : sendChunks(channel, first.value, chunks, timers);
+      isHead ? channel.end() : sendChunks(channel, first.value, chunks, later);
     return { status: 200, headers, body: "", stream };
   }
 
-  async #write(request: KeyRequest & V2Request, caller: Caller): Promise<Result> {
+  async #write(
+    request: KeyRequest & V2Request,
+    caller: Caller,
+    requester: Requester,
+  ): Promise<Result> {
     // The final check happens at apply. This early one keeps unauthorized requests out of the log.
     const check = (): EtcdError | undefined => this.#permissions().checkWrite(caller, request);
     if (this.#options.member.auth.store.isEnabled && check() !== undefined) {
       const denial = (await this.#catchUp()) ?? check();
       if (denial !== undefined) return denial;
     }
-    const outcome = (await this.#writer.write(request, caller)) ?? errors.Stopped;
+    const outcome = (await this.#writer.write(request, caller, requester)) ?? errors.Stopped;
     if (outcome instanceof EtcdError) return outcome;
     this.#stats.count(actionOf(request), !(outcome instanceof V2Failure));
     if (outcome instanceof V2Failure) return outcome;
@@ -263,21 +278,22 @@ export class KeysApi {
   }
 }
 
-/** Runs `task` to its end, one step per event-loop iteration. */
-async function finish<T extends object>(task: SlicedTask<T>, timers: Timers): Promise<T> {
+/** Runs `task` to its end, one step per turn. */
+async function finish<T extends object>(task: SlicedTask<T>, later: Later): Promise<T> {
+  // The step runs inside the turn, which times it. An exception rejects the promise.
+  const step = (): Promise<T | undefined> => new Promise((resolve) => resolve(task.step()));
   for (;;) {
-    await new Promise<void>((resolve) => timers.soon(resolve));
-    const result = task.step();
+    const result = await new Promise<T | undefined>((resolve) => later(() => resolve(step())));
     if (result !== undefined) return result;
   }
 }
 
-/** Sends one chunk per event-loop iteration, and only as fast as the client reads. */
+/** Sends one chunk per turn, and only as fast as the client reads. */
 function sendChunks(
   channel: HttpChannel,
   first: string,
   rest: Generator<string, string>,
-  timers: Timers,
+  later: Later,
 ): void {
   let isOver = false;
   const next = (): void => {
@@ -286,9 +302,9 @@ function sendChunks(
     const hasCapacity = channel.write(value);
     isOver = done === true;
     if (isOver) channel.end();
-    else if (hasCapacity) timers.soon(next);
+    else if (hasCapacity) later(next);
   };
   channel.onClose = () => void (isOver = true);
-  channel.onDrain = () => timers.soon(next);
-  if (channel.write(first)) timers.soon(next);
+  channel.onDrain = () => later(next);
+  if (channel.write(first)) later(next);
 }

@@ -5,6 +5,7 @@
 import type { Caller } from "#auth";
 import { Code, EtcdError } from "#errors";
 import type { Timer } from "#io";
+import type { Requester } from "#scheduler";
 import type { V2Outcome } from "#v2store";
 import { emptyV2Request, type V2Request } from "#wire";
 import type { V2Options } from "./types.ts";
@@ -41,7 +42,11 @@ export class V2Writer {
   }
 
   /** Resolves to an EtcdError if the entry was not applied, or it is unknown whether it was. */
-  write(request: V2Request, caller?: Caller): Promise<V2Outcome | EtcdError | undefined> {
+  write(
+    request: V2Request,
+    caller?: Caller,
+    requester?: Requester,
+  ): Promise<V2Outcome | EtcdError | undefined> {
     const { member } = this.#options;
     const grows = request.method === "PUT" || request.method === "POST";
     const isFull = grows && member.v2.sizeBytes >= STORE_BYTES_MAX;
@@ -55,6 +60,7 @@ export class V2Writer {
           refused: resolve,
         },
         caller,
+        requester,
       );
     });
   }

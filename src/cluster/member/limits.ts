@@ -1,6 +1,6 @@
 /** Limits on a member's queues and work per step; base/limits.ts has those that clients see. */
 
-/** Proposals waiting for a batch. If exceeded: `too many requests`. */
+/** Unanswered proposals. If exceeded: `too many requests` for the client with the most queued. */
 export const PROPOSALS_MAX = 20_000;
 /** The limit of one batch of proposals. The rest waits for the next batch. */
 export const BATCH_ENTRIES_MAX = 4_096;
@@ -13,20 +13,23 @@ export const LEASE_SCAN_INTERVAL_MS = 200;
 export const LEASES_EXPIRED_MAX = 1_000;
 /** The most leases whose remaining TTL one LeaseCheckpoint entry records. */
 export const LEASE_CHECKPOINTS_MAX = 1_000;
-/** How much work watch event delivery does in one step before it yields to the event loop. */
-export const WATCH_STEP_WORK = 2_000;
+/** The work of one step of watch event delivery. The clock is read between steps. */
+export const WATCH_STEP_WORK = 125;
+/** Steps after which delivery yields to the event loop, even if its time is not used up. */
+export const WATCH_STEPS_MAX = 16;
 /** Interval of the coarse timer that drives timeouts and progress notifications. */
 export const TICK_INTERVAL_MS = 50;
 /** How often to check whether a key index checkpoint is due. */
 export const CHECKPOINT_CHECK_MS = 5_000;
 /** Bytes applied but not yet committed to the store. If exceeded: proposing and applying pause. */
 export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
-/** Bytes of forwarded proposals waiting for a batch. If exceeded: dropped. */
+/** Bytes of forwarded proposals waiting for a batch. If exceeded: the heaviest are dropped. */
 export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
 /** An unanswered ReadIndex request is resent after this long, as in etcd. */
 export const READ_RETRY_MS = 500;
-/** Reads waiting for a round. If exceeded: `too many requests`. */
+/** Reads waiting for a round. If exceeded: `too many requests` for READS_SHED of the heaviest. */
 export const READS_WAITING_MAX = 50_000;
+export const READS_SHED = 5_000;
 /**
  * While applying a large entry, a member passes health probes only if it has at most this many
  * unapplied entries. If exceeded: it is catching up, and probes wait like other reads.

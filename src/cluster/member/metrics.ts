@@ -15,6 +15,11 @@ export function collectMetrics(parts: MemberParts): MemberMetrics {
     operations: { ...parts.applier.operations, ranges: parts.reads.ranges },
     proposalsPending: driver.proposals.size,
     proposalsFailed: parts.proposer.failed,
+    batching: {
+      waiting: driver.proposals.waiting,
+      shed: driver.proposals.shed,
+      window: driver.window.size,
+    },
     repair: parts.repair.metrics,
     keys: store.keyCount,
     compactRevision: store.compactRevision,

@@ -9,6 +9,7 @@ import { GRPC_OVERHEAD_BYTES, parentOf } from "#base";
 import { formatId, writePeers } from "#datadir";
 import { IncarnationFilter } from "#integrity";
 import type { ClusterOrigin, PeerNetwork } from "#io";
+import { Scheduler } from "#scheduler";
 import type { Evidence } from "#raft";
 import { RangeReader } from "#wal";
 import type { Message, Snapshot } from "#wire";
@@ -54,6 +55,7 @@ export class MemberParts {
   readonly appliedLog: AppliedLog;
   readonly network: PeerNetwork;
   readonly driver: Driver;
+  readonly scheduler: Scheduler;
   readonly proposer: Proposer;
   readonly features: Features;
   readonly alarms: AlarmRaiser;
@@ -112,6 +114,7 @@ export class MemberParts {
     const reported = { origin: this.#origin, tokenId, keptMinorVersion };
     const peerSide = new PeerSide({ ...environment, ...reported, incarnation, filter, state });
     this.network = owner.openNetwork(peerSide);
+    this.scheduler = new Scheduler(environment.clock, environment.timers);
     this.driver = this.#newDriver();
     this.proposer = this.#newProposer();
     const { driver, proposer, lifecycle } = this;
@@ -200,7 +203,8 @@ export class MemberParts {
       network: this.network,
       timers,
       entropy,
-      nowMs: clock.monotonicMs(),
+      clock,
+      scheduler: this.scheduler,
       electionTicks: electionTicksOf(settings),
       preVote: settings.preVote,
     });
@@ -250,6 +254,7 @@ export class MemberParts {
       state: this.state,
       driver: this.driver,
       lifecycle: this.lifecycle,
+      clock,
       timers,
       hasClusterVersion: () => this.state.current.machine.clusterVersion !== undefined,
       hasOldRelease: () => this.features.hasOldRelease,
@@ -495,10 +500,11 @@ export class MemberParts {
   }
 
   #newWatchPump(): WatchPump {
-    const { timers, entropy, settings } = this.environment;
+    const { clock, entropy, settings } = this.environment;
     return new WatchPump({
       state: this.state,
-      timers,
+      clock,
+      scheduler: this.scheduler,
       entropy,
       progressIntervalMs: this.#owner.progressIntervalMs,
       fragmentBytesMax: settings.requestBytesMax + GRPC_OVERHEAD_BYTES,

@@ -6,6 +6,7 @@ import type { ApplyResponse, DowngradeInfo } from "#apply";
 import type { Caller } from "#auth";
 import type { AppliedPoint } from "#backend";
 import { type EtcdError, errors } from "#errors";
+import type { Requester, Scheduler } from "#scheduler";
 import type { RepairEventRow } from "#integrity";
 import type { Timer } from "#io";
 import { NONE } from "#raft";
@@ -188,13 +189,22 @@ export class RaftMember implements Member {
 
   /* Requests */
 
-  propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>, caller?: Caller): void {
-    if (this.isQuarantined) return waiter.refused(errors.Corrupt);
-    this.parts.proposer.propose(operation, waiter, caller);
+  get scheduler(): Scheduler {
+    return this.parts.scheduler;
   }
 
-  readIndex(waiter: Waiter<void>): void {
-    this.parts.barrier.readIndex(waiter);
+  propose(
+    operation: RaftOperation,
+    waiter: Waiter<ApplyResponse>,
+    caller?: Caller,
+    requester?: Requester,
+  ): void {
+    if (this.isQuarantined) return waiter.refused(errors.Corrupt);
+    this.parts.proposer.propose(operation, waiter, caller, requester);
+  }
+
+  readIndex(waiter: Waiter<void>, requester?: Requester): void {
+    this.parts.barrier.readIndex(waiter, false, requester);
   }
 
   probe(waiter: Waiter<void>): void {

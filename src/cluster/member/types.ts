@@ -23,6 +23,7 @@ import type {
   TxnRequest,
 } from "#wire";
 import type { Finding } from "#runbook";
+import type { Requester, Scheduler } from "#scheduler";
 
 /** Receives a request's result: either `done` or `refused` is called, exactly once. */
 export interface Waiter<T> {
@@ -87,6 +88,8 @@ export interface MemberMetrics {
   };
   readonly proposalsPending: number;
   readonly proposalsFailed: number;
+  /** Proposals that wait for a batch, those shed from a full queue, and the window's bytes. */
+  readonly batching: { readonly waiting: number; readonly shed: number; readonly window: number };
   readonly keys: number;
   readonly compactRevision: number;
   readonly store: Store["stats"];
@@ -231,11 +234,21 @@ export interface MemberAuth {
   /** Logs that a request was refused because its token was issued at another auth revision. */
   logOutdated(caller: Caller, remoteAddress: string): void;
   /** If needed, verifies a new JWT's signature, or awaits the entry that issued a simple token. */
-  prepare(token: string): Promise<void> | undefined;
+  prepare(token: string, requester?: Requester): Promise<void> | undefined;
   /** Resolves to a new token. `isAbandoned` lets a queued password check be skipped. */
-  login(name: string, password: string, isAbandoned: () => boolean): Promise<string>;
+  login(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<string>;
   /** Like `login`, but against the local state, and without a token or a log entry. */
-  checkPassword(name: string, password: string, isAbandoned: () => boolean): Promise<Caller>;
+  checkPassword(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<Caller>;
   hashPassword(password: string): Promise<Buffer>;
   /** Replicates a change to users, roles or auth settings. Fails if a member lacks auth support. */
   change(request: AuthRequest, caller: Caller): Promise<void>;
@@ -285,6 +298,7 @@ export interface MemberFeatures {
 }
 
 export interface Member extends MemberInfo, MemberDiagnostics {
+  readonly scheduler: Scheduler;
   readonly features: MemberFeatures;
   readonly auth: MemberAuth;
   readonly quotas: MemberQuotas;
@@ -296,11 +310,17 @@ export interface Member extends MemberInfo, MemberDiagnostics {
   readonly maintenance: MemberMaintenance;
   /**
    * Replicates and applies `operation`. Fails with the error of the apply, or because of the quota,
-   * back-pressure or a lost leader. Without `caller` the request is anonymous.
+   * back-pressure or a lost leader. Without `caller` the request is anonymous. With `requester`
+   * it shares batches fairly with other clients; without, it goes ahead of them.
    */
-  propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>, caller?: Caller): void;
+  propose(
+    operation: RaftOperation,
+    waiter: Waiter<ApplyResponse>,
+    caller?: Caller,
+    requester?: Requester,
+  ): void;
   /** Calls the waiter, perhaps at once, when a local read would be linearizable (KV-10). */
-  readIndex(waiter: Waiter<void>): void;
+  readIndex(waiter: Waiter<void>, requester?: Requester): void;
   /**
    * Like `readIndex`, for health checks: while a large entry is being applied, it waits only for
    * progress, not for the entry's end. A read that follows is therefore not linearizable.

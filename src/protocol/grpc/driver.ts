@@ -3,9 +3,9 @@
  * arrives, output is flushed in batches, and backpressure is applied in both directions.
  */
 import type { Http2Connection } from "#http2";
-import type { Clock, Connection, ConnectionEvents } from "#io";
+import type { Clock, Connection, ConnectionEvents, Timers } from "#io";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
-import { CLOSE_GRACE_MS } from "./limits.ts";
+import { CLOSE_GRACE_MS, TURN_READ_BYTES, TURN_WRITE_BYTES } from "./limits.ts";
 
 export interface ByteCounts {
   receivedBytes: number;
@@ -19,6 +19,8 @@ export interface DriverOptions {
   readonly counts: ByteCounts;
   /** Bytes waiting at the socket at which reading stops; Infinity = never. */
   readonly pauseBytes: number;
+  /** Given on a server, where a connection yields to the others after each share of bytes. */
+  readonly timers?: Timers;
   /** Called once, when the socket has closed. */
   readonly onGone: () => void;
 }
@@ -30,6 +32,10 @@ export class Driver implements ConnectionEvents, Flushable {
   #isQueued = false;
   #isReadPaused = false;
   #isGone = false;
+  /** Bytes moved since this connection last yielded to the event loop. */
+  #readBytes = 0;
+  #writtenBytes = 0;
+  #isYielding = false;
   /** Deadline for the peer to read the last bytes of a closed connection. */
   #destroyMs = Number.POSITIVE_INFINITY;
 
@@ -48,7 +54,28 @@ export class Driver implements ConnectionEvents, Flushable {
   onData(chunk: Buffer): void {
     this.#options.counts.receivedBytes += chunk.length;
     this.#http2.receive(chunk, this.#options.clock.monotonicMs());
+    this.#readBytes += chunk.length;
+    if (this.#readBytes >= TURN_READ_BYTES && this.#yield()) this.#connection.pause();
   }
+
+  /** Renews the shares of bytes in the next iteration. Returns false if there are no shares. */
+  #yield(): boolean {
+    const { timers } = this.#options;
+    if (timers === undefined || this.#isGone) return false;
+    if (!this.#isYielding) timers.soon(this.#resumeAfterYield);
+    this.#isYielding = true;
+    return true;
+  }
+
+  readonly #resumeAfterYield = (): void => {
+    const mustResume = this.#readBytes >= TURN_READ_BYTES && !this.#isReadPaused;
+    this.#isYielding = false;
+    this.#readBytes = 0;
+    this.#writtenBytes = 0;
+    if (this.#isGone) return;
+    if (mustResume) this.#connection.resume();
+    if (this.#http2.output.pendingBytes > 0) this.requestFlush();
+  };
 
   onDrain(): void {
     if (this.#isReadPaused) {
@@ -77,11 +104,13 @@ export class Driver implements ConnectionEvents, Flushable {
   flush(): void {
     this.#isQueued = false;
     if (this.#isGone) return;
+    if (this.#writtenBytes >= TURN_WRITE_BYTES && !this.#http2.isClosed && this.#yield()) return;
     const connection = this.#connection;
     let isOpen = true;
     this.#recycleOutput();
     for (const chunk of this.#http2.takeOutput()) {
       this.#options.counts.sentBytes += chunk.length;
+      this.#writtenBytes += chunk.length;
       isOpen = connection.write(chunk);
     }
     this.#recycleOutput();

@@ -41,6 +41,9 @@ export const KEPT_CHUNK_RATIO = 4;
 export const KEPT_MESSAGE_BYTES = 64;
 /** Longest `grpc-message` sent; the rest is cut. */
 export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;
+/** What a server reads from one connection, and writes to it, before it turns to the others. */
+export const TURN_READ_BYTES = 128 * 1024;
+export const TURN_WRITE_BYTES = 512 * 1024;
 /** How often deadlines, keepalive and flood counters are looked at. */
 export const TICK_MS = 50;
 /** Time that the peer gets to read the last bytes of a closing connection. */

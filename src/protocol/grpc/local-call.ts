@@ -33,6 +33,7 @@ export class LocalCall implements ServerStream {
   readonly peer: PeerInfo;
   readonly deadlineMs: number;
   readonly queuedBytes = 0;
+  identity = "";
   isOver = false;
   meter: CallMeter | undefined = undefined;
   /** Set while the handler accepts no request messages. `onResume` is called when that ends. */

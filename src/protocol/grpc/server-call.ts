@@ -47,6 +47,7 @@ export function newResponseHeaders(): PreparedHeaders {
 export class Call implements Exchange, ServerStream {
   readonly path: string;
   readonly deadlineMs: number;
+  identity = "";
   isOver = false;
   meter: CallMeter | undefined = undefined;
   onMessage: ((message: Buffer) => void) | undefined = undefined;

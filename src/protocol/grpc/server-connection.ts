@@ -59,6 +59,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.#driver = new Driver(this.http2, {
       connection,
       clock: options.clock,
+      timers: options.timers,
       flushQueue: shared.flushQueue,
       counts: shared.stats,
       pauseBytes: this.limits.socketBytesPause,

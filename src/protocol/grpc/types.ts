@@ -12,6 +12,8 @@ export interface ServerCall {
   /** The method's full path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
   readonly peer: PeerInfo;
+  /** The client's name for fair scheduling. Empty until the handler sets it. */
+  identity: string;
   /** Monotonic time at which the client gives up, or Infinity if it set no deadline. */
   readonly deadlineMs: number;
   /** The call completed, failed, was canceled, timed out or lost its connection. */

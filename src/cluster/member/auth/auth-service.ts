@@ -15,6 +15,7 @@ import type {
   TokenRejection,
   TokenSigner,
 } from "#io";
+import type { Requester } from "#scheduler";
 import type { AuthRequest } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
@@ -125,11 +126,11 @@ export class AuthService implements MemberAuth {
     });
   }
 
-  prepare(token: string): Promise<void> | undefined {
+  prepare(token: string, requester?: Requester): Promise<void> | undefined {
     const signed = this.#signed;
     if (signed !== undefined) {
       // Verify the JWT even if auth is disabled: it may be enabled before the call is authorized.
-      return signed.needsVerification(token) ? signed.verify(token) : undefined;
+      return signed.needsVerification(token) ? signed.verify(token, requester) : undefined;
     }
     const { state, driver } = this.#options;
     if (!this.store.isEnabled || this.#simple.use(token, driver.nowMs) !== undefined) {
@@ -144,14 +145,23 @@ export class AuthService implements MemberAuth {
     return promised((waiter) => this.#options.barrier.readIndex(waiter));
   }
 
-  async login(name: string, password: string, isAbandoned: () => boolean): Promise<string> {
+  async login(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<string> {
     await this.#catchUp();
     for (;;) {
-      const caller = await this.checkPassword(name, password, isAbandoned);
+      const caller = await this.checkPassword(name, password, isAbandoned, requester);
       if (this.#signed !== undefined) return this.#signed.issue(caller);
       const checked = this.store.user(name)?.passwordHash;
       const simpleToken = newTokenPrefix(this.#options.entropy);
-      const index = await this.#propose({ type: "authenticate", name, simpleToken }, ANONYMOUS);
+      const index = await this.#propose(
+        { type: "authenticate", name, simpleToken },
+        ANONYMOUS,
+        requester,
+      );
       // Recheck the password: a change applied just before this login would not revoke the token.
       if (this.#hasPassword(name, checked)) return simpleTokenOf(simpleToken, index);
     }
@@ -159,13 +169,21 @@ export class AuthService implements MemberAuth {
 
   /* Passwords */
 
-  async checkPassword(name: string, password: string, isAbandoned: () => boolean): Promise<Caller> {
+  async checkPassword(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<Caller> {
     for (;;) {
       if (!this.store.isEnabled) throw errors.AuthNotEnabled;
       const user = this.store.user(name);
       if (user?.options?.noPassword === true) throw errors.NoPasswordUser;
       const hash = user?.passwordHash;
-      if (hash === undefined || !(await this.#passwords.matches(password, hash, isAbandoned))) {
+      if (
+        hash === undefined ||
+        !(await this.#passwords.matches(password, hash, isAbandoned, requester))
+      ) {
         // An unknown name is not logged: people type their password into the wrong field.
         this.#passwordLog.warn("invalid authentication was requested", {
           cause: user === undefined ? "no such user" : "wrong password",
@@ -208,9 +226,9 @@ export class AuthService implements MemberAuth {
   }
 
   /** Proposes an auth request, and resolves to the index of its log entry. */
-  async #propose(auth: AuthRequest, caller: Caller): Promise<number> {
+  async #propose(auth: AuthRequest, caller: Caller, requester?: Requester): Promise<number> {
     const response = await promised<ApplyResponse>((waiter) =>
-      this.#options.proposer.propose({ kind: "auth", auth }, waiter, caller),
+      this.#options.proposer.propose({ kind: "auth", auth }, waiter, caller, requester),
     );
     if (response.kind !== "auth") throw errors.Stopped;
     return response.index;

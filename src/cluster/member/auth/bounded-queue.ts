@@ -1,10 +1,13 @@
-/** Runs asynchronous jobs in order, a few at a time, and rejects new ones when too many wait. */
+/** Runs asynchronous jobs a few at a time, taking turns among clients. */
 import { errors } from "#errors";
+import { FairQueue, internalRequester, Lane, type Requester } from "#scheduler";
+
+const ADMINISTRATION = internalRequester("administration");
 
 export class BoundedQueue {
   readonly #concurrency: number;
   readonly #waitingMax: number;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new FairQueue<{ start(): void; refuse(error: Error): void }>(1, () => 1);
   #running = 0;
 
   constructor(concurrency: number, waitingMax: number) {
@@ -12,17 +15,28 @@ export class BoundedQueue {
     this.#waitingMax = waitingMax;
   }
 
-  /** Rejects with `too many requests` when the queue is full. */
-  async run<T>(job: () => Promise<T>): Promise<T> {
+  /** When the queue is full, a job of the client with the most rejects with `too many requests`. */
+  async run<T>(job: () => Promise<T>, requester: Requester = ADMINISTRATION): Promise<T> {
     if (this.#running < this.#concurrency) this.#running += 1;
-    else if (this.#waiting.length >= this.#waitingMax) throw errors.TooManyRequests;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else await this.#turn(requester);
     try {
       return await job();
     } finally {
       const next = this.#waiting.shift();
-      if (next === undefined) this.#running -= 1;
-      else next();
+      if (next === undefined) {
+        this.#running -= 1;
+      } else {
+        this.#waiting.charge(1);
+        next.start();
+      }
     }
+  }
+
+  #turn(requester: Requester): Promise<void> {
+    return new Promise((start, refuse) => {
+      const waiting = this.#waiting;
+      waiting.push(requester, Lane.SMALL, { start, refuse });
+      if (waiting.size > this.#waitingMax) waiting.popHeaviest()?.refuse(errors.TooManyRequests);
+    });
   }
 }

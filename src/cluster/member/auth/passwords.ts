@@ -2,6 +2,7 @@
 import { PASSWORD_BYTES_MAX } from "#auth";
 import { errors } from "#errors";
 import type { Digests, Entropy, PasswordHasher } from "#io";
+import type { Requester } from "#scheduler";
 import { BoundedQueue } from "./bounded-queue.ts";
 
 /** Limit on queued password checks. At the default bcrypt cost the last one waits about 30 s. */
@@ -36,7 +37,12 @@ export class Passwords {
   }
 
   /** Checks a password. A queued check is skipped if `isAbandoned` says its caller has left. */
-  async matches(password: string, hash: Buffer, isAbandoned: () => boolean): Promise<boolean> {
+  async matches(
+    password: string,
+    hash: Buffer,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<boolean> {
     const bytes = Buffer.from(password).subarray(0, PASSWORD_BYTES_MAX);
     const pair = this.#digestOf(hash, bytes);
     if (this.#matched.has(pair)) return true;
@@ -47,7 +53,7 @@ export class Passwords {
       if (this.#matched.size >= REMEMBERED_MAX) this.#matched.clear();
       this.#matched.add(pair);
       return true;
-    });
+    }, requester);
   }
 
   #digestOf(hash: Buffer, password: Buffer): string {

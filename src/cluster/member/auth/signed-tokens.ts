@@ -2,6 +2,7 @@
 import type { Caller } from "#auth";
 import { errors } from "#errors";
 import type { Clock, TokenRejection, TokenSigner } from "#io";
+import type { Requester } from "#scheduler";
 import { BoundedQueue } from "./bounded-queue.ts";
 
 /** When the cache is full, the oldest token is evicted, and verified again at its next use. */
@@ -45,14 +46,14 @@ export class SignedTokens {
     return token.length <= TOKEN_CHARACTERS_MAX && !this.#verified.has(token);
   }
 
-  verify(token: string): Promise<void> {
+  verify(token: string, requester?: Requester): Promise<void> {
     return this.#queue.run(async () => {
       if (!this.needsVerification(token)) return;
       const claims = await this.#signer.verify(token);
       if ("cause" in claims) return remember(this.#rejected, REJECTED_MAX, token, claims);
       const caller = { username: claims.username, authRevision: claims.revision };
       remember(this.#verified, VERIFIED_MAX, token, { caller, expiresAtMs: claims.expiresAtMs });
-    });
+    }, requester);
   }
 }
 

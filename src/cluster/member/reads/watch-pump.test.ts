@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CheckpointingStore } from "#mvcc";
 import { ManualTime, ModelStore, WatchRecorder } from "#fakes";
+import { Scheduler } from "#scheduler";
 import { WatchPump } from "./watch-pump.ts";
 
 const INTERVAL_MS = 600_000;
@@ -10,12 +11,14 @@ const INTERVAL_MS = 600_000;
 test("WatchPump: progress notifications are jittered by up to a tenth of the interval (WA-12)", () => {
   const shares = [0x0000, 0x8000];
   const store = new ModelStore();
+  const time = new ManualTime();
   const pump = new WatchPump({
     state: { current: { store: store as unknown as CheckpointingStore } },
     isPaused: () => false,
     progressIntervalMs: INTERVAL_MS,
     fragmentBytesMax: 1_000_000,
-    timers: new ManualTime(),
+    clock: time,
+    scheduler: new Scheduler(time, time),
     entropy: {
       bytes: () => {
         const bytes = Buffer.alloc(2);

@@ -1,8 +1,9 @@
 /** Delivers watch events from the member's current store, in steps of bounded work. */
 import { toError } from "#base";
-import type { Entropy, Timers } from "#io";
+import type { Clock, Entropy } from "#io";
+import { internalRequester, type Scheduler } from "#scheduler";
 import { createWatchHub, type WatchHub, type WatchSink, type WatchStream } from "#watch";
-import { WATCH_STEP_WORK } from "../limits.ts";
+import { WATCH_STEP_WORK, WATCH_STEPS_MAX } from "../limits.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 
 export interface WatchPumpOptions {
@@ -11,7 +12,8 @@ export interface WatchPumpOptions {
   readonly isPaused: () => boolean;
   readonly progressIntervalMs: number;
   readonly fragmentBytesMax: number;
-  readonly timers: Timers;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
   readonly entropy: Entropy;
   /** Reading events from the store failed. */
   readonly onBroken: (error: Error) => void;
@@ -20,7 +22,11 @@ export interface WatchPumpOptions {
 export class WatchPump {
   readonly hub: WatchHub;
   readonly #options: WatchPumpOptions;
+  /** One pass over the changes serves the watches of many clients, so they share one place. */
+  readonly #requester = internalRequester("watch delivery");
   #isScheduled = false;
+  /** The last `step` left work undone. */
+  #isBehind = false;
 
   constructor(options: WatchPumpOptions) {
     this.#options = options;
@@ -51,21 +57,34 @@ export class WatchPump {
     return this.hub.openStream(sink, (share * progressIntervalMs) / 10);
   }
 
+  /** Delivers what was just applied, unless a backlog of events is waiting for its turn. */
   step(): void {
-    if (this.#options.isPaused()) return;
+    if (!this.#isBehind || !this.#options.scheduler.isContended) this.#deliver();
+  }
+
+  #deliver(): void {
+    const { clock, scheduler, isPaused, onBroken } = this.#options;
+    this.#isBehind = false;
+    if (isPaused()) return;
     try {
-      if (this.hub.step(WATCH_STEP_WORK)) this.#schedule();
+      const endMs = clock.monotonicMs() + scheduler.turnMs;
+      for (let steps = 1; this.hub.step(WATCH_STEP_WORK); steps += 1) {
+        if (steps < WATCH_STEPS_MAX && clock.monotonicMs() < endMs) continue;
+        this.#isBehind = true;
+        this.#schedule();
+        return;
+      }
     } catch (error) {
-      this.#options.onBroken(toError(error));
+      onBroken(toError(error));
     }
   }
 
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#options.timers.soon(() => {
+    this.#options.scheduler.later(this.#requester, () => {
       this.#isScheduled = false;
-      this.step();
+      this.#deliver();
     });
   }
 }

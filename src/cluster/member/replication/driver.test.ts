@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
+import { Scheduler } from "#scheduler";
 import {
   emptyPutRequest,
   marshalRaftRequest,
@@ -62,7 +63,8 @@ function setUp(isStateVoid = false) {
       soon: (run: () => void) => void time.after(TURN_MS, run),
     },
     entropy: { bytes: (count: number) => Buffer.alloc(count, 3) },
-    nowMs: 0,
+    clock: { monotonicMs: () => 0 },
+    scheduler: new Scheduler(time, time),
     electionTicks: 10,
     preVote: true,
   } as unknown as DriverOptions);

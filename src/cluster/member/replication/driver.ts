@@ -7,7 +7,9 @@
  *
  * A leader takes the next batch of proposals once the previous one is durable. Batch size therefore
  * follows the load, and each batch costs one WAL write and one message per follower, sent while the
- * write is in progress. This is the only component that touches the Raft node.
+ * write is in progress. `ProposalWindow` limits what is in flight.
+ *
+ * This is the only component that touches the Raft node.
  */
 import { deletesMany } from "#apply";
 import { assert, Prng, toError } from "#base";
@@ -22,7 +24,8 @@ import {
   type Role,
   type StepResult,
 } from "#raft";
-import type { Entropy, PeerNetwork, Receipt, Timers } from "#io";
+import type { Clock, Entropy, PeerNetwork, Receipt, Timers } from "#io";
+import { internalRequester, type Scheduler } from "#scheduler";
 import {
   type ConfChange,
   type ConfChangeV2,
@@ -46,7 +49,8 @@ import {
   ENTRY_WITH_DIGEST_BYTES_MAX,
   UNCOMMITTED_BYTES_MAX,
 } from "../limits.ts";
-import { Proposals } from "./proposals.ts";
+import { ProposalWindow } from "./proposal-window.ts";
+import { type ProposalBatch, Proposals } from "./proposals.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { LazyFollowers } from "./lazy-followers.ts";
@@ -78,7 +82,8 @@ export interface DriverOptions {
   readonly network: PeerNetwork;
   readonly timers: Timers;
   readonly entropy: Entropy;
-  readonly nowMs: number;
+  readonly clock: Clock;
+  readonly scheduler: Pick<Scheduler, "isContended" | "observe">;
   readonly electionTicks: number;
   readonly preVote: boolean;
 }
@@ -115,6 +120,7 @@ export interface PeerFilter {
 
 export class Driver {
   readonly proposals: Proposals;
+  readonly window: ProposalWindow;
   readonly reads: ReadRounds;
   /** The monotonic time as of the member's last tick, which is precise enough for timeouts. */
   nowMs: number;
@@ -138,7 +144,7 @@ export class Driver {
   constructor(options: DriverOptions) {
     this.#options = options;
     const { id, storage, entropy, timers } = options;
-    this.nowMs = options.nowMs;
+    this.nowMs = options.clock.monotonicMs();
     const epoch = entropy.bytes(8).readBigUInt64BE(0);
     this.#node = new RawNode({
       ...ETCD_RAFT_OPTIONS,
@@ -166,6 +172,7 @@ export class Driver {
     this.#lazy = new LazyFollowers({ ...sending, isCommitAwaited: () => this.#commits.isAwaited });
     this.#changes = new PendingConfChanges(this.#node);
     this.proposals = new Proposals(Number(id & 0xffffn));
+    this.window = new ProposalWindow(options.clock, options.scheduler);
     this.reads = new ReadRounds({
       id,
       epoch,
@@ -368,8 +375,11 @@ export class Driver {
     this.#lazy.asks(message.from);
     const isChange = message.entries.some((entry) => entry.type !== EntryType.NORMAL);
     if (isChange) this.#changes.addForwarded(message.entries, this.nowMs);
-    for (const entry of isChange ? [] : message.entries) {
-      if (!this.proposals.addForwarded(entry.data, this.nowMs)) break;
+    // The follower has ordered its clients' proposals already, and gets the share of one client.
+    const follower = internalRequester(`member ${message.from}`);
+    for (const { data } of isChange ? [] : message.entries) {
+      this.#options.scheduler.observe(follower, data.length);
+      this.proposals.addForwarded(data, this.nowMs, follower);
     }
     this.wake();
   }
@@ -438,6 +448,7 @@ export class Driver {
   }
 
   #feed(): void {
+    this.window.update();
     if (this.reads.isWaiting) this.reads.start(this.nowMs);
     if (this.leader !== NONE && this.#changes.propose()) {
       this.#lazy.resumeAll();
@@ -457,7 +468,7 @@ export class Driver {
   }
 
   #propose(): void {
-    const batch = this.proposals.take(this.isLeader, errors.NotPrimaryLessor);
+    const batch = this.proposals.take(this.isLeader, errors.NotPrimaryLessor, this.window);
     if (batch === undefined) return;
     const { term } = this;
     if (this.isLeader) {
@@ -467,11 +478,25 @@ export class Driver {
     const result: StepResult = this.#node.proposeBatch(batch.data);
     if (result !== "ok") return this.proposals.requeue(batch);
     this.proposals.submitted(batch, term);
+    this.#track(batch);
     // A large delete blocks the leader's heartbeats while it is applied. Have followers apply it at
     // the same time, so that their election timers are blocked too.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
     if (isLong) this.#lazy.resumeAll();
     if (isLong || batch.forwarded.length > 0) this.#commits.awaitNewest();
+  }
+
+  /** Ends the wait of a batch, and counts it in the window until it is applied or its term ends. */
+  #track({ own, cost }: ProposalBatch): void {
+    const { term, lastIndex } = this;
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const { requester, atMs } of own) requester?.meter?.waited(nowMs - atMs);
+    // A follower does not know where in the log its proposals will be.
+    const last = this.isLeader ? undefined : own.at(-1);
+    const isApplied = (): boolean =>
+      this.term !== term ||
+      (last === undefined ? this.applied >= lastIndex : !this.proposals.isOpen(last));
+    this.window.add(cost, isApplied);
   }
 
   /** One entry of each batch carries the leader's state digest from the start of the batch. */

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errors } from "#errors";
+import { internalRequester } from "#scheduler";
 import { marshalRaftRequest, type RaftRequest } from "#wire";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, FORWARDED_BYTES_MAX } from "../limits.ts";
 import { type ProposalBatch, Proposals } from "./proposals.ts";
 
 const PREFIX = 7;
+const FOLLOWER = internalRequester("member 2");
 
 function requestOf(sequence: number, memberPrefix = PREFIX): RaftRequest {
   return {
@@ -43,7 +45,7 @@ const sequences = (batch: ProposalBatch | undefined) =>
 test("Proposals: a batch keeps arrival order, with local proposals before forwarded ones", () => {
   const { proposals, add, take } = setUp();
   assert.equal(take(), undefined);
-  proposals.addForwarded(Buffer.from("f"), 0);
+  proposals.addForwarded(Buffer.from("f"), 0, FOLLOWER);
   add(1);
   add(2);
   const batch = take();
@@ -57,10 +59,10 @@ test("Proposals: a batch keeps arrival order, with local proposals before forwar
 test("Proposals: a requeued batch is proposed before later proposals", () => {
   const { proposals, add, take } = setUp();
   add(1);
-  proposals.addForwarded(Buffer.from("f"), 0);
+  proposals.addForwarded(Buffer.from("f"), 0, FOLLOWER);
   const batch = take() as ProposalBatch;
   add(2);
-  proposals.addForwarded(Buffer.from("g"), 0);
+  proposals.addForwarded(Buffer.from("g"), 0, FOLLOWER);
   proposals.requeue(batch);
   const again = take();
   assert.deepEqual(sequences(again), [1, 2]);
@@ -78,16 +80,19 @@ test("Proposals: a batch is limited in entries and bytes, and the rest goes into
   assert.deepEqual(sequences(take()), [3]);
 });
 
-test("Proposals: forwarded bytes over the limit are refused until a batch is taken (FR-10)", () => {
+test("Proposals: beyond the limit on forwarded bytes, the heaviest follower's are dropped (FR-10)", () => {
   const { proposals, take } = setUp();
   const half = Buffer.alloc(FORWARDED_BYTES_MAX / 2);
-  assert.equal(proposals.addForwarded(half, 0), true);
-  assert.equal(proposals.addForwarded(half, 0), true);
-  assert.equal(proposals.addForwarded(Buffer.alloc(1), 0), false);
+  proposals.addForwarded(half, 0, FOLLOWER);
+  proposals.addForwarded(half, 0, FOLLOWER);
+  assert.deepEqual([proposals.waiting, proposals.shed], [2, 0]);
+  proposals.addForwarded(Buffer.from("light"), 0, internalRequester("member 3"));
+  assert.deepEqual([proposals.waiting, proposals.shed], [2, 1]);
   const batch = take() as ProposalBatch;
-  assert.equal(proposals.addForwarded(Buffer.alloc(1), 0), true);
   proposals.requeue(batch);
-  assert.equal(proposals.addForwarded(half, 0), false, "what is given back counts again");
+  proposals.addForwarded(half, 0, FOLLOWER);
+  assert.equal(proposals.shed, 2, "what is given back counts again");
+  assert.deepEqual([take()?.data[0]?.length, String(take()?.data[0])], [half.length, "light"]);
 });
 
 test("Proposals: claim() returns the local proposal that produced a log entry, only once, and none for another member's entry", () => {
@@ -134,8 +139,8 @@ test("Proposals: timed-out proposals leave the queue when there is no leader (FR
 // client had timed out.
 test("Proposals: expire drops old forwarded proposals and keeps newer ones", () => {
   const { proposals, take } = setUp();
-  proposals.addForwarded(Buffer.from("old"), 100);
-  proposals.addForwarded(Buffer.from("new"), 200);
+  proposals.addForwarded(Buffer.from("old"), 100, FOLLOWER);
+  proposals.addForwarded(Buffer.from("new"), 200, FOLLOWER);
   proposals.expire(100, () => errors.Timeout);
   assert.deepEqual(take()?.data.map(String), ["new"]);
 });
@@ -166,7 +171,7 @@ test("Proposals: refuseAll answers each proposal once and leaves none", () => {
   add(1);
   proposals.submitted(take() as ProposalBatch, 4);
   add(2);
-  proposals.addForwarded(Buffer.from("f"), 0);
+  proposals.addForwarded(Buffer.from("f"), 0, FOLLOWER);
   proposals.refuseAll(errors.Stopped);
   proposals.expire(1_000, () => errors.Timeout);
   assert.deepEqual(answers, ["1: Stopped", "2: Stopped"]);

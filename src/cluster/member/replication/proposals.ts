@@ -8,21 +8,28 @@
  */
 import type { ApplyResponse } from "#apply";
 import { IdTable } from "#base";
-import type { EtcdError } from "#errors";
+import { type EtcdError, errors } from "#errors";
+import type { Requester } from "#scheduler";
 import {
   type RaftRequest,
   type RaftRequestHeader,
   readRaftRequestHeader,
   ENTRY_DIGEST_BYTES,
 } from "#wire";
-import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, FORWARDED_BYTES_MAX } from "../limits.ts";
+import { FORWARDED_BYTES_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
+import { costOf, ProposalQueue, type Queued, type Capacity } from "./proposal-queue.ts";
 
-export interface Proposal {
-  readonly data: Buffer;
+const UNLIMITED: Capacity = {
+  capacity: Number.POSITIVE_INFINITY,
+  capacityForLight: Number.POSITIVE_INFINITY,
+};
+
+export interface Proposal extends Queued {
   readonly request: RaftRequest;
   /** Undefined once the proposal has been answered. */
   waiter: Waiter<ApplyResponse> | undefined;
+  /** Monotonic time at which it was made. */
   readonly atMs: number;
   /** Valid only while this member leads, so it is never forwarded. */
   readonly isLeaders: boolean;
@@ -31,8 +38,8 @@ export interface Proposal {
 }
 
 /** The data of a normal entry that a follower forwarded. */
-interface Forwarded {
-  readonly data: Buffer;
+interface Forwarded extends Queued {
+  readonly request?: undefined;
   readonly atMs: number;
 }
 
@@ -41,14 +48,17 @@ export interface ProposalBatch {
   readonly data: Buffer[];
   readonly own: readonly Proposal[];
   readonly forwarded: readonly Forwarded[];
+  /** What the batch counts in the proposal window. */
+  readonly cost: number;
 }
 
 export class Proposals {
+  /** Proposals that were refused or dropped because too many were waiting. */
+  shed = 0;
   readonly #memberPrefix: number;
-  #waiting: Proposal[] = [];
+  readonly #queue = new ProposalQueue<Proposal | Forwarded>();
   /** Proposals that are held back until `release` is called. They can still time out. */
   #held: Proposal[] = [];
-  #forwarded: Forwarded[] = [];
   #forwardedBytes = 0;
   /** Queued and submitted proposals, by request sequence number. */
   readonly #open = new IdTable<Proposal>();
@@ -68,12 +78,17 @@ export class Proposals {
     return this.#open.size;
   }
 
+  /** The number of proposals, local or forwarded, that wait for a batch. */
+  get waiting(): number {
+    return this.#queue.size;
+  }
+
   get isWaiting(): boolean {
-    return this.#waiting.length > 0 || this.#forwarded.length > 0;
+    return this.#queue.size > 0;
   }
 
   add(proposal: Proposal): void {
-    this.#waiting.push(proposal);
+    this.#queue.push(proposal);
     this.#open.set(proposal.request.header.sequence, proposal);
   }
 
@@ -84,46 +99,55 @@ export class Proposals {
 
   /** Queues the held proposals for the next batch. */
   release(): void {
-    this.#waiting = [...this.#waiting, ...this.#held];
+    for (const proposal of this.#held) this.#queue.push(proposal);
     this.#held = [];
   }
 
-  /** Queues the data of a normal entry from a follower. Returns false if the queue is full. */
-  addForwarded(data: Buffer, nowMs: number): boolean {
-    if (this.#forwardedBytes + data.length > FORWARDED_BYTES_MAX) return false;
+  /** Queues the data of a normal entry from a follower. If too much waits, the heaviest loses. */
+  addForwarded(data: Buffer, nowMs: number, requester: Requester): void {
     this.#forwardedBytes += data.length;
-    this.#forwarded.push({ data, atMs: nowMs });
+    this.#queue.push({ data, atMs: nowMs, requester });
+    while (this.#forwardedBytes > FORWARDED_BYTES_MAX) {
+      if (!this.shedHeaviest()) return;
+    }
+  }
+
+  /**
+   * Refuses the newest queued proposal of the client with the most queued, or drops it if that is a
+   * follower. Returns false if no client has one queued.
+   */
+  shedHeaviest(): boolean {
+    const queued = this.#queue.popHeaviest();
+    if (queued === undefined) return false;
+    this.shed += 1;
+    if (queued.request === undefined) this.#forwardedBytes -= queued.data.length;
+    else this.refuse(queued, errors.TooManyRequests);
     return true;
   }
 
   /** The next batch, or undefined if there is none. If Raft drops it, call `requeue`. */
-  take(isLeader: boolean, refusal: EtcdError): ProposalBatch | undefined {
-    const data: Buffer[] = [];
+  take(isLeader: boolean, refusal: EtcdError, capacity = UNLIMITED): ProposalBatch | undefined {
     const own: Proposal[] = [];
-    let bytes = 0;
-    let at = 0;
-    for (; at < this.#waiting.length && hasCapacity(data.length, bytes); at += 1) {
-      const proposal = this.#waiting[at] as Proposal;
-      if (proposal.waiter === undefined) continue;
-      if (proposal.isLeaders && !isLeader) {
+    const forwarded: Forwarded[] = [];
+    let cost = 0;
+    for (const proposal of this.#queue.take(capacity)) {
+      if (proposal.request === undefined) {
+        this.#forwardedBytes -= proposal.data.length;
+        forwarded.push(proposal);
+      } else if (proposal.waiter === undefined) {
+        continue;
+      } else if (proposal.isLeaders && !isLeader) {
         this.refuse(proposal, refusal);
         continue;
+      } else {
+        own.push(proposal);
       }
-      bytes += proposal.data.length;
-      data.push(proposal.data);
-      own.push(proposal);
+      cost += costOf(proposal);
     }
-    this.#waiting = at === this.#waiting.length ? [] : this.#waiting.slice(at);
-    let taken = 0;
-    for (; taken < this.#forwarded.length && hasCapacity(data.length, bytes); taken += 1) {
-      const proposal = this.#forwarded[taken] as Forwarded;
-      bytes += proposal.data.length;
-      this.#forwardedBytes -= proposal.data.length;
-      data.push(proposal.data);
-    }
-    const forwarded = this.#forwarded.slice(0, taken);
-    this.#forwarded = taken === this.#forwarded.length ? [] : this.#forwarded.slice(taken);
-    return data.length === 0 ? undefined : { data, own, forwarded };
+    if (cost === 0) return undefined;
+    const data = own.map((proposal) => proposal.data);
+    for (const proposal of forwarded) data.push(proposal.data);
+    return { data, own, forwarded, cost };
   }
 
   /** The batch was submitted to Raft in `term`. */
@@ -132,8 +156,7 @@ export class Proposals {
   }
 
   requeue(batch: ProposalBatch): void {
-    this.#waiting = [...batch.own, ...this.#waiting];
-    this.#forwarded = [...batch.forwarded, ...this.#forwarded];
+    this.#queue.unshift([...batch.own, ...batch.forwarded]);
     for (const { data } of batch.forwarded) this.#forwardedBytes += data.length;
   }
 
@@ -157,15 +180,12 @@ export class Proposals {
     for (const proposal of this.#open.select(({ atMs }) => atMs <= deadlineMs)) {
       this.refuse(proposal, errorOf(proposal));
     }
-    if (this.#waiting[0]?.waiter === undefined) {
-      const from = this.#waiting.findIndex(({ waiter }) => waiter !== undefined);
-      this.#waiting = from < 0 ? [] : this.#waiting.slice(from);
-    }
     if (this.#held.length > 0) this.#held = this.#held.filter(({ waiter }) => waiter !== undefined);
-    const oldest = this.#forwarded[0];
-    if (oldest === undefined || oldest.atMs > deadlineMs) return;
-    this.#forwarded = this.#forwarded.filter(({ atMs }) => atMs > deadlineMs);
-    this.#forwardedBytes = this.#forwarded.reduce((bytes, { data }) => bytes + data.length, 0);
+    this.#queue.retain((queued) => {
+      if (queued.request !== undefined) return queued.waiter !== undefined;
+      if (queued.atMs <= deadlineMs) this.#forwardedBytes -= queued.data.length;
+      return queued.atMs > deadlineMs;
+    });
   }
 
   /** Fails the proposals submitted before `term`, whose outcome is unknown. */
@@ -186,9 +206,8 @@ export class Proposals {
 
   refuseAll(error: EtcdError): void {
     const open = this.#open.select();
-    this.#waiting = [];
+    this.#queue.retain(() => false);
     this.#held = [];
-    this.#forwarded = [];
     this.#forwardedBytes = 0;
     for (const proposal of open) this.refuse(proposal, error);
   }
@@ -209,8 +228,4 @@ function isEntryOf(proposed: Buffer, data: Buffer): boolean {
   return (
     more === ENTRY_DIGEST_BYTES && data.compare(proposed, 0, undefined, 0, proposed.length) === 0
   );
-}
-
-function hasCapacity(entries: number, bytes: number): boolean {
-  return entries < BATCH_ENTRIES_MAX && bytes < BATCH_BYTES_MAX;
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { type EtcdError, errors } from "#errors";
+import { requesterOf } from "#scheduler";
 import { ManualTime } from "#fakes";
 import {
   AlarmAction,
@@ -36,7 +37,6 @@ function setUp() {
     requestBytesMax: 1_000,
     state: { current },
     driver: {
-      nowMs: 5,
       proposals,
       wake: () => {
         world.wakes += 1;
@@ -47,6 +47,7 @@ function setUp() {
     },
     hasClusterVersion: () => true,
     hasOldRelease: () => world.hasOldRelease,
+    clock: time,
     timers: time,
     lifecycle: world,
   });
@@ -173,4 +174,21 @@ test("Proposer: a member-scoped alarm entry is marked isOptional unless a member
   assert.equal(isOptional({ action: AlarmAction.DEACTIVATE }), false);
   world.hasOldRelease = true;
   assert.equal(isOptional({}), false);
+});
+
+test("Proposer: a full queue refuses the heaviest client, and the member's own proposals go first", () => {
+  const { proposer, proposals, answers } = setUp();
+  const propose = (address?: string) => {
+    const refused = (error: EtcdError) => void answers.push(`${address}: ${error.id}`);
+    const requester = address === undefined ? undefined : requesterOf({ address, isTls: false });
+    proposer.propose(REVOKE, { done: () => undefined, refused }, undefined, requester);
+  };
+  for (let count = 0; count < PROPOSALS_MAX; count += 1) propose("flood");
+  propose("modest");
+  propose();
+  assert.deepEqual(answers, ["flood: TooManyRequests", "flood: TooManyRequests"]);
+  const batch = proposals.take(true, errors.NotPrimaryLessor);
+  const order = batch?.own.map(({ requester }) => requester?.identity) ?? [];
+  assert.equal(order[0], undefined);
+  assert.ok(order.slice(0, 40).includes("modest"), "after one quantum of the flood");
 });

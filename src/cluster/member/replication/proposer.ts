@@ -8,7 +8,8 @@
 import { type ApplyResponse, costOfOperation, mayChangeData } from "#apply";
 import { ANONYMOUS, type Caller } from "#auth";
 import { Code, EtcdError, errors } from "#errors";
-import type { Timers } from "#io";
+import type { Clock, Timers } from "#io";
+import type { Requester } from "#scheduler";
 import {
   AlarmAction,
   type AlarmRequest,
@@ -34,8 +35,9 @@ export interface ProposerOptions {
   readonly hasClusterVersion: () => boolean;
   /** Whether some member is known to run 0.1.0 or 0.2.0. */
   readonly hasOldRelease: () => boolean;
-  readonly driver: Pick<Driver, "nowMs" | "proposals" | "wake">;
+  readonly driver: Pick<Driver, "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly onQuotaExceeded: (quotaBytes: number, inUseBytes: number) => void;
 }
@@ -64,9 +66,17 @@ export class Proposer {
     this.#firstSequence = this.#sequence;
   }
 
-  /** Proposes `operation`, through the leader if need be. Never calls the waiter synchronously. */
-  propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>, caller = ANONYMOUS): void {
-    this.#propose(operation, waiter, caller, false);
+  /**
+   * Proposes `operation`, through the leader if need be. Never calls the waiter synchronously.
+   * Without a `requester`, it goes ahead of clients' proposals.
+   */
+  propose(
+    operation: RaftOperation,
+    waiter: Waiter<ApplyResponse>,
+    caller = ANONYMOUS,
+    requester?: Requester,
+  ): void {
+    this.#propose(operation, waiter, caller, false, requester);
   }
 
   /** For decisions that only the leader may make: fails instead of going to another leader. */
@@ -83,9 +93,10 @@ export class Proposer {
     waiter: Waiter<ApplyResponse>,
     { username, authRevision, peer }: Caller,
     isLeaders: boolean,
+    requester?: Requester,
   ): void {
     const { state, driver, lifecycle, requestBytesMax } = this.#options;
-    const { nowMs } = driver;
+    const nowMs = this.#options.clock.monotonicMs();
     if (lifecycle.isStopped) return this.#refuse(waiter, errors.Stopped);
     const cost = costOfOperation(operation);
     if (cost > 0) {
@@ -99,7 +110,9 @@ export class Proposer {
       return this.#refuse(waiter, TOO_MANY_LEASES);
     }
     const { proposals } = driver;
-    if (proposals.size >= PROPOSALS_MAX) return this.#refuse(waiter, errors.TooManyRequests);
+    if (proposals.size >= PROPOSALS_MAX && !proposals.shedHeaviest()) {
+      return this.#refuse(waiter, errors.TooManyRequests);
+    }
     const request: RaftRequest = {
       header: {
         memberPrefix: this.#memberPrefix,
@@ -112,7 +125,7 @@ export class Proposer {
     const data = marshalRaftRequest(request);
     if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
     this.observer?.proposed(request.header.sequence, peer);
-    const proposal = { data, request, waiter, atMs: nowMs, isLeaders, term: 0 };
+    const proposal = { data, request, waiter, atMs: nowMs, isLeaders, term: 0, requester };
     if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
       return proposals.hold(proposal);
     }

@@ -1,5 +1,6 @@
 /** Makes a local read linearizable: waits until all that was committed before it is applied. */
 import { errors } from "#errors";
+import type { Requester } from "#scheduler";
 import type { Lifecycle } from "../lifecycle.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { Waiter } from "../types.ts";
@@ -22,7 +23,7 @@ export class ReadBarrier {
   }
 
   /** May call the waiter before it returns. For `isProbe` see `Member.probe`. */
-  readIndex(waiter: Waiter<void>, isProbe = false): void {
+  readIndex(waiter: Waiter<void>, isProbe = false, requester?: Requester): void {
     const { lifecycle, rollback, driver } = this.#options;
     if (lifecycle.isStopped) return waiter.refused(errors.Stopped);
     if (rollback.quarantine !== undefined) return waiter.refused(errors.Corrupt);
@@ -30,7 +31,7 @@ export class ReadBarrier {
     // may promote another member, which may already have acknowledged it to a client.
     const isCaughtUp = driver.applied >= driver.committed;
     if (isCaughtUp && this.isPrimary && this.#isOnlyVoter()) return waiter.done();
-    driver.reads.add(waiter, driver.nowMs, isProbe);
+    driver.reads.add(waiter, driver.nowMs, isProbe, requester);
     driver.wake();
   }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errors } from "#errors";
+import { requesterOf } from "#scheduler";
 import { emptyRaftMessage, EntryType, type Message, MessageType } from "#wire";
 import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
 import { ReadRounds } from "./read-rounds.ts";
@@ -201,6 +202,24 @@ test("ReadRounds: refuses reads over the limit (FR-10)", () => {
   confirm(0);
   read("y");
   assert.equal(answers.length, READS_WAITING_MAX + 1);
+});
+
+test("ReadRounds: when too many reads wait, the heaviest client's are refused", () => {
+  const { rounds, answers, confirm } = setUp();
+  const read = (address: string) => {
+    const done = () => void answers.push(address);
+    const refused = (error: EtcdError) => void answers.push(`${address}: ${error.id}`);
+    rounds.add({ done, refused }, 0, false, requesterOf({ address, isTls: false }));
+  };
+  for (let count = 0; count < READS_WAITING_MAX; count += 1) read("flood");
+  rounds.start(0);
+  read("modest");
+  assert.deepEqual(new Set(answers), new Set(["flood: TooManyRequests"]));
+  confirm(0);
+  rounds.start(0);
+  confirm(1);
+  assert.deepEqual([answers.length, answers.at(-1)], [READS_WAITING_MAX + 1, "modest"]);
+  assert.equal(rounds.size, 0);
 });
 
 test("ReadRounds: refuseAll fails each read once, and nothing answers it later", () => {

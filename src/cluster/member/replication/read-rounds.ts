@@ -7,8 +7,9 @@
  */
 import { type ReadState, readRequestContext } from "#raft";
 import { type EtcdError, errors } from "#errors";
+import { FairQueue, Lane, type Requester } from "#scheduler";
 import { emptyRaftMessage, type Message, MessageType } from "#wire";
-import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
+import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_SHED, READS_WAITING_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 
 interface Read {
@@ -16,6 +17,7 @@ interface Read {
   readonly atMs: number;
   /** A health probe returns no data, so it need not wait until its read index is applied. */
   readonly isProbe: boolean;
+  readonly requester: Requester | undefined;
 }
 
 interface Round {
@@ -74,10 +76,26 @@ export class ReadRounds {
     return this.#round !== undefined || this.isWaiting;
   }
 
-  add(waiter: Waiter<void>, nowMs: number, isProbe = false): void {
+  add(waiter: Waiter<void>, nowMs: number, isProbe = false, requester?: Requester): void {
+    if (this.#size >= READS_WAITING_MAX) this.#shed();
     if (this.#size >= READS_WAITING_MAX) return waiter.refused(errors.TooManyRequests);
     this.#size += 1;
-    this.#waiting.push({ waiter, atMs: nowMs, isProbe });
+    this.#waiting.push({ waiter, atMs: nowMs, isProbe, requester });
+  }
+
+  /** Refuses reads of the clients that have the most. It takes a scan, so it frees many places. */
+  #shed(): void {
+    const holders = [...this.#confirmed, ...(this.#round === undefined ? [] : [this.#round])];
+    const byClient = new FairQueue<Read>(1, () => 1);
+    for (const read of [...holders.flatMap(({ reads }) => reads), ...this.#waiting]) {
+      if (read.requester !== undefined) byClient.push(read.requester, Lane.SMALL, read);
+    }
+    const shed = new Set<Read>();
+    while (byClient.size > 0 && shed.size < READS_SHED) shed.add(byClient.popHeaviest() as Read);
+    for (const holder of holders) holder.reads = holder.reads.filter((read) => !shed.has(read));
+    this.#waiting = this.#waiting.filter((read) => !shed.has(read));
+    this.#size -= shed.size;
+    for (const { waiter } of shed) waiter.refused(errors.TooManyRequests);
   }
 
   /** Queues a follower's MsgReadIndex. Over the limit it is dropped, and the follower retries. */

@@ -5,12 +5,14 @@ import { JsonGateway, withAccessControl } from "#gateway";
 import type { MethodStats, MethodTable } from "#grpc";
 import { systemClock, systemTimers } from "#host";
 import type { HttpHandler } from "#io";
+import type { Scheduler } from "#scheduler";
 import type { V2Api } from "#v2http";
 import type { ServerConfig } from "../config/config.ts";
 
 export interface HttpRoutes {
   readonly methods: MethodTable;
   readonly stats: ReadonlyMap<string, MethodStats>;
+  readonly scheduler: Scheduler;
   readonly isAuthEnabled: () => boolean;
   readonly v2: Pick<V2Api, "handle">;
   readonly audit?: Audit | undefined;
@@ -26,6 +28,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
         stats: routes.stats,
         clock: systemClock,
         timers: systemTimers,
+        scheduler: routes.scheduler,
         messageBytesMax: flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
         minorVersion: config.minorVersion,
         // Every certificate from the cluster secret has a name, so refusing those would lock out

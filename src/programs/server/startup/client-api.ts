@@ -129,7 +129,11 @@ export function serveClientApi(
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
   const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods };
   clientListener.answer(
-    clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
+    clientHttpHandler(config, {
+      ...routes,
+      scheduler: member.scheduler,
+      monitoring: withFleet(monitoring.handler),
+    }),
   );
   const metricsHandler = withFleet(monitoring.metricsHandler);
   metricsListener.answer(audit?.observeHttp(metricsHandler) ?? metricsHandler);

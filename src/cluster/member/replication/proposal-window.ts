@@ -1,0 +1,87 @@
+/**
+ * Limits the proposals that are in Raft and not yet applied. The log is first in, first out, so
+ * fair queueing helps a light client only if the backlog waits in front of Raft and not inside it.
+ *
+ * While the member is contended, the window follows the latency of batches: it grows while they
+ * take little longer than the fastest recent one, and shrinks otherwise. A slow disk or a distant
+ * peer therefore still gets large batches. Amounts are in bytes, with a surcharge for each entry.
+ */
+import type { Clock } from "#io";
+import { BATCH_BYTES_MAX } from "../limits.ts";
+
+export const WINDOW_MIN = 512 * 1024;
+export const WINDOW_MAX = 2 * BATCH_BYTES_MAX;
+/** Batches may take twice as long as the fastest one, and at least this much longer. */
+const QUEUEING_MS = 2;
+/** How often the window is closed to its minimum, to measure the fastest batch again. */
+export const PROBE_MS = 10_000;
+/** A batch stops counting after this long: a forwarded one may have been lost. */
+const BATCH_AGE_MS_MAX = 500;
+
+interface Batch {
+  readonly cost: number;
+  readonly atMs: number;
+  readonly isApplied: () => boolean;
+}
+
+export class ProposalWindow {
+  readonly #clock: Clock;
+  readonly #load: { readonly isContended: boolean };
+  /** Oldest first. */
+  readonly #batches: Batch[] = [];
+  #inFlight = 0;
+  #contendedSize = WINDOW_MIN;
+  #fastestMs = Number.POSITIVE_INFINITY;
+  #probeAtMs = 0;
+
+  constructor(clock: Clock, load: { readonly isContended: boolean }) {
+    this.#clock = clock;
+    this.#load = load;
+  }
+
+  get size(): number {
+    return this.#load.isContended ? this.#contendedSize : WINDOW_MAX;
+  }
+
+  /** What the next batch may hold: half the window at most, so that two batches overlap. */
+  get capacity(): number {
+    return Math.min(this.size - this.#inFlight, this.size / 2);
+  }
+
+  /** Like `capacity`, for the proposals of light clients, which may overdraw the window. */
+  get capacityForLight(): number {
+    return this.capacity + this.size / 2;
+  }
+
+  add(cost: number, isApplied: () => boolean): void {
+    this.#inFlight += cost;
+    this.#batches.push({ cost, isApplied, atMs: this.#clock.monotonicMs() });
+  }
+
+  /** Releases the batches that have been applied. */
+  update(): void {
+    if (this.#batches.length === 0) return;
+    const nowMs = this.#clock.monotonicMs();
+    for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
+      const tookMs = nowMs - batch.atMs;
+      if (batch.isApplied()) this.#adapt(batch.cost, tookMs, nowMs);
+      else if (tookMs < BATCH_AGE_MS_MAX) return;
+      this.#batches.shift();
+      this.#inFlight -= batch.cost;
+    }
+  }
+
+  #adapt(cost: number, tookMs: number, nowMs: number): void {
+    if (nowMs >= this.#probeAtMs) {
+      this.#probeAtMs = nowMs + PROBE_MS;
+      this.#fastestMs = tookMs;
+      this.#contendedSize = WINDOW_MIN;
+    }
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    if (tookMs > this.#fastestMs + Math.max(this.#fastestMs, QUEUEING_MS)) {
+      this.#contendedSize = Math.max(WINDOW_MIN, this.#contendedSize - cost / 4);
+    } else if (this.#load.isContended && this.#inFlight >= this.#contendedSize / 2) {
+      this.#contendedSize = Math.min(WINDOW_MAX, this.#contendedSize + cost / 4);
+    }
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * Detects a light client beside heavy ones. Short turns and small batches keep its latency low but
+ * cost throughput, so they are used only then: one client alone, or many equal ones, lose nothing.
+ */
+import { Lane } from "./requester.ts";
+
+const PERIOD_MS = 250;
+/** How long the member counts as contended after a period that had a light flow. */
+const HOLD_MS = 2_000;
+/** A flow is light if the average flow costs this many times as much. */
+const LIGHT_RATIO = 8;
+
+export class Contention {
+  isContended = false;
+  /** This period's cost by connection: of small requests, and of all other work. */
+  readonly #small = new Map<string, { cost: number }>();
+  readonly #bulk = new Map<string, { cost: number }>();
+  #periodEndMs = 0;
+  #holdEndMs = 0;
+
+  add(address: string, lane: Lane, cost: number, nowMs: number): void {
+    if (nowMs >= this.#periodEndMs) this.#endPeriod(nowMs);
+    const flows = lane === Lane.SMALL ? this.#small : this.#bulk;
+    const flow = flows.get(address);
+    if (flow === undefined) flows.set(address, { cost });
+    else flow.cost += cost;
+  }
+
+  #endPeriod(nowMs: number): void {
+    const count = this.#small.size + this.#bulk.size;
+    let least = Number.POSITIVE_INFINITY;
+    let total = 0;
+    for (const flows of [this.#small, this.#bulk]) {
+      for (const { cost } of flows.values()) {
+        least = Math.min(least, cost);
+        total += cost;
+      }
+      flows.clear();
+    }
+    if (least * LIGHT_RATIO < total / count) this.#holdEndMs = this.#periodEndMs + HOLD_MS;
+    this.isContended = nowMs < this.#holdEndMs;
+    this.#periodEndMs = nowMs + PERIOD_MS;
+  }
+}

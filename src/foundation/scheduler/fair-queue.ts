@@ -1,0 +1,226 @@
+/**
+ * Fair queueing by cost on three levels: identities, the connections of each, and the lanes of each
+ * connection. Every level is a deficit round robin that serves new flows before backlogged ones, as
+ * FQ-CoDel does (RFC 8290), so a client that asks for little does not wait for a round.
+ *
+ * An item is charged after it is taken, when its cost is known. A flow that overdraws its credit
+ * sits out rounds until the debt is paid.
+ *
+ * Invariants: the size and weight of a flow are the sums over its children; each child is in
+ * exactly one of its parent's two lists; an empty flow is forgotten once it has no debt.
+ */
+import { assert } from "#base";
+import { Deque } from "./deque.ts";
+import type { Lane, Requester } from "./requester.ts";
+
+/** What new flows may use before a backlogged flow gets its turn, so that they cannot starve it. */
+const NEW_FLOW_QUANTA = 8;
+/** The most that one item is charged. A garbage collection may have been timed with it. */
+const CHARGE_QUANTA_MAX = 64;
+/** The same for a new flow, so that one such pause does not cost a light client many rounds. */
+const NEW_CHARGE_QUANTA_MAX = 2;
+
+class Flow {
+  readonly key: string | Lane;
+  size = 0;
+  weight = 0;
+  credit: number;
+  isNew = true;
+
+  constructor(key: string | Lane, credit: number) {
+    this.key = key;
+    this.credit = credit;
+  }
+
+  add(size: number, weight: number): void {
+    this.size += size;
+    this.weight += weight;
+  }
+}
+
+class LaneFlow<T> extends Flow {
+  readonly items = new Deque<T>();
+}
+
+class Group<F extends Flow> extends Flow {
+  readonly children = new Map<string | Lane, F>();
+  readonly #quantum: number;
+  readonly #new = new Deque<F>();
+  readonly #backlogged = new Deque<F>();
+  #newCredit: number;
+
+  constructor(key: string | Lane, quantum: number) {
+    super(key, quantum);
+    this.#quantum = quantum;
+    this.#newCredit = NEW_FLOW_QUANTA * quantum;
+  }
+
+  adopt(child: F): F {
+    this.children.set(child.key, child);
+    this.#new.push(child);
+    return child;
+  }
+
+  /** The child to serve next. The group must not be empty. */
+  next(): F {
+    for (;;) {
+      const mayServeNew = this.#newCredit > 0 || this.#backlogged.first === undefined;
+      const list = mayServeNew && this.#new.first !== undefined ? this.#new : this.#backlogged;
+      const child = list.first;
+      assert(child !== undefined, "fair queue: a flow with items must have a child with items");
+      if (child.credit > 0 && child.size > 0) return child;
+      list.shift();
+      if (!child.isNew) this.#newCredit = NEW_FLOW_QUANTA * this.#quantum;
+      if (child.credit > 0) {
+        this.children.delete(child.key);
+      } else {
+        child.credit += this.#quantum;
+        child.isNew = false;
+        this.#backlogged.push(child);
+      }
+    }
+  }
+
+  /** Whether `child` is served ahead of a backlogged sibling. */
+  isOvertaking(child: F): boolean {
+    return child.isNew && this.#backlogged.first !== undefined;
+  }
+
+  charge(child: F, cost: number): void {
+    const quantaMax = child.isNew ? NEW_CHARGE_QUANTA_MAX : CHARGE_QUANTA_MAX;
+    child.credit -= Math.min(cost, quantaMax * this.#quantum);
+    if (child.isNew) this.#newCredit -= cost;
+  }
+
+  /** The heaviest child; of equals, the one that came last. The group must not be empty. */
+  heaviest(): F {
+    let found: F | undefined;
+    for (const child of this.children.values()) {
+      if (child.size > 0 && child.weight >= (found?.weight ?? 0)) found = child;
+    }
+    assert(found !== undefined, "fair queue: a flow with items must have a child with items");
+    return found;
+  }
+
+  forgetEmpty(): void {
+    const isKept = (child: F): boolean => child.size > 0 || !this.children.delete(child.key);
+    this.#new.retain(isKept);
+    this.#backlogged.retain(isKept);
+  }
+}
+
+type ConnectionFlow<T> = Group<LaneFlow<T>>;
+type IdentityFlow<T> = Group<ConnectionFlow<T>>;
+type Path<T> = readonly [IdentityFlow<T>, ConnectionFlow<T>, LaneFlow<T>];
+
+export class FairQueue<T extends object> {
+  readonly #quantum: number;
+  readonly #weightOf: (item: T) => number;
+  readonly #root: Group<IdentityFlow<T>>;
+  /** The flows of the item that `shift` returned last. */
+  #served: Path<T> | undefined;
+
+  /**
+   * `quantum`: the cost that a flow may run up in one turn. `weightOf`: what an item counts, as a
+   * whole number, when the heaviest client is looked for.
+   */
+  constructor(quantum: number, weightOf: (item: T) => number) {
+    this.#quantum = quantum;
+    this.#weightOf = weightOf;
+    this.#root = new Group("", quantum);
+  }
+
+  get size(): number {
+    return this.#root.size;
+  }
+
+  get weight(): number {
+    return this.#root.weight;
+  }
+
+  /** Whether the next item overtakes a backlog, because its flow has asked for little. */
+  get isNextLight(): boolean {
+    if (this.size === 0) return false;
+    const [identity, connection, lane] = this.#next();
+    return (
+      this.#root.isOvertaking(identity) ||
+      identity.isOvertaking(connection) ||
+      connection.isOvertaking(lane)
+    );
+  }
+
+  push({ identity: name, peer: { address } }: Requester, laneKey: Lane, item: T): void {
+    const root = this.#root;
+    const quantum = this.#quantum;
+    // Nobody waits, so nobody is owed anything.
+    if (root.size === 0 && root.children.size > 0) root.forgetEmpty();
+    const identity = root.children.get(name) ?? root.adopt(new Group(name, quantum));
+    const connection =
+      identity.children.get(address) ?? identity.adopt(new Group(address, quantum));
+    const lane =
+      connection.children.get(laneKey) ?? connection.adopt(new LaneFlow(laneKey, quantum));
+    lane.items.push(item);
+    this.#count([identity, connection, lane], item, 1);
+  }
+
+  /** Takes the next item. Call `charge` with its cost before taking another. */
+  shift(): T | undefined {
+    if (this.size === 0) return undefined;
+    const path = this.#next();
+    const item = path[2].items.shift() as T;
+    this.#count(path, item, -1);
+    this.#served = path;
+    return item;
+  }
+
+  charge(cost: number): void {
+    assert(this.#served !== undefined && cost > 0, "fair queue: a taken item is charged once");
+    const [identity, connection, lane] = this.#served;
+    this.#served = undefined;
+    this.#root.charge(identity, cost);
+    identity.charge(connection, cost);
+    connection.charge(lane, cost);
+  }
+
+  /** Removes the newest item of the heaviest lane, connection and identity. */
+  popHeaviest(): T | undefined {
+    if (this.size === 0) return undefined;
+    const identity = this.#root.heaviest();
+    const connection = identity.heaviest();
+    const lane = connection.heaviest();
+    const item = lane.items.pop() as T;
+    this.#count([identity, connection, lane], item, -1);
+    if (connection.size === 0) identity.forgetEmpty();
+    if (identity.size === 0) this.#root.forgetEmpty();
+    return item;
+  }
+
+  /** Keeps only the items that pass the test. */
+  retain(isKept: (item: T) => boolean): void {
+    for (const identity of this.#root.children.values()) {
+      for (const connection of identity.children.values()) {
+        for (const lane of connection.children.values()) {
+          lane.items.retain((item) => {
+            if (isKept(item)) return true;
+            this.#count([identity, connection, lane], item, -1);
+            return false;
+          });
+        }
+      }
+      identity.forgetEmpty();
+    }
+    this.#root.forgetEmpty();
+  }
+
+  #next(): Path<T> {
+    const identity = this.#root.next();
+    const connection = identity.next();
+    return [identity, connection, connection.next()];
+  }
+
+  #count(path: Path<T>, item: T, sign: 1 | -1): void {
+    const weight = sign * this.#weightOf(item);
+    this.#root.add(sign, weight);
+    for (const flow of path) flow.add(sign, weight);
+  }
+}

@@ -1,0 +1,3 @@
+export { FairQueue } from "./fair-queue.ts";
+export { internalRequester, Lane, laneOf, type Requester, requesterOf } from "./requester.ts";
+export { type Job, Scheduler } from "./scheduler.ts";

@@ -1,0 +1,33 @@
+/** Whose work is scheduled, and of which kind it is. */
+import { type CallMeter, identityOfPeer, type PeerInfo } from "#io";
+
+/** The client of one request. A gRPC call is its own `Requester`. */
+export interface Requester {
+  /** The authenticated user, else the certificate's name, else the host. */
+  readonly identity: string;
+  /** The address, with its port, tells the connections of one identity apart. */
+  readonly peer: { readonly address: string };
+  /** Is told how long the request has waited for the main thread or for a Raft batch. */
+  readonly meter?: Pick<CallMeter, "waited"> | undefined;
+}
+
+/** `user`: the authenticated user; empty if there is none. */
+export function requesterOf(peer: PeerInfo, user = ""): Requester {
+  return { identity: user === "" ? identityOfPeer(peer) : user, peer };
+}
+
+/** Work that gets the share of one client, but has no single client. No user has such a name. */
+export function internalRequester(name: string): Requester {
+  return { identity: `\0${name}`, peer: { address: name } };
+}
+
+/** The queues of one connection. Order is kept within a lane, and not between lanes. */
+export const Lane = { SMALL: 0, LARGE: 1, SLICES: 2 } as const;
+export type Lane = (typeof Lane)[keyof typeof Lane];
+
+/** Enough for the transaction that renews a Kubernetes Lease object. */
+const SMALL_BYTES_MAX = 2_048;
+
+export function laneOf(requestBytes: number): Lane {
+  return requestBytes <= SMALL_BYTES_MAX ? Lane.SMALL : Lane.LARGE;
+}

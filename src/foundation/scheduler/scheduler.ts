@@ -1,0 +1,171 @@
+/**
+ * Shares the main thread among clients by the time that their work takes.
+ *
+ * Client work gets a budget in each iteration of the event loop. Within the budget, and while
+ * nothing waits, a request runs at once. The rest waits in a `FairQueue`. Whatever does not come
+ * through here, such as Raft messages, lease renewals and probes, waits for one budget at most.
+ *
+ * Invariant: a turn is scheduled whenever a job waits.
+ */
+import { assert, exponentialBounds, Histogram } from "#base";
+import type { Clock, Timers } from "#io";
+import { Contention } from "./contention.ts";
+import { FairQueue } from "./fair-queue.ts";
+import { Lane, laneOf, type Requester } from "./requester.ts";
+
+/** The budget of one iteration of the event loop. */
+const TURN_MS = 4;
+/**
+ * With a light client to protect, the budget is this share of what the rest of the iteration took,
+ * so that other work cannot crowd out the queue, and no less than the minimum.
+ */
+const CONTENDED_SHARE = 0.5;
+const CONTENDED_TURN_MS_MIN = 0.5;
+/** What a flow may use before the next one is served. */
+const QUANTUM_MS = 0.1;
+/** The least that a job is charged, so that turns also end where the clock stands still. */
+const JOB_MS_MIN = 0.001;
+/** For `Contention`, jobs shorter than this are estimated by size: their timing is mostly noise. */
+const TIMED_MS_MIN = 0.25;
+const ESTIMATED_MS_PER_BYTE = 0.01 / 1_024;
+/** What a waiting request counts beyond its own bytes. */
+export const REQUEST_OVERHEAD_BYTES = 1_024;
+/** Bytes of waiting requests. If exceeded: `too many requests` for the heaviest client. */
+export const WAITING_BYTES_MAX = 128 * 1024 * 1024;
+
+/** One of the two methods is called, once. Neither may throw. */
+export interface Job {
+  run(): void;
+  /** The queue was full, and this job belonged to the heaviest client. */
+  refuse(): void;
+}
+
+interface Waiting {
+  readonly requester: Requester;
+  readonly lane: Lane;
+  readonly job: Job;
+  /** 0 for a slice, which is therefore never refused. */
+  readonly weight: number;
+  readonly sinceMs: number;
+}
+
+export class Scheduler {
+  /** How long jobs waited. Those that ran at once are not counted. */
+  readonly waitSeconds = new Histogram(exponentialBounds(0.000_25, 2, 14));
+  /** Jobs that were refused because the queue was full. */
+  refused = 0;
+  readonly #clock: Clock;
+  readonly #timers: Pick<Timers, "soon">;
+  readonly #queue = new FairQueue<Waiting>(QUANTUM_MS, ({ weight }) => weight);
+  readonly #contention = new Contention();
+  /** Slices for the next turn. Sockets are flushed between turns, so also between slices. */
+  #slices: Waiting[] = [];
+  #spentMs = 0;
+  #contendedTurnMs = CONTENDED_TURN_MS_MIN;
+  /** When the last turn ended, if it left work waiting. */
+  #yieldedAtMs: number | undefined;
+  #isScheduled = false;
+  #isInJob = false;
+
+  constructor(clock: Clock, timers: Pick<Timers, "soon">) {
+    this.#clock = clock;
+    this.#timers = timers;
+  }
+
+  get waiting(): number {
+    return this.#queue.size + this.#slices.length;
+  }
+
+  /** A light client has lately been seen beside heavy ones. */
+  get isContended(): boolean {
+    return this.#contention.isContended;
+  }
+
+  /** The time that client work may take in one iteration of the event loop. */
+  get turnMs(): number {
+    return this.isContended ? this.#contendedTurnMs : TURN_MS;
+  }
+
+  /** Runs a request of `bytes`: before returning if the budget allows, else in its turn. */
+  submit(requester: Requester, bytes: number, job: Job): void {
+    // A job that starts another is charged for both.
+    if (this.#isInJob) return job.run();
+    const lane = laneOf(bytes);
+    const weight = bytes + REQUEST_OVERHEAD_BYTES;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#queue.size === 0 && this.#spentMs < this.turnMs) {
+      this.#run(requester, lane, weight, job, nowMs);
+      return;
+    }
+    this.#queue.push(requester, lane, { requester, lane, job, weight, sinceMs: nowMs });
+    this.#schedule();
+    while (this.#queue.weight > WAITING_BYTES_MAX) {
+      this.refused += 1;
+      this.#queue.popHeaviest()?.job.refuse();
+    }
+  }
+
+  /** Runs the next slice of long work in a later iteration of the event loop. Must not throw. */
+  later(requester: Requester, run: () => void): void {
+    const job = { run, refuse: neverRefused };
+    const sinceMs = this.#clock.monotonicMs();
+    this.#slices.push({ requester, lane: Lane.SLICES, job, weight: 0, sinceMs });
+    this.#schedule();
+  }
+
+  /** Counts a request that is queued elsewhere, such as a forwarded proposal, for `isContended`. */
+  observe({ peer }: Requester, bytes: number): void {
+    const cost = (bytes + REQUEST_OVERHEAD_BYTES) * ESTIMATED_MS_PER_BYTE;
+    this.#contention.add(peer.address, laneOf(bytes), cost, this.#clock.monotonicMs());
+  }
+
+  /** Returns the time at which the job ended. */
+  #run({ peer }: Requester, lane: Lane, weight: number, job: Job, startMs: number): number {
+    this.#isInJob = true;
+    try {
+      job.run();
+    } finally {
+      this.#isInJob = false;
+    }
+    const endMs = this.#clock.monotonicMs();
+    const tookMs = endMs - startMs;
+    const estimateMs = Math.max(weight, REQUEST_OVERHEAD_BYTES) * ESTIMATED_MS_PER_BYTE;
+    this.#contention.add(peer.address, lane, tookMs < TIMED_MS_MIN ? estimateMs : tookMs, endMs);
+    this.#spentMs += Math.max(tookMs, JOB_MS_MIN);
+    // Only a turn renews the budget. One is scheduled no earlier, so idle loops pay nothing for it.
+    if (this.#spentMs >= this.turnMs) this.#schedule();
+    return endMs;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#timers.soon(this.#turn);
+  }
+
+  readonly #turn = (): void => {
+    const queue = this.#queue;
+    for (const slice of this.#slices) queue.push(slice.requester, slice.lane, slice);
+    this.#slices = [];
+    this.#spentMs = 0;
+    let nowMs = this.#clock.monotonicMs();
+    const shareMs = (nowMs - (this.#yieldedAtMs ?? nowMs)) * CONTENDED_SHARE;
+    this.#contendedTurnMs = Math.min(Math.max(shareMs, CONTENDED_TURN_MS_MIN), TURN_MS);
+    while (queue.size > 0 && this.#spentMs < this.turnMs) {
+      const { requester, lane, weight, job, sinceMs } = queue.shift() as Waiting;
+      const startMs = nowMs;
+      requester.meter?.waited(startMs - sinceMs);
+      this.waitSeconds.observe((startMs - sinceMs) / 1000);
+      nowMs = this.#run(requester, lane, weight, job, startMs);
+      queue.charge(Math.max(nowMs - startMs, JOB_MS_MIN));
+    }
+    this.#spentMs = 0;
+    this.#isScheduled = false;
+    this.#yieldedAtMs = this.waiting > 0 ? nowMs : undefined;
+    if (this.waiting > 0) this.#schedule();
+  };
+}
+
+function neverRefused(): void {
+  assert(false, "scheduler: a slice has no weight, so it is never the heaviest");
+}
