@@ -55,15 +55,16 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   assert.equal((await ctl([leader, "fleet", "drain", "h4"])).code, 0);
   t.diagnostic(await load.verify());
   await poll("all members have the same digest", async () => {
+    // 0.1.0 serves /health/details only under this name.
     const pages = await Promise.all(
-      members.map(({ url }) => fetch(`${url}/health/details`).then((page) => page.json())),
+      members.map(({ url }) => fetch(`${url}/care`).then((page) => page.json())),
     );
-    const cares = pages as { digest: { value: string }; log: unknown[] }[];
+    const details = pages as { digest: { value: string }; log: unknown[] }[];
     assert.deepEqual(
-      cares.flatMap(({ log }) => log),
+      details.flatMap(({ log }) => log),
       [],
     );
-    return new Set(cares.map(({ digest }) => digest.value)).size === 1;
+    return new Set(details.map(({ digest }) => digest.value)).size === 1;
   });
 }
 
