@@ -48,11 +48,10 @@ export async function startAgent(
   const settings = agentSettingsOf(config, await usedMachineId(hostDisk, config.dataDirectory));
   const join = joinAddressesOf(config, logger);
   const { dataDirectory: directory, walDirectory } = settings;
-  const { hostId, zone, peerUrls } = settings;
   logger.info("starting the agent", {
-    "host-id": publicHostId(hostId),
-    zone,
-    "peer-urls": peerUrls,
+    "host-id": publicHostId(settings.hostId),
+    zone: settings.zone,
+    "peer-urls": settings.peerUrls,
   });
   for (const finding of agentWarnings(config)) logger.warn(findingText(finding));
   await makeMemberDirectories(config);
