@@ -34,6 +34,7 @@ export class AuditLog {
   #gap: { count: number; readonly since: string } | undefined;
   #lostAtMs = Number.NEGATIVE_INFINITY;
   #loggedError: string | undefined;
+  #stamp = { ms: Number.NaN, text: "" };
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
@@ -44,22 +45,23 @@ export class AuditLog {
     this.write({ operation: "AuditStart" });
   }
 
-  /** Returns the line's size in bytes. */
-  write(fields: Fields): number {
-    const line = this.#line(fields);
+  /** Writes one line with the fields of all `parts`, whose names must differ. Returns the line. */
+  write(...parts: Fields[]): string {
+    const line = this.#line(parts);
     if (this.#options.sink.write(this.#gapLine() + line)) {
       this.#gap = undefined;
       this.#lines += 1;
     } else {
       this.#lose();
     }
-    return Buffer.byteLength(line);
+    return line;
   }
 
   /** Writes a line that anyone could cause, unless its client has caused too many. */
   writeLimited(client: { name: string; isUser: boolean }, describe: () => Fields): void {
     const budget = client.isUser ? this.#users : this.#strangers;
-    if (!budget.spend(clip(client.name) ?? "", () => this.write(describe()))) this.#suppressed += 1;
+    const write = (): number => Buffer.byteLength(this.write(describe()));
+    if (!budget.spend(clip(client.name) ?? "", write)) this.#suppressed += 1;
   }
 
   /** What is wrong now, or was in the last hour. */
@@ -101,17 +103,23 @@ export class AuditLog {
   }
 
   #now(): string {
-    return new Date(this.#options.clock.wallMs()).toISOString();
+    const ms = Math.floor(this.#options.clock.wallMs());
+    if (ms !== this.#stamp.ms) this.#stamp = { ms, text: new Date(ms).toISOString() };
+    return this.#stamp.text;
   }
 
-  #line(fields: Fields): string {
-    const json = JSON.stringify({ time: this.#now(), member: this.#options.memberName, ...fields });
-    const escape = (it: string): string => `\\u${it.charCodeAt(0).toString(16).padStart(4, "0")}`;
-    return `${json.replace(UNSAFE, escape)}\n`;
+  /** Joins the parts as text, which takes a fraction of the time of merging them as objects. */
+  #line(parts: readonly Fields[]): string {
+    let json = `{"time":"${this.#now()}","member":${JSON.stringify(this.#options.memberName)}`;
+    for (const part of parts) {
+      const fields = JSON.stringify(part).slice(1, -1);
+      if (fields !== "") json += `,${fields}`;
+    }
+    return `${json.replace(UNSAFE, escapeUnit)}}\n`;
   }
 
   #gapLine(): string {
-    return this.#gap === undefined ? "" : this.#line({ operation: "LinesLost", ...this.#gap });
+    return this.#gap === undefined ? "" : this.#line([{ operation: "LinesLost" }, this.#gap]);
   }
 
   #lose(): void {
@@ -146,4 +154,8 @@ export class AuditLog {
       if (summary) this.write({ operation: "DenialsSuppressed", authenticated, ...summary });
     }
   }
+}
+
+function escapeUnit(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }

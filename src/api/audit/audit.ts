@@ -12,7 +12,7 @@ import { AuditLog, type AuditLogOptions } from "./audit-log.ts";
 import { callFields, deniedKey, isAdministration, operationOf } from "./call-fields.ts";
 import { ChangeRecorder } from "./change-recorder.ts";
 import { isDenial } from "./denials.ts";
-import { clip, type Fields, keyField, peerFields } from "./fields.ts";
+import { clientFields, clip, type Fields, keyField } from "./fields.ts";
 
 /** These services call the KV and Lease methods, where their denials are recorded. */
 const COMPOSITE = /^\/v3(?:lock|election)pb\./;
@@ -118,8 +118,7 @@ export class Audit {
 
   #record({ peer, user, result, error }: Ended, describe: () => Fields): void {
     const line = (): Fields => ({
-      user: clip(user),
-      ...peerFields(peer),
+      ...clientFields(user, peer),
       ...describe(),
       result,
       error: clip(error),

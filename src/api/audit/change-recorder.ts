@@ -10,7 +10,7 @@ import type { RaftRequest } from "#wire";
 import type { AuditLog } from "./audit-log.ts";
 import { isDenial } from "./denials.ts";
 import { entryFields, failureOf } from "./entry-fields.ts";
-import { clip, type Fields, idText, peerFields, peerUrlsField } from "./fields.ts";
+import { clientFields, clip, type Fields, idText, peerUrlsField } from "./fields.ts";
 
 /** Proposals that were lost are never applied. They are forgotten after this many later ones. */
 const PROPOSALS_KEPT = 50_000;
@@ -61,10 +61,8 @@ export class ChangeRecorder implements ChangeObserver {
     const fields = entryFields(entry);
     if (fields === undefined) return;
     const isExpiry = fields.operation === "LeaseRevoke" && proposed && proposed.peer === undefined;
-    this.#log.write({
-      ...this.#whoOf(request, proposed),
-      ...fields,
-      operation: isExpiry ? "LeaseExpire" : fields.operation,
+    const what = isExpiry ? { ...fields, operation: "LeaseExpire" } : fields;
+    this.#log.write(this.#whoOf(request, proposed), what, {
       revision: request.operation.kind === "v2" ? undefined : this.#member.currentRevision,
       index,
       result: error === undefined ? "ok" : "failed",
@@ -94,7 +92,7 @@ export class ChangeRecorder implements ChangeObserver {
   }
 
   #whoOf({ header, operation }: RaftRequest, proposed: Proposed | undefined): Fields {
-    if (proposed?.peer) return { user: clip(header.username), ...peerFields(proposed.peer) };
+    if (proposed?.peer) return clientFields(header.username, proposed.peer);
     if (proposed !== undefined) return { internal: true };
     // A leader expires leases in root's name, which other members cannot tell from a revocation.
     const isAmbiguous = operation.kind === "leaseRevoke" && header.username === ROOT;

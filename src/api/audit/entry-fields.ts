@@ -3,7 +3,13 @@ import type { Key } from "#base";
 import { EtcdError } from "#errors";
 import type { AppliedEntry } from "#member";
 import { V2Failure } from "#v2store";
-import { AlarmAction, type RequestOp, type TxnRequest, type V2Request } from "#wire";
+import {
+  AlarmAction,
+  type PutRequest,
+  type RequestOp,
+  type TxnRequest,
+  type V2Request,
+} from "#wire";
 import {
   alarmFields,
   authFields,
@@ -25,7 +31,7 @@ export function entryFields(entry: AppliedEntry): (Fields & { operation: string 
   const { operation } = entry.request;
   switch (operation.kind) {
     case "put":
-      return { operation: "Put", ...writeFields([operation], entry) };
+      return { operation: "Put", keys: [putFields(operation.put)] };
     case "deleteRange":
       return { operation: "DeleteRange", ...writeFields([operation], entry) };
     case "txn": {
@@ -83,8 +89,7 @@ function writeFields(operations: readonly RequestOp[], { changes }: AppliedEntry
   const ranges: Fields[] = [];
   for (const operation of operations) {
     if (operation.kind === "put") {
-      const { key, lease } = operation.put;
-      keys.push({ op: "put", ...keyField("key", key), lease: idText(lease) });
+      keys.push(putFields(operation.put));
     } else if (operation.kind === "deleteRange") {
       const { key, rangeEnd } = operation.deleteRange;
       if (rangeEnd !== "" || !listedKeys.has(key)) ranges.push(rangeFields(key, rangeEnd));
@@ -97,6 +102,10 @@ function writeFields(operations: readonly RequestOp[], { changes }: AppliedEntry
     deleted: count || undefined,
     keysOmitted: count - listed.length || undefined,
   };
+}
+
+function putFields({ key, lease }: PutRequest): Fields {
+  return { op: "put", ...keyField("key", key), lease: idText(lease) };
 }
 
 function withinLimits<T extends { readonly key: Key }>(deleted: readonly T[]): readonly T[] {

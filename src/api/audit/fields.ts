@@ -49,8 +49,8 @@ export function clip(text: string | undefined): string | undefined {
   return text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX).toWellFormed()}...` : text;
 }
 
-export function peerFields({ address, certificateCommonName }: PeerInfo): Fields {
-  return { certificate: clip(certificateCommonName), address };
+export function clientFields(user: string | undefined, peer: PeerInfo): Fields {
+  return { user: clip(user), certificate: clip(peer.certificateCommonName), address: peer.address };
 }
 
 /** In hex, as `ctl` shows member and lease IDs. Undefined for 0. */
