@@ -11,7 +11,7 @@ import {
 } from "#wire";
 import { deny } from "./access.ts";
 import { InternalCall } from "./caller-client.ts";
-import { attemptAsync, coldHeader, type RpcContext } from "./context.ts";
+import { attemptAsync, coldHeader, proposerOf, type RpcContext } from "./context.ts";
 
 /**
  * The methods that count toward a user's request rate. Left out are those that keep or release
@@ -42,7 +42,7 @@ export function limitRate({ member, access }: RpcContext, call: ServerCall): voi
 
 /** With authentication on, these need root, as does every method that access.ts does not list. */
 export function quotaMethods(context: RpcContext): [string, Method][] {
-  const { member, access } = context;
+  const { member } = context;
   /** Runs `respond` on the current state, in which the caller must still be root. */
   const unary = (
     name: string,
@@ -51,7 +51,7 @@ export function quotaMethods(context: RpcContext): [string, Method][] {
     const handle = (call: ServerStream, request: Buffer): void =>
       attemptAsync(context, call, async () => {
         await promised<void>((waiter) => member.readIndex(waiter));
-        const caller = access.callerOf(call);
+        const caller = proposerOf(context, call);
         deny(member.auth.authorizer.checkRoot(caller));
         call.respond(await respond(request, caller));
       });
