@@ -28,7 +28,9 @@ function brief({ user = "-", operation, keys = [], path, targetUser, role, resul
   return [user, operation, ...named, path, targetUser, role, result].filter(Boolean).join(" ");
 }
 
-test("audit log: changes, logins and denials over each API → a line each, and no secret", async (t) => {
+test("audit log: changes, logins and denials over each API → a line each, and no secret", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const path = join(temporaryDirectory("audit"), "new", "audit.log");
   const flags = [`--audit-log=${path}`, "--enable-v2", "--bcrypt-cost=4"];
   const server = await start("holdfast", { flags });

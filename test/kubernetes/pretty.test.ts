@@ -49,7 +49,7 @@ const OBJECTS = {
 };
 
 /** Protobuf cannot tell a null from a missing list. */
-const withoutNulls = (_: string, value: unknown): unknown => value ?? undefined;
+const withoutNulls = (_: unknown, value: unknown): unknown => value ?? undefined;
 
 test("get -w pretty: every object that kube-apiserver stored → equal to its JSON", {
   skip: whyNoApiserver(),

@@ -7,7 +7,15 @@ import { LocalCall, wholeMessages } from "#grpc";
 import type { LineSink, Logger } from "#io";
 import type { AppliedEntry, Member } from "#member";
 import type { Change } from "#mvcc";
-import { emptyPutRequest, encodePutRequest, marshal, type RaftOperation } from "#wire";
+import { V2Code, V2Failure } from "#v2store";
+import {
+  emptyPutRequest,
+  emptyV2Request,
+  encodePutRequest,
+  marshal,
+  type RaftOperation,
+  type RequestOp,
+} from "#wire";
 import { Audit } from "./audit.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -92,6 +100,34 @@ test("audit: the proposing member records the address, and the others name that 
     ["root", "m2", undefined],
     ["root", undefined, PEER.address],
   ]);
+});
+
+test("audit: values, passwords and tokens → never in a line", () => {
+  const { audit, sink, apply, deny, take } = setUp();
+  const secret = { ...put("a").put, value: Buffer.from("hush") };
+  const outcome = { kind: "v2", outcome: new V2Failure(V2Code.COMPARE_FAILED, "hush") } as const;
+  audit.changes.proposed(1, PEER);
+  apply({ kind: "v2", request: { ...emptyV2Request("PUT"), value: "hush" } }, { outcome });
+  apply({ kind: "put", put: secret });
+  const passwords = { password: "hush", hashedPassword: "hush" };
+  apply({ kind: "auth", auth: { type: "userChangePassword", name: "alice", ...passwords } });
+  apply({ kind: "auth", auth: { type: "authenticate", name: "alice", simpleToken: "hush" } });
+  deny(PEER.address, marshal(encodePutRequest, secret));
+  assert.doesNotMatch(sink.text, /hush|aHVzaA|Buffer/);
+  assert.deepEqual(
+    take().map(({ operation, result }) => `${operation} ${result}`),
+    ["V2Put failed", "Put ok", "UserChangePassword ok", "Put denied"],
+  );
+});
+
+test("audit: a transaction → the keys of the branches that ran, also of nested ones", () => {
+  const { apply, take } = setUp();
+  const txn = (success: RequestOp[], failure: RequestOp[]) =>
+    ({ kind: "txn", txn: { compare: [], success, failure } }) as const;
+  const failure = [txn([put("a")], [put("no")]), txn([put("no")], [put("b")])];
+  apply(txn([put("no")], failure), { ...deleting([]), txnPath: [false, true, false] });
+  const [line] = take();
+  assert.deepEqual([line?.branch, line?.keys.map(({ key }: Line) => key)], ["failure", ["a", "b"]]);
 });
 
 test("audit: a lease's expiry → never attributed to root", () => {
