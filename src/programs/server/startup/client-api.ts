@@ -69,21 +69,8 @@ export function serveClientApi(
   const { clientListener, metricsListener } = ports;
   const { warnings, audit, extension } = parts;
   const { minorVersion, flags } = config;
-  const serverVersion = serverVersionOf(minorVersion);
-  const rpc = openRpc({
-    moreMethods: extension?.methods,
-    audit,
-    trustsCertificates: config.flags["client-cert-auth"],
-    member,
-    timers: systemTimers,
-    logger: logger.child("rpc"),
-    txnOpsMax: flags["max-txn-ops"],
-    requestBytesMax: flags["max-request-bytes"],
-    serverVersion,
-    keysOnlyWithLease: minorVersion < 7,
-    electionTimeoutMs: flags["election-timeout"],
-  });
-  const hasOwnHttp = config.listenClientHttpUrls.length > 0;
+  const rpc = startRpc(config, logger, member, parts);
+  const http = config.listenClientHttpUrls.length > 0 ? undefined : clientListener.http;
   const calls = new CallObserver(flags, systemClock);
   const load = new ClientLoad({
     clock: systemClock,
@@ -94,18 +81,12 @@ export function serveClientApi(
   const methods = meteredMethods(rpc.methods, load, rpc.identityOf);
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.timeApplies(applies);
-  const grpc = serveGrpc(
-    config,
-    logger,
-    methods,
-    calls,
-    hasOwnHttp ? undefined : clientListener.http,
-  );
+  const grpc = serveGrpc(config, logger, methods, calls, http);
   const v2 = startV2Api(config, logger, member, parts, load);
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
-    serverVersion,
+    serverVersion: serverVersionOf(minorVersion),
     minorVersion,
     holdfastVersion: HOLDFAST_VERSION,
     metrics: [
@@ -176,6 +157,27 @@ function processMetrics(
     ...(audit?.log.metrics() ?? []),
     ...(extension?.metrics ?? []),
   ];
+}
+
+function startRpc(
+  { flags, minorVersion }: ServerConfig,
+  logger: Logger,
+  member: RaftMember,
+  { audit, extension }: ServedParts,
+): Rpc {
+  return openRpc({
+    moreMethods: extension?.methods,
+    audit,
+    trustsCertificates: flags["client-cert-auth"],
+    member,
+    timers: systemTimers,
+    logger: logger.child("rpc"),
+    txnOpsMax: flags["max-txn-ops"],
+    requestBytesMax: flags["max-request-bytes"],
+    serverVersion: serverVersionOf(minorVersion),
+    keysOnlyWithLease: minorVersion < 7,
+    electionTimeoutMs: flags["election-timeout"],
+  });
 }
 
 function startV2Api(
