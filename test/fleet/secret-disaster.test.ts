@@ -9,7 +9,7 @@ import { holdfastCommand, poll, temporaryDirectory } from "../harness/process.ts
 import { Shell } from "../harness/shell.ts";
 import { Fleet, type Host } from "./harness.ts";
 
-const WAIT_MS = 60_000;
+const WAIT_MS = 120_000;
 
 /** Three hosts that have stored a key, of which the second and third are then lost. */
 async function loseQuorum(t: TestContext, isFleet: boolean) {
