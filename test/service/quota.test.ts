@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HttpResponse, LogFields, Logger } from "#io";
+import { ClientLoad } from "#load";
 import { quotaFindings } from "../../src/api/metrics-and-probes/quota-report.ts";
 import { openV2Api } from "#v2http";
 import {
@@ -108,7 +109,8 @@ test("rate quota: authentication is off → applies to the certificate's name, i
   await store.must(authRequest({ type: "disable" }));
   const { member, time } = service;
   const options = { member, clock: time, timers: time, logger: loggerInto([]) };
-  const api = openV2Api({ ...options, traffic: () => [], trustsCertificates: true }, true);
+  const load = new ClientLoad({ ...options, slowMs: 300 });
+  const api = openV2Api({ ...options, load, traffic: () => [], trustsCertificates: true }, true);
   t.after(() => api.close());
   const v2 = async (method: string, query: string): Promise<number> => {
     const path = "/v2/keys/a";

@@ -139,13 +139,7 @@ export class MemberParts {
     this.watch = this.#newWatchPump();
     this.reads = new LocalReads({ state, integrity: this.repair, watch: this.watch });
     this.auth = this.#newAuth();
-    this.quotas = new QuotaService({
-      ...environment,
-      state,
-      driver,
-      proposer,
-      features: this.features,
-    });
+    this.quotas = this.#newQuotas();
     this.applier = this.#newApplier();
     this.stalls = this.#newStallDetector();
     this.leases = this.#newLeaseService(forwarder);
@@ -319,6 +313,11 @@ export class MemberParts {
       mayVote: () => this.rollback.detector.mayVote,
       onRemoved: () => this.#removed(),
     });
+  }
+
+  #newQuotas(): QuotaService {
+    const { state, driver, proposer, features } = this;
+    return new QuotaService({ ...this.environment, state, driver, proposer, features });
   }
 
   #newFeatures(): Features {
