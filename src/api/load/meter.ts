@@ -15,6 +15,8 @@ export interface MeteredCall {
   /** The method, for the log. */
   readonly path: string;
   readonly peer: PeerInfo;
+  /** When the call arrived, if the transport has read the clock already. */
+  readonly startMs?: number;
 }
 
 export class Meter<Call extends MeteredCall> implements CallMeter {
@@ -41,7 +43,7 @@ export class Meter<Call extends MeteredCall> implements CallMeter {
     this.#load = load;
     this.#call = call;
     this.#identityOf = identityOf;
-    this.#startMs = isTimed ? load.clock.monotonicMs() : undefined;
+    this.#startMs = isTimed ? (call.startMs ?? load.clock.monotonicMs()) : undefined;
   }
 
   /** A request has arrived: the call's only one, or the next on a stream. */
@@ -109,13 +111,12 @@ export class Meter<Call extends MeteredCall> implements CallMeter {
     this.#clientRow().events += count;
   }
 
-  ended(code: number): void {
+  ended(code: number, nowMs = this.#load.clock.monotonicMs()): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.keys("", "");
     if (this.#watches !== undefined) for (const id of this.#watches.keys()) this.watchClosed(id);
     if (this.#startMs === undefined) return this.#charge(isFailure(code, false), 0);
-    const nowMs = this.#load.clock.monotonicMs();
     const tookMs = nowMs - this.#startMs;
     this.#charge(isFailure(code, true), tookMs);
     if (tookMs > this.#load.slowMs) this.#warn(nowMs, tookMs, code);

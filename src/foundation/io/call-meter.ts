@@ -15,6 +15,6 @@ export interface CallMeter {
   watchClosed(id: WatchId): void;
   /** Call before sending the events, so that their bytes are charged to the watch's prefix. */
   events(id: WatchId, count: number): void;
-  /** `code` is the gRPC status, 0 for success. Later calls do nothing. */
-  ended(code: number): void;
+  /** `code` is the gRPC status, 0 for success. `nowMs` saves reading the clock. Counts once. */
+  ended(code: number, nowMs?: number): void;
 }

@@ -12,7 +12,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "#http2";
-import type { CallMeter, PeerInfo } from "#io";
+import type { CallMeter, Clock, PeerInfo } from "#io";
 import type { Exchange } from "./exchange.ts";
 import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";
@@ -34,6 +34,7 @@ export interface CallHost {
   readonly responseHeaders: PreparedHeaders;
   /** The trailers of a successful call: `grpc-status 0`. */
   readonly okTrailers: PreparedHeaders;
+  readonly clock: Clock;
   readonly gunzip: Gunzip | undefined;
   readonly onCallEnded: CallEnded | undefined;
 }
@@ -46,6 +47,7 @@ export function newResponseHeaders(): PreparedHeaders {
 
 export class Call implements Exchange, ServerStream {
   readonly path: string;
+  readonly startMs: number;
   readonly deadlineMs: number;
   identity = "";
   isOver = false;
@@ -60,7 +62,6 @@ export class Call implements Exchange, ServerStream {
   readonly #block: HeaderBlock;
   readonly #entry: MethodEntry;
   readonly #encoding: string;
-  readonly #startMs: number;
   #reader: MessageReader | undefined = undefined;
   /** The request of a unary call, until the client has half-closed. */
   #request: Buffer | undefined = undefined;
@@ -91,7 +92,7 @@ export class Call implements Exchange, ServerStream {
     this.#block = block;
     this.#entry = entry;
     this.#encoding = head.encoding;
-    this.#startMs = host.http2.nowMs;
+    this.startMs = host.http2.nowMs;
     this.path = head.path;
     this.deadlineMs = host.http2.nowMs + head.timeoutMs;
     entry.stats.started += 1;
@@ -248,8 +249,9 @@ export class Call implements Exchange, ServerStream {
     this.isOver = true;
     this.onStatus?.(code, message);
     this.#entry.stats.handled[code] = (this.#entry.stats.handled[code] as number) + 1;
-    this.meter?.ended(code);
-    this.#host.onCallEnded?.(this, this.#entry.stats, code, this.#startMs);
+    const nowMs = this.#host.clock.monotonicMs();
+    this.meter?.ended(code, nowMs);
+    this.#host.onCallEnded?.(this, this.#entry.stats, code, nowMs - this.startMs);
     if (this.#reader !== undefined) {
       this.#reader.close();
       this.#host.heldStreams.done(this.#stream);

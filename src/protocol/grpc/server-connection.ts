@@ -7,7 +7,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "#http2";
-import type { Connection, HttpHandler, Logger, PeerInfo } from "#io";
+import type { Clock, Connection, HttpHandler, Logger, PeerInfo } from "#io";
 import { Driver } from "./driver.ts";
 import type { Exchange } from "./exchange.ts";
 import { HttpExchange } from "./http-exchange.ts";
@@ -28,6 +28,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly heldStreams: HeldStreams;
   readonly responseHeaders = newResponseHeaders();
   readonly okTrailers = new PreparedHeaders(["grpc-status", "0"]);
+  readonly clock: Clock;
   readonly gunzip: Gunzip | undefined;
   readonly onCallEnded: CallEnded | undefined;
   readonly #registry: Registry;
@@ -48,6 +49,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.peer = connection.peer;
     this.limits = shared.limits;
     this.budget = new BufferBudget(shared.limits.bufferedBytesMax);
+    this.clock = options.clock;
     this.gunzip = options.gunzip;
     this.onCallEnded = options.onCallEnded;
     this.#registry = shared.registry;

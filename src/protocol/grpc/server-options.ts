@@ -9,13 +9,8 @@ import type { MethodStats, ServerStats } from "./method-stats.ts";
 import type { Registry } from "./request-head.ts";
 import type { MethodTable, ServerCall } from "./types.ts";
 
-/** `startMs` is the monotonic time at which the call's headers arrived. */
-export type CallEnded = (
-  call: ServerCall,
-  method: MethodStats,
-  code: Code,
-  startMs: number,
-) => void;
+/** `tookMs` is the time since the call's headers arrived. */
+export type CallEnded = (call: ServerCall, method: MethodStats, code: Code, tookMs: number) => void;
 
 export interface GrpcServerOptions {
   readonly methods: MethodTable;

@@ -14,6 +14,8 @@ export interface ServerCall {
   readonly peer: PeerInfo;
   /** The client's name for fair scheduling. Empty until the handler sets it. */
   identity: string;
+  /** Monotonic time at which the call's headers arrived. A local call has none. */
+  readonly startMs?: number;
   /** Monotonic time at which the client gives up, or Infinity if it set no deadline. */
   readonly deadlineMs: number;
   /** The call completed, failed, was canceled, timed out or lost its connection. */

@@ -27,7 +27,7 @@ test("durations: docs/reference/metrics.md lists every metric of the observers",
   );
   const flags = { metrics: "basic" };
   const logger = {} as Logger;
-  const observers = [new ApplyObserver(1, time, logger), new CallObserver(flags, time)];
+  const observers = [new ApplyObserver(1, time, logger), new CallObserver(flags)];
   for (const { name, type, help } of observers.flatMap((observer) => observer.metrics())) {
     assert.ok(page.includes(`| \`${name}\` | ${type} | ${help} |`), name);
   }

@@ -2,12 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
 import { MethodStats, type ServerCall } from "#grpc";
-import { ManualTime } from "#fakes";
 import { CallObserver } from "./call-observer.ts";
 
 function observe(metrics: string): string[] {
-  const time = new ManualTime();
-  const observer = new CallObserver({ metrics }, time);
+  const observer = new CallObserver({ metrics });
   const put = new MethodStats("/etcdserverpb.KV/Put", "unary");
   const snapshot = new MethodStats("/etcdserverpb.Maintenance/Snapshot", "server_stream");
   for (const [method, code, ms] of [
@@ -17,7 +15,7 @@ function observe(metrics: string): string[] {
     [snapshot, Code.OK, 5000],
   ] as const) {
     const call = { path: method.method, peer: { address: "a:1" } } as ServerCall;
-    observer.onCallEnded(call, method, code, time.monotonicMs() - ms);
+    observer.onCallEnded(call, method, code, ms);
   }
   return observer
     .metrics()

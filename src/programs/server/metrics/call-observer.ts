@@ -1,7 +1,6 @@
 /** Times gRPC calls for etcd's duration metrics. */
 import { exponentialBounds, Histogram } from "#base";
 import type { CallEnded, MethodStats } from "#grpc";
-import type { Clock } from "#io";
 import type { MetricSource } from "#metrics-and-probes";
 import type { Flags } from "../config/flag-table.ts";
 
@@ -68,15 +67,13 @@ export class CallObserver {
     histogram: new Histogram(spec.bounds),
   }));
   readonly #isExtensive: boolean;
-  readonly #clock: Clock;
 
-  constructor(flags: Pick<Flags, "metrics">, clock: Clock) {
+  constructor(flags: Pick<Flags, "metrics">) {
     this.#isExtensive = flags.metrics === "extensive";
-    this.#clock = clock;
   }
 
-  readonly onCallEnded: CallEnded = (_call, method, code, startMs) => {
-    const seconds = (this.#clock.monotonicMs() - startMs) / 1000;
+  readonly onCallEnded: CallEnded = (_call, method, code, tookMs) => {
+    const seconds = tookMs / 1000;
     const { handling, request, own } = this.#byMethod.get(method) ?? this.#add(method);
     handling?.observe(seconds);
     (code === 0 ? request?.true : request?.false)?.observe(seconds);

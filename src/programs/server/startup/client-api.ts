@@ -71,7 +71,7 @@ export function serveClientApi(
   const { minorVersion, flags } = config;
   const rpc = startRpc(config, logger, member, parts);
   const http = config.listenClientHttpUrls.length > 0 ? undefined : clientListener.http;
-  const calls = new CallObserver(flags, systemClock);
+  const calls = new CallObserver(flags);
   const load = new ClientLoad({
     clock: systemClock,
     timers: systemTimers,
