@@ -14,7 +14,7 @@ function setUp() {
   const load = new ClientLoad({ clock: time, timers: time, logger, slowMs: 300 });
   const call = { path: "/etcdserverpb.KV/Range", peer: { address: "10.0.0.1:5", isTls: false } };
   const open = (client: string, key: string, rangeEnd = "") => {
-    const meter = new Meter(load, call, () => client, true);
+    const meter = new Meter(load, { ...call, identity: client }, true);
     meter.received(10);
     meter.keys(key, rangeEnd);
     return meter;
@@ -42,6 +42,17 @@ test("ClientLoad: a request → counted under its client and under its prefix", 
   assert.deepEqual(load.report("client", 5).rows, [{ name: "alice", ...counts }]);
   assert.deepEqual(load.report("prefix", 5).rows, [{ name: "/app/config/", ...counts }]);
   assert.equal(load.report("client", 5).seconds, 1);
+});
+
+test("ClientLoad: similar prefixes, no key and the whole store → each has its own row", () => {
+  const { time, open, column } = setUp();
+  for (const key of ["/a/xy/1", "/b/xy/1", "/a/xy/2", "", "(no key)"]) open("alice", key);
+  open("alice", "\0", "\0");
+  time.advance(1_000);
+  assert.deepEqual(column("prefix", "requests"), {
+    ...{ "/a/xy/": 2, "/b/xy/": 1 },
+    ...{ "(no key)": 1, "(": 1, "(all keys)": 1 },
+  });
 });
 
 test("ClientLoad: a burst → found by the second for a minute, and by the minute for an hour", () => {

@@ -5,6 +5,7 @@ export const SLOTS = 60;
 export const MINUTE_MS = 60_000;
 /** Rows kept for each past second and minute, and rows in a report. */
 const ROWS_KEPT = 100;
+const RECENT_ROWS = 256;
 /** A report gives a row to a name that only has watches if it has this share of them. */
 const WATCH_SHARE_MIN = 0.001;
 
@@ -18,6 +19,8 @@ export interface Period {
 export class History {
   #live = new Table();
   #liveStartMs: number;
+  /** A cache in front of `#live`: slicing and hashing a name costs more than all other counting. */
+  readonly #recent = Array.from<Row | undefined>({ length: RECENT_ROWS });
   #minute = new Table();
   #minuteStartMs: number;
   readonly #seconds: Period[] = [];
@@ -31,9 +34,17 @@ export class History {
     this.#minuteStartMs = nowMs;
   }
 
-  /** The row in which `name` is counted now. */
-  rowOf(name: string): Row {
-    return this.#live.rowOf(name);
+  /** The current row for the first `length` characters of `text`. Mostly builds no string. */
+  rowOf(text: string, length = text.length): Row {
+    const tail = text.charCodeAt(length - 1) + 7 * text.charCodeAt(Math.max(0, length - 3));
+    const slot = (tail + 31 * length) & (RECENT_ROWS - 1);
+    const recent = this.#recent[slot];
+    if (recent?.isClosed === false && recent.name.length === length) {
+      if (text.startsWith(recent.name)) return recent;
+    }
+    const row = this.#live.rowOf(text.slice(0, length));
+    this.#recent[slot] = row;
+    return row;
   }
 
   addWatches(name: string, change: number): void {

@@ -6,23 +6,27 @@ import type { Key } from "#base";
 import { Code } from "#errors";
 import type { CallMeter, PeerInfo } from "#io";
 import { type ClientLoad, escaped, keyText } from "./client-load.ts";
-import { NAME_LENGTH_MAX, NO_KEY, prefixOf } from "./prefix.ts";
+import { NAME_LENGTH_MAX, prefixLength } from "./prefix.ts";
 import type { Row } from "./table.ts";
 
+/** The rows for requests that name no key, and for ranges over all keys. No prefix looks so. */
+const NO_KEY = "(no key)";
+const ALL_KEYS = "(all keys)";
 const LOGGED_KEY_BYTES_MAX = 256;
 
 export interface MeteredCall {
   /** The method, for the log. */
   readonly path: string;
-  readonly peer: PeerInfo;
+  readonly peer: Pick<PeerInfo, "address">;
+  /** Read at the first charge, by when the call's credentials have been verified. */
+  readonly identity: string;
   /** When the call arrived, if the transport has read the clock already. */
   readonly startMs?: number;
 }
 
-export class Meter<Call extends MeteredCall> implements CallMeter {
+export class Meter implements CallMeter {
   readonly #load: ClientLoad;
-  readonly #call: Call;
-  readonly #identityOf: (call: Call) => string;
+  readonly #call: MeteredCall;
   /** Undefined for a call that may rightly stay open for long. */
   #startMs: number | undefined;
   #client: Row | undefined = undefined;
@@ -38,11 +42,9 @@ export class Meter<Call extends MeteredCall> implements CallMeter {
   #bytesOut = 0;
   #waitMs = 0;
 
-  /** `identityOf` is asked at the first charge, by when the call's token has been verified. */
-  constructor(load: ClientLoad, call: Call, identityOf: (call: Call) => string, isTimed: boolean) {
+  constructor(load: ClientLoad, call: MeteredCall, isTimed: boolean) {
     this.#load = load;
     this.#call = call;
-    this.#identityOf = identityOf;
     this.#startMs = isTimed ? (call.startMs ?? load.clock.monotonicMs()) : undefined;
   }
 
@@ -59,7 +61,7 @@ export class Meter<Call extends MeteredCall> implements CallMeter {
     this.#key = key;
     this.#rangeEnd = rangeEnd;
     const client = this.#clientRow();
-    const prefix = this.#load.prefixes.rowOf(prefixOf(key, rangeEnd));
+    const prefix = this.#rowOfKeys(key, rangeEnd);
     this.#prefix = prefix;
     client.requests += 1;
     prefix.requests += 1;
@@ -84,7 +86,7 @@ export class Meter<Call extends MeteredCall> implements CallMeter {
   watchOpened(id: number | bigint, key: Key, rangeEnd: Key): void {
     if (this.#isEnded) return;
     const { clients, prefixes } = this.#load;
-    const prefix = prefixes.rowOf(prefixOf(key, rangeEnd));
+    const prefix = this.#rowOfKeys(key, rangeEnd);
     this.#startMs = undefined;
     this.#watches ??= new Map();
     this.#watches.set(id, prefix);
@@ -153,11 +155,17 @@ export class Meter<Call extends MeteredCall> implements CallMeter {
     }));
   }
 
+  #rowOfKeys(key: Key, rangeEnd: Key): Row {
+    const { prefixes } = this.#load;
+    if (rangeEnd === "\0" && (key === "\0" || key === "")) return prefixes.rowOf(ALL_KEYS);
+    return key === "" ? prefixes.rowOf(NO_KEY) : prefixes.rowOf(key, prefixLength(key));
+  }
+
   #clientRow(): Row {
     const row = this.#client;
     if (row !== undefined && !row.isClosed) return row;
-    const name = row?.name ?? this.#identityOf(this.#call).slice(0, NAME_LENGTH_MAX);
-    this.#client = this.#load.clients.rowOf(name);
+    const name = row?.name ?? this.#call.identity;
+    this.#client = this.#load.clients.rowOf(name, Math.min(name.length, NAME_LENGTH_MAX));
     return this.#client;
   }
 

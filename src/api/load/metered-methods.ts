@@ -15,11 +15,7 @@ const UNTIMED: ReadonlySet<string> = new Set([
   "/etcdserverpb.Maintenance/Snapshot",
 ]);
 
-export function meteredMethods(
-  methods: MethodTable,
-  load: ClientLoad,
-  identityOf: (call: ServerStream) => string,
-): MethodTable {
+export function meteredMethods(methods: MethodTable, load: ClientLoad): MethodTable {
   const metered = (path: string, method: Method): Method => {
     if (method.kind !== "stream") {
       const { handle } = method;
@@ -27,7 +23,7 @@ export function meteredMethods(
       return {
         ...method,
         handle: (call, request) => {
-          const meter = new Meter(load, call, identityOf, isTimed);
+          const meter = new Meter(load, call, isTimed);
           call.meter = meter;
           meter.received(request.length);
           handle(call, request);
@@ -37,7 +33,7 @@ export function meteredMethods(
     return {
       ...method,
       handle: (call: ServerStream) => {
-        const meter = new Meter(load, call, identityOf, false);
+        const meter = new Meter(load, call, false);
         call.meter = meter;
         method.handle(call);
         const { onMessage } = call;

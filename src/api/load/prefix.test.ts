@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NAME_LENGTH_MAX, prefixOf } from "./prefix.ts";
+import { NAME_LENGTH_MAX, prefixLength } from "./prefix.ts";
 
 function check(cases: Readonly<Record<string, string>>): void {
-  for (const [key, prefix] of Object.entries(cases)) assert.equal(prefixOf(key, ""), prefix, key);
+  for (const [key, prefix] of Object.entries(cases))
+    assert.equal(key.slice(0, prefixLength(key)), prefix, key);
 }
 
-test("prefixOf: a Kubernetes key → its resource", () => {
+test("prefixLength: a Kubernetes key → its resource", () => {
   check({
     "/registry/pods/default/web-0": "/registry/pods/",
     "/registry/pods/": "/registry/pods/",
@@ -20,7 +21,7 @@ test("prefixOf: a Kubernetes key → its resource", () => {
   });
 });
 
-test("prefixOf: a directory that looks like an ID → the prefix ends before it", () => {
+test("prefixLength: a directory that looks like an ID → the prefix ends before it", () => {
   check({
     "/users/184467/name": "/users/",
     "jobs/3f2a9c10-77aa-4b1e-9d3c-0a1b2c3d4e5f/state": "jobs/",
@@ -31,7 +32,7 @@ test("prefixOf: a directory that looks like an ID → the prefix ends before it"
   });
 });
 
-test("prefixOf: a flat or binary key → its first word, or its first byte", () => {
+test("prefixLength: a flat or binary key → its first word, or its first byte", () => {
   check({
     "user:1042:cart": "user:",
     compact_rev_key: "compact_",
@@ -41,12 +42,6 @@ test("prefixOf: a flat or binary key → its first word, or its first byte", () 
     "\x01\xff/\x00/": "\x01",
     "t\x00\x00/\x07": "t",
   });
-  assert.equal(prefixOf("a".repeat(1000), "").length, NAME_LENGTH_MAX);
-  assert.equal(prefixOf(`/${"a".repeat(1000)}/b`, ""), "/");
-});
-
-test("prefixOf: no key, or the whole store → a row of its own", () => {
-  assert.equal(prefixOf("", ""), "(no key)");
-  assert.equal(prefixOf("\0", "\0"), "(all keys)");
-  assert.equal(prefixOf("(no key)", ""), "(");
+  assert.equal(prefixLength("a".repeat(1000)), NAME_LENGTH_MAX);
+  assert.equal(prefixLength(`/${"a".repeat(1000)}/b`), 1);
 });

@@ -1,10 +1,6 @@
 /** Chooses the prefix under which a key is counted, so that one kind of object makes one row. */
 import type { Key } from "#base";
 
-/** The rows for requests that name no key, and for ranges over the whole store. */
-export const NO_KEY = "(no key)";
-const ALL_KEYS = "(all keys)";
-
 /** Longer prefixes and client names are cut. */
 export const NAME_LENGTH_MAX = 128;
 /** A directory with this many digits is taken for an ID, of which there may be millions. */
@@ -13,12 +9,10 @@ const SLASH = 0x2f;
 const DOT = 0x2e;
 
 /**
- * A key's first two directories, up to the first that looks like an ID. Kubernetes names a custom
- * resource by group and kind, so a second directory with a dot is followed by a third.
+ * The length of a key's first two directories, up to the first that looks like an ID. Kubernetes
+ * names a custom resource by group and kind, so a third follows if the second has a dot.
  */
-export function prefixOf(key: Key, rangeEnd: Key): string {
-  if (rangeEnd === "\0" && (key === "\0" || key === "")) return ALL_KEYS;
-  if (key === "") return NO_KEY;
+export function prefixLength(key: Key): number {
   const length = Math.min(key.length, NAME_LENGTH_MAX);
   let end = key.charCodeAt(0) === SLASH ? 1 : 0;
   let directories = 0;
@@ -37,7 +31,7 @@ export function prefixOf(key: Key, rangeEnd: Key): string {
     else if (code >= 0x30) digits += 1;
     if (code < 0x20 || digits === ID_DIGITS) break;
   }
-  return key.slice(0, end > 0 ? end : flatPrefixLength(key, length));
+  return end > 0 ? end : flatPrefixLength(key, length);
 }
 
 /** Without directories: the leading letters and a separator after them, else the first byte. */

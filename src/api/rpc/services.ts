@@ -43,8 +43,6 @@ export interface Rpc {
   readonly methods: MethodTable;
   /** Calls by type and API version of the client: "unary 3.7" -> count. */
   readonly clientRequests: ReadonlyMap<string, { readonly value: number }>;
-  /** Names a call's client: the authenticated user, else the certificate's name, else the host. */
-  readonly identityOf: Access["identityOf"];
   /** Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). */
   drain(): void;
 }
@@ -86,7 +84,6 @@ export function openRpc(options: RpcOptions): Rpc {
   return {
     methods,
     clientRequests: versions.counts,
-    identityOf: (call) => access.identityOf(call),
     drain: () => {
       quarantineCheck.cancel();
       gate.close();

@@ -7,7 +7,6 @@ import {
   type HttpChannel,
   type HttpRequest,
   type HttpResponse,
-  identityOfPeer,
   type Timer,
 } from "#io";
 import { Meter } from "#load";
@@ -74,9 +73,8 @@ export class KeysApi {
 
   async handle(http: HttpRequest): Promise<HttpResponse> {
     if (!METHODS.includes(http.method)) return methodNotAllowed(METHODS);
-    const call = { path: `${http.method} ${KEYS_PATH}`, peer: http.peer, user: "" };
-    const identityOf = (): string => call.user || identityOfPeer(call.peer);
-    const meter = new Meter(this.#options.load, call, identityOf, true);
+    const call = { path: `${http.method} ${KEYS_PATH}`, ...requesterOf(http.peer) };
+    const meter = new Meter(this.#options.load, call, true);
     meter.received(http.target.length + http.body.length);
     const request = parseKeyRequest(http, this.#options.clock.wallMs());
     let result =
@@ -96,18 +94,18 @@ export class KeysApi {
   async #serve(
     http: HttpRequest,
     request: KeyRequest,
-    call: { user: string },
+    call: { identity: string },
     meter: CallMeter,
   ): Promise<Result> {
     const { method } = http;
     for (let attempt = 1; ; attempt += 1) {
       const caller = await this.#access.callerOf(http);
       if (caller instanceof EtcdError) return caller;
-      call.user = caller.username;
+      const requester = { ...requesterOf(http.peer, caller.username), meter };
+      call.identity = requester.identity;
       meter.keys(meteredKeyOf(request), "");
       const refusal = attempt === 1 ? this.#limitRate(http, request, caller) : undefined;
       if (refusal !== undefined) return refusal;
-      const requester = { ...requesterOf(http.peer, caller.username), meter };
       const serve = (): Promise<Result> =>
         method === "PUT" || method === "POST" || method === "DELETE"
           ? this.#write(

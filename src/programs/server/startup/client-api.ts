@@ -78,7 +78,7 @@ export function serveClientApi(
     logger: logger.child("rpc"),
     slowMs: flags["warning-unary-request-duration"],
   });
-  const methods = meteredMethods(rpc.methods, load, rpc.identityOf);
+  const methods = meteredMethods(rpc.methods, load);
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.timeApplies(applies);
   const grpc = serveGrpc(config, logger, methods, calls, http);
