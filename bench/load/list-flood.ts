@@ -24,7 +24,11 @@ export async function runListFlood(job: ListFloodJob): Promise<Figures> {
         else failed += 1;
       },
     };
-    for (let count = 0; count < job.clients / job.connections; count += 1) caller.onEnd(0, "");
+    // Start over the whole warm-up, or all callers would be in the same phase of their lists.
+    const callers = job.clients / job.connections;
+    for (let count = 0; count < callers; count += 1) {
+      setTimeout(() => caller.onEnd(0, ""), (count / callers) * job.warmupSeconds * 1000);
+    }
   }
   const received = (): number => channels.reduce((sum, channel) => sum + channel.receivedBytes, 0);
   await pause(job.warmupSeconds * 1000);

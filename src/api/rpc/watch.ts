@@ -46,6 +46,10 @@ class WatchCall implements WatchSink {
     this.#stream = context.member.kv.openWatchStream(this);
   }
 
+  get requester(): ServerStream {
+    return this.#call;
+  }
+
   serve(): void {
     const call = this.#call;
     call.onMessage = (bytes) => this.#onMessage(bytes);

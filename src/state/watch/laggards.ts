@@ -8,6 +8,7 @@
  */
 import type { Key } from "#base";
 import type { RevisionChanges } from "#mvcc";
+import { FairQueue, internalRequester, Lane } from "#scheduler";
 import type { Delivery } from "./delivery.ts";
 import { type ChangeRef, EventLists, refsOf } from "./events.ts";
 import type { Fragments } from "./fragments.ts";
@@ -23,6 +24,8 @@ const SLICE_CHANGES_FIRST = 64;
 const SLICE_CHANGES_MAX = 1_024;
 const SLICE_BYTES_HIGH = 2 * 1024 * 1024;
 const SLICE_BYTES_LOW = 512 * 1024;
+
+const UNKNOWN_CLIENT = internalRequester("watcher");
 
 /** A slice of history, [lo, hi], and what each group sees of it. */
 interface Round {
@@ -53,8 +56,10 @@ export class Laggards {
   readonly #delivery: Delivery;
   readonly #fragments: Fragments;
   readonly #handedRevision: () => number;
-  /** Round-robin queue of writable streams with watches behind or fragments to send. */
-  #queue: HubStream[] = [];
+  /** Writable streams with watches behind or fragments to send. */
+  readonly #queue = new Set<HubStream>();
+  /** The same streams, in the order in which they start rounds. Clients share the work equally. */
+  readonly #turns = new FairQueue<HubStream>(SLICE_CHANGES_FIRST, () => 1);
   #round: Round | undefined;
   #sliceChanges = SLICE_CHANGES_FIRST;
 
@@ -67,7 +72,7 @@ export class Laggards {
   }
 
   get isEmpty(): boolean {
-    return this.#queue.length === 0;
+    return this.#queue.size === 0;
   }
 
   /** Queues a stream if it is writable and has catching up to do. */
@@ -75,7 +80,8 @@ export class Laggards {
     if (stream.isQueued || !stream.hasCapacity || stream.isClosed) return;
     if (stream.behind.length === 0 && stream.fragmented === undefined) return;
     stream.isQueued = true;
-    this.#queue.push(stream);
+    this.#queue.add(stream);
+    this.#turns.push(stream.sink.requester ?? UNKNOWN_CLIENT, Lane.SLICES, stream);
   }
 
   /** Drops the current round after the store was replaced, so that no stale data is sent. */
@@ -90,6 +96,7 @@ export class Laggards {
       if (this.#round === undefined) {
         const opened = this.#open();
         if (opened === 0) return work;
+        this.#turns.charge(opened);
         work += opened;
         continue;
       }
@@ -109,13 +116,14 @@ export class Laggards {
 
   /** Takes the next stream and starts a round if needed. Returns the work done; 0 = idle. */
   #open(): number {
-    const stream = this.#queue.shift();
+    const stream = this.#turns.shift();
     if (stream === undefined) {
       // When idle, reset the read size: the next lagging watch may need only one change.
       this.#sliceChanges = Math.min(this.#sliceChanges, SLICE_CHANGES_FIRST);
       return 0;
     }
     stream.isQueued = false;
+    this.#queue.delete(stream);
     if (stream.fragmented !== undefined) return this.#continueFragments(stream, stream.fragmented);
     const work = this.#cancelCompacted(stream) + 1;
     const lo = lowestCursor(stream);

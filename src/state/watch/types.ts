@@ -6,6 +6,7 @@
  * again while it returns true), the hub calls `WatchSink.events`, and the sink writes a response.
  */
 import type { RevisionChanges, Store } from "#mvcc";
+import type { Requester } from "#scheduler";
 import type { WatchCreateRequest, WatchId } from "#wire";
 
 /**
@@ -19,6 +20,8 @@ import type { WatchCreateRequest, WatchId } from "#wire";
  * A sink may call `cancel`, `ready` and `close` of its stream from inside these methods.
  */
 export interface WatchSink {
+  /** The stream's client, which shares the work of catching up fairly with others. */
+  readonly requester?: Requester;
   /** Checked before sending events. After false, the sink must call `WatchStream.ready()`. */
   hasCapacity(): boolean;
   /** created=true, header.revision=`revision` (the store's current one). */

@@ -172,7 +172,8 @@ export class Driver {
     this.#lazy = new LazyFollowers({ ...sending, isCommitAwaited: () => this.#commits.isAwaited });
     this.#changes = new PendingConfChanges(this.#node);
     this.proposals = new Proposals(Number(id & 0xffffn));
-    this.window = new ProposalWindow(options.clock, options.scheduler);
+    const isAlone = (): boolean => this.#node.raft.tracker.ids.length === 1;
+    this.window = new ProposalWindow(options.clock, options.scheduler, isAlone);
     this.reads = new ReadRounds({
       id,
       epoch,

@@ -6,7 +6,7 @@ import { ProposalWindow, WINDOW_MAX, WINDOW_MIN } from "./proposal-window.ts";
 /** Floods a pipeline for 3 s of simulated time. Returns its use, and the last batch's latency. */
 function flood(bytesPerMs: number, delayMs: number) {
   const time = new ManualTime();
-  const window = new ProposalWindow(time, { isContended: true });
+  const window = new ProposalWindow(time, { isContended: true }, () => false);
   let [freeAtMs, latencyMs, sent] = [0, 0, 0];
   for (let step = 0; step < 30_000; step += 1) {
     time.advance(0.1);
@@ -35,7 +35,7 @@ test("ProposalWindow: it grows to fill a pipeline with a slow disk or distant pe
 test("ProposalWindow: it is wide open without contention, and forgets a batch that was lost", () => {
   const time = new ManualTime();
   const load = { isContended: false };
-  const window = new ProposalWindow(time, load);
+  const window = new ProposalWindow(time, load, () => false);
   assert.equal(window.size, WINDOW_MAX);
   load.isContended = true;
   window.add(WINDOW_MIN, () => false);

@@ -9,6 +9,7 @@
 import type { Clock } from "#io";
 import { BATCH_BYTES_MAX } from "../limits.ts";
 
+/** The smallest window of a cluster. A single member has no peers to keep busy, and needs half. */
 export const WINDOW_MIN = 512 * 1024;
 export const WINDOW_MAX = 2 * BATCH_BYTES_MAX;
 /** Batches may take twice as long as the fastest one, and at least this much longer. */
@@ -27,20 +28,24 @@ interface Batch {
 export class ProposalWindow {
   readonly #clock: Clock;
   readonly #load: { readonly isContended: boolean };
+  readonly #isAlone: () => boolean;
   /** Oldest first. */
   readonly #batches: Batch[] = [];
   #inFlight = 0;
-  #contendedSize = WINDOW_MIN;
+  /** How far the window has grown beyond its minimum. */
+  #growth = 0;
   #fastestMs = Number.POSITIVE_INFINITY;
   #probeAtMs = 0;
 
-  constructor(clock: Clock, load: { readonly isContended: boolean }) {
+  constructor(clock: Clock, load: { readonly isContended: boolean }, isAlone: () => boolean) {
+    this.#isAlone = isAlone;
     this.#clock = clock;
     this.#load = load;
   }
 
   get size(): number {
-    return this.#load.isContended ? this.#contendedSize : WINDOW_MAX;
+    if (!this.#load.isContended) return WINDOW_MAX;
+    return (this.#isAlone() ? WINDOW_MIN / 2 : WINDOW_MIN) + this.#growth;
   }
 
   /** What the next batch may hold: half the window at most, so that two batches overlap. */
@@ -75,13 +80,13 @@ export class ProposalWindow {
     if (nowMs >= this.#probeAtMs) {
       this.#probeAtMs = nowMs + PROBE_MS;
       this.#fastestMs = tookMs;
-      this.#contendedSize = WINDOW_MIN;
+      this.#growth = 0;
     }
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
     if (tookMs > this.#fastestMs + Math.max(this.#fastestMs, QUEUEING_MS)) {
-      this.#contendedSize = Math.max(WINDOW_MIN, this.#contendedSize - cost / 4);
-    } else if (this.#load.isContended && this.#inFlight >= this.#contendedSize / 2) {
-      this.#contendedSize = Math.min(WINDOW_MAX, this.#contendedSize + cost / 4);
+      this.#growth = Math.max(0, this.#growth - cost / 4);
+    } else if (this.#load.isContended && this.#inFlight >= this.size / 2) {
+      this.#growth = Math.min(WINDOW_MAX - WINDOW_MIN, this.#growth + cost / 4);
     }
   }
 }
