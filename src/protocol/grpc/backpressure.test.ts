@@ -12,7 +12,7 @@ import {
   uint32,
 } from "#fakes";
 import { echo, World } from "../../../test/fixtures/grpc.ts";
-import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
+import { GRPC_LIMITS_DEFAULT, TURN_READ_BYTES } from "./limits.ts";
 import type { Method, ServerStream } from "./types.ts";
 
 test("GrpcServer: send returns false while the client is paused, then onDrain fires", () => {
@@ -264,4 +264,17 @@ test("GrpcServer: closes the connection when too much data is blocked by flow co
   const frames = readFrames((peer.other as PairedConnection).takeWritten());
   assert.equal(frames.at(-1)?.type, 7);
   assert.equal(frames.at(-1)?.payload.readUInt32BE(4), 11);
+});
+
+test("GrpcServer: a connection that has sent its share is not read until the next iteration", () => {
+  const world = new World({ "/a.Echo/Say": echo });
+  const endings = world.begin(world.client(), "/a.Echo/Say", Buffer.alloc(TURN_READ_BYTES));
+  const [client, server] = world.ends as [PairedConnection, PairedConnection];
+  world.time.turn();
+  client.deliver();
+  assert.equal(server.isPaused, true);
+  world.time.turn();
+  assert.equal(server.isPaused, false);
+  world.settle();
+  assert.equal(endings[0]?.text?.length, TURN_READ_BYTES);
 });

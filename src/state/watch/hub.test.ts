@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { ModelStore, type Recorded, WatchRecorder } from "#fakes";
+import { requesterOf } from "#scheduler";
 import type { WatchCreateRequest, WatchId } from "#wire";
 import { KEPT_BYTES_MAX } from "./history.ts";
 import { createWatchHub } from "./hub.ts";
@@ -763,4 +764,23 @@ test("WatchHub: a step stays close to its work budget", () => {
   while (hub.step(100));
   const rest = sink.take();
   assert.equal(first + rest.length, 2_000);
+});
+
+test("watch: a client's catch-up does not wait for every stream of another", () => {
+  const { hub, put } = bench();
+  for (let count = 0; count < 2_000; count += 1) put("a", "1");
+  const open = (address: string, startRevision: number): WatchRecorder => {
+    const requester = requesterOf({ address, isTls: false });
+    const sink = Object.assign(new WatchRecorder(), { requester });
+    hub.openStream(sink, 0).create(watchOf({ startRevision }));
+    sink.take();
+    return sink;
+  };
+  const flood = [2, 200, 600].map((revision) => open("flood", revision));
+  const modest = open("modest", 2_001);
+  while (modest.take().length === 0) assert.ok(hub.step(1));
+  assert.deepEqual(
+    flood.map((sink) => sink.take().length),
+    [1, 0, 0],
+  );
 });

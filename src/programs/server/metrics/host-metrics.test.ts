@@ -53,6 +53,7 @@ function memberAtRest(): Member {
       operations: { puts: 0, deletes: 0, txns: 0, ranges: 0, leasesGranted: 0, leasesRevoked: 0 },
       proposalsPending: 0,
       proposalsFailed: 0,
+      batching: { waiting: 0, shed: 0, window: 0 },
       keys: 0,
       compactRevision: -1,
       store: { putBytes: 0, pinnedReads: 0, indexSteps: 0, droppedRecords: 0 },
@@ -80,6 +81,7 @@ function memberAtRest(): Member {
         snapshotsBeingApplied: 0,
       },
     },
+    scheduler: { waiting: 0, refused: 0, isContended: false, waitSeconds: histogram },
     quotas: { list: () => [], exceeded: { refused: { keys: 0 } } },
   } as unknown as Member;
 }
