@@ -70,7 +70,7 @@ class Group<F extends Flow> extends Flow {
       assert(child !== undefined, "fair queue: a flow with items must have a child with items");
       if (child.credit > 0 && child.size > 0) return child;
       list.shift();
-      if (!child.isNew) this.#newCredit = NEW_FLOW_QUANTA * this.#quantum;
+      if (!child.isNew && child.size > 0) this.#newCredit = NEW_FLOW_QUANTA * this.#quantum;
       if (child.credit > 0) {
         this.children.delete(child.key);
       } else {
