@@ -216,7 +216,7 @@ export class Laggards {
       if (watch.nextRevision < round.lo || watch.nextRevision > round.hi) continue;
       if (round.large?.covers(watch) === false) continue;
       // Safe to resume later: the watches already served have moved past this round's revisions.
-      if (work >= workMax) return work;
+      if (work > 1 && work >= workMax) return work;
       work += this.#serveWatch(watch, round);
     }
     // The stream stays queued until its next turn finds nothing left to do.
