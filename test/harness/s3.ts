@@ -197,6 +197,8 @@ export async function startS3Proxy(target: string, host = "127.0.0.1"): Promise<
     // Whichever side failed, the client sees a broken connection.
     serve(target, incoming, outgoing, rule?.fault).catch(() => outgoing.destroy());
   });
+  // "100 Continue" comes from the target, not from the proxy.
+  server.on("checkContinue", (incoming, outgoing) => server.emit("request", incoming, outgoing));
   await once(server.listen(0, host), "listening");
   const url = `http://${host}:${(server.address() as AddressInfo).port}`;
   return {
@@ -221,6 +223,7 @@ async function serve(
   if (fault?.kind === "hang") return;
   if (fault?.kind === "reset") return void outgoing.destroy();
   if (fault?.kind === "error" || fault?.kind === "respond") {
+    if (incoming.headers.expect !== undefined) outgoing.writeContinue();
     await once(incoming.resume(), "end");
     if (fault.kind === "respond") outgoing.writeHead(fault.status, fault.headers).end(fault.body);
     else outgoing.writeHead(fault.status).end(`<Error><Code>${fault.code}</Code></Error>`);
@@ -231,7 +234,7 @@ async function serve(
   // The Host header is signed, so it is forwarded unchanged.
   const { method, url: path, headers } = incoming;
   const call = request(target, { method, path, headers });
-  call.on("error", () => outgoing.destroy());
+  call.on("error", () => outgoing.destroy()).on("continue", () => outgoing.writeContinue());
   outgoing.on("close", () => outgoing.writableFinished || call.destroy());
   if (fault?.kind === "corrupt") {
     incoming.once("data", (chunk: Buffer) => chunk.writeUInt8(chunk.readUInt8(0) ^ 1));

@@ -108,6 +108,8 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
     await assert.rejects(store.list(""), expected);
     assert.equal(proxy.requests.length, 1);
     await assert.rejects(store.write("o", chunksOf(LARGE.subarray(0, 4 * MIB))), expected);
+    assert.equal(proxy.requests.at(-1)?.headers.expect, "100-continue");
+    assert.equal(proxy.requests.length, 2);
   });
 
   test("write: errors, cuts and lost responses at every step → the whole object", async (t) => {

@@ -17,6 +17,8 @@ const SLICE_BYTES = 256 * 1024;
 const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
 /** Idle connections are closed before a server or a NAT gateway drops them silently. */
 const IDLE_MS = 15_000;
+/** How long a large body waits for "100 Continue", which some proxies never send. */
+const CONTINUE_MS = 1_000;
 
 export interface HttpRequest {
   readonly method: string;
@@ -55,7 +57,11 @@ export class Transport {
 
   /** Resolves when the response's headers have arrived. Rejects with a Failure. */
   async send(request: HttpRequest): Promise<HttpResponse> {
-    const { method, url, path, headers, signal } = request;
+    const { method, url, path, body, signal } = request;
+    // A server that rejects a request closes the connection. Its response would be lost if a large
+    // body were still being written, so that waits for the server's consent.
+    const isLarge = (body?.length ?? 0) > SLICE_BYTES;
+    const headers = isLarge ? { ...request.headers, expect: "100-continue" } : request.headers;
     signal.throwIfAborted();
     const agent = this.#agentFor(url, request.isDirect === true || isLoopback(url));
     const { request: open } = url.protocol === "https:" ? https : http;
@@ -130,16 +136,29 @@ class Exchange {
 
   async #writeBody(): Promise<void> {
     const { body = new Uint8Array() } = this.#request;
+    if (body.length > SLICE_BYTES) await this.#consent();
     let at = 0;
     for (; body.length - at > SLICE_BYTES; at += SLICE_BYTES) {
+      if (this.#isOver) return;
       const slice = body.subarray(at, at + SLICE_BYTES);
       await new Promise((resolve) => this.#call.write(slice, resolve));
       await nextIteration();
-      // A server may reject a request before it has read the body.
-      if (this.#hasResponse || this.#call.destroyed) return;
       this.#stall?.refresh();
     }
-    this.#call.end(body.length === 0 ? undefined : body.subarray(at));
+    if (!this.#isOver) this.#call.end(body.length === 0 ? undefined : body.subarray(at));
+  }
+
+  /** A server may reject a request before it has read the body. */
+  get #isOver(): boolean {
+    return this.#hasResponse || this.#call.destroyed;
+  }
+
+  async #consent(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, Math.min(CONTINUE_MS, this.#request.stallMs / 2));
+    this.#call.once("continue", resolve).once("close", resolve);
+    await promise;
+    clearTimeout(timer);
   }
 
   async *#chunks(message: IncomingMessage): AsyncGenerator<Buffer> {
