@@ -26,6 +26,7 @@ import { requestTimeoutMsOf } from "../src/cluster/member/settings.ts";
 import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/store/local-store.ts";
 import { readCommandLine } from "../src/programs/server/config/command-line.ts";
 import { resolveConfig } from "../src/programs/server/config/server-config.ts";
+import { NAME_BYTES_MAX, QUOTAS_MAX } from "../src/state/quotas/definition.ts";
 import { MEMBER_SETTINGS } from "./fixtures/member-settings.ts";
 import { readPages } from "./harness/pages.ts";
 
@@ -78,6 +79,7 @@ test("limits page: requests → the values in the code", () => {
     "Pending linearizable reads": [READS_WAITING_MAX, READS_SHED],
     "Request time": [timeoutMs(0), timeoutMs(1) - timeoutMs(0)],
     "HTTP request body ([more](http-api.md#limits))": [GRPC.httpBodyBytesMax, 413],
+    "[Quotas](operating/overload.md#quotas)": [QUOTAS_MAX, NAME_BYTES_MAX],
     "Store size": [QUOTA_BYTES_DEFAULT],
   });
 });

@@ -123,7 +123,7 @@ describe("console", { skip: SKIP }, () => {
     const markup = '<img src=x onerror="document.title=1">';
     await client.kv.put(`odd/${markup}&key=%41#`, `<script>document.title=1</script>${markup}`);
     await client.kv.put("odd/\u202egpj.exe", "");
-    const pod = "k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x05\x0a\x03web";
+    const pod = "k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x07\x0a\x05\x0a\x03web";
     await client.kv.put(Buffer.from("odd/\xff\0", "latin1"), pod);
     await page.goto(`${url}/keys?prefix=odd/`);
     await see("\\xe2\\x80\\xaegpj.exe");
@@ -131,7 +131,7 @@ describe("console", { skip: SKIP }, () => {
     await see(`<script>document.title=1</script>${markup}`, ".value");
     assert.equal(await page.locator("main img, main script").count(), 0);
     await follow("\\xff\\x00");
-    await see(/Kubernetes v1 Pod\s+1: "web"/, ".value");
+    await see(/kind: Pod\s+metadata:\s+name: web/, ".value");
   });
 
   test("console: deleting a prefix shows the key count, and never deletes keys written after they were counted", async () => {

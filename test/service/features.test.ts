@@ -6,7 +6,7 @@ test("features: a member stops, also after a restart, if the cluster uses a feat
   const service = await Service.open();
   const { member } = service;
   const attributes = { name: member.name, clientUrls: ["http://localhost:2379"] };
-  const features = '{"inUse":["v2","quota"]}';
+  const features = '{"inUse":["v2","future"]}';
   const operation = {
     kind: "memberAttributesSet",
     memberId: member.id,
@@ -20,6 +20,6 @@ test("features: a member stops, also after a restart, if the cluster uses a feat
   await service.restart();
   assert.equal(service.fatal.length, 2);
   for (const error of service.fatal)
-    assert.match(error.message, /lacks \(quota\); upgrade this member/);
+    assert.match(error.message, /lacks \(future\); upgrade this member/);
   assert.equal(await service.member.published, false);
 });

@@ -6,7 +6,7 @@ import type { QuotaSpec } from "#wire";
 /** Limit on the number of quotas, for prefixes and users together. */
 export const QUOTAS_MAX = 1_000;
 /** Limit on a prefix or a user name, which is part of a store key. */
-const NAME_BYTES_MAX = 1_024;
+export const NAME_BYTES_MAX = 1_024;
 
 export const TOO_MANY_QUOTAS = new EtcdError(
   "TooManyQuotas",
