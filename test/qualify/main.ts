@@ -3,7 +3,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, constants, setPriority } from "node:os";
 import { join, resolve } from "node:path";
 import { HOLDFAST_VERSION } from "../../src/programs/server/config/versions.ts";
 import { flagsOf, misused, positive } from "../harness/arguments.ts";
@@ -47,7 +47,6 @@ const SOAK: Stage = {
   command: `test/qualify/soak.ts --hours ${hours} --seed ${seed}`,
   summary: /^(load|faults|memory|descriptors|disk|problem)\b/,
 };
-/** The stages with real processes come first: they depend on the machine, and fail most often. */
 const STAGES: readonly Stage[] = [
   {
     name: "upgrades",
@@ -59,6 +58,10 @@ const STAGES: readonly Stage[] = [
     command: `tools/test.mjs --long --strict --scale ${scale} --seed ${seed}`,
     summary: TEST_SUMMARY,
   },
+  { name: "mutants", command: "test/mutants/main.ts", summary: /^\d+ mutants|lives/ },
+];
+/** These have no time limit, so they run beside the others at the lowest priority. */
+const SIMULATED_STAGES: readonly Stage[] = [
   {
     name: "simulator",
     command: `test/sim/main.ts --seed ${seed} --runs ${runs} --quiet`,
@@ -70,17 +73,22 @@ const STAGES: readonly Stage[] = [
     summary: SIM_SUMMARY,
   },
   { name: "fleet", command: `test/fleet/sim-main.ts ${seed} ${runs}`, summary: /^seed / },
-  { name: "mutants", command: "test/mutants/main.ts", summary: /^\d+ mutants|lives/ },
 ];
 
-const names = [SOAK, ...STAGES].map(({ name }) => name);
+const names = [...STAGES, ...SIMULATED_STAGES, SOAK].map(({ name }) => name);
 const chosen = flags.only?.split(",") ?? names;
 if (!chosen.every((name) => names.includes(name)))
   misused(`the stages are ${names.join(", ")}`, USAGE);
 const directory = resolve(flags.out);
 mkdirSync(directory, { recursive: true });
 
-async function run({ name, command, summary }: Stage): Promise<{ result: string; row: string }> {
+interface Outcome {
+  readonly result: string;
+  readonly row: string;
+}
+
+async function run(stage: Stage): Promise<Outcome> {
+  const { name, command, summary } = stage;
   if (!chosen.includes(name)) return { result: "not run", row: `| ${name} | not run | | |` };
   const path = join(directory, `${name}.log`);
   console.log(`${name}: node ${command} > ${path}`);
@@ -96,6 +104,8 @@ async function run({ name, command, summary }: Stage): Promise<{ result: string;
     env,
     stdio: ["ignore", log, log],
   });
+  if (SIMULATED_STAGES.includes(stage) && child.pid !== undefined)
+    setPriority(child.pid, constants.priority.PRIORITY_LOW);
   const [code] = await once(child, "exit");
   closeSync(log);
   const result = code === 0 ? "passed" : "FAILED";
@@ -110,14 +120,17 @@ async function run({ name, command, summary }: Stage): Promise<{ result: string;
   return { result, row: `| ${name} | ${result} | ${minutes} | ${details} |` };
 }
 
+async function runInTurn(stages: readonly Stage[]): Promise<Outcome[]> {
+  const outcomes = [];
+  for (const stage of stages) outcomes.push(await run(stage));
+  return outcomes;
+}
+
 const commit = execFileSync("git", ["describe", "--always", "--dirty"], {
   cwd: ROOT,
   encoding: "utf8",
 }).trim();
-const soak = run(SOAK);
-const outcomes = [];
-for (const stage of STAGES) outcomes.push(await run(stage));
-outcomes.push(await soak);
+const outcomes = (await Promise.all([STAGES, SIMULATED_STAGES, [SOAK]].map(runInTurn))).flat();
 
 const results = outcomes.map(({ result }) => result);
 const verdict = results.includes("FAILED")
