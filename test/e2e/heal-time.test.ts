@@ -1,18 +1,17 @@
 /**
  * Measures how long a member with a damaged store is unavailable, and the effect on clients of the
- * other members. HEAL_MB sets the store size. HEAL_LIMITS=1 enforces the time limits, which assume
- * an idle machine.
+ * other members. HEAL_MB sets the store size. IDLE_MACHINE=1 enforces the time limits.
  */
 import assert from "node:assert/strict";
 import { openSync, readSync, closeSync, statSync, writeSync } from "node:fs";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { IS_IDLE } from "../harness/long-suite.ts";
 import { numberFromEnv, poll } from "../harness/process.ts";
 import { storeFileOf } from "../harness/store-file.ts";
 
 const MEGABYTES = numberFromEnv("HEAL_MB", 4);
-const IS_LIMITED = process.env["HEAL_LIMITS"] === "1";
 const VALUE_BYTES = 10_000;
 const IN_FLIGHT = 16;
 const NORMAL_WRITES = MEGABYTES >= 100 ? 1_000 : 100;
@@ -129,7 +128,7 @@ test(`repair time: a value is corrupted in a ${MEGABYTES} MB store → the membe
         `(${meanwhile.latencies.length} writes)`,
     );
     await victim.server.says(/integrity: installed a peer's store/);
-    if (!IS_LIMITED) return;
+    if (!IS_IDLE) return;
     assert.ok(tookMs <= HEALED_MS_WANTED, `${tookMs} ms`);
     assert.ok(during <= SLOWER_MAX * before, `${during} ms, ${before} ms before`);
   } finally {

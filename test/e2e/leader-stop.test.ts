@@ -2,21 +2,21 @@
  * Measures how long writes pause when the leader is stopped (it transfers leadership first) or
  * killed (the others elect a new one). Puts go sequentially to the other two members, with 300 ms
  * per attempt. etcd 3.4.23 on an idle machine: 25 to 308 ms stopped, 1.5 to 2.1 s killed.
- * LONG_SUITE=1 runs more rounds, and demands an idle machine's limits or no more than etcd takes.
+ * LONG_SUITE=1 runs more rounds. IDLE_MACHINE=1 demands tight limits, or no more than etcd takes.
  */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { connect } from "#client";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { IS_IDLE, IS_LONG } from "../harness/long-suite.ts";
 import { hasEtcd, type Kind, poll } from "../harness/process.ts";
 
 const RUNS = IS_LONG ? 9 : 1;
 const TRY_MS = 300;
 const START_MS_MAX = 60_000;
-/** Limits on the median of the longest gap between acknowledgements; looser in the short suite. */
-const STOPPED_MS_MAX = IS_LONG ? 35 : 700;
-const KILLED_MS_MAX = IS_LONG ? 1_700 : 5_000;
+/** Limits on the median of the longest gap between acknowledgements. */
+const STOPPED_MS_MAX = IS_IDLE ? 35 : 700;
+const KILLED_MS_MAX = IS_IDLE ? 1_700 : 5_000;
 
 /** The longest time between two acknowledged puts while `end` stops or kills the leader. */
 async function longestGapMs(cluster: Cluster, end: () => Promise<unknown>): Promise<number> {
@@ -74,7 +74,7 @@ async function check(
   end: (leader: ClusterMember) => Promise<unknown>,
 ): Promise<void> {
   const ours = await medianMs("holdfast", end);
-  const theirs = IS_LONG && hasEtcd() ? await medianMs("etcd", end) : 0;
+  const theirs = IS_IDLE && hasEtcd() ? await medianMs("etcd", end) : 0;
   t.diagnostic(`median of the longest gaps: ${ours.toFixed(1)} ms, etcd ${theirs.toFixed(1)} ms`);
   assert.ok(ours <= Math.max(quietMsMax, theirs), `${ours} ms, etcd ${theirs} ms`);
 }

@@ -3,13 +3,15 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { ctl } from "../harness/ctl.ts";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { IS_IDLE, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { Fleet, Load, withRole } from "./harness.ts";
 
 const skip = SKIP_UNLESS_LONG;
 const DEAD_AFTER_MS = 5_000;
+/** Writes are sent at fixed times and retried, so a busy machine never catches up with too many. */
+const RATE = IS_IDLE ? 1_000 : 200;
 
-test("fleet: resize and restart under 1 000 writes a second", { skip }, async (t) => {
+test(`fleet: resize and restart under ${RATE} writes a second`, { skip }, async (t) => {
   const fleet = await Fleet.create(t, 5, [
     "--size=3",
     "--bootstrap-expect=3",
@@ -18,7 +20,7 @@ test("fleet: resize and restart under 1 000 writes a second", { skip }, async (t
   for (const host of fleet.hosts) host.start();
   await fleet.settled(3, 2);
   for (const words of [["resize", "5"], ["resize", "3"], ["restart"]]) {
-    const load = new Load(t, fleet, words.join("-"), 1_000);
+    const load = new Load(t, fleet, words.join("-"), RATE);
     const startMs = performance.now();
     const { code, stderr } = await ctl([fleet.endpoints, "fleet", ...words]);
     assert.equal(code, 0, stderr);

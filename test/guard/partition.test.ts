@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
-import { IS_LONG, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { IS_IDLE, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
 import { freePort } from "../harness/ports.ts";
 import {
@@ -141,7 +141,7 @@ test("partition: only the guards on the minority side stop their commands, and a
   t.diagnostic(`the member served reads ${shown([await rejoining])} ms after the heal`);
   // The stop time limit holds only on a machine that is not overloaded. The restart time is
   // reported, not asserted: it depends on how soon the member reconnects to its peers.
-  if (IS_LONG) assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
+  if (IS_IDLE) assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
 });
 
 test("example: switchover.sh loses a file only without the guard", {

@@ -4,6 +4,12 @@ export const IS_LONG = process.env["LONG_SUITE"] === "1";
 /** The `skip` option of a test that only the long suite runs. */
 export const SKIP_UNLESS_LONG = !IS_LONG && "in the long suite";
 
+/**
+ * Whether the machine runs nothing else, so that a test may demand an idle machine's speed. Never
+ * true in a whole suite, which runs three files at once.
+ */
+export const IS_IDLE = process.env["IDLE_MACHINE"] === "1";
+
 /** How many random runs a test makes: `short`, or in the long suite `long` times its `--scale`. */
 export function randomRuns(short: number, long: number): number {
   const scale = Number(process.env["LONG_SCALE"] ?? "1");
