@@ -12,7 +12,7 @@ export {
   openLocation,
   withLocation,
 } from "./location.ts";
-export { restoreBackups } from "./restore-backups.ts";
+export { loggedRestore, restoreBackups } from "./restore-backups.ts";
 export type { RetentionPolicy, RetentionTier } from "./retention.ts";
 export { ThreadSnapshotReader } from "./thread-reader.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";

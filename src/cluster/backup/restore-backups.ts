@@ -9,6 +9,7 @@ import type { Backend } from "#backend";
 import { assert } from "#base";
 import type { RestoredMember, RestoreOptions } from "#datadir";
 import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
+import type { Logger } from "#io";
 import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
 import { codeOf } from "./errors.ts";
 import { SAFE_BUMP } from "./limits.ts";
@@ -48,6 +49,37 @@ export async function restoreBackups(options: RestoreBackupsOptions): Promise<Re
       if (await isListed(location, plan.snapshot)) throw error;
     }
   }
+}
+
+/** The callbacks of `restoreBackups` that log its progress, and the `revisionBump` option. */
+export function loggedRestore(
+  logger: Pick<Logger, "info" | "warn">,
+  givenBump: number | undefined,
+): Pick<RestoreBackupsOptions, "revisionBump" | "onPlan" | "onState"> {
+  return {
+    revisionBump: givenBump,
+    onPlan: ({ directory, snapshot, segments, lost }) => {
+      if (lost !== undefined) logger.warn("restoring an earlier state", { reason: lost });
+      logger.info("restoring from backups", {
+        directory,
+        snapshot: snapshot.name,
+        "log-files": segments.length,
+        "last-file": (segments.at(-1) ?? snapshot).name,
+      });
+    },
+    onState: ({ revision, entries, digestsCompared, revisionBump }) => {
+      logger.info("replayed backups", {
+        revision,
+        "entries-applied": entries,
+        "digests-compared": digestsCompared,
+      });
+      if (givenBump !== undefined) return;
+      logger.info("bumping the revision so that clients never see a revision reused", {
+        "bump-revision": revisionBump,
+        "mark-compacted": true,
+      });
+    },
+  };
 }
 
 async function isListed({ store }: BackupLocation, { path, name }: SnapshotFile): Promise<boolean> {

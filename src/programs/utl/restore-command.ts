@@ -1,6 +1,6 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
 import { openLmdbBackend } from "#backend";
-import { type BackupLocation, restoreBackups, withLocation } from "#backup";
+import { loggedRestore, restoreBackups, withLocation } from "#backup";
 import {
   BACKUP_ACCESS_FLAGS,
   badArgs,
@@ -15,12 +15,7 @@ import {
 import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "#datadir";
 import { hostDisk, systemClock, systemDigests, systemTimers } from "#host";
 import { checksumIn } from "#snapshot";
-import {
-  BACKUP_FLAGS,
-  type BackupTarget,
-  checkBackupLocation,
-  readTarget,
-} from "./backup-target.ts";
+import { BACKUP_FLAGS, checkBackupLocation, readTarget } from "./backup-target.ts";
 import { checkMembers } from "./initial-cluster.ts";
 import { type LogLine, lineWriter } from "./log-lines.ts";
 import { refuseDirectory, withPlainSnapshot } from "./restore-input.ts";
@@ -125,12 +120,13 @@ export const restore: UtlCommand = {
             backups.location,
             { disk: hostDisk, ...readBackupAccess(flags, io) },
             (location) =>
-              restoreFrom(
-                member,
-                { ...backups, location },
-                { revisionBump, skipDigests: skipHashCheck },
-                log,
-              ),
+              restoreBackups({
+                ...member,
+                ...loggedRestore({ info: log, warn: log }, revisionBump),
+                location,
+                target: backups.target,
+                skipDigests: skipHashCheck,
+              }),
           ),
     );
     logMembers(restored, log);
@@ -189,40 +185,6 @@ function readBump(flags: Flags): number | undefined {
     throw badArgs("--mark-compacted required if --revision-bump > 0");
   }
   return flags.isGiven("bump-revision") ? bump : undefined;
-}
-
-function restoreFrom(
-  member: ReturnType<typeof newMemberOf>,
-  backups: Pick<BackupTarget, "target"> & { readonly location: BackupLocation },
-  how: { readonly revisionBump: number | undefined; readonly skipDigests: boolean },
-  log: LogLine,
-): Promise<RestoredMember> {
-  return restoreBackups({
-    ...member,
-    ...backups,
-    ...how,
-    onPlan: ({ directory, snapshot, segments, lost }) => {
-      if (lost !== undefined) log("restoring an earlier state", { reason: lost });
-      log("restoring from backups", {
-        directory,
-        snapshot: snapshot.name,
-        "log-files": segments.length,
-        "last-file": (segments.at(-1) ?? snapshot).name,
-      });
-    },
-    onState: ({ revision, entries, digestsCompared, revisionBump }) => {
-      log("replayed backups", {
-        revision,
-        "entries-applied": entries,
-        "digests-compared": digestsCompared,
-      });
-      if (how.revisionBump !== undefined) return;
-      log("bumping the revision so that clients never see a revision reused", {
-        "bump-revision": revisionBump,
-        "mark-compacted": true,
-      });
-    },
-  });
 }
 
 function logMembers(restored: RestoredMember, log: LogLine): void {

@@ -3,7 +3,13 @@
  * empty. This lets a new host recover unattended after all members were lost.
  */
 import { openLmdbBackend } from "#backend";
-import { type BackupLocation, hasBackups, restoreBackups, withLocation } from "#backup";
+import {
+  type BackupLocation,
+  hasBackups,
+  loggedRestore,
+  restoreBackups,
+  withLocation,
+} from "#backup";
 import { discardRestore, isRestoreUnfinished } from "#datadir";
 import { hostDisk, systemClock, systemDigests, systemEntropy, systemTimers } from "#host";
 import type { Logger } from "#io";
@@ -65,7 +71,7 @@ async function restoreFrom(
     ...place,
     location,
     target: {},
-    revisionBump: undefined,
+    ...loggedRestore(logger, undefined),
     acceptsOpenAccess: false,
     members: initialCluster,
     // A random token gives new IDs, so that returning members of the lost cluster are rejected.
@@ -74,21 +80,6 @@ async function restoreFrom(
     timers: systemTimers,
     digests: systemDigests,
     openBackend: (directory) => openLmdbBackend({ directory }),
-    onPlan: ({ directory, snapshot, segments, lost }) => {
-      if (lost !== undefined) logger.warn("restoring an earlier state", { reason: lost });
-      logger.info("restoring from backups", {
-        directory,
-        snapshot: snapshot.name,
-        "log-files": segments.length,
-        "last-file": (segments.at(-1) ?? snapshot).name,
-      });
-    },
-    onState: ({ revision, entries, digestsCompared }) =>
-      logger.info("replayed backups", {
-        revision,
-        "entries-applied": entries,
-        "digests-compared": digestsCompared,
-      }),
   });
   logger.info("restored from backups", { revision: restored.revision, keys: restored.keys });
 }
