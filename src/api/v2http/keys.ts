@@ -129,7 +129,7 @@ export class KeysApi {
   #limitRate(http: HttpRequest, request: KeyRequest, caller: Caller): EtcdError | undefined {
     const { quotas, auth } = this.#options.member;
     const isExempt =
-      http.method === "GET" ? request.wait : http.method === "PUT" && request.refresh;
+      http.method === "GET" ? isWatch(request) : http.method === "PUT" && request.refresh;
     if (!quotas.limitsUsers || isExempt) return undefined;
     const user = auth.store.isEnabled ? caller.username : http.peer.certificateCommonName;
     return quotas.admit(user ?? "");
@@ -158,8 +158,7 @@ export class KeysApi {
       if (refusal !== undefined) return refusal;
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
-    // As in etcd, `wait=true` is ignored if `quorum=true` is set too.
-    if (request.wait && !request.quorum) return this.#wait(request, caller, requester.meter);
+    if (isWatch(request)) return this.#wait(request, caller, requester.meter);
     const denial = this.#permissions().checkRead(caller, request.key);
     if (denial !== undefined) return denial;
     const { index } = member.v2;
@@ -305,4 +304,9 @@ function sendChunks(
   channel.onClose = () => void (isOver = true);
   channel.onDrain = () => later(next);
   if (channel.write(first)) later(next);
+}
+
+/** As in etcd, `wait=true` is ignored if `quorum=true` is set too. */
+function isWatch({ wait, quorum }: KeyRequest): boolean {
+  return wait && !quorum;
 }
