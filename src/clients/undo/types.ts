@@ -53,6 +53,7 @@ export const SKIP_REASONS = {
   protected: "it is bookkeeping that must not go back",
   denied: "this user may not write it",
   "too-large": "it exceeds the request size limit",
+  "over-quota": "its prefix has reached its quota",
 } as const;
 export type SkipReason = keyof typeof SKIP_REASONS;
 

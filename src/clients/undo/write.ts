@@ -3,7 +3,8 @@
  * costs only its key. Servers do not tell their limits: a refused transaction is split in two.
  */
 import { assert, bytesFromLatin1 as bytesOf } from "#base";
-import { compare, isRefusal, op, type TxnParts } from "#client";
+import { ClientError, compare, isRefusal, op, type TxnParts } from "#client";
+import { PREFIX_QUOTA_EXCEEDED } from "#errors";
 import { type Cluster, exceedsMessageLimit } from "./read.ts";
 import type { Change, SkipReason, Step } from "./types.ts";
 
@@ -112,6 +113,9 @@ function sizeOf({ key, value }: Change): number {
 function refusalOrThrow(error: unknown): SkipReason {
   if (isRefusal(error, "PermissionDenied")) return "denied";
   if (isRefusal(error, "LeaseNotFound")) return "lease-gone";
+  if (error instanceof ClientError && error.message.startsWith(PREFIX_QUOTA_EXCEEDED)) {
+    return "over-quota";
+  }
   const isTooLarge = isRefusal(error, "TooManyOps") || isRefusal(error, "RequestTooLarge");
   if (isTooLarge || exceedsMessageLimit(error)) return "too-large";
   throw error;

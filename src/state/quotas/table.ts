@@ -7,7 +7,7 @@
  */
 import type { Backend } from "#backend";
 import { humanBytes, type Sliced, type WorkBudget } from "#base";
-import { Code, EtcdError } from "#errors";
+import { Code, EtcdError, PREFIX_QUOTA_EXCEEDED } from "#errors";
 import type { Store } from "#mvcc";
 import type { PutRequest, QuotaAction, QuotaSpec, RequestOp } from "#wire";
 import {
@@ -224,7 +224,7 @@ function refusalOf({ text }: Excess): EtcdError {
   return new EtcdError(
     "PrefixQuotaExceeded",
     Code.FAILED_PRECONDITION,
-    `holdfast: prefix quota exceeded: ${text}; delete keys under the prefix, or raise the limit ` +
+    `${PREFIX_QUOTA_EXCEEDED}: ${text}; delete keys under the prefix, or raise the limit ` +
       "with `holdfast ctl quota set`",
   );
 }

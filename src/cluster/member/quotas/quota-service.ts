@@ -6,7 +6,7 @@
 import type { ApplyResponse } from "#apply";
 import type { Caller } from "#auth";
 import { formatId } from "#datadir";
-import { Code, EtcdError } from "#errors";
+import { Code, EtcdError, RATE_QUOTA_EXCEEDED } from "#errors";
 import type { Clock, Logger } from "#io";
 import { checkQuota, describeQuota, type Excess, type QuotaReader, quotaNotFound } from "#quotas";
 import { EMPTY_QUOTA, type QuotaAction, type QuotaSpec } from "#wire";
@@ -142,7 +142,7 @@ export class QuotaService implements MemberQuotas {
     return new EtcdError(
       "RateQuotaExceeded",
       Code.RESOURCE_EXHAUSTED,
-      `holdfast: request rate quota exceeded: ${text}; retry later, or raise the limit with ` +
+      `${RATE_QUOTA_EXCEEDED}: ${text}; retry later, or raise the limit with ` +
         "`holdfast ctl quota set`",
     );
   }

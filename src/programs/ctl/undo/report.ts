@@ -15,6 +15,7 @@ const REMEDIES: Partial<Record<SkipReason, string>> = {
   leased: "see --leased",
   "lease-gone": "--leased=all restores such keys for good",
   "too-large": "see --max-request-bytes",
+  "over-quota": "see quota list; this undo's deletes may have freed space for another run",
 };
 
 export interface Outcome {
