@@ -145,7 +145,6 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/clients/cli/backup-flags.ts": "test/e2e/backup-bucket.test.ts gives the flags",
   "src/cluster/backup/inventory.ts": "src/programs/utl/backup-commands.test.ts runs it",
   "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
-  "src/programs/server/startup/audit-log.ts": "test/e2e/audit-log.test.ts uses it",
   "src/api/load/metered-methods.ts": "test/e2e/top.test.ts counts calls of every kind",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",

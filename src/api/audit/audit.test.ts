@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { errors } from "#errors";
+import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
 import { ManualTime } from "#fakes";
 import { LocalCall, wholeMessages } from "#grpc";
-import type { LineSink, Logger } from "#io";
+import type { HttpRequest, LineSink, Logger } from "#io";
 import type { AppliedEntry, Member } from "#member";
 import type { Change } from "#mvcc";
 import { V2Code, V2Failure } from "#v2store";
@@ -36,7 +36,11 @@ function setUp() {
     close: () => Promise.resolve(0),
   };
   const members = () => [{ id: OTHER, name: "m2" }];
-  const member = { id: SELF, name: "m1", currentRevision: 9, members } as unknown as Member;
+  const auth = {
+    userOf: (token: string) => (token === "valid" ? "alice" : undefined),
+    store: { user: (name: string) => ({ name }) },
+  };
+  const member = { id: SELF, name: "m1", currentRevision: 9, members, auth } as unknown as Member;
   const output = { sink: sink as LineSink, logger: logger as unknown as Logger };
   const audit = new Audit(member, { ...output, clock: time, timers: time });
   sink.text = "";
@@ -51,15 +55,19 @@ function setUp() {
     const outcome = { kind: "leaseCheckpoint" } as const;
     audit.changes.applied({ index: 5, request, outcome, changes: undefined, txnPath: [], ...more });
   };
-  const deny = (address: string, request: Buffer, user?: string): void => {
+  const observed = (path: string, address: string, request: Buffer, user?: string): LocalCall => {
     const method = { kind: "unary", handle: () => undefined } as const;
     const origin = { peer: { ...PEER, address }, metadata: [], deadlineMs: 0 };
     const ignored = wholeMessages(Boolean, () => undefined);
-    const call = new LocalCall({ path: "/etcdserverpb.KV/Put", method }, origin, ignored);
+    const call = new LocalCall({ path, method }, origin, ignored);
     audit.observeCall(call, request, () => user);
-    call.fail(errors.PermissionDenied.code, errors.PermissionDenied.message);
+    return call;
   };
-  return { audit, time, sink, errorsLogged, take, apply, deny };
+  const deny = (address: string, request: Buffer, user?: string): void => {
+    const { code, message } = errors.PermissionDenied;
+    observed("/etcdserverpb.KV/Put", address, request, user).fail(code, message);
+  };
+  return { audit, time, sink, errorsLogged, take, apply, observed, deny };
 }
 
 const put = (key: string) => ({ kind: "put", put: { ...emptyPutRequest(), key } }) as const;
@@ -120,10 +128,44 @@ test("audit: values, passwords and tokens → never in a line", () => {
   );
 });
 
+test("audit: a denied lock → recorded with the revision, unless an inner call has recorded it", () => {
+  const { observed, take } = setUp();
+  const lock = () => observed("/v3lockpb.Lock/Lock", PEER.address, Buffer.alloc(0), "alice");
+  lock().fail(Code.UNKNOWN, errors.PermissionDenied.message);
+  lock().fail(Code.RESOURCE_EXHAUSTED, `${RATE_QUOTA_EXCEEDED}: user "alice"`);
+  assert.deepEqual(
+    take().map(({ user, operation, revision, result }) => [user, operation, revision, result]),
+    [["alice", "Lock", 9, "denied"]],
+  );
+});
+
+test("audit: HTTP denials → recorded with the user of a valid token, and without the token", async () => {
+  const { audit, sink, take } = setUp();
+  for (const [path, token, status] of [
+    ["/health/load", "valid", 403],
+    ["/health/load", "hush", 401],
+    ["/v2/keys/directory", "valid", 403],
+  ] as const) {
+    const handler = audit.observeHttp(() => Promise.resolve({ status, headers: {}, body: "" }));
+    const headers = { authorization: `Bearer ${token}` };
+    await handler({ method: "GET", path, peer: PEER, headers } as unknown as HttpRequest);
+  }
+  assert.doesNotMatch(sink.text, /valid|hush/);
+  assert.deepEqual(
+    take().map(({ user, path, result }) => [user, path, result]),
+    [
+      ["alice", "/health/load", "denied"],
+      [undefined, "/health/load", "denied"],
+    ],
+  );
+});
+
 test("audit: a transaction → the keys of the branches that ran, also of nested ones", () => {
   const { apply, take } = setUp();
-  const txn = (success: RequestOp[], failure: RequestOp[]) =>
-    ({ kind: "txn", txn: { compare: [], success, failure } }) as const;
+  const txn = (success: RequestOp[], failure: RequestOp[]) => ({
+    kind: "txn" as const,
+    txn: { compare: [], success, failure },
+  });
   const failure = [txn([put("a")], [put("no")]), txn([put("no")], [put("b")])];
   apply(txn([put("no")], failure), { ...deleting([]), txnPath: [false, true, false] });
   const [line] = take();

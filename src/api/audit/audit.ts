@@ -14,7 +14,7 @@ import { ChangeRecorder } from "./change-recorder.ts";
 import { isDenial } from "./denials.ts";
 import { clientFields, clip, type Fields, keyField } from "./fields.ts";
 
-/** These services call the KV and Lease methods, where their denials are recorded. */
+/** These services call the KV and Lease methods, and return their errors with the code Unknown. */
 const COMPOSITE = /^\/v3(?:lock|election)pb\./;
 /** After these, the request may or may not have taken effect. */
 const UNKNOWN: ReadonlySet<Code> = new Set([
@@ -58,7 +58,9 @@ export class Audit {
     const userAtStart = isAlways ? userOf(call) : undefined;
     call.onStatus = (code, error) => {
       const isDenied = code !== Code.OK && isDenial(error);
-      if (!isAlways && (!isDenied || COMPOSITE.test(call.path))) return;
+      if (!isAlways && !isDenied) return;
+      // The inner call has recorded this denial.
+      if (code === Code.UNKNOWN && COMPOSITE.test(call.path)) return;
       const failure = UNKNOWN.has(code) ? "unknown" : "failed";
       const result = code === Code.OK ? "ok" : isDenied ? "denied" : failure;
       const isLogin = operation === "Authenticate";
@@ -93,9 +95,11 @@ export class Audit {
       const response = await next(request);
       const { status } = response;
       const isChange = request.path.startsWith("/v2/members") && request.method !== "GET";
-      const failure = status === 401 ? "denied" : status < 500 ? "failed" : "unknown";
+      // In the v2 API, 403 is no denial: it means "not a file" and the like.
+      const isDenied = status === 401 || (status === 403 && !request.path.startsWith("/v2/"));
+      const failure = isDenied ? "denied" : status < 500 ? "failed" : "unknown";
       if (isChange && status < 300) this.#recordHttp(request, "ok", "");
-      else if (isChange || status === 401) this.#recordHttp(request, failure, `HTTP ${status}`);
+      else if (isChange || isDenied) this.#recordHttp(request, failure, `HTTP ${status}`);
       return response;
     };
   }
@@ -108,8 +112,14 @@ export class Audit {
   /** The query is left out, since it can hold a value. */
   #recordHttp(request: HttpRequest, result: Ended["result"], error: string): void {
     const { method, path, peer, headers } = request;
-    this.#record({ peer, user: undefined, result, error }, () => ({
-      user: this.#known(parseBasicAuth(headers["authorization"] ?? "")?.[0]),
+    const credentials = headers["authorization"] ?? "";
+    const given = parseBasicAuth(credentials)?.[0];
+    const hasToken = given === undefined && credentials !== "";
+    const user = hasToken
+      ? this.#member.auth.userOf(credentials.replace(/^Bearer /, ""))
+      : undefined;
+    this.#record({ peer, user, result, error }, () => ({
+      user: this.#known(user ?? given),
       operation: "Http",
       method: clip(method),
       path: clip(path),
@@ -120,6 +130,7 @@ export class Audit {
     const line = (): Fields => ({
       ...clientFields(user, peer),
       ...describe(),
+      revision: this.#member.currentRevision,
       result,
       error: clip(error),
     });

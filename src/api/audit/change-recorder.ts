@@ -76,6 +76,7 @@ export class ChangeRecorder implements ChangeObserver {
       operation: MEMBERSHIP[effect.kind],
       targetMember: idText(isRemoval ? effect.id : effect.member.id),
       ...(isRemoval ? undefined : peerUrlsField(effect.member.peerUrls)),
+      revision: this.#member.currentRevision,
       result: "ok",
     });
   }

@@ -1,4 +1,4 @@
-import { errors } from "#errors";
+import { errors, PREFIX_QUOTA_EXCEEDED, RATE_QUOTA_EXCEEDED } from "#errors";
 
 const DENIALS: ReadonlySet<string> = new Set(
   [
@@ -14,5 +14,7 @@ const DENIALS: ReadonlySet<string> = new Set(
 
 /** Whether an error with this text refuses a request for its credentials or for a quota. */
 export function isDenial(message: string): boolean {
-  return DENIALS.has(message) || /^holdfast: [a-z ]+ quota exceeded/.test(message);
+  const isOverQuota =
+    message.startsWith(PREFIX_QUOTA_EXCEEDED) || message.startsWith(RATE_QUOTA_EXCEEDED);
+  return isOverQuota || DENIALS.has(message);
 }

@@ -1,15 +1,10 @@
 /** Describes what an applied log entry changed. */
+import { operationsOn } from "#apply";
 import type { Key } from "#base";
 import { EtcdError } from "#errors";
 import type { AppliedEntry } from "#member";
 import { V2Failure } from "#v2store";
-import {
-  AlarmAction,
-  type PutRequest,
-  type RequestOp,
-  type TxnRequest,
-  type V2Request,
-} from "#wire";
+import { AlarmAction, type PutRequest, type RequestOp, type V2Request } from "#wire";
 import {
   alarmFields,
   authFields,
@@ -36,7 +31,7 @@ export function entryFields(entry: AppliedEntry): (Fields & { operation: string 
       return { operation: "DeleteRange", ...writeFields([operation], entry) };
     case "txn": {
       if (entry.outcome instanceof EtcdError) return { operation: "Txn" };
-      const ran = [...operationsRun(operation.txn, entry.txnPath.values())];
+      const ran = operationsOn(operation.txn, entry.txnPath);
       const branch = entry.txnPath[0] === true ? "success" : "failure";
       return { operation: "Txn", branch, ...writeFields(ran, entry) };
     }
@@ -69,14 +64,6 @@ export function entryFields(entry: AppliedEntry): (Fields & { operation: string 
       return v2Fields(operation.request, entry);
     default:
       return undefined;
-  }
-}
-
-/** The operations of the branches that ran, in order. `path` has one decision per transaction. */
-function* operationsRun(txn: TxnRequest, path: Iterator<boolean>): Generator<RequestOp> {
-  for (const operation of path.next().value === true ? txn.success : txn.failure) {
-    if (operation.kind === "txn") yield* operationsRun(operation.txn, path);
-    else yield operation;
   }
 }
 

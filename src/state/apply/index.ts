@@ -17,3 +17,4 @@ export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type * from "./types.ts";
 export { encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 export { decodeEntry } from "./decode-entry.ts";
+export { operationsOn } from "./txn.ts";

@@ -39,7 +39,15 @@ import { MemberTable } from "./member-table.ts";
 import { hasKnownSort } from "./range.ts";
 import { ResponseRecords } from "./response-records.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
-import { checkRange, decide, executeDelete, executePut, TxnRun, viewOf } from "./txn.ts";
+import {
+  checkRange,
+  decide,
+  executeDelete,
+  executePut,
+  operationsOn,
+  TxnRun,
+  viewOf,
+} from "./txn.ts";
 import type {
   Applying,
   ApplyOutcome,
@@ -318,7 +326,7 @@ class StateMachine implements Machine {
     const refusal = run.check(request);
     if (refusal !== undefined) return refusal;
     if (this.quotas.limitsPrefixes) {
-      const excess = yield* this.quotas.checkTxn(run.operations(request), budget);
+      const excess = yield* this.quotas.checkTxn(operationsOn(request, path), budget);
       if (excess !== undefined) return excess;
     }
     const tx = this.#begin();

@@ -57,6 +57,16 @@ export function* decide(
   }
 }
 
+/** The operations on a `path` from `decide`, in order, with nested ones in their place. */
+export function operationsOn(txn: TxnRequest, path: readonly boolean[]): RequestOp[] {
+  let at = 0;
+  const flatten = ({ success, failure }: TxnRequest): RequestOp[] =>
+    (path[at++] === true ? success : failure).flatMap((one) =>
+      one.kind === "txn" ? flatten(one.txn) : one,
+    );
+  return flatten(txn);
+}
+
 export interface TxnRunOptions {
   readonly store: Store;
   readonly leases: LeaseTable;
@@ -114,18 +124,6 @@ export class TxnRun {
       default:
         return errors.KeyNotFound;
     }
-  }
-
-  /** The operations that will run, in order, with those of nested transactions in their place. */
-  operations(txn: TxnRequest): RequestOp[] {
-    this.#at = 0;
-    return this.#operations(txn);
-  }
-
-  #operations(txn: TxnRequest): RequestOp[] {
-    return this.#branch(txn).flatMap((one) =>
-      one.kind === "txn" ? this.#operations(one.txn) : one,
-    );
   }
 
   /** Runs the operations in order; reads see the writes before them (TX-09). */

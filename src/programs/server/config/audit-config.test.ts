@@ -21,6 +21,7 @@ test("--audit-log: the output of the server's own log → refused", () => {
     ["-", "stdout"],
     ["./a.log", "a.log"],
     ["stderr", "default"],
+    ["/dev/stderr", "default"],
   ]) {
     assert.throws(() => auditOf(`--audit-log=${audit}`, `--log-outputs=${log}`), /would mix/);
   }

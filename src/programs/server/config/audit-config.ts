@@ -5,6 +5,7 @@ import { ConfigError } from "./config-error.ts";
 import type { Flags } from "./flag-table.ts";
 
 const STDOUT = ["-", "stdout", "/dev/stdout"];
+const STDERR = ["stderr", "/dev/stderr"];
 
 export interface AuditSettings {
   /** Undefined for stdout. */
@@ -17,7 +18,7 @@ export function auditOf(flags: Flags): AuditSettings | undefined {
   const given = flags["audit-log"];
   if (given === "") return undefined;
   const pathOf = (name: string) => (STDOUT.includes(name) ? undefined : resolve(name));
-  if (given === "stderr" || flags["log-outputs"].map(pathOf).includes(pathOf(given))) {
+  if (STDERR.includes(given) || flags["log-outputs"].map(pathOf).includes(pathOf(given))) {
     throw new ConfigError(
       `--audit-log=${given} would mix with the server's log; give it a file or stream of its own`,
     );

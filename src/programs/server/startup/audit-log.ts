@@ -1,4 +1,7 @@
 /** Opens the output of --audit-log. The audit module is loaded only if that flag is set. */
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+import { text } from "node:stream/consumers";
 import type { Audit } from "#audit";
 import { errorText } from "#base";
 import { LineWriter, RotatingFile, systemClock, systemTimers } from "#host";
@@ -29,8 +32,10 @@ export async function openAuditOutput(
   const { Audit } = await import("#audit");
   const logger = parent.child("audit");
   const sink = new LineWriter(targetOf(settings, logger), BUFFER_BYTES_MAX, WRITING);
+  const isMidLine = settings.path !== undefined && (await endsMidLine(settings.path, logger));
   return {
     attach: (member) => {
+      if (isMidLine) sink.write("\n");
       const audit = new Audit(member, { sink, clock: systemClock, timers: systemTimers, logger });
       member.observeChanges(audit.changes);
       return audit;
@@ -42,6 +47,21 @@ export async function openAuditOutput(
 /** Lets an agent fail at its start, and not only when its standby host is needed as a member. */
 export async function checkAuditOutput(config: ServerConfig, logger: Logger): Promise<void> {
   await (await openAuditOutput(config, logger))?.abandon();
+}
+
+/** A power loss can leave half a line, which would spoil the line that is appended to it. */
+async function endsMidLine(path: string, logger: Logger): Promise<boolean> {
+  try {
+    const stats = await stat(path);
+    if (!stats.isFile() || stats.size === 0) return false;
+    const last = stats.size - 1;
+    return (await text(createReadStream(path, { start: last, end: last }))) !== "\n";
+  } catch (error) {
+    logger.warn("cannot check that the audit log ends with a whole line", {
+      error: errorText(error),
+    });
+    return false;
+  }
 }
 
 function targetOf({ path, rotation }: AuditSettings, logger: Logger): number | RotatingFile {
