@@ -37,6 +37,8 @@ export interface Figures {
   /** Requests that clients sent, and those that were answered. */
   readonly asked: number;
   readonly answered: number;
+  /** Writes that a prefix quota refused. */
+  readonly overQuota: number;
   readonly observations: Observations;
   readonly faults: Readonly<Partial<Record<FaultKind, FaultFigures>>>;
 }

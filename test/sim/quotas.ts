@@ -1,7 +1,8 @@
-/** An operator who sets, changes and deletes quotas during a run, and recounts their usage. */
+/** An operator who sets, changes and deletes quotas during a run, and checks usage and limits. */
 import type { Prng } from "#base";
 import { EtcdError } from "#errors";
 import { decodeKeyValue, EMPTY_QUOTA, emptyRangeRequest, type QuotaSpec } from "#wire";
+import type { Usage } from "#quotas";
 import type { Cluster } from "../cluster/harness.ts";
 import type { ClusterNode } from "../cluster/node.ts";
 import { CheckFailed } from "./outcome.ts";
@@ -15,6 +16,9 @@ export class QuotaOperator {
   readonly #prng: Prng;
   #isStopped = false;
   #miscount: string | undefined;
+  #overrun: string | undefined;
+  /** The usage at the last recount. Each member has a new spec object whenever a quota is set. */
+  readonly #seen = new WeakMap<QuotaSpec, Usage>();
 
   constructor(cluster: Cluster, prng: Prng) {
     this.#cluster = cluster;
@@ -35,10 +39,11 @@ export class QuotaOperator {
     this.#isStopped = true;
   }
 
-  /** Throws if a member's usage differs from its keys, or did so at any earlier recount. */
+  /** Throws if a member's usage ever differed from its keys, or grew past a limit. */
   check(): void {
     this.#recount();
     if (this.#miscount !== undefined) throw new CheckFailed("quota usage", this.#miscount);
+    if (this.#overrun !== undefined) throw new CheckFailed("quota limits", this.#overrun);
   }
 
   #change(): void {
@@ -62,7 +67,23 @@ export class QuotaOperator {
 
   #recount(): void {
     const sound = this.#cluster.live.filter((node) => !node.mayLie && !node.mayBeDamaged);
-    for (const node of sound) this.#miscount ??= miscountOn(node);
+    for (const node of sound) {
+      this.#miscount ??= miscountOn(node);
+      this.#checkLimits(node);
+    }
+  }
+
+  #checkLimits({ host, running }: ClusterNode): void {
+    for (const { spec, bytes, keys, isCounting } of running.quotas.list()) {
+      if (spec.isWarnOnly || isCounting) continue;
+      const before = this.#seen.get(spec) ?? { bytes, keys };
+      this.#seen.set(spec, { bytes, keys });
+      const isOver = (now: number, earlier: number, max: number): boolean =>
+        max > 0 && now > Math.max(earlier, max);
+      if (isOver(bytes, before.bytes, spec.bytesMax) || isOver(keys, before.keys, spec.keysMax)) {
+        this.#overrun ??= `${host} grew to ${keys} keys and ${bytes} bytes under ${JSON.stringify(spec)}`;
+      }
+    }
   }
 }
 

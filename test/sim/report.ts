@@ -13,6 +13,7 @@ export class Totals {
   cpuMs = 0;
   asked = 0;
   answered = 0;
+  overQuota = 0;
   readonly observations = new Map<Observation, number>();
   readonly faults = new Map<FaultKind, { injected: number; effective: number }>();
 
@@ -24,6 +25,7 @@ export class Totals {
     this.cpuMs += figures.cpuMs;
     this.asked += figures.asked;
     this.answered += figures.answered;
+    this.overQuota += figures.overQuota ?? 0;
     for (const name of OBSERVED) {
       const known = this.observations.get(name) ?? 0;
       this.observations.set(name, known + (figures.observations[name] ?? 0));
@@ -52,7 +54,8 @@ export class Totals {
         `${(this.cpuMs / 1_000 / Math.max(1, this.runs)).toFixed(2)} s of CPU time a run`,
       `${operations} (${perSecond} a simulated second); ${seen("leaderships")} elections won, ` +
         `${seen("snapshots")} snapshots delivered, ${seen("restarts")} restarts, ` +
-        `${seen("membershipChanges")} changes of the membership`,
+        `${seen("membershipChanges")} changes of the membership, ` +
+        `${this.overQuota} writes refused by quotas`,
       "fault: injected / with an effect",
       ...FAULT_KINDS.filter((kind) => this.faults.has(kind)).map((kind) => {
         const { injected, effective } = this.faults.get(kind) ?? { injected: 0, effective: 0 };

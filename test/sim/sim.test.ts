@@ -25,6 +25,13 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
   });
 }
 
+test("sim: with quotas → writes are refused, and the checkers stay clean", async () => {
+  const options = { seed: 1, members: 3, simulatedMs: 8_000, hasQuotas: true, hasLocks: false };
+  const { failure, figures } = await worker.run(options);
+  assert.equal(failure?.message, undefined);
+  assert.ok(figures.overQuota > 0);
+});
+
 test("sim: the same seed twice → an identical trace", async () => {
   for (const members of [1, 3, 5]) {
     const options = { seed: FIRST, members, simulatedMs: 5_000 };

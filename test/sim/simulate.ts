@@ -67,6 +67,7 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
       cpuMs: (cpu.user + cpu.system) / 1_000,
       asked: traffic.asked,
       answered: traffic.answered,
+      overQuota: traffic instanceof Traffic ? traffic.overQuota : 0,
       observations,
       faults: schedule.figures,
     },

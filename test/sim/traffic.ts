@@ -1,5 +1,6 @@
 /** The key-value clients of a run, their recorded history, and the final checks on it. */
 import type { Prng } from "#base";
+import { PREFIX_QUOTA_EXCEEDED } from "#errors";
 import { ClusterTraffic } from "../cluster/cluster-traffic.ts";
 import type { Cluster } from "../cluster/harness.ts";
 import { type Profile, PROFILES as ALL, profileNamed } from "../model/profiles.ts";
@@ -73,6 +74,14 @@ export class Traffic {
 
   get answered(): number {
     return this.#traffic.answered;
+  }
+
+  /** Writes that a prefix quota refused. */
+  get overQuota(): number {
+    return this.#traffic.traffic.side.recorder.calls.filter(
+      ({ outcome }) =>
+        outcome.kind === "refused" && outcome.error.startsWith(PREFIX_QUOTA_EXCEEDED),
+    ).length;
   }
 
   /** Requests that were refused, or whose member went down before it responded. */
