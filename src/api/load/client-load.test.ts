@@ -150,3 +150,25 @@ test("dominantClientOf: names a client only if requests queue and another client
   assert.equal(dominant(400, times(10, "monitor", "")), undefined);
   assert.equal(dominant(400, times(90, "equal", "/b/")), undefined);
 });
+
+test("dominantClientOf: a client whose only use is an old watch counts as another client", () => {
+  const { time, load, open } = setUp();
+  open("watcher", "/b/").watchOpened(1, "/b/", "");
+  time.advance(60_000);
+  const flood = open("flood", "/a/");
+  time.advance(40_000);
+  flood.waited(35_000);
+  flood.ended(Code.OK);
+  time.advance(1_000);
+  assert.deepEqual(dominantClientOf(load), { client: "flood", percent: 100 });
+});
+
+test("ClientLoad: a watch that ends → the waits of its whole life are not charged to that second", () => {
+  const { time, load, open } = setUp();
+  const meter = open("alice", "/a/");
+  meter.watchOpened(1, "/a/", "");
+  meter.waited(50_000);
+  meter.ended(Code.CANCELLED);
+  time.advance(1_000);
+  assert.equal(load.report("client", 5).rows[0]?.waitMs, 0);
+});

@@ -19,11 +19,13 @@ export interface DominantClient {
  */
 export function dominantClientOf(load: Pick<ClientLoad, "report">): DominantClient | undefined {
   const { rows, other } = load.report("client", PERIOD_SECONDS);
-  const total = (counter: "timeMs" | "waitMs" | "keyRequests"): number =>
+  const total = (counter: "timeMs" | "waitMs" | "keyRequests" | "watches"): number =>
     rows.reduce((sum, row) => sum + row[counter], other[counter]);
   if (total("waitMs") < WAITING_MIN * PERIOD_SECONDS * 1000) return undefined;
   const timeMs = total("timeMs");
   const heavy = rows.find((row) => row.timeMs > SHARE_MIN * timeMs);
-  if (heavy === undefined || heavy.keyRequests === total("keyRequests")) return undefined;
+  if (heavy === undefined) return undefined;
+  const isAlone = heavy.keyRequests === total("keyRequests") && heavy.watches === total("watches");
+  if (isAlone) return undefined;
   return { client: heavy.name, percent: Math.floor((100 * heavy.timeMs) / timeMs) };
 }

@@ -129,8 +129,10 @@ export class Meter implements CallMeter {
     const prefix = this.#prefixRow();
     client.timeMs += tookMs;
     prefix.timeMs += tookMs;
-    client.waitMs += this.#waitMs;
-    prefix.waitMs += this.#waitMs;
+    // An untimed stream gathers waits for as long as it is open, and two slices can wait at once.
+    const waitMs = Math.min(this.#waitMs, tookMs);
+    client.waitMs += waitMs;
+    prefix.waitMs += waitMs;
     if (!hasFailed) return;
     client.failed += 1;
     prefix.failed += 1;
