@@ -43,5 +43,16 @@ test("ProposalWindow: it is wide open without contention, and forgets a batch th
   assert.deepEqual([window.capacity, window.capacityForLight], [0, WINDOW_MIN / 2]);
   time.advance(500);
   window.update();
-  assert.equal(window.capacity, WINDOW_MIN / 2);
+  assert.equal(window.capacity, window.size / 2, "nothing is in flight");
+});
+
+test("ProposalWindow: it also grows when every batch takes over half a second", () => {
+  const time = new ManualTime();
+  const window = new ProposalWindow(time, { isContended: true }, () => false);
+  for (let batch = 0; batch < 15; batch += 1) {
+    window.add(window.capacity, () => false);
+    time.advance(600);
+    window.update();
+  }
+  assert.ok(window.size > 4 * WINDOW_MIN, `${window.size}`);
 });

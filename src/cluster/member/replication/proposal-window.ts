@@ -16,7 +16,7 @@ export const WINDOW_MAX = 2 * BATCH_BYTES_MAX;
 const QUEUEING_MS = 2;
 /** How often the window is closed to its minimum, to measure the fastest batch again. */
 export const PROBE_MS = 10_000;
-/** A batch stops counting after this long: a forwarded one may have been lost. */
+/** A batch counts as applied after this long: a forwarded one may have been lost. */
 const BATCH_AGE_MS_MAX = 500;
 
 interface Batch {
@@ -69,8 +69,8 @@ export class ProposalWindow {
     const nowMs = this.#clock.monotonicMs();
     for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
       const tookMs = nowMs - batch.atMs;
-      if (batch.isApplied()) this.#adapt(batch.cost, tookMs, nowMs);
-      else if (tookMs < BATCH_AGE_MS_MAX) return;
+      if (tookMs < BATCH_AGE_MS_MAX && !batch.isApplied()) return;
+      this.#adapt(batch.cost, tookMs, nowMs);
       this.#batches.shift();
       this.#inFlight -= batch.cost;
     }
