@@ -19,6 +19,7 @@ import { LEASE_TTL_ELECTIONS_MIN } from "../src/cluster/member/leases/lease-serv
 import {
   FORWARDED_BYTES_MAX,
   PROPOSALS_MAX,
+  QUEUED_BYTES_MAX,
   READS_SHED,
   READS_WAITING_MAX,
 } from "../src/cluster/member/limits.ts";
@@ -74,7 +75,7 @@ test("limits page: requests → the values in the code", () => {
     "Longest lease TTL": [LEASE_TTL_SECONDS_MAX * 1_000],
     "Shortest lease TTL": [LEASE_TTL_ELECTIONS_MIN],
     "Requests waiting for the main thread": [WAITING_BYTES_MAX, REQUEST_OVERHEAD_BYTES],
-    "Pending writes per member": [PROPOSALS_MAX],
+    "Pending writes per member": [PROPOSALS_MAX, QUEUED_BYTES_MAX],
     "Forwarded writes waiting on the leader": [FORWARDED_BYTES_MAX],
     "Pending linearizable reads": [READS_WAITING_MAX, READS_SHED],
     "Request time": [timeoutMs(0), timeoutMs(1) - timeoutMs(0)],

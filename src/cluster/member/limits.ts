@@ -2,6 +2,13 @@
 
 /** Unanswered proposals. If exceeded: `too many requests` for the client with the most queued. */
 export const PROPOSALS_MAX = 20_000;
+/** Bytes of proposals that wait for a batch. If exceeded: the same. */
+export const QUEUED_BYTES_MAX = 1024 * 1024 * 1024;
+/**
+ * Unanswered proposals that are in Raft. If exceeded: only light clients' are submitted. A backlog
+ * thus stays in the queue, where its client can be told from the others and refused.
+ */
+export const SUBMITTED_MAX = 12_000;
 /** The limit of one batch of proposals. The rest waits for the next batch. */
 export const BATCH_ENTRIES_MAX = 4_096;
 export const BATCH_BYTES_MAX = 8 * 1024 * 1024;

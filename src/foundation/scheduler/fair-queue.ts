@@ -92,13 +92,13 @@ class Group<F extends Flow> extends Flow {
     if (child.isNew) this.#newCredit -= cost;
   }
 
-  /** The heaviest child; of equals, the one that came last. The group must not be empty. */
-  heaviest(): F {
+  /** The heaviest child that has items; of equals, the one that came last. */
+  heaviest(isCandidate?: (key: string) => boolean): F | undefined {
     let found: F | undefined;
     for (const child of this.children.values()) {
-      if (child.size > 0 && child.weight >= (found?.weight ?? 0)) found = child;
+      if (child.size === 0 || child.weight < (found?.weight ?? 0)) continue;
+      if (isCandidate?.(child.key as string) !== false) found = child;
     }
-    assert(found !== undefined, "fair queue: a flow with items must have a child with items");
     return found;
   }
 
@@ -182,12 +182,12 @@ export class FairQueue<T extends object> {
     connection.charge(lane, cost);
   }
 
-  /** Removes the newest item of the heaviest lane, connection and identity. */
-  popHeaviest(): T | undefined {
-    if (this.size === 0) return undefined;
-    const identity = this.#root.heaviest();
-    const connection = identity.heaviest();
-    const lane = connection.heaviest();
+  /** Removes the newest item of the heaviest lane, connection and identity among the candidates. */
+  popHeaviest(isCandidate?: (identity: string) => boolean): T | undefined {
+    const identity = this.#root.heaviest(isCandidate);
+    if (identity === undefined) return undefined;
+    const connection = identity.heaviest() as ConnectionFlow<T>;
+    const lane = connection.heaviest() as LaneFlow<T>;
     const item = lane.items.pop() as T;
     this.#count([identity, connection, lane], item, -1);
     if (connection.size === 0) identity.forgetEmpty();

@@ -1,3 +1,10 @@
 export { FairQueue } from "./fair-queue.ts";
-export { internalRequester, Lane, laneOf, type Requester, requesterOf } from "./requester.ts";
+export {
+  internalRequester,
+  isInternal,
+  Lane,
+  laneOf,
+  type Requester,
+  requesterOf,
+} from "./requester.ts";
 export { type Job, Scheduler } from "./scheduler.ts";

@@ -21,6 +21,10 @@ export function internalRequester(name: string): Requester {
   return { identity: `\0${name}`, peer: { address: name } };
 }
 
+export function isInternal(identity: string): boolean {
+  return identity.startsWith("\0");
+}
+
 /** The queues of one connection. Order is kept within a lane, and not between lanes. */
 export const Lane = { SMALL: 0, LARGE: 1, SLICES: 2 } as const;
 export type Lane = (typeof Lane)[keyof typeof Lane];

@@ -3,7 +3,7 @@
  * own, and administration. Clients' proposals keep their order of arrival while all of them fit
  * into the next batch, and otherwise share it fairly by size.
  */
-import { FairQueue, laneOf, type Requester } from "#scheduler";
+import { FairQueue, isInternal, laneOf, type Requester } from "#scheduler";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from "../limits.ts";
 
 /** Applying an entry costs about as much as writing and copying this many more bytes. */
@@ -35,6 +35,11 @@ export class ProposalQueue<T extends Queued> {
 
   get size(): number {
     return this.#first.length + this.#arrived.length + this.#fair.size;
+  }
+
+  /** The sum of `costOf` over the proposals that can be refused. */
+  get cost(): number {
+    return this.#arrivedCost + this.#fair.weight;
   }
 
   push(item: T): void {
@@ -80,10 +85,10 @@ export class ProposalQueue<T extends Queued> {
     return batch;
   }
 
-  /** Removes the newest proposal of the client with the most waiting; undefined if none has any. */
-  popHeaviest(): T | undefined {
+  /** Removes the newest proposal of the client, or the follower, that has the most waiting. */
+  popHeaviest(among: "clients" | "followers"): T | undefined {
     this.#sort();
-    return this.#fair.popHeaviest();
+    return this.#fair.popHeaviest((identity) => isInternal(identity) === (among === "followers"));
   }
 
   /** Keeps only the proposals that pass the test. */

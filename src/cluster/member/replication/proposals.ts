@@ -16,7 +16,7 @@ import {
   readRaftRequestHeader,
   ENTRY_DIGEST_BYTES,
 } from "#wire";
-import { FORWARDED_BYTES_MAX } from "../limits.ts";
+import { FORWARDED_BYTES_MAX, PROPOSALS_MAX, QUEUED_BYTES_MAX, SUBMITTED_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 import { costOf, ProposalQueue, type Queued, type Capacity } from "./proposal-queue.ts";
 
@@ -62,6 +62,8 @@ export class Proposals {
   #forwardedBytes = 0;
   /** Queued and submitted proposals, by request sequence number. */
   readonly #open = new IdTable<Proposal>();
+  /** How many of the open proposals are submitted. */
+  #submitted = 0;
   readonly #header: RaftRequestHeader = {
     memberPrefix: 0,
     sequence: 0,
@@ -81,6 +83,11 @@ export class Proposals {
   /** The number of proposals, local or forwarded, that wait for a batch. */
   get waiting(): number {
     return this.#queue.size;
+  }
+
+  /** Another local proposal has to displace one. */
+  get isFull(): boolean {
+    return this.#open.size >= PROPOSALS_MAX || this.#queue.cost >= QUEUED_BYTES_MAX;
   }
 
   get isWaiting(): boolean {
@@ -108,16 +115,16 @@ export class Proposals {
     this.#forwardedBytes += data.length;
     this.#queue.push({ data, atMs: nowMs, requester });
     while (this.#forwardedBytes > FORWARDED_BYTES_MAX) {
-      if (!this.shedHeaviest()) return;
+      if (!this.shedHeaviest("followers")) return;
     }
   }
 
   /**
-   * Refuses the newest queued proposal of the client with the most queued, or drops it if that is a
-   * follower. Returns false if no client has one queued.
+   * Refuses the newest queued proposal of the client with the most queued, or drops that of the
+   * follower with the most. Returns false if none of them has one queued.
    */
-  shedHeaviest(): boolean {
-    const queued = this.#queue.popHeaviest();
+  shedHeaviest(among: "clients" | "followers"): boolean {
+    const queued = this.#queue.popHeaviest(among);
     if (queued === undefined) return false;
     this.shed += 1;
     if (queued.request === undefined) this.#forwardedBytes -= queued.data.length;
@@ -126,7 +133,11 @@ export class Proposals {
   }
 
   /** The next batch, or undefined if there is none. If Raft drops it, call `requeue`. */
-  take(isLeader: boolean, refusal: EtcdError, capacity = UNLIMITED): ProposalBatch | undefined {
+  take(isLeader: boolean, refusal: EtcdError, window = UNLIMITED): ProposalBatch | undefined {
+    const capacity =
+      this.#submitted < SUBMITTED_MAX
+        ? window
+        : { capacity: 0, capacityForLight: window.capacityForLight };
     const own: Proposal[] = [];
     const forwarded: Forwarded[] = [];
     let cost = 0;
@@ -153,6 +164,7 @@ export class Proposals {
   /** The batch was submitted to Raft in `term`. */
   submitted(batch: ProposalBatch, term: number): void {
     for (const proposal of batch.own) proposal.term = term;
+    this.#submitted += batch.own.length;
   }
 
   requeue(batch: ProposalBatch): void {
@@ -168,7 +180,7 @@ export class Proposals {
     // Two member IDs can share their low 16 bits, so the data is compared too.
     if (proposal === undefined) return undefined;
     if (proposal.data !== data && !isEntryOf(proposal.data, data)) return undefined;
-    this.#open.delete(this.#header.sequence);
+    this.#close(proposal);
     return proposal;
   }
 
@@ -216,8 +228,12 @@ export class Proposals {
   refuse(proposal: Proposal, error: EtcdError): void {
     const { waiter } = proposal;
     proposal.waiter = undefined;
-    this.#open.delete(proposal.request.header.sequence);
+    this.#close(proposal);
     waiter?.refused(error);
+  }
+
+  #close({ request, term }: Proposal): void {
+    if (this.#open.delete(request.header.sequence) && term !== 0) this.#submitted -= 1;
   }
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { type EtcdError, errors } from "#errors";
-import { requesterOf } from "#scheduler";
+import { internalRequester, requesterOf } from "#scheduler";
 import { ManualTime } from "#fakes";
 import {
   AlarmAction,
@@ -13,7 +13,7 @@ import {
   type RaftRequestHeader,
   readRaftRequestHeader,
 } from "#wire";
-import { PROPOSALS_MAX } from "../limits.ts";
+import { FORWARDED_BYTES_MAX, PROPOSALS_MAX, QUEUED_BYTES_MAX } from "../limits.ts";
 import { Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";
 import { BackendQuota } from "../alarms/backend-quota.ts";
@@ -58,7 +58,14 @@ function setUp() {
   const propose = (operation = REVOKE) => proposer.propose(operation, waiter);
   const put = (bytes: number) =>
     propose({ kind: "put", put: { ...emptyPutRequest(), key: "k", value: Buffer.alloc(bytes) } });
-  return { time, proposals, answers, world, proposer, propose, put, waiter, current };
+  const proposeAs = (address: string, count = 1): void => {
+    const refused = (error: EtcdError) => void answers.push(`${address}: ${error.id}`);
+    const requester = requesterOf({ address, isTls: false });
+    for (let left = count; left > 0; left -= 1) {
+      proposer.propose(REVOKE, { done: () => undefined, refused }, undefined, requester);
+    }
+  };
+  return { proposeAs, time, proposals, answers, world, proposer, propose, put, waiter, current };
 }
 
 test("Proposer: queues an entry with a new request ID and wakes the driver", () => {
@@ -177,18 +184,54 @@ test("Proposer: a member-scoped alarm entry is marked isOptional unless a member
 });
 
 test("Proposer: a full queue refuses the heaviest client, and the member's own proposals go first", () => {
-  const { proposer, proposals, answers } = setUp();
-  const propose = (address?: string) => {
-    const refused = (error: EtcdError) => void answers.push(`${address}: ${error.id}`);
-    const requester = address === undefined ? undefined : requesterOf({ address, isTls: false });
-    proposer.propose(REVOKE, { done: () => undefined, refused }, undefined, requester);
-  };
-  for (let count = 0; count < PROPOSALS_MAX; count += 1) propose("flood");
-  propose("modest");
+  const { proposals, answers, propose, proposeAs } = setUp();
+  proposeAs("flood", PROPOSALS_MAX);
+  proposeAs("modest");
   propose();
   assert.deepEqual(answers, ["flood: TooManyRequests", "flood: TooManyRequests"]);
   const batch = proposals.take(true, errors.NotPrimaryLessor);
   const order = batch?.own.map(({ requester }) => requester?.identity) ?? [];
   assert.equal(order[0], undefined);
   assert.ok(order.slice(0, 40).includes("modest"), "after one quantum of the flood");
+});
+
+test("Proposer: a flood that Raft would take whole still loses to a modest client at the limit", () => {
+  const { time, proposals, answers, proposeAs } = setUp();
+  const take = () => proposals.take(true, errors.NotPrimaryLessor);
+  proposeAs("flood", PROPOSALS_MAX);
+  for (let batch = take(); batch !== undefined; batch = take()) proposals.submitted(batch, 1);
+  proposeAs("modest");
+  proposeAs("flood");
+  time.turn();
+  assert.deepEqual(answers, ["flood: TooManyRequests", "flood: TooManyRequests"]);
+  assert.equal(take()?.own.filter(({ requester }) => requester?.identity === "modest").length, 1);
+  assert.equal(take(), undefined);
+  proposals.abandonBefore(2, errors.Timeout);
+  assert.ok((take()?.own.length ?? 0) > 1_000, "answered proposals make way for the backlog");
+});
+
+test("Proposer: clients lose nothing to the limit on forwarded bytes, nor followers to that on clients", () => {
+  const { proposals, answers, proposeAs } = setUp();
+  const forward = (id: number, bytes: number) =>
+    proposals.addForwarded(Buffer.allocUnsafe(bytes), 0, internalRequester(`member ${id}`));
+  proposeAs("flood", PROPOSALS_MAX);
+  for (let id = 0; id <= 8; id += 1) forward(id, FORWARDED_BYTES_MAX / 8);
+  assert.deepEqual([answers, proposals.shed], [[], 1]);
+  proposals.expire(0, () => errors.Timeout);
+  forward(0, FORWARDED_BYTES_MAX);
+  proposeAs("flood");
+  assert.deepEqual([answers, proposals.size], [["flood: TooManyRequests"], PROPOSALS_MAX]);
+});
+
+test("Proposer: few but large proposals fill the queue too", () => {
+  const { proposals, answers, proposeAs, waiter } = setUp();
+  const data = Buffer.allocUnsafe(QUEUED_BYTES_MAX / 1_024);
+  const requester = requesterOf({ address: "flood", isTls: false });
+  for (let sequence = 1; sequence <= 1_024; sequence += 1) {
+    const header = { memberPrefix: 0x1234, sequence, username: "", authRevision: 0 };
+    const request = { header, operation: REVOKE };
+    proposals.add({ data, request, waiter, atMs: 0, isLeaders: false, term: 0, requester });
+  }
+  proposeAs("modest");
+  assert.deepEqual([answers, proposals.size], [["TooManyRequests"], 1_024]);
 });

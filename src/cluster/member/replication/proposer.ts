@@ -22,7 +22,6 @@ import {
 import type { ChangeObserver } from "../change-observer.ts";
 import type { Lifecycle } from "../lifecycle.ts";
 import type { Driver } from "./driver.ts";
-import { PROPOSALS_MAX } from "../limits.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { Waiter } from "../types.ts";
 
@@ -109,10 +108,6 @@ export class Proposer {
     if (operation.kind === "leaseGrant" && !state.current.hasLeaseCapacity) {
       return this.#refuse(waiter, TOO_MANY_LEASES);
     }
-    const { proposals } = driver;
-    if (proposals.size >= PROPOSALS_MAX && !proposals.shedHeaviest()) {
-      return this.#refuse(waiter, errors.TooManyRequests);
-    }
     const request: RaftRequest = {
       header: {
         memberPrefix: this.#memberPrefix,
@@ -124,6 +119,10 @@ export class Proposer {
     };
     const data = marshalRaftRequest(request);
     if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
+    const { proposals } = driver;
+    if (proposals.isFull && !proposals.shedHeaviest("clients")) {
+      return this.#refuse(waiter, errors.TooManyRequests);
+    }
     this.observer?.proposed(request.header.sequence, peer);
     const proposal = { data, request, waiter, atMs: nowMs, isLeaders, term: 0, requester };
     if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
