@@ -61,6 +61,9 @@ test("fairness: a modest put overtakes a flood, whichever members the two use", 
     );
     assert.ok(ahead < FLOOD_PUTS / 2, `${ahead} puts on ${floodOn.host} went before ${modest}`);
   }
+  assert.equal(leader.running.scheduler.isContended, true);
+  await cluster.run(3_000);
+  assert.equal(leader.running.scheduler.isContended, false, "contention ends on an idle member");
   await cluster.untilApplied();
   await cluster.sameHash();
   await cluster.close();

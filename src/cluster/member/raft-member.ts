@@ -258,6 +258,7 @@ export class RaftMember implements Member {
     this.parts.diagnosis.tick(nowMs);
     watch.hub.tick(nowMs);
     reads.tick(nowMs);
+    this.parts.scheduler.tick(nowMs);
     this.parts.auth.tick(nowMs);
     this.parts.quotas.tick();
     if (this.#isPublished) this.parts.features.tick(nowMs, this.#attributes);

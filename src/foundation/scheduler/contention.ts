@@ -1,6 +1,6 @@
 /**
  * Detects a light client beside heavy ones. Short turns and small batches keep its latency low but
- * cost throughput, so they are used only then: one client alone, or many equal ones, lose nothing.
+ * cost throughput, so they are used only then: a uniform load loses nothing.
  */
 import { Lane } from "./requester.ts";
 
@@ -19,14 +19,16 @@ export class Contention {
   #holdEndMs = 0;
 
   add(address: string, lane: Lane, cost: number, nowMs: number): void {
-    if (nowMs >= this.#periodEndMs) this.#endPeriod(nowMs);
+    this.tick(nowMs);
     const flows = lane === Lane.SMALL ? this.#small : this.#bulk;
     const flow = flows.get(address);
     if (flow === undefined) flows.set(address, { cost });
     else flow.cost += cost;
   }
 
-  #endPeriod(nowMs: number): void {
+  /** Ends the period if it is over. */
+  tick(nowMs: number): void {
+    if (nowMs < this.#periodEndMs) return;
     const count = this.#small.size + this.#bulk.size;
     let least = Number.POSITIVE_INFINITY;
     let total = 0;

@@ -119,6 +119,11 @@ export class Scheduler {
     this.#contention.add(peer.address, laneOf(bytes), cost, this.#clock.monotonicMs());
   }
 
+  /** Lets contention end on a member that has become idle. */
+  tick(nowMs: number): void {
+    this.#contention.tick(nowMs);
+  }
+
   /** Returns the time at which the job ended. */
   #run({ peer }: Requester, lane: Lane, weight: number, job: Job, startMs: number): number {
     this.#isInJob = true;
