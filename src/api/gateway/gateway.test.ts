@@ -80,13 +80,13 @@ test("gateway: headers become metadata, and Grpc-Timeout ends the call (GW-14)",
   assert.equal((await ask("/v3/kv/put", { peer })).status, 400, "a certificate is no login here");
 });
 
-test("gateway: a certificate with a common name is let in → the handler does not see the name", () => {
+test("gateway: a certificate with a common name is let in → the name is an identity and no user", () => {
   let call: ServerStream | undefined;
   const put: Method = { kind: "unary", handle: (served) => void (call = served) };
   const { ask } = gatewayOf("/etcdserverpb.KV/Put", put, false);
   const peer = { address: "127.0.0.1:1", isTls: true };
   void ask("/v3/kv/put", { peer: { ...peer, certificateCommonName: "root" } });
-  assert.deepEqual(call?.peer, peer);
+  assert.deepEqual([call?.peer, call?.identity], [peer, "root"]);
 });
 
 test("gateway: a large response waits for a slow client, and arrives whole", async () => {

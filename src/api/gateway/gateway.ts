@@ -4,7 +4,14 @@
  */
 import { Code } from "#errors";
 import { type MethodStats, type MethodTable, parseTimeout } from "#grpc";
-import type { Clock, HttpChannel, HttpRequest, HttpResponse, Timers } from "#io";
+import {
+  type Clock,
+  type HttpChannel,
+  type HttpRequest,
+  type HttpResponse,
+  identityOfPeer,
+  type Timers,
+} from "#io";
 import type { Scheduler } from "#scheduler";
 import { JsonCall, type Target } from "./json-call.ts";
 import { metadataOf } from "./metadata.ts";
@@ -85,6 +92,8 @@ export class JsonGateway {
     const caller = { peer, metadata: metadataOf(request), deadlineMs };
     const json = new JsonCall(target, caller, output, this.#options.scheduler);
     const { call } = json;
+    // The name still tells clients apart, which grants nothing.
+    call.identity = identityOfPeer(request.peer);
     if (timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX) {
       const expire = (): void => call.fail(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
       const timer = timers.after(timeoutMs, expire);

@@ -80,10 +80,10 @@ export class Access {
 
   /**
    * Names the call's client, for fair scheduling and statistics: the user of a valid token, else
-   * `identityOfPeer`. Never throws or logs, and grants nothing.
+   * the name that the call came with, else `identityOfPeer`. Never throws, logs or grants.
    */
-  identityOf(call: Pick<ServerCall, "metadata" | "peer">): string {
-    return this.#tokenUserOf(call) ?? identityOfPeer(call.peer);
+  identityOf(call: Pick<ServerCall, "metadata" | "peer" | "identity">): string {
+    return this.#tokenUserOf(call) ?? (call.identity || identityOfPeer(call.peer));
   }
 
   /** The user that `callerOf` would return, for the audit log. Never throws or logs. */

@@ -19,7 +19,13 @@ import {
   encodeMessage,
 } from "#wire";
 import { deny } from "./access.ts";
-import { answering, attemptAsync, coldHeader, proposerOf, type RpcContext } from "./context.ts";
+import {
+  afterReadIndex,
+  attemptAsync,
+  coldHeader,
+  proposerOf,
+  type RpcContext,
+} from "./context.ts";
 
 /** Limit on a user or role name, which is a store key. If exceeded: `invalid auth management`. */
 const NAME_BYTES_MAX = 1_024;
@@ -64,9 +70,7 @@ export function authMethods(context: RpcContext): [string, Method][] {
     ),
     ...Object.entries(READS).map(([name, read]) =>
       unary(name, (call, bytes) =>
-        context.member.readIndex(
-          answering(context, call, () => call.respond(read(context, call, bytes))),
-        ),
+        afterReadIndex(context, call, () => call.respond(read(context, call, bytes))),
       ),
     ),
   ];
@@ -86,7 +90,7 @@ async function change(
   const { member, access } = context;
   // The root role is checked again when the entry is applied. This early check keeps unauthorized
   // callers from queueing bcrypt work and from growing the log.
-  await promised<void>((waiter) => member.readIndex(waiter));
+  await promised<void>((waiter) => member.readIndex(waiter, call));
   deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;

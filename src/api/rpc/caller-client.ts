@@ -141,6 +141,7 @@ export class CallerClient {
     const { peer, deadlineMs } = this.#call;
     const caller = { peer, deadlineMs, metadata: this.#call.metadataAll() };
     const call = new InternalCall({ path, method }, caller, receiver);
+    call.identity = this.#call.identity;
     call.start();
     return call;
   }

@@ -17,7 +17,7 @@ import {
   MemberUpdateResponseSchema,
 } from "#wire";
 import { tokenOf } from "./access.ts";
-import { answering, failCall, type RpcContext } from "./context.ts";
+import { afterReadIndex, answering, failCall, type RpcContext } from "./context.ts";
 
 type Handle = (context: RpcContext, call: ServerStream, bytes: Buffer) => void;
 
@@ -91,7 +91,7 @@ function memberList(context: RpcContext, call: ServerStream, bytes: Buffer): voi
     call.respond(encodeMessage(MemberListResponseSchema, listInit(context, change)));
   };
   if (!decodeMessage(MemberListRequestSchema, bytes).linearizable) return list();
-  member.readIndex(answering(context, call, list));
+  afterReadIndex(context, call, list);
 }
 
 /** The revision in the header stays 0 (FR-27, CL-11). */

@@ -118,7 +118,7 @@ export function attemptLater(context: RpcContext, call: ServerCall, step: () => 
   context.member.scheduler.later(call, () => attemptNext(context, call, step));
 }
 
-/** Runs `step` like `attempt`: at once, or in the client's turn if the member is busy. */
+/** Runs `step` like `attemptNext`: at once, or in the client's turn if the member is busy. */
 export function attemptInTurn(
   context: RpcContext,
   call: ServerCall,
@@ -140,7 +140,7 @@ class CallJob implements Job {
   }
 
   run(): void {
-    if (!this.#call.isOver) attempt(this.#context, this.#call, this.#step);
+    if (!this.#call.isOver) attemptNext(this.#context, this.#call, this.#step);
   }
 
   refuse(): void {
@@ -155,6 +155,11 @@ export function readInTurn(context: RpcContext, call: ServerCall, read: () => vo
     refused: (error) => refuseCall(context, call, error),
   };
   context.member.readIndex(waiter, call);
+}
+
+/** Like `readInTurn`, for a step that is too small to need a turn. */
+export function afterReadIndex(context: RpcContext, call: ServerCall, step: () => void): void {
+  context.member.readIndex(answering(context, call, step), call);
 }
 
 /**

@@ -8,7 +8,14 @@ import {
   DowngradeResponseSchema,
   encodeMessage,
 } from "#wire";
-import { answering, attempt, coldHeader, failCall, type RpcContext } from "./context.ts";
+import {
+  afterReadIndex,
+  answering,
+  attempt,
+  coldHeader,
+  failCall,
+  type RpcContext,
+} from "./context.ts";
 
 const VALIDATE = 0;
 const ENABLE = 1;
@@ -43,7 +50,7 @@ function validated(
     if (refusal !== undefined) failCall(call, refusal);
     else proceed(target);
   };
-  member.readIndex(answering(context, call, check));
+  afterReadIndex(context, call, check);
 }
 
 function enable(context: RpcContext, call: ServerStream, target: string): void {

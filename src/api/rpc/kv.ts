@@ -27,6 +27,7 @@ import {
   type TxnResponse,
 } from "#wire";
 import {
+  afterReadIndex,
   answering,
   attempt,
   attemptLater,
@@ -175,7 +176,7 @@ function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest):
     // As in etcd, nested empty transactions need no permission. Answer without proposing them.
     const respond = (): void =>
       respondTxn(context, call, { ...emptyResponseTo(request), revision: member.currentRevision });
-    return member.readIndex(answering(context, call, respond));
+    return afterReadIndex(context, call, respond);
   }
   if (isTooDeepForSomeMember(context, request)) return failCall(call, errors.TooManyOps);
   proposeWrite(context, call, { kind: "txn", txn: request }, new WriteCall(context, call));

@@ -1,7 +1,7 @@
 /** etcdserverpb.Lease. */
 import { LEASE_TTL_SECONDS_MAX } from "#base";
 import { bytesFromLatin1 } from "#base";
-import { errors } from "#errors";
+import { type EtcdError, errors } from "#errors";
 import type { Method, ServerStream } from "#grpc";
 import type { LeaseAnswer } from "#io";
 import {
@@ -155,12 +155,10 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
       }),
     );
   });
-  member.leases.times(request.ID, request.keys, {
-    done: waiter.done,
-    // The leader may report an unknown lease as an error, but clients expect TTL -1 (LE-05).
-    refused: (error) =>
-      error === errors.LeaseNotFound ? waiter.done(NO_LEASE) : waiter.refused(error),
-  });
+  // The leader may report an unknown lease as an error, but clients expect TTL -1 (LE-05).
+  const refused = (error: EtcdError): void =>
+    error === errors.LeaseNotFound ? waiter.done(NO_LEASE) : waiter.refused(error);
+  member.leases.times(request.ID, request.keys, { done: waiter.done, refused }, call);
 }
 
 function leases(context: RpcContext, call: ServerStream): void {

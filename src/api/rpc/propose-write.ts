@@ -6,7 +6,7 @@ import type { ApplyResponse } from "#apply";
 import type { ServerCall } from "#grpc";
 import type { Waiter } from "#member";
 import type { RequestOp } from "#wire";
-import { answering, proposerOf, type RpcContext } from "./context.ts";
+import { afterReadIndex, proposerOf, type RpcContext } from "./context.ts";
 
 type Write = Extract<RequestOp, { kind: "put" | "deleteRange" | "txn" }>;
 
@@ -16,31 +16,14 @@ export function proposeWrite(
   write: Write,
   waiter: Waiter<ApplyResponse>,
 ): void {
-  const { member } = context;
+  const { access, member } = context;
   const caller = proposerOf(context, call);
   if (member.auth.authorizer.checkKeys(caller, write) === undefined) {
-    member.propose(write, waiter, caller, call);
-  } else {
-    proposeWhenCurrent(context, call, write, waiter);
+    return member.propose(write, waiter, caller, call);
   }
-}
-
-/** Checks permission again after a ReadIndex round: a new grant may not be applied here yet. */
-function proposeWhenCurrent(
-  context: RpcContext,
-  call: ServerCall,
-  write: Write,
-  waiter: Waiter<ApplyResponse>,
-): void {
-  const { access, member } = context;
-  member.readIndex(
-    answering(context, call, () =>
-      member.propose(
-        write,
-        waiter,
-        proposerOf(context, call, access.requireWrite(call, write)),
-        call,
-      ),
-    ),
-  );
+  // Check again after a ReadIndex round: a new grant may not be applied here yet.
+  afterReadIndex(context, call, () => {
+    const permitted = proposerOf(context, call, access.requireWrite(call, write));
+    member.propose(write, waiter, permitted, call);
+  });
 }

@@ -140,9 +140,11 @@ export class KeysApi {
     return new V2Permissions(member.v2, member.auth.authorizer);
   }
 
-  #catchUp(): Promise<EtcdError | void> {
+  #catchUp(requester: Requester): Promise<EtcdError | void> {
     const { member } = this.#options;
-    return new Promise((resolve) => member.readIndex({ done: resolve, refused: resolve }));
+    return new Promise((resolve) =>
+      member.readIndex({ done: resolve, refused: resolve }, requester),
+    );
   }
 
   async #read(
@@ -154,7 +156,7 @@ export class KeysApi {
     const { member, clock } = this.#options;
     const later: Later = (run) => member.scheduler.later(requester, run);
     if (request.quorum) {
-      const refusal = await this.#catchUp();
+      const refusal = await this.#catchUp(requester);
       if (refusal !== undefined) return refusal;
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
@@ -183,7 +185,7 @@ export class KeysApi {
     // The final check happens at apply. This early one keeps unauthorized requests out of the log.
     const check = (): EtcdError | undefined => this.#permissions().checkWrite(caller, request);
     if (this.#options.member.auth.store.isEnabled && check() !== undefined) {
-      const denial = (await this.#catchUp()) ?? check();
+      const denial = (await this.#catchUp(requester)) ?? check();
       if (denial !== undefined) return denial;
     }
     const outcome = (await this.#writer.write(request, caller, requester)) ?? errors.Stopped;

@@ -193,7 +193,12 @@ export interface MemberLeases {
   /** Yields the renewed TTL in seconds, or 0 for an unknown or expired lease (LE-04). */
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void;
   /** A lease's granted and remaining TTL, as answered by the leader (LE-05). */
-  times(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): void;
+  times(
+    leaseId: bigint,
+    withKeys: boolean,
+    waiter: Waiter<LeaseAnswer>,
+    requester?: Requester,
+  ): void;
   /** The IDs of all leases, sorted by expiry (LE-06). */
   list(): bigint[];
 }

@@ -12,7 +12,7 @@ export interface ServerCall {
   /** The method's full path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
   readonly peer: PeerInfo;
-  /** The client's name for fair scheduling. Empty until the handler sets it. */
+  /** The client's name for fair scheduling. The handler sets it; a caller may preset it. */
   identity: string;
   /** Monotonic time at which the call's headers arrived. A local call has none. */
   readonly startMs?: number;

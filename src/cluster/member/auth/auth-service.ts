@@ -138,11 +138,11 @@ export class AuthService implements MemberAuth {
     }
     // Another member may have issued the token in an entry that is not applied here yet.
     const isAhead = (tokenIndexOf(token) ?? 0) > state.current.machine.appliedIndex;
-    return isAhead ? this.#catchUp() : undefined;
+    return isAhead ? this.#catchUp(requester) : undefined;
   }
 
-  #catchUp(): Promise<void> {
-    return promised((waiter) => this.#options.barrier.readIndex(waiter));
+  #catchUp(requester: Requester | undefined): Promise<void> {
+    return promised((waiter) => this.#options.barrier.readIndex(waiter, false, requester));
   }
 
   async login(
@@ -151,7 +151,7 @@ export class AuthService implements MemberAuth {
     isAbandoned: () => boolean,
     requester?: Requester,
   ): Promise<string> {
-    await this.#catchUp();
+    await this.#catchUp(requester);
     for (;;) {
       const caller = await this.checkPassword(name, password, isAbandoned, requester);
       if (this.#signed !== undefined) return this.#signed.issue(caller);

@@ -1,6 +1,7 @@
 /** Serves lease requests from clients and peers. The leader answers; followers forward to it. */
 import { Code, EtcdError, errors } from "#errors";
 import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "#io";
+import type { Requester } from "#scheduler";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaderLeases } from "./leader-leases.ts";
 import type { Proposer } from "../replication/proposer.ts";
@@ -112,11 +113,16 @@ export class LeaseService implements MemberLeases {
     });
   }
 
-  times(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): void {
+  times(
+    leaseId: bigint,
+    withKeys: boolean,
+    waiter: Waiter<LeaseAnswer>,
+    requester?: Requester,
+  ): void {
     const { forwarder, network } = this.#options;
     forwarder.ask(
       {
-        here: (answer) => this.timesHere(leaseId, withKeys, answer),
+        here: (answer) => this.timesHere(leaseId, withKeys, answer, requester),
         there: (leader) => network.leaseTimes(leader, leaseId, withKeys),
       },
       waiter,
@@ -124,10 +130,15 @@ export class LeaseService implements MemberLeases {
   }
 
   /** Returns false if this member is not the primary lessor. */
-  timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean {
+  timesHere(
+    leaseId: bigint,
+    withKeys: boolean,
+    waiter: Waiter<LeaseAnswer>,
+    requester?: Requester,
+  ): boolean {
     const { barrier, clock } = this.#options;
     if (!barrier.isPrimary) return false;
-    barrier.readIndex({
+    const read: Waiter<void> = {
       done: () => {
         if (!barrier.isPrimary) return waiter.refused(errors.NotPrimaryLessor);
         const { current } = this.#options.state;
@@ -138,7 +149,8 @@ export class LeaseService implements MemberLeases {
         else waiter.done({ ...times, keys });
       },
       refused: (error) => waiter.refused(error),
-    });
+    };
+    barrier.readIndex(read, false, requester);
     return true;
   }
 }
