@@ -104,6 +104,16 @@ test("ctl quota: a prefix fills up → ctl, the gateway, health, metrics and the
   assert.match(audited, /"result":"denied","error":"holdfast: prefix quota exceeded/);
 });
 
+test("ctl quota: a user that cannot be limited → a warning", async (t) => {
+  const server = await launch(t, { flags: ["--bcrypt-cost=4"] });
+  assert.match((await at(server, "quota set user root --rate 99")).stderr, /authentication is off/);
+  await must(server, "user add root:pw");
+  await must(server, "auth enable");
+  const set = (user: string) => at(server, `--user=root:pw quota set user ${user} --rate 99`);
+  assert.match((await set("rot")).stderr, /the user "rot" does not exist/);
+  assert.equal((await set("root")).stderr, "");
+});
+
 test("quotas: a snapshot, a backup with WAL replay, --force-new-cluster and disaster → all keep them", {
   skip: SKIP_UNLESS_LONG,
 }, async (t) => {

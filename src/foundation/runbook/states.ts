@@ -357,7 +357,7 @@ const RESOURCE_STATES = {
       `requests are queuing, and ${client === undefined ? "one client" : `the client "${client}"`} ` +
         `causes ${percent} % of the load`,
       "slow or refused requests",
-      `see \`holdfast ctl top --by client\`${client === undefined ? " as root" : ""}, ` +
+      `see \`holdfast ctl top --by client --window 30s\`${client === undefined ? " as root" : ""}, ` +
         "then fix that client or limit it",
     ),
   "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
@@ -385,7 +385,7 @@ const QUOTA_STATES = {
     ),
   "rate-quota-exceeded": ({ quota, usage, isWarnOnly }: QuotaFacts) =>
     warning(
-      `${quota} is over its request rate quota: ${usage}`,
+      `${quota} recently went over its request rate quota: ${usage}`,
       isWarnOnly ? WARN_ONLY_RISK : "the user's requests over the limit are refused",
       `slow the client down, or ${RAISE_QUOTA}`,
     ),

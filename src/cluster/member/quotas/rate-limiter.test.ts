@@ -14,9 +14,13 @@ test("RateLimiter: admits a burst of one second, then the rate, and saves up no 
   assert.equal(admitted(limiter, 60_000, 50), 10);
 });
 
-test("RateLimiter: reports the requests of the last full second, refused ones included", () => {
+test("RateLimiter: reports the busiest second for five to ten minutes, refused requests included", () => {
   const limiter = new RateLimiter();
   admitted(limiter, 5_100, 25);
-  const rates = [5_900, 6_100, 7_100].map((nowMs) => limiter.requestsPerSecond(nowMs));
-  assert.deepEqual(rates, [0, 25, 0]);
+  admitted(limiter, 6_100, 3);
+  admitted(limiter, 301_000, 7);
+  const rates = [301_000, 599_000, 600_000, 900_000].map((nowMs) =>
+    limiter.requestsPerSecond(nowMs),
+  );
+  assert.deepEqual(rates, [25, 25, 7, 0]);
 });

@@ -1,3 +1,6 @@
+/** A peak is remembered for one to two such periods. */
+const PERIOD_SECONDS = 300;
+
 /** One user's request rate on one member: a token bucket that holds one second of requests. */
 export class RateLimiter {
   /** Tokens taken and not yet refilled. */
@@ -5,12 +8,14 @@ export class RateLimiter {
   #refilledAtMs = 0;
   #second = 0;
   #requests = 0;
-  #previousRequests = 0;
+  #peak = 0;
+  #previousPeak = 0;
 
   /** Counts a request, and returns whether it is within `perSecond`. */
   take(nowMs: number, perSecond: number): boolean {
     this.#advance(nowMs);
     this.#requests += 1;
+    this.#peak = Math.max(this.#peak, this.#requests);
     const refill = ((nowMs - this.#refilledAtMs) * perSecond) / 1000;
     this.#taken = Math.max(0, this.#taken - refill);
     this.#refilledAtMs = nowMs;
@@ -19,16 +24,20 @@ export class RateLimiter {
     return true;
   }
 
-  /** The requests in the last full second, including those over the limit. */
+  /** The requests in the busiest recent second, including those over the limit. */
   requestsPerSecond(nowMs: number): number {
     this.#advance(nowMs);
-    return this.#previousRequests;
+    return Math.max(this.#peak, this.#previousPeak);
   }
 
   #advance(nowMs: number): void {
     const second = Math.floor(nowMs / 1000);
     if (second === this.#second) return;
-    this.#previousRequests = second === this.#second + 1 ? this.#requests : 0;
+    const periods = Math.floor(second / PERIOD_SECONDS) - Math.floor(this.#second / PERIOD_SECONDS);
+    if (periods > 0) {
+      this.#previousPeak = periods === 1 ? this.#peak : 0;
+      this.#peak = 0;
+    }
     this.#requests = 0;
     this.#second = second;
   }

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { badArgs, CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import { ClientError, type UnaryMethod } from "#client";
 import { Code } from "#errors";
+import { AUTH } from "../auth/methods.ts";
 import { printDone } from "../auth/print.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -48,13 +49,14 @@ export const quotaSet: Command = {
     if (row.user === "" && !row.warnOnly && stateOf(row) !== "ok") {
       context.err("Warning: the prefix is already full, so writes that grow it are refused\n");
     }
+    if (row.user !== "") await warnOfUnknownUser(context, row.user);
   },
 };
 
 export const quotaList: Command = {
   usage: "",
   description:
-    "Prints each quota with its usage. A user's request rate is that on the member that responds.",
+    "Prints each quota with its usage. A user's request rate is the recent peak on the member that responds.",
   examples: [{ line: "etcdctl quota list -w table", says: "see which prefix is nearly full" }],
   flags: [],
   run: async (context, args) => {
@@ -103,6 +105,16 @@ function limitsOf({ user }: Subject, flags: Flags) {
     maxKeys: limit("keys", flags.count("keys")),
     maxRequestsPerSecond: limit("rate", flags.count("rate")),
   };
+}
+
+/** The quota is kept all the same: the user may be added later. */
+async function warnOfUnknownUser(context: Context, user: string): Promise<void> {
+  const name = JSON.stringify(user);
+  if (!(await call(context, AUTH.status, {})).enabled) {
+    context.err(`Warning: authentication is off, so this limits only the certificate ${name}\n`);
+  } else if (!(await call(context, AUTH.userList, {})).names.includes(user)) {
+    context.err(`Warning: the user ${name} does not exist; see \`holdfast ctl user list\`\n`);
+  }
 }
 
 /** The cluster counts on its own, so interrupting this loses nothing. */

@@ -157,7 +157,7 @@ export type QuotaStatus = Message<"holdfastpb.QuotaStatus"> & {
   counting: boolean;
 
   /**
-   * The user's requests to the responding member in the last full second, including refused ones.
+   * The user's peak of the last 5 to 10 minutes on the responding member, refused requests included.
    *
    * @generated from field: int64 requests_per_second = 5;
    */
