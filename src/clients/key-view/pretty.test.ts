@@ -38,7 +38,9 @@ test("get -w pretty: does not print terminal control sequences (CT-01)", () => {
     lease: 0x7bn,
   };
   const header = { clusterId: 1n, memberId: 1n, revision: 3, raftTerm: 1 };
-  const text = prettyRange({ header, kvs: [kv], more: false, count: 1 }, false);
+  const response = { header, kvs: [kv], more: false, count: 1 };
+  assert.doesNotMatch(prettyRange(response, false, true), /bytes/);
+  const text = prettyRange(response, false);
   assert.equal(text.includes("\u001b"), false);
   assert.match(text, /^"\\x1b\]0;title\\a" {2}created at 2, modified at 3, version 2, lease 7b/);
 });

@@ -7,18 +7,22 @@ import { prettyKubernetes } from "./kubernetes/value.ts";
 import { colours, type Paint, plain } from "./paint.ts";
 import { prettyProtobuf } from "./protobuf.ts";
 
-export function prettyRange({ kvs }: RangeResponse, areColoursShown: boolean): string {
+export function prettyRange(
+  { kvs }: RangeResponse,
+  areColoursShown: boolean,
+  isKeysOnly = false,
+): string {
   const paint = areColoursShown ? colours : plain;
-  return kvs.map((kv) => prettyPair(kv, paint)).join("\n");
+  return kvs.map((kv) => prettyPair(kv, paint, isKeysOnly)).join("\n");
 }
 
-function prettyPair(kv: KeyValue, paint: Paint): string {
+function prettyPair(kv: KeyValue, paint: Paint, isKeysOnly: boolean): string {
   const key = readableText(kv.key);
   const name = key === undefined || key.includes("\n") ? quote(kv.key) : key;
   const lease = kv.lease === 0n ? "" : `, lease ${kv.lease.toString(16)}`;
   const note =
     `created at ${kv.createRevision}, modified at ${kv.modRevision}, ` +
-    `version ${kv.version}${lease}, ${kv.value.length} bytes`;
+    `version ${kv.version}${lease}${isKeysOnly ? "" : `, ${kv.value.length} bytes`}`;
   const value = prettyValue(kv.value, paint).replace(/^(?=.)/gm, "  ");
   return `${paint("key", name)}  ${paint("note", note)}\n${value}${value === "" ? "" : "\n"}`;
 }

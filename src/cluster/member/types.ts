@@ -266,7 +266,7 @@ export interface QuotaStatus extends Readonly<Usage> {
   readonly spec: QuotaSpec;
   /** The prefix's existing keys are still being counted, and its limits are not yet enforced. */
   readonly isCounting: boolean;
-  /** The user's requests in the busiest second of the last 5 to 10 minutes, including refused ones. */
+  /** The user's peak of the last 5 to 10 minutes, including refused requests. */
   readonly requestsPerSecond: number;
 }
 

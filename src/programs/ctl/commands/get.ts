@@ -57,7 +57,11 @@ export const get: Command = {
     if (context.format !== "pretty") return context.print(printable);
     const { prettyRange } = await import("#key-view");
     const pretty = (): string =>
-      prettyRange(answer, context.io.isTerminal && allowsColors(context.io.env));
+      prettyRange(
+        answer,
+        context.io.isTerminal && allowsColors(context.io.env),
+        flags.on("keys-only"),
+      );
     context.print({ ...printable, pretty });
   },
 };

@@ -26,3 +26,9 @@ test("--audit-log: the output of the server's own log → refused", () => {
     assert.throws(() => auditOf(`--audit-log=${audit}`, `--log-outputs=${log}`), /would mix/);
   }
 });
+
+test("--audit-log: a forgotten path → refused; rotation flags without it → a warning", () => {
+  assert.throws(() => auditOf("--audit-log", "--audit-log-compress"), /needs a path/);
+  const { warnings } = resolveConfig(readCommandLine(["--audit-log-maxsize=5"]).settings);
+  assert.deepEqual(warnings, ["--audit-log-maxsize has no effect without --audit-log"]);
+});

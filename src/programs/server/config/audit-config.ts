@@ -2,7 +2,8 @@
 import { resolve } from "node:path";
 import type { LogRotation } from "#host";
 import { ConfigError } from "./config-error.ts";
-import type { Flags } from "./flag-table.ts";
+import { AUDIT_FLAGS } from "./flags/monitoring.ts";
+import type { ParsedFlags } from "./parse-flags.ts";
 
 const STDOUT = ["-", "stdout", "/dev/stdout"];
 const STDERR = ["stderr", "/dev/stderr"];
@@ -14,9 +15,18 @@ export interface AuditSettings {
 }
 
 /** Undefined if the audit log is off. Throws ConfigError. */
-export function auditOf(flags: Flags): AuditSettings | undefined {
+export function auditOf(parsed: ParsedFlags, warnings: string[]): AuditSettings | undefined {
+  const { flags, isSet } = parsed;
   const given = flags["audit-log"];
-  if (given === "") return undefined;
+  if (given === "") {
+    const names = Object.keys(AUDIT_FLAGS) as (keyof typeof AUDIT_FLAGS)[];
+    const idle = names.find((name) => name !== "audit-log" && isSet(name));
+    if (idle !== undefined) warnings.push(`--${idle} has no effect without --audit-log`);
+    return undefined;
+  }
+  if (given.startsWith("--")) {
+    throw new ConfigError(`--audit-log needs a path, but is followed by ${given}`);
+  }
   const pathOf = (name: string) => (STDOUT.includes(name) ? undefined : resolve(name));
   if (STDERR.includes(given) || flags["log-outputs"].map(pathOf).includes(pathOf(given))) {
     throw new ConfigError(

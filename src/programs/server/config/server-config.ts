@@ -52,7 +52,7 @@ export function resolveConfig(given: Settings): Resolved {
     retention: retentionOf(flags, warnings),
     backup: backupOf(parsed, warnings),
     log: logOf(flags, warnings),
-    audit: auditOf(flags),
+    audit: auditOf(parsed, warnings),
     minorVersion: minorVersionOf(flags.compat),
   };
   checkLimits(flags, warnings);
