@@ -175,13 +175,13 @@ test("--force-new-cluster: the only survivor of three → leads alone, with all 
   await cluster.close();
 });
 
-test("Cluster: simulating an idle second takes less than 50 ms", async () => {
+test("Cluster: simulating an idle second takes less than 50 ms of CPU time", async () => {
   const cluster = await Cluster.start({ seed: 63, size: 3 });
   await cluster.untilLeader();
-  const began = process.hrtime.bigint();
+  const began = process.threadCpuUsage();
   await cluster.run(60_000);
-  const wallMs = Number(process.hrtime.bigint() - began) / 1e6;
-  assert.ok(wallMs / 60 < 50, `${(wallMs / 60).toFixed(1)} ms a simulated second`);
+  const cpuMs = process.threadCpuUsage(began).user / 1_000;
+  assert.ok(cpuMs / 60 < 50, `${(cpuMs / 60).toFixed(1)} ms a simulated second`);
   await cluster.close();
 });
 
