@@ -64,12 +64,15 @@ const KEYS = [
 
 export class Generator {
   readonly #random: Prng;
+  /** The first keys of the open-ended deletes in the transaction that is being built. */
+  #deletedFrom: Buffer[] = [];
 
   constructor(random: Prng) {
     this.#random = random;
   }
 
   next(known: Known): Operation {
+    this.#deletedFrom = [];
     const dice = this.#random.below(1000);
     if (dice < 330) return { kind: "put", request: this.#put() };
     if (dice < 600) return { kind: "range", request: this.#range(known) };
@@ -165,7 +168,7 @@ export class Generator {
     const random = this.#random;
     const ignoreValue = random.chance(0.08);
     const ignoreLease = random.chance(0.08);
-    return {
+    const put = {
       key: this.#key(),
       value: ignoreValue && random.chance(0.8) ? Buffer.alloc(0) : this.#value(),
       lease: random.chance(0.25) && !(ignoreLease && random.chance(0.8)) ? this.#leaseId() : 0n,
@@ -173,6 +176,9 @@ export class Generator {
       ignoreValue,
       ignoreLease,
     };
+    // etcd crashes if it has to keep the value or lease of a key that the transaction has deleted.
+    const isDeleted = this.#deletedFrom.some((from) => from.compare(put.key) <= 0);
+    return isDeleted ? { ...put, ignoreValue: false, ignoreLease: false } : put;
   }
 
   #range(known: Known): Part<m.RangeRequest> {
@@ -202,6 +208,7 @@ export class Generator {
     const key = this.#key();
     // Mostly a single key, so that the store does not become empty.
     const rangeEnd = random.chance(0.3) ? this.#rangeEnd(key) : Buffer.alloc(0);
+    if (rangeEnd.equals(Buffer.of(0))) this.#deletedFrom.push(key);
     return { key, rangeEnd, prevKv: random.chance(0.4) };
   }
 

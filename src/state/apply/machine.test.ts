@@ -80,6 +80,14 @@ test("put: ignore_lease keeps the lease and needs the key (PU-05)", async () => 
   assert.deepEqual(fixture.store.leasedKeys(7n), ["a"]);
 });
 
+test("put: ignore_value after the transaction has deleted the key → an empty value", async () => {
+  const fixture = await openFixture();
+  fixture.put("b", "deleted");
+  const success = [deleteOp("a", "\0"), putOp("b", "", { ignoreValue: true })];
+  fixture.done("txn", txnOf({ success }));
+  assert.equal(fixture.value("b"), "");
+});
+
 test("put: the same value again makes a new revision (PU-06)", async () => {
   const fixture = await openFixture();
   assert.equal(fixture.put("a", "1").revision, 2);
