@@ -185,7 +185,8 @@ describe("backups in a bucket", {
     });
     await client.kv.put("key", "3");
     assert.equal((await server.stop()).code, 0);
-    assert.doesNotMatch(server.tail(5), /"level":"(error|warn)"/);
+    assert.equal(server.tail(5).match(/"level":"(error|warn)"/g)?.length, 1);
+    assert.match(server.tail(5), /"warn".*stopping without archiving the last WAL entries/);
   });
 
   test("bucket: a fleet waits while it is unreachable, and bootstraps once it is known to be empty", async (t) => {
