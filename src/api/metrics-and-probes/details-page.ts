@@ -27,7 +27,9 @@ export function detailsOf(
   const findings = member.findings();
   // `parseFindings` strips the peer addresses, which an unauthenticated caller must not see.
   if (audience === "stranger") return { ...open, findings: parseFindings(findings), needs: "user" };
-  const members = member.members().map((row) => ({ ...row, id: row.id.toString(16) }));
+  const members = member.members().map((row) => {
+    return { ...row, id: row.id.toString(16), zone: member.features.releaseOf(row.id)?.zone };
+  });
   const forUsers = { ...open, members, findings, warnings };
   if (audience === "user") return { ...forUsers, needs: "root" };
   const { stateDigest: digest } = member;

@@ -1,10 +1,11 @@
 /** Interprets the status collected from a cluster: one row per member, and a list of findings. */
-import { quorumSize } from "#base";
+import { quorumSize, type ZoneTolerance } from "#base";
 import { type Finding, findingText } from "#runbook";
 import { clusterFindings, memberFindings, withoutLaterSteps } from "./findings.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import { clusterVerdict } from "./member-check.ts";
 import { type MemberRow, type Role, rowOf } from "./member-row.ts";
+import { assessZones, zoneOf } from "./zones.ts";
 
 export interface Assessment {
   /** "healthy", "degraded", "unavailable", "unhealthy", or "unknown" if TLS blocked all queries. */
@@ -17,6 +18,8 @@ export interface Assessment {
   readonly unknownVoters: number;
   /** How many more voters can fail. If negative, how many are missing for a quorum. */
   readonly failureTolerance: number;
+  /** Empty unless the cluster has a leader and all available voters have a zone. */
+  readonly zones: readonly ZoneTolerance[];
   readonly rows: readonly MemberRow[];
   readonly findings: readonly Finding[];
   /** The findings as text. */
@@ -28,7 +31,8 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
   const committed = committedOf(poll);
   const earlier = new Map(before?.members.map((one) => [one.member.id, one.metrics]));
   const rows = poll.members.map((one) => {
-    return rowOf(one, poll, { committed, before: earlier.get(one.member.id) });
+    const row = rowOf(one, poll, { committed, before: earlier.get(one.member.id) });
+    return { ...row, zone: zoneOf(one, poll) };
   });
   const voting = rows.filter((_, at) => poll.members[at]?.member.isLearner === false);
   const count = (...roles: Role[]) => voting.filter(({ role }) => roles.includes(role)).length;
@@ -41,6 +45,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
   const answeringVoters = led + count("no leader", "recovering");
   const leader = rows.find(({ role }) => role === "leader")?.name;
   const names = new Map(rows.map(({ id, name }) => [id, name]));
+  const { zones, findings: zoneFindings } = assessZones(voting, failureTolerance);
   const findings = withoutLaterSteps([
     ...clusterFindings(poll, {
       failureTolerance,
@@ -48,6 +53,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
       hasMissing: counting < voting.length,
       hasLeader: leader !== undefined || unknownVoters > 0,
     }),
+    ...zoneFindings,
     ...poll.members.flatMap((one, at) => {
       const context = { names, present: connectableOf(poll), before: earlier.get(one.member.id) };
       return memberFindings(one, rows[at] as MemberRow, context);
@@ -62,6 +68,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
     answeringVoters,
     unknownVoters,
     failureTolerance,
+    zones,
     rows,
     findings,
     problems: findings.map(findingText),

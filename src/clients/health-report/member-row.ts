@@ -19,6 +19,8 @@ export interface MemberRow {
   readonly id: string;
   readonly name: string;
   readonly role: Role;
+  /** The member's --zone; undefined if it has none. */
+  readonly zone?: string | undefined;
   readonly version: string | undefined;
   readonly term: number | undefined;
   /** Entries that the leader has committed and this member has not applied. */

@@ -9,6 +9,8 @@ export interface SelfReport {
   readonly clusterId: bigint;
   readonly revision: number;
   readonly members: readonly ClusterMember[];
+  /** The zone of each of `members`, by ID. Empty for one that has none, or none that is known. */
+  readonly zones: ReadonlyMap<bigint, string>;
   readonly findings: readonly Finding[];
   /** Unsafe settings and, for root, quotas that are nearly full or exceeded. */
   readonly warnings: readonly Finding[];
@@ -58,6 +60,11 @@ export function parseSelfReport(page: string): SelfReport | undefined {
         ? [{ id: BigInt(`0x${id}`), ...addressOf(row), isLearner: isLearner === true }]
         : [];
     }),
+    zones: new Map(
+      rowsOf(members).flatMap(({ id, zone }) =>
+        isId(id) ? [[BigInt(`0x${id}`), typeof zone === "string" ? zone : ""] as const] : [],
+      ),
+    ),
     findings: parseFindings(findings),
     warnings: parseFindings(warnings),
     needs: needs === "user" || needs === "root" ? needs : undefined,

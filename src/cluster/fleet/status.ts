@@ -1,5 +1,5 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
-import { quorumSize } from "#base";
+import { quorumSize, type ZoneTolerance, zoneTolerance } from "#base";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { blocked, type Plan, type Rule } from "./plan/step.ts";
 import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
@@ -40,6 +40,8 @@ export interface FleetStatus {
   readonly standbys: number;
   /** How many more voters can fail at once before the quorum is lost. */
   readonly failureTolerance: number;
+  /** Empty unless all healthy voters have a zone. Missing without members, and before 0.3.0. */
+  readonly zones?: readonly ZoneTolerance[];
   readonly hosts: readonly HostStatus[];
   readonly plan: { readonly state: Plan["state"]; readonly rule?: Rule; readonly text: string };
   readonly restart?: Restart | undefined;
@@ -78,6 +80,7 @@ export function statusOf(
     healthyVoters,
     standbys: view.standbys.length,
     failureTolerance: Math.max(0, healthyVoters - quorumSize(voters.length)),
+    zones: zoneTolerance(voters.map((voter) => ({ ...voter, isAvailable: isHealthy(voter) }))),
     hosts: finish(rows),
     plan: { state: plan.state, ...("rule" in plan && { rule: plan.rule }), text: plan.text },
     restart: record.restart,

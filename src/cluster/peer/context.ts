@@ -41,6 +41,7 @@ export function requestHeaders(context: Context): Record<string, string> {
     [HEADER.peerUrls]: peerUrls.join(","),
     [HEADER.holdfastVersion]: holdfastVersion,
     [HEADER.features]: PEER_FEATURES.join(","),
+    ...zoneHeader(context),
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
@@ -58,11 +59,16 @@ export function answerHeaders(context: Context): HttpHeaders {
     [HEADER.holdfastVersion]: holdfastVersion,
     [HEADER.memberId]: formatId(handler.id),
     [HEADER.features]: PEER_FEATURES.join(","),
+    ...zoneHeader(context),
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
     ...(handler.origin !== undefined && { [HEADER.origin]: handler.origin }),
   };
+}
+
+function zoneHeader({ zone }: Context): Record<string, string> {
+  return zone ? { [HEADER.zone]: Buffer.from(zone).toString("base64url") } : {};
 }
 
 /** `code` of a failed system call, or the message of anything else. */

@@ -167,8 +167,9 @@ class Network implements PeerNetwork {
   }
 
   releaseOf(id: bigint): PeerRelease | undefined {
-    const { handler, holdfastVersion: version } = this.#context;
-    return id === handler.id ? { version, features: PEER_FEATURES } : this.#peers.get(id)?.release;
+    const { handler, holdfastVersion: version, zone } = this.#context;
+    if (id !== handler.id) return this.#peers.get(id)?.release;
+    return { version, features: PEER_FEATURES, ...(zone ? { zone } : {}) };
   }
 
   isHoldfast(id: bigint): boolean {

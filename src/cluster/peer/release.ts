@@ -9,8 +9,10 @@ const MINOR_SKEW_MAX = 2;
 export function releaseOf(headers: HttpHeaders): PeerRelease {
   const features = headers[HEADER.features]?.split(",") ?? [];
   const version = headers[HEADER.holdfastVersion] ?? "";
+  const zone = Buffer.from(headers[HEADER.zone] ?? "", "base64url").toString();
   // 0.2.0 reports its version as 0.1.0, but unlike 0.1.0 it announces features.
-  return { version: version === "0.1.0" && features.length > 0 ? "0.2.0" : version, features };
+  const isMislabeled = version === "0.1.0" && features.length > 0;
+  return { version: isMislabeled ? "0.2.0" : version, features, ...(zone !== "" && { zone }) };
 }
 
 /**

@@ -25,6 +25,8 @@ export interface PeerOptions {
   readonly serverVersion: string;
   /** The Holdfast version announced to peers. */
   readonly holdfastVersion: string;
+  /** The zone announced to peers, if it is not empty. */
+  readonly zone?: string;
   /** This member's advertised peer URLs. */
   readonly peerUrls: readonly string[];
   /** Connecting may take 1 s longer than this (PE-35). */

@@ -22,6 +22,8 @@ export const HEADER = {
   holdfastVersion: "x-holdfast-version",
   /** A comma-separated list of `PEER_FEATURES`. */
   features: "x-holdfast-features",
+  /** The sender's --zone in base64url, since it may be any text. Missing if it has none. */
+  zone: "x-holdfast-zone",
   /** The ID of the responding member. */
   memberId: "x-holdfast-member-id",
   /** Random for each process, in requests and responses (process-check.ts). */

@@ -52,12 +52,14 @@ export interface PeerMember {
 export const PEER_FEATURES = ["auth", "quota", "v2"] as const;
 export type PeerFeature = (typeof PEER_FEATURES)[number];
 
-/** The Holdfast version and features of a member. */
+/** What a member announces to its peers: its Holdfast version, features and zone. */
 export interface PeerRelease {
   /** The Holdfast version, such as "0.3.0"; empty for etcd. */
   readonly version: string;
   /** The supported features; none for etcd. A later release may list some unknown here. */
   readonly features: readonly string[];
+  /** The member's --zone. Missing if it has none, and before Holdfast 0.3. */
+  readonly zone?: string;
 }
 
 /** Whether the peer runs Holdfast 0.1 or 0.2. */

@@ -268,6 +268,25 @@ const CLUSTER_STATES = {
       "the next failure stops all writes",
       "start the missing member, or run `holdfast ctl member replace` for it",
     ),
+  "zone-holds-quorum": ({ zones }: Facts<{ zones: readonly string[] }>) =>
+    warning(
+      `there is no quorum without the voters of zone ${zones.join(", or of zone ")}`,
+      "the loss of that zone stops all writes",
+      "spread the voters over three or more zones, with fewer than half of them in each " +
+        "(docs/operating/sites.md)",
+    ),
+  "no-zone-tolerance": ({ zones }: Facts<{ zones: readonly string[] }>) =>
+    warning(
+      `while voters are missing, the quorum depends on zone ${zones.join(" and on zone ")}`,
+      "the loss of that zone stops all writes",
+      "start the missing members, or run `holdfast ctl member replace` for them",
+    ),
+  "zone-missing": ({ members }: Facts<{ members: readonly string[] }>) =>
+    warning(
+      `some voters have a zone, but none is known of ${list(members)}`,
+      "it is not known whether the cluster survives the loss of a zone",
+      "restart them with --zone, on Holdfast 0.3.0 or later",
+    ),
   "never-started": ({ peerUrls }: Facts<{ peerUrls: readonly string[] }>) =>
     error("it was added but has never started", REDUNDANCY, `start it at ${list(peerUrls)}`),
   unreachable: ({ id }: Facts<{ id: string }>) =>

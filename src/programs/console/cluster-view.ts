@@ -33,13 +33,13 @@ export function clusterStateOf(
     summary: summaryOf(assessment),
     // Errors come before warnings.
     findings: findings.toSorted((a, b) => a.severity.localeCompare(b.severity)),
-    members: rows.map(({ id, name, role, version, lagEntries, dbBytes, alarms }, at) => {
+    members: rows.map(({ id, name, role, version, lagEntries, dbBytes, alarms, zone }, at) => {
       const { status, metrics } = poll.members[at] as MemberPoll;
       const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
       const known = expiries.filter((seconds) => seconds > 0);
       return {
         ...{ id, name, role, version, lagEntries, dbBytes, alarms },
-        zone: fleet?.hosts.find(({ memberId }) => memberId === id)?.zone || undefined,
+        zone: fleet?.hosts.find(({ memberId }) => memberId === id)?.zone || zone,
         quotaBytes: status?.dbSizeQuotaBytes || metrics?.value("etcd_server_quota_backend_bytes"),
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };

@@ -45,7 +45,7 @@ export function decideRelease(facts: ReleaseFacts): PeerRelease | undefined {
 
 export function isSameRelease(a: PeerRelease | undefined, b: PeerRelease | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return a.version === b.version && isSameList(a.features, b.features);
+  return a.version === b.version && a.zone === b.zone && isSameList(a.features, b.features);
 }
 
 /** Whether `record` holds these releases and features, and no others. */
@@ -75,9 +75,10 @@ export function encodeFeatureRecord(members: Releases, inUse: readonly string[])
 export function decodeFeatureRecord(text: string): FeatureRecord {
   const { members, inUse } = Object(JSON.parse(text)) as Record<string, unknown>;
   const rows = Object.entries(Object(members) as object).flatMap(([id, row]) => {
-    const { version, features } = Object(row) as Record<string, unknown>;
+    const { version, features, zone } = Object(row) as Record<string, unknown>;
     if (typeof version !== "string") return [];
-    return [[id, { version, features: stringsOf(features) }] as const];
+    const place = typeof zone === "string" && { zone };
+    return [[id, { version, features: stringsOf(features), ...place }] as const];
   });
   return { members: Object.fromEntries(rows), inUse: stringsOf(inUse) };
 }

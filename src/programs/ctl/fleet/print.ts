@@ -1,6 +1,7 @@
 /** The fleet's status as text. */
 import type { FleetStatus, HostStatus } from "#fleet";
 import { columns } from "#cli";
+import { zoneTable } from "../zone-table.ts";
 
 export const HEADER = ["HOST", "ZONE", "ROLE", "HEALTH", "VERSION", "LAG", "MEMBER", "PEER URLS"];
 const EVENTS_SHOWN = 10;
@@ -33,6 +34,7 @@ export function statusText(status: FleetStatus): string {
   return [
     columns([HEADER, ...hosts.map(hostRow)]),
     "\n",
+    ...zoneTable(status.zones ?? [], voters).map((line) => `${line}\n`),
     voters === 0 ? "" : summary,
     planLine(status),
     restart?.state === "stopped" ? `The last restart stopped: ${restart.reason}\n` : "",

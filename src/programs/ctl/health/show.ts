@@ -2,6 +2,7 @@
 import { styled, type TextStyle } from "#base";
 import { columns } from "#cli";
 import { type Assessment, bytesText, type MemberRow, secondsText } from "#health-report";
+import { zoneTable } from "../zone-table.ts";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
 const MARK = "! ";
@@ -23,6 +24,9 @@ export function reportText(found: Assessment, style: ReportStyle): string {
     paint(cut(head), ["bold"]),
     ...found.rows.map((row, at) => paint(cut(rows[at] as string), stylesOf(row))),
     "",
+    ...zoneTable(found.zones, found.voters).map((line, at) =>
+      at === 0 ? paint(cut(line), ["bold"]) : cut(line),
+    ),
     paint(cut(summaryOf(found)), found.failureTolerance < 0 ? ["red"] : isAtRisk ? ["yellow"] : []),
     ...found.problems.map((problem) => paint(`${MARK}${problem}`, ["yellow"])),
     "",

@@ -27,6 +27,8 @@ export interface Resolved {
 }
 
 const ELECTION_MS_MAX = 50_000;
+/** The zone travels in a header of each request to a peer. */
+const ZONE_LENGTH_MAX = 255;
 const REQUEST_BYTES_WARNED = 10 * 1024 * 1024;
 /** What grpc-go uses when etcd passes it no keepalive settings. */
 const GRPC_GO_KEEPALIVE = { minTimeMs: 300_000, timeMs: 7_200_000, timeoutMs: 20_000 };
@@ -132,6 +134,9 @@ function checkLimits(flags: Flags, warnings: string[]): void {
       `--election-timeout[${electionMs}ms] is too long, and should be set less than ` +
         `${ELECTION_MS_MAX}ms`,
     );
+  }
+  if (flags.zone.length > ZONE_LENGTH_MAX) {
+    throw new ConfigError(`--zone must be at most ${ZONE_LENGTH_MAX} characters long`);
   }
   if (flags["max-concurrent-streams"] > 0xffff_ffff) {
     throw new ConfigError("--max-concurrent-streams must be below 2^32");

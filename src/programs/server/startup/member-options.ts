@@ -86,6 +86,7 @@ export function memberOptions(
         logger: logger.child("peer"),
         serverVersion,
         holdfastVersion: HOLDFAST_VERSION,
+        zone: flags.zone,
         peerUrls: config.advertisePeerUrls,
         electionTimeoutMs: flags["election-timeout"],
         readTimeoutMs: flags["raft-read-timeout"],

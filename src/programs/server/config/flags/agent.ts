@@ -24,7 +24,6 @@ export const AGENT_FLAGS = {
     kind: "string",
     help: "Identifies the machine; it gets at most one member. The default is derived from /etc/machine-id, or else is the host name.",
   },
-  zone: { kind: "string", help: "Failure domain of this host. Voters are spread over zones." },
   "dead-after": {
     kind: "duration",
     default: "60s",

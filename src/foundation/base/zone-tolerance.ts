@@ -1,0 +1,32 @@
+import { quorumSize } from "./quorum-size.ts";
+
+export interface ZonedVoter {
+  readonly name: string;
+  /** Empty if the voter has no zone, or it is not known. */
+  readonly zone: string;
+  /** Whether the voter counts toward a quorum at present. */
+  readonly isAvailable: boolean;
+}
+
+/** What the loss of one zone would mean, on top of the failures that there are already. */
+export interface ZoneTolerance {
+  readonly zone: string;
+  /** The names of the zone's voters. */
+  readonly voters: readonly string[];
+  /** The available voters in other zones. */
+  readonly remainingVoters: number;
+  readonly survivesLoss: boolean;
+}
+
+/** One row per zone, by name. None if an available voter has no zone: it could be in any. */
+export function zoneTolerance(voters: readonly ZonedVoter[]): ZoneTolerance[] {
+  const available = voters.filter(({ isAvailable }) => isAvailable);
+  if (available.some(({ zone }) => zone === "")) return [];
+  const zones = new Set(voters.map(({ zone }) => zone).filter((zone) => zone !== ""));
+  return [...zones].sort().map((zone) => {
+    const names = voters.filter((voter) => voter.zone === zone).map(({ name }) => name);
+    const remainingVoters = available.filter((voter) => voter.zone !== zone).length;
+    const survivesLoss = remainingVoters >= quorumSize(voters.length);
+    return { zone, voters: names.sort(), remainingVoters, survivesLoss };
+  });
+}

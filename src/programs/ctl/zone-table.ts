@@ -1,0 +1,20 @@
+/** The table of zones in `holdfast health` and `fleet status`. */
+import type { ZoneTolerance } from "#base";
+import { columns } from "#cli";
+
+const HEAD = ["ZONE", "VOTERS", "IF THE ZONE IS LOST"];
+
+/** The table's lines and an empty one after them. No lines if there are no zones. */
+export function zoneTable(zones: readonly ZoneTolerance[], voterCount: number): string[] {
+  if (zones.length === 0) return [];
+  const rows = zones.map(({ zone, voters, remainingVoters, survivesLoss }) => {
+    const outcome = survivesLoss ? "the cluster survives" : "the quorum is lost";
+    return [zone, voters.join(","), `${outcome}: ${remainingVoters} of ${voterCount} voters left`];
+  });
+  return [
+    ...columns([HEAD, ...rows])
+      .trimEnd()
+      .split("\n"),
+    "",
+  ];
+}
