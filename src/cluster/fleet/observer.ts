@@ -36,6 +36,8 @@ export class Observer {
   readonly #seen = new Map<string, { readonly activeMs: number; readonly downFromMs: number }>();
   /** The commit index at recent ticks, oldest first. */
   #samples: { readonly atMs: number; readonly committed: number }[] = [];
+  /** By the agent's boot token: since when its host has been a responding standby. */
+  #standbySinceMs = new Map<string, number>();
   #hadLeaderAtMs = Number.NEGATIVE_INFINITY;
   #restart: { readonly boot: string | undefined; readonly sinceMs: number } | undefined;
 
@@ -66,6 +68,10 @@ export class Observer {
         view.hosts.some((host) => sharesUrl(host.peerUrls, peerUrls));
       this.#seen.set(id, isStarting ? { ...last, downFromMs: nowMs } : last);
     }
+    const standing = new Map(isFresh ? [] : this.#standbySinceMs);
+    this.#standbySinceMs = new Map(
+      view.standbys.map((host) => [host.boot, standing.get(host.boot) ?? nowMs]),
+    );
     const boot = view.record.restart?.current?.boot;
     if (isFresh || boot !== this.#restart?.boot) this.#restart = { boot, sinceMs: nowMs };
   }
@@ -78,6 +84,7 @@ export class Observer {
     if (self.cluster === undefined || source === undefined) return undefined;
     const { clock, deadAfterMs } = this.#options;
     const record = source.record ?? readRecord(undefined, "");
+    const nowMs = clock.monotonicMs();
     const restart = this.#restart;
     const isTimed = restart !== undefined && restart.boot === record.restart?.current?.boot;
     return viewOf({
@@ -89,7 +96,8 @@ export class Observer {
       progress: (id, agent) => this.#progress(id, agent, source, local),
       repairing: local?.repairing ?? [],
       deadAfterMs,
-      restartWaitedMs: isTimed ? clock.monotonicMs() - restart.sinceMs : 0,
+      standbyMs: ({ boot }) => nowMs - (this.#standbySinceMs.get(boot) ?? nowMs),
+      restartWaitedMs: isTimed ? nowMs - restart.sinceMs : 0,
     });
   }
 

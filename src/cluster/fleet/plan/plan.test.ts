@@ -36,7 +36,7 @@ function member(id: string, more: Partial<MemberReport> = {}): MemberReport {
 
 /**
  * Builds a view from hosts written as "name:zone:traits"; the first host leads. Traits: learner,
- * standby, behind, down, dead, wiped, and clone (has the host id of b).
+ * standby, new (a standby for 15 s), behind, down, dead, wiped, and clone (has the host id of b).
  */
 function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs = 0): FleetView {
   const all = hosts.split(" ").map((text) => {
@@ -87,6 +87,8 @@ function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs
     },
     repairing: [],
     deadAfterMs: 60_000,
+    standbyMs: ({ name }) =>
+      all.some((one) => one.name === name && one.is(/new/)) ? 15_000 : 60_000,
     restartWaitedMs,
   });
 }
@@ -143,6 +145,34 @@ test("plan: returns the next step, or the rule that blocks it", () => {
   ];
   for (const [hosts, expected, changes] of cases)
     assert.equal(next(hosts, changes), expected, hosts);
+});
+
+test("plan: a zone returns → a voter moves there once it is steady, and no hiccup undoes the move", () => {
+  const cases: [string, string][] = [
+    ["a:x b:x c:y d:z:standby,new", "3 of 3 voters are healthy; one moves to the zone of d in 45s"],
+    ["a:x b:x c:y d:z:standby,new e:z:standby", "add e as a learner"],
+    ["a:x b:x c:y:dead d:z:standby,new", "add d as a learner"],
+    ["a:x b:x c:y:behind d:z:standby", "[catching-up]"],
+    ["a:x b:x c:y:behind d:z:learner", "[catching-up]"],
+    ["a:x b:x c:y:down d:z:learner", "[dead-after]"],
+    ["a:x b:x c:y d:z:learner", "promote d to a voter"],
+    ["a:x b:x c:y d:z:behind", "[catching-up]"],
+    ["a:x b:x:behind c:y d:z", "remove b"],
+    // Removing a healthy voter instead would leave a cluster that tolerates no failure.
+    ["a:x b:x c:y d:z:down", "remove d"],
+    ["a:x b:y c:z d:x:standby e:w:standby", "3 of 3 voters are healthy"],
+  ];
+  for (const [hosts, expected] of cases) assert.equal(next(hosts), expected, hosts);
+});
+
+test("statusOf: says for each zone whether the healthy voters of the others are a quorum", () => {
+  const fleet = view("a:x b:x:down c:y d:y e:z f:z:learner g:w:standby");
+  const { zones } = statusOf(fleet, plan(fleet, 0), fleet.hosts, () => 0);
+  assert.deepEqual(zones, [
+    { zone: "x", voters: ["a", "b"], remainingVoters: 3, survivesLoss: true },
+    { zone: "y", voters: ["c", "d"], remainingVoters: 2, survivesLoss: false },
+    { zone: "z", voters: ["e"], remainingVoters: 3, survivesLoss: true },
+  ]);
 });
 
 test("plan: a fleet restart takes standbys, then followers, then the leader, and stops if a host stays down", () => {

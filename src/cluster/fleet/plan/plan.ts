@@ -5,7 +5,7 @@
 import { quorumSize } from "#base";
 import { duplicateText } from "../duplicate-ids.ts";
 import type { Placement } from "../record.ts";
-import { hasSameUrls, namesOf, sharesUrl } from "../report.ts";
+import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
 import {
@@ -16,7 +16,7 @@ import {
   type MemberView,
   votersOf,
 } from "./view.ts";
-import { bestStandby, improvesSpread, surplusVoter } from "./zones.ts";
+import { bestStandby, improvesSpread, isInFullestZone, surplusVoter } from "./zones.ts";
 
 /**
  * Up to this many voters, a dead one keeps its seat until a replacement is ready: removing it would
@@ -163,9 +163,23 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | und
   return undefined;
 }
 
+/** Whether the fleet needs a voter in this zone: to reach its size, or to spread its voters. */
 function isWanted(zone: string, { record }: FleetView, { staying }: Voters): boolean {
   if (staying.length !== record.size) return staying.length < record.size;
-  return staying.every(isHealthy) && improvesSpread(zone, staying);
+  return improvesSpread(zone, staying);
+}
+
+/** A move that only improves the spread can wait, and does while any voter is unhealthy. */
+function mustWait({ record }: FleetView, { staying }: Voters): boolean {
+  return staying.length === record.size && !staying.every(isHealthy);
+}
+
+/**
+ * How much longer a standby has to respond before a healthy voter is moved to it. A zone that comes
+ * and goes would otherwise be given a voter, and lose it, each time.
+ */
+function probationMs(host: HostReport, view: FleetView, { staying }: Voters): number {
+  return staying.length < view.record.size ? 0 : view.deadAfterMs - view.standbyMs(host);
 }
 
 function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
@@ -176,6 +190,7 @@ function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
     return step(`remove learner ${name}: it is not needed`, { kind: "remove", id });
   }
   if (!isHealthy(learner)) return blocked("catching-up", `learner ${name} is catching up`);
+  if (mustWait(view, voters)) return explainWait(view, voters);
   const [dead] = voters.dead;
   if (dead === undefined) return step(`promote ${name} to a voter`, { kind: "promote", id });
   const text = `remove ${dead.name}: down for more than ${seconds(view.deadAfterMs)}, and ${name} replaces it`;
@@ -183,7 +198,10 @@ function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
 }
 
 function addLearner(view: FleetView, voters: Voters): Plan | undefined {
-  const wanted = view.standbys.filter(({ zone }) => isWanted(zone, view, voters));
+  if (mustWait(view, voters)) return undefined;
+  const wanted = view.standbys.filter(
+    (host) => isWanted(host.zone, view, voters) && probationMs(host, view, voters) <= 0,
+  );
   const host = bestStandby(wanted, voters, view.record.failedHost);
   if (host === undefined) return undefined;
   const invited = { host: host.id, ticket: host.ticket };
@@ -202,6 +220,10 @@ function shrink({ record }: FleetView, { all, staying }: Voters): Plan | undefin
   );
   if (voter === undefined) return undefined;
   const { id, name } = voter;
+  // A distant voter may lag for a moment. Removing it would undo the spread, only to redo it.
+  if (!voter.isDrained && voter.isActive && !isInFullestZone(voter, staying)) {
+    return blocked("catching-up", `${name} is catching up`);
+  }
   const rest = all.filter((other) => other !== voter);
   const healthy = rest.filter(isHealthy);
   const successor = healthy.find(({ isDrained }) => !isDrained) ?? healthy[0];
@@ -217,7 +239,8 @@ function shrink({ record }: FleetView, { all, staying }: Voters): Plan | undefin
   return step(`remove ${name}: ${why}`, { kind: "remove", id });
 }
 
-function explainWait(view: FleetView, { all, dead, staying }: Voters): Plan {
+function explainWait(view: FleetView, voters: Voters): Plan {
+  const { all, dead, staying } = voters;
   const { size } = view.record;
   const down = staying.find(({ isActive }) => !isActive);
   if (down !== undefined) {
@@ -240,5 +263,11 @@ function explainWait(view: FleetView, { all, dead, staying }: Voters): Plan {
   }
   const behind = all.filter((voter) => !isHealthy(voter));
   if (behind.length > 0) return blocked("catching-up", `${namesOf(behind)} is catching up`);
-  return { state: "converged", text: `${size} of ${size} voters are healthy` };
+  const text = `${size} of ${size} voters are healthy`;
+  const [next] = view.standbys
+    .filter(({ zone }) => improvesSpread(zone, staying))
+    .sort((a, b) => view.standbyMs(b) - view.standbyMs(a));
+  if (next === undefined) return { state: "converged", text };
+  const left = seconds(probationMs(next, view, voters));
+  return { state: "converged", text: `${text}; one moves to the zone of ${next.name} in ${left}` };
 }

@@ -34,6 +34,8 @@ export interface Observation {
   /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
   readonly repairing: readonly string[];
   readonly deadAfterMs: number;
+  /** How long the host has been a standby that responds, without a break. */
+  readonly standbyMs: (host: HostReport) => number;
   /** How long this host has been waiting for the host that is restarting now. */
   readonly restartWaitedMs: number;
 }

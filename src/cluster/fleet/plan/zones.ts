@@ -11,6 +11,11 @@ export function improvesSpread(zone: string, voters: readonly MemberView[]): boo
   return voters.some((voter) => countIn(voter.zone, voters) >= countIn(zone, voters) + 2);
 }
 
+/** No zone has more voters than this voter's, so removing it leaves the best spread. */
+export function isInFullestZone({ zone }: MemberView, voters: readonly MemberView[]): boolean {
+  return voters.every((other) => countIn(other.zone, voters) <= countIn(zone, voters));
+}
+
 /** Picks a standby in the zone with the fewest staying voters; on a tie, a leaving voter's zone. */
 export function bestStandby(
   standbys: readonly HostReport[],
@@ -26,10 +31,14 @@ export function bestStandby(
   )[0];
 }
 
-/** The voter to remove: unhealthy ones first, then from the fullest zone, and the leader last. */
+/**
+ * The voter to remove: first those that are down, then those that lag, then from the fullest zone,
+ * and the leader last.
+ */
 export function surplusVoter(voters: readonly MemberView[]): MemberView | undefined {
   return voters.toSorted(
     (a, b) =>
+      Number(a.isActive) - Number(b.isActive) ||
       Number(isHealthy(a)) - Number(isHealthy(b)) ||
       countIn(b.zone, voters) - countIn(a.zone, voters) ||
       Number(a.isLeader) - Number(b.isLeader) ||
