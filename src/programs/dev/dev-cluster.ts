@@ -4,11 +4,12 @@ import { createServer } from "node:net";
 import { processIo } from "#cli";
 import { ChildMember } from "./child-member.ts";
 import { startDevConsole } from "./dev-console.ts";
-import { KEYS_HELP, KeyReader, type Command } from "./keys.ts";
+import { KEYS_HELP, KeyReader, type Command, SITE_KEYS_HELP } from "./keys.ts";
 import { type MemberStatus, StatusClient } from "./member-status.ts";
-import { readDevOptions } from "./options.ts";
-import { keepPlan, makePlan, type Plan, PlanError } from "./plan.ts";
+import { type DevOptions, readDevOptions } from "./options.ts";
+import { keepPlan, makePlan, type Plan, PlanError, siteName } from "./plan.ts";
 import { leaderOf, type Row, Screen } from "./screen.ts";
+import { SiteNetwork } from "./site-network.ts";
 import type { FleetStatus } from "#fleet";
 import { askFleet, isSettled, newDecisions } from "./fleet-status.ts";
 
@@ -34,12 +35,14 @@ export async function runDev(parts: readonly string[]): Promise<number> {
     process.stderr.write(`holdfast dev: ${error.message}\n`);
     return 1;
   }
-  return await new DevCluster(plan, options.killLeaderEveryMs).run();
+  return await new DevCluster(plan, options).run();
 }
 
 class DevCluster {
   readonly #plan: Plan;
   readonly #killLeaderEveryMs: number;
+  readonly #sites: DevOptions["sites"];
+  readonly #network: SiteNetwork;
   readonly #screen = new Screen(process.stdout, process.env);
   readonly #keys = new KeyReader();
   readonly #members: ChildMember[];
@@ -53,8 +56,10 @@ class DevCluster {
   #isReady = false;
   #isStopping = false;
 
-  constructor(plan: Plan, killLeaderEveryMs: number) {
+  constructor(plan: Plan, { killLeaderEveryMs, sites }: DevOptions) {
     this.#plan = plan;
+    this.#sites = sites;
+    this.#network = new SiteNetwork(sites?.latencyMs ?? 0);
     this.#killLeaderEveryMs = killLeaderEveryMs;
     for (const { name, clientPort } of plan.members) {
       this.#clients.set(name, new StatusClient(clientPort));
@@ -65,6 +70,7 @@ class DevCluster {
   }
 
   async run(): Promise<number> {
+    await this.#network.start(this.#plan.members);
     const webConsole = await startDevConsole(this.#plan);
     this.#consoleUrl = webConsole.url;
     const { directory, isTemporary, members } = this.#plan;
@@ -72,6 +78,10 @@ class DevCluster {
     this.#screen.say(
       `starting ${members.length} ${this.#plan.isFleet ? "hosts" : "members"}; data and logs in ${directory} (${kept})`,
     );
+    if (this.#sites !== undefined) {
+      const { count, latencyMs } = this.#sites;
+      this.#screen.say(`sites: ${count}, with round trips of ${latencyMs} ms between them`);
+    }
     const stop = (): void => this.#stop(0);
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
     this.#readKeys();
@@ -84,6 +94,7 @@ class DevCluster {
     await webConsole.close();
     for (const client of this.#clients.values()) client.close();
     await Promise.all(this.#members.map((member) => member.stop()));
+    await this.#network.close();
     remove(this.#plan);
     this.#screen.say("stopped");
     return code;
@@ -142,16 +153,25 @@ class DevCluster {
       name: member.name,
       pid: member.pid,
       clientPort: member.plan.clientPort,
+      site: this.#siteText(member.plan.site),
       state: member.state,
       isStandby: this.#fleet?.hosts.find(({ name }) => name === member.name)?.role === "standby",
       status: member.state === "running" ? this.#statuses.get(member.name) : undefined,
     }));
   }
 
+  #siteText(site: number | undefined): string | undefined {
+    if (site === undefined) return undefined;
+    return siteName(site) + (this.#network.isCutOff(site) ? " (cut)" : "");
+  }
+
   #footer(): string {
     if (!this.#hasKeys) return "Ctrl-C stops the cluster";
     const { pending } = this.#keys;
-    return pending === undefined ? KEYS_HELP : `${pending} which member? 1-${this.#members.length}`;
+    if (pending === undefined) return this.#sites === undefined ? KEYS_HELP : SITE_KEYS_HELP;
+    if (pending !== "cut") return `${pending} which member? 1-${this.#members.length}`;
+    if (this.#sites === undefined) return "there are no sites to cut off; start with --sites";
+    return `cut off or reconnect which site? 1-${this.#sites.count}`;
   }
 
   #announceReady(): void {
@@ -160,6 +180,7 @@ class DevCluster {
     this.#screen.say(
       `ready; pids: ${pids}\n\n  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=${this.#plan.endpoints}\n` +
         "  etcdctl put greeting hello\n" +
+        (this.#sites === undefined ? "" : "  holdfast health\n") +
         (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : "") +
         `\n  console: ${this.#consoleUrl}\n`,
     );
@@ -198,9 +219,17 @@ class DevCluster {
     this.#screen.say(`${member.name} restarted (pid ${member.pid})`);
   }
 
+  #toggleSite(site: number): void {
+    if (site > (this.#sites?.count ?? 0)) return;
+    this.#network.toggle(site);
+    const state = this.#network.isCutOff(site) ? `cut off; c${site} reconnects it` : "reconnected";
+    this.#screen.say(`${siteName(site)} is ${state}`);
+  }
+
   #execute(command: Command): void {
     if (command.kind === "stop") return this.#stop(0);
     if (command.kind === "killLeader") return this.#killLeader();
+    if (command.kind === "cut") return this.#toggleSite(command.site);
     const member = this.#members[command.member - 1];
     if (member === undefined) return;
     if (command.verb === "kill") member.kill();
@@ -234,8 +263,10 @@ function remove({ isTemporary, directory }: Plan): void {
 }
 
 async function firstTakenPort(plan: Plan): Promise<number | undefined> {
-  for (const { clientPort, peerPort } of plan.members) {
-    for (const port of [clientPort, peerPort]) if (!(await isFree(port))) return port;
+  for (const { clientPort, peerPort, listenPeerPort } of plan.members) {
+    for (const port of new Set([clientPort, peerPort, listenPeerPort])) {
+      if (!(await isFree(port))) return port;
+    }
   }
   return undefined;
 }

@@ -21,7 +21,7 @@ export async function startDevConsole({
       connect: () =>
         Promise.resolve(connect({ endpoints: endpoints.split(","), timeoutMs: 5_000 })),
     });
-  const isLeftFree = members.every(({ peerPort }) => peerPort < CONSOLE_PORT);
+  const isLeftFree = members.every(({ listenPeerPort }) => listenPeerPort < CONSOLE_PORT);
   if (basePort !== DEFAULT_BASE_PORT || !isLeftFree) return startOn(0);
   return await startOn(CONSOLE_PORT).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "EADDRINUSE") throw error;

@@ -16,6 +16,7 @@ test("dev keyboard: a letter and a member number form a command; Ctrl-C, Ctrl-D 
     { kind: "member", verb: "freeze", member: 1 },
     { kind: "member", verb: "start", member: 1 },
   ]);
+  assert.deepEqual(pressed("c3"), [{ kind: "cut", site: 3 }]);
   assert.deepEqual(pressed("l"), [{ kind: "killLeader" }]);
   for (const key of ["\x03", "\x04", "q"]) assert.deepEqual(pressed(key), [{ kind: "stop" }]);
 });

@@ -1,7 +1,8 @@
-/** Keyboard commands of `holdfast dev`: one letter, then the number of a member. */
+/** Keyboard commands of `holdfast dev`: one letter, then the number of a member or a site. */
 
 export type Command =
   | { readonly kind: "member"; readonly verb: Verb; readonly member: number }
+  | { readonly kind: "cut"; readonly site: number }
   | { readonly kind: "killLeader" }
   | { readonly kind: "stop" };
 
@@ -10,7 +11,12 @@ export type Verb = "kill" | "freeze" | "start";
 export const KEYS_HELP =
   "keys: k1 kill -9 · s1 start · f1 freeze, thaw (1 = m1) · l kill leader · q stop";
 
-const VERBS: Readonly<Record<string, Verb>> = {
+/** With sites. It has to fit 80 columns as well. */
+export const SITE_KEYS_HELP =
+  "keys: c1 cut off, reconnect site1 · k1 kill · s1 start · f1 freeze · q stop";
+
+const VERBS: Readonly<Record<string, Verb | "cut">> = {
+  c: "cut",
   k: "kill",
   f: "freeze",
   s: "start",
@@ -19,9 +25,9 @@ const CTRL_C = "\x03";
 const CTRL_D = "\x04";
 
 export class KeyReader {
-  #verb: Verb | undefined;
+  #verb: Verb | "cut" | undefined;
 
-  /** The command that is waiting for a member number, for display. */
+  /** The command that is waiting for a number, for display. */
   get pending(): string | undefined {
     return this.#verb;
   }
@@ -33,6 +39,7 @@ export class KeyReader {
     this.#verb = VERBS[key];
     if (key === "l") return { kind: "killLeader" };
     if (verb === undefined || !/^[1-9]$/.test(key)) return undefined;
+    if (verb === "cut") return { kind: "cut", site: Number(key) };
     return { kind: "member", verb, member: Number(key) };
   }
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readDevOptions } from "./options.ts";
+import { type DevOptions, readDevOptions } from "./options.ts";
 
 function read(...parts: string[]) {
   return readDevOptions(parts, { stdout: assert.fail, stderr: assert.fail });
@@ -33,6 +33,16 @@ test("readDevOptions: omitted options are undefined, and given ones are parsed",
       memberFlags: ["--log-level", "debug"],
     },
   );
+});
+
+test("readDevOptions: --sites takes a latency, which is 40 ms by default and needs --sites", async () => {
+  const sitesOf = async (...parts: string[]) => ((await read(...parts)) as DevOptions).sites;
+  assert.deepEqual(await sitesOf("--sites", "3"), { count: 3, latencyMs: 40 });
+  assert.deepEqual(await sitesOf("--sites=2", "--latency=0.15s"), { count: 2, latencyMs: 150 });
+  assert.match((await outputOf("--latency", "40ms"))[1], /--latency needs --sites/);
+  for (const latency of ["40", "-1ms", "3s"]) {
+    assert.equal((await outputOf("--sites=3", `--latency=${latency}`))[0], 2, latency);
+  }
 });
 
 test("readDevOptions: --help exits 0 with examples, and an invalid option exits 2 with an error", async () => {

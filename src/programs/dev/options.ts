@@ -1,11 +1,21 @@
 /** The command line of `holdfast dev`. */
-import { type CliOutput, FlagError, type Flags, pathFlag, runCommand, textFlag } from "#cli";
+import {
+  type CliOutput,
+  durationFlag,
+  FlagError,
+  type Flags,
+  pathFlag,
+  runCommand,
+  textFlag,
+} from "#cli";
 
 export interface DevOptions {
   /** Defaults to the number stored in the data directory, or 3. */
   readonly members: number | undefined;
   /** Set to run the members as fleet agents. If undefined, the data directory decides. */
   readonly fleet?: { readonly size: number | undefined } | undefined;
+  /** Set to spread the members over sites, with this round-trip time between any two. */
+  readonly sites?: { readonly count: number; readonly latencyMs: number } | undefined;
   /** Defaults to a temporary directory that is removed on exit. */
   readonly dataDirectory: string | undefined;
   /** The first port; each member takes two. Defaults to the data directory's value, or 2379. */
@@ -17,6 +27,7 @@ export interface DevOptions {
 }
 
 const MEMBERS_MAX = 9;
+const LATENCY_MS_MAX = 2_000;
 const PORTS_PER_MEMBER = 2;
 const BASE_PORT_MAX = 65_535 - MEMBERS_MAX * PORTS_PER_MEMBER;
 
@@ -33,7 +44,7 @@ export async function readDevOptions(
       usage: "[options] [-- member flags]",
       usageExitCode: 2,
       description:
-        "Ctrl-C stops the cluster. On a terminal, keys kill, freeze and restart members; the screen\nlists them.",
+        "Ctrl-C stops the cluster. On a terminal, keys kill, freeze and restart members, and cut\nsites off; the screen lists them.",
       examples: [
         { line: "holdfast dev", says: "three members on ports 2379 to 2384, with temporary data" },
         {
@@ -43,6 +54,10 @@ export async function readDevOptions(
         {
           line: "holdfast dev --hosts 4 --size 3",
           says: "a fleet of three voters and a standby, which replaces a member that you kill",
+        },
+        {
+          line: "holdfast dev --sites 3 --latency 40ms",
+          says: "three members at three sites, 40 ms apart; the keys c1 cut the first site off",
         },
         {
           line: "holdfast dev --kill-leader-every 10",
@@ -60,6 +75,11 @@ export async function readDevOptions(
           ...textFlag("size", "", "number of voters of the fleet (default 3)"),
           valueName: "count",
         },
+        {
+          ...textFlag("sites", "", "spread the members over this many sites, each a zone"),
+          valueName: "count",
+        },
+        durationFlag("latency", "40ms", "round-trip time between two sites"),
         pathFlag("data-dir", "", "where to keep the data (default a temporary directory)"),
         {
           ...textFlag(
@@ -77,6 +97,7 @@ export async function readDevOptions(
       run: async (_invocation, memberFlags, flags) => {
         options = {
           ...readCounts(flags),
+          ...readSites(flags),
           dataDirectory: flags.isGiven("data-dir") ? flags.text("data-dir") : undefined,
           basePort: readInteger(flags, "base-port", BASE_PORT_MAX),
           killLeaderEveryMs: readSeconds(flags, "kill-leader-every") * 1000,
@@ -100,6 +121,17 @@ function readCounts(flags: Flags): Pick<DevOptions, "members" | "fleet"> {
   }
   if (members !== undefined) throw new FlagError("give --members or --hosts, not both");
   return { members: hosts, fleet: { size } };
+}
+
+function readSites(flags: Flags): Pick<DevOptions, "sites"> {
+  const count = readInteger(flags, "sites", MEMBERS_MAX);
+  if (count === undefined) {
+    if (flags.isGiven("latency")) throw new FlagError("--latency needs --sites");
+    return {};
+  }
+  const latencyMs = flags.durationMs("latency");
+  if (latencyMs >= 0 && latencyMs <= LATENCY_MS_MAX) return { sites: { count, latencyMs } };
+  throw invalid("latency", `${latencyMs}ms`, `a duration from 0 to ${LATENCY_MS_MAX / 1000}s`);
 }
 
 function readInteger(flags: Flags, name: string, max: number): number | undefined {

@@ -57,6 +57,21 @@ test("makePlan: a data directory remembers its members and ports, and rejects di
   assert.throws(() => makePlan({ ...NOTHING, dataDirectory }), /dev\.json is damaged/);
 });
 
+test("makePlan: with sites → members are dealt to zones, and listen behind their peer ports", (t) => {
+  const options = { ...NOTHING, dataDirectory: temporary(t), sites: { count: 3, latencyMs: 40 } };
+  const { members } = makePlan({ ...options, members: 4, basePort: 100 });
+  const names = ["--zone", "--initial-advertise-peer-urls", "--listen-peer-urls"];
+  assert.deepEqual(
+    members.map(({ flags }) =>
+      names.map((name) => flags[flags.indexOf(name) + 1]?.replace(/.*:/, "")).join(),
+    ),
+    ["site1,101,108", "site2,103,109", "site3,105,110", "site1,107,111"],
+  );
+  assert.equal(makePlan({ ...options, sites: { count: 5, latencyMs: 1 } }).members.length, 5);
+  assert.throws(() => makePlan({ ...options, members: 2 }), /2 members cannot fill 3 sites/);
+  assert.throws(() => makePlan({ ...options, members: 9, basePort: 65_515 }), /lower --base-port/);
+});
+
 test("makePlan: a directory that cannot be created → PlanError", (t) => {
   const file = join(temporary(t), "file");
   writeFileSync(file, "");

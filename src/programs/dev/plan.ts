@@ -9,6 +9,7 @@ import type { DevOptions } from "./options.ts";
 
 const MEMBERS_DEFAULT = 3;
 const BASE_PORT_DEFAULT = 2379;
+const PORT_MAX = 65_535;
 /** The agents' --dead-after: short, so that a user can watch a dead member being replaced. */
 const DEAD_AFTER = "5s";
 const STATE_FILE = "dev.json";
@@ -17,7 +18,12 @@ export interface PlannedMember {
   /** For example "m1". */
   readonly name: string;
   readonly clientPort: number;
+  /** The port at which the other members reach this one. */
   readonly peerPort: number;
+  /** With sites a proxy has `peerPort`, and the member listens on another port. */
+  readonly listenPeerPort: number;
+  /** The number of the member's site, from 1. Undefined without sites. */
+  readonly site: number | undefined;
   readonly dataDirectory: string;
   readonly logFile: string;
   readonly flags: readonly string[];
@@ -51,21 +57,16 @@ interface Shape {
 /** Creates the directory. Call `keepPlan` before starting the members. Throws PlanError. */
 export function makePlan(options: DevOptions): Plan {
   const isTemporary = options.dataDirectory === undefined;
-  const directory = isTemporary
-    ? mkdtempSync(join(tmpdir(), "holdfast-dev-"))
-    : resolve(options.dataDirectory as string);
-  const shape = shapeOf(options, directory);
+  const given = options.dataDirectory === undefined ? undefined : resolve(options.dataDirectory);
+  const shape = shapeOf(options, given);
+  const places = placesOf(shape, options.sites?.count);
+  const directory = given ?? mkdtempSync(join(tmpdir(), "holdfast-dev-"));
   const isFleet = options.fleet !== undefined || shape.isFleet === true;
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch (error) {
     throw unusable(directory, error);
   }
-  const places = Array.from({ length: shape.members }, (_, at) => ({
-    name: `m${at + 1}`,
-    clientPort: shape.basePort + 2 * at,
-    peerPort: shape.basePort + 2 * at + 1,
-  }));
   const cluster = places.map(({ name, peerPort }) => `${name}=${urlOf(peerPort)}`).join(",");
   const members = places.map((place): PlannedMember => {
     const dataDirectory = join(directory, place.name);
@@ -86,15 +87,40 @@ export function makePlan(options: DevOptions): Plan {
       ...["--name", place.name, "--data-dir", dataDirectory],
       ...["--listen-client-urls", urlOf(place.clientPort)],
       ...["--advertise-client-urls", urlOf(place.clientPort)],
-      ...["--listen-peer-urls", urlOf(place.peerPort)],
+      ...["--listen-peer-urls", urlOf(place.listenPeerPort)],
       ...["--initial-advertise-peer-urls", urlOf(place.peerPort)],
       ...(isFleet ? [] : bootstrap),
+      ...(place.site === undefined ? [] : ["--zone", siteName(place.site)]),
       ...options.memberFlags,
     ];
     return { ...place, dataDirectory, logFile: `${dataDirectory}.log`, flags };
   });
   const endpoints = members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(",");
   return { directory, isTemporary, isFleet, members, endpoints, basePort: shape.basePort };
+}
+
+export function siteName(site: number): string {
+  return `site${site}`;
+}
+
+/** Members are dealt to the sites in turn. Their advertised ports do not depend on the sites. */
+function placesOf({ members, basePort }: Shape, sites: number | undefined) {
+  if (sites !== undefined && sites > members) {
+    throw new PlanError(`${members} members cannot fill ${sites} sites; lower --sites`);
+  }
+  if (sites !== undefined && basePort + 3 * members - 1 > PORT_MAX) {
+    throw new PlanError("with --sites each member takes three ports; choose a lower --base-port");
+  }
+  return Array.from({ length: members }, (_, at) => {
+    const peerPort = basePort + 2 * at + 1;
+    return {
+      name: `m${at + 1}`,
+      clientPort: basePort + 2 * at,
+      peerPort,
+      listenPeerPort: sites === undefined ? peerPort : basePort + 2 * members + at,
+      site: sites === undefined ? undefined : (at % sites) + 1,
+    };
+  });
 }
 
 /** Stores the member count and the ports in the directory for later runs. Throws PlanError. */
@@ -116,10 +142,13 @@ function urlOf(port: number): string {
   return `http://127.0.0.1:${port}`;
 }
 
-function shapeOf({ members, basePort }: DevOptions, directory: string): Shape {
-  const path = join(directory, STATE_FILE);
-  if (!existsSync(path)) {
-    return { members: members ?? MEMBERS_DEFAULT, basePort: basePort ?? BASE_PORT_DEFAULT };
+function shapeOf({ members, basePort, sites }: DevOptions, directory: string | undefined): Shape {
+  const path = directory === undefined ? undefined : join(directory, STATE_FILE);
+  if (path === undefined || !existsSync(path)) {
+    return {
+      members: members ?? Math.max(MEMBERS_DEFAULT, sites?.count ?? 0),
+      basePort: basePort ?? BASE_PORT_DEFAULT,
+    };
   }
   const kept = readShape(path);
   if ((members ?? kept.members) !== kept.members || (basePort ?? kept.basePort) !== kept.basePort) {

@@ -12,6 +12,8 @@ export interface Row {
   readonly status: MemberStatus | undefined;
   /** A host of a fleet that has no member. */
   readonly isStandby?: boolean;
+  /** The member's site as it is shown; undefined in a cluster without sites. */
+  readonly site?: string | undefined;
 }
 
 export interface Output {
@@ -78,9 +80,11 @@ export class Screen {
         String(pid ?? "-"),
         roleOf(row),
         ...numbers.map((number) => String(number ?? "-")),
+        ...(row.site === undefined ? [] : [row.site]),
       ];
     });
-    const [head, ...body] = columns([HEAD, ...cells])
+    const titles = rows.some(({ site }) => site !== undefined) ? [...HEAD, "site"] : HEAD;
+    const [head, ...body] = columns([titles, ...cells])
       .trimEnd()
       .split("\n");
     // Truncate lines: a wrapped one would leave rows behind when the table is erased for a redraw.

@@ -1,0 +1,74 @@
+/**
+ * The wide-area network of `holdfast dev --sites`: a delaying proxy at each member's peer URL.
+ * Clients are not delayed, so a client is always at the site of the member that it talks to.
+ */
+import { type DelayProxy, NetworkPath, startDelayProxy } from "./delay-proxy.ts";
+import type { PlannedMember } from "./plan.ts";
+
+/** A round trip varies by up to this share of the latency. */
+const JITTER_SHARE = 0.05;
+/** All connections come from 127.0.0.1, but members and agents send their own peer URL. */
+const CALLER_PORT = /^(?:x-peerurls|x-holdfast-agent): http:\/\/127\.0\.0\.1:(\d+)/im;
+/** The site of a caller that has not named itself, as in a first request for the member list. */
+const UNKNOWN_SITE = 0;
+
+type Place = Pick<PlannedMember, "site" | "peerPort" | "listenPeerPort">;
+
+export class SiteNetwork {
+  readonly #latencyMs: number;
+  readonly #paths = new Map<string, { readonly sites: number[]; readonly path: NetworkPath }>();
+  readonly #cutOff = new Set<number>();
+  readonly #proxies: DelayProxy[] = [];
+
+  /** `latencyMs` is the round-trip time between any two sites. */
+  constructor(latencyMs: number) {
+    this.#latencyMs = latencyMs;
+  }
+
+  /** Starts a proxy for each member that has a site. */
+  async start(members: readonly Place[]): Promise<void> {
+    for (const { site, peerPort, listenPeerPort } of members) {
+      if (site === undefined) continue;
+      const route = (chunk: Buffer): NetworkPath | undefined => {
+        const port = Number(CALLER_PORT.exec(chunk.toString("latin1"))?.[1]);
+        const from = members.find((member) => member.peerPort === port)?.site;
+        return from === undefined ? undefined : this.#between(from, site);
+      };
+      const path = this.#between(UNKNOWN_SITE, site);
+      const options = { port: peerPort, targetPort: listenPeerPort, path, route };
+      this.#proxies.push(await startDelayProxy(options));
+    }
+  }
+
+  isCutOff(site: number | undefined): boolean {
+    return site !== undefined && this.#cutOff.has(site);
+  }
+
+  /** Cuts the site off from all others or, if it is cut off, reconnects it. */
+  toggle(site: number): void {
+    if (!this.#cutOff.delete(site)) this.#cutOff.add(site);
+    this.#applyCuts();
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#proxies.map((proxy) => proxy.close()));
+  }
+
+  #between(from: number, to: number): NetworkPath {
+    const key = `${from}-${to}`;
+    const known = this.#paths.get(key);
+    if (known !== undefined) return known.path;
+    const roundTripMs = from === to ? 0 : this.#latencyMs;
+    const path = new NetworkPath(roundTripMs, roundTripMs * JITTER_SHARE);
+    this.#paths.set(key, { sites: from === to ? [] : [from, to], path });
+    this.#applyCuts();
+    return path;
+  }
+
+  #applyCuts(): void {
+    for (const { sites, path } of this.#paths.values()) {
+      if (sites.some((site) => this.#cutOff.has(site))) path.cut();
+      else path.heal();
+    }
+  }
+}
