@@ -1,12 +1,14 @@
 /**
  * Picks an endpoint for each call: round-robin over the connected ones, with those that failed
- * recently last. Calls wait here while none is connected.
+ * recently last. If some are far away, the nearest healthy ones take turns among themselves. Calls
+ * wait here while none is connected.
  */
 import { Code } from "#errors";
 import type { Clock } from "#io";
 import { ClientError, closing } from "./error.ts";
 import { EXTRA_ENDPOINTS_MAX, SUSPECT_MS, WAITING_CALLS_MAX } from "./limits.ts";
 import { Link, type LinkEvents, type LinkOptions } from "./link.ts";
+import { Proximity } from "./proximity.ts";
 
 /** A call that waits for a connection. */
 export interface Waiter {
@@ -20,7 +22,9 @@ export interface Waiter {
 }
 
 export class Balancer implements LinkEvents {
+  readonly proximity: Proximity;
   readonly #options: LinkOptions;
+  readonly #prefersNearest: boolean;
   readonly #clock: Clock;
   #links: Link[];
   /** Links for pinned endpoints that are not configured, least recently used first. */
@@ -30,11 +34,21 @@ export class Balancer implements LinkEvents {
   readonly #waiters = new Set<Waiter>();
   readonly #backingOff = new Set<Waiter>();
   #nextIndex: number;
+  /** Counts the turns among the nearest links, apart from the turns among all. */
+  #nearTurn: number;
   #isStarted = false;
   isClosed = false;
 
-  constructor(endpoints: readonly string[], options: LinkOptions, turn: number) {
+  constructor(
+    endpoints: readonly string[],
+    options: LinkOptions,
+    turn: number,
+    prefersNearest: boolean,
+  ) {
+    this.proximity = new Proximity(options.clock, options.timers);
     this.#options = options;
+    this.#prefersNearest = prefersNearest;
+    this.#nearTurn = turn;
     this.#clock = options.clock;
     this.#nextIndex = turn;
     this.#links = endpoints.map((endpoint) => new Link(endpoint, options, this));
@@ -61,7 +75,7 @@ export class Balancer implements LinkEvents {
     });
     for (const link of kept.values()) link.retire();
     this.#retired = [...this.#retired, ...kept.values()].filter(({ isClosed }) => !isClosed);
-    if (this.#isStarted) for (const link of this.#links) link.wake();
+    if (this.#isStarted) this.#connectAll();
     // A pinned call keeps waiting even if its endpoint was removed.
     for (const { endpoint } of this.#waiters) {
       if (endpoint !== undefined) this.linkOf(endpoint).wake();
@@ -95,13 +109,18 @@ export class Balancer implements LinkEvents {
   }
 
   /** Returns the next connected link, or that of `endpoint`; undefined if not connected. */
-  pick(endpoint?: string): Link | undefined {
+  pick(endpoint?: string, prefersNearest = true): Link | undefined {
     if (endpoint !== undefined) {
       const named = this.linkOf(endpoint);
       return named.client === undefined ? undefined : named;
     }
     if (!this.#isStarted) this.#connectAll();
     const nowMs = this.#clock.monotonicMs();
+    if (prefersNearest && this.proximity.hasFarEndpoint) {
+      const nearest = this.proximity.nearest(nowMs);
+      this.#nearTurn += 1;
+      if (nearest.length > 0) return nearest[this.#nearTurn % nearest.length];
+    }
     const count = this.#links.length;
     let second = -1;
     for (let step = 0; step < count; step += 1) {
@@ -123,11 +142,13 @@ export class Balancer implements LinkEvents {
   #connectAll(): void {
     this.#isStarted = true;
     for (const link of this.#links) link.wake();
+    if (this.#prefersNearest && !this.isClosed) this.proximity.setLinks(this.#links);
   }
 
   /** Prefers other endpoints for SUSPECT_MS, because this member could not serve a call. */
   suspect(link: Link): void {
     link.suspectUntilMs = this.#clock.monotonicMs() + SUSPECT_MS;
+    this.proximity.suspect(link);
   }
 
   /** Queues a call until an endpoint connects. The call may be failed before this returns. */
@@ -138,8 +159,7 @@ export class Balancer implements LinkEvents {
       return waiter.failed(new ClientError(Code.RESOURCE_EXHAUSTED, text, { isUnprocessed: true }));
     }
     this.#waiters.add(waiter);
-    if (waiter.endpoint === undefined) this.#connectAll();
-    else this.linkOf(waiter.endpoint).wake();
+    for (const link of this.#candidates(waiter)) link.wake();
     if (waiter.failFast) this.#failIfUnreachable(waiter);
   }
 
@@ -173,6 +193,7 @@ export class Balancer implements LinkEvents {
   }
 
   linkReady(link: Link): void {
+    this.proximity.connected(link);
     // An extra endpoint may belong to another cluster, so only calls pinned to it may use it.
     const isOwn = this.#links.includes(link);
     for (const waiter of this.#waiters) {
@@ -189,6 +210,7 @@ export class Balancer implements LinkEvents {
 
   close(): void {
     this.isClosed = true;
+    this.proximity.setLinks([]);
     const links = [...this.#links, ...this.#extra.values(), ...this.#retired];
     for (const link of links) link.close();
     const waiters = [...this.#waiters, ...this.#backingOff];

@@ -57,6 +57,11 @@ export interface ClientOptions {
   };
   /** Makes members that have no leader reject calls at once. Default false. */
   readonly requireLeader?: boolean | undefined;
+  /**
+   * If some endpoints are much farther away than others, uses the nearest healthy ones. If false,
+   * all take turns and none is probed. Default true.
+   */
+  readonly preferNearest?: boolean | undefined;
   /** Maximum request size in bytes. Default 2 MiB. */
   readonly sendBytesMax?: number | undefined;
   /** Maximum response size in bytes. Default 2 GiB. */
@@ -290,7 +295,7 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
   return new Core({
     clock,
     timers,
-    balancer: new Balancer(urls, linkOptions, below(urls.length)),
+    balancer: new Balancer(urls, linkOptions, below(urls.length), options.preferNearest ?? true),
     jitter,
     timeoutMs: options.timeoutMs ?? TIMEOUT_MS_DEFAULT,
     sendBytesMax: options.sendBytesMax ?? SEND_BYTES_MAX_DEFAULT,

@@ -15,6 +15,22 @@ export const JITTER = 0.2;
 export const SUSPECT_MS = 3_000;
 /** An endpoint that leaves its pending calls unanswered for this long is avoided. */
 export const SILENT_MS = 1_000;
+/**
+ * An endpoint is far if its round-trip time exceeds the nearest one's times the factor, plus the
+ * margin. The margin is above what load adds on a local network.
+ */
+export const NEAR_FACTOR = 1.5;
+export const NEAR_MARGIN_MS = 10;
+/** An endpoint's round-trip time is the least of its last samples. It takes a few to be far. */
+export const ROUND_TRIPS_KEPT = 6;
+export const ROUND_TRIPS_MIN = 3;
+/** Interval of probes: the minimum for a new or unhealthy endpoint, otherwise the maximum. */
+export const PROBE_MS_MIN = 1_000;
+export const PROBE_MS_MAX = 10_000;
+/** Limit on a probe. If exceeded: the endpoint is not preferred until a later probe succeeds. */
+export const PROBE_TIMEOUT_MS = 3_000;
+/** Watches move to a nearer endpoint once it has been healthy for this long. */
+export const WATCH_RETURN_MS = 10_000;
 /** Attempts per call. If exceeded: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
 /** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */

@@ -53,6 +53,8 @@ export class Link {
   failure = "";
   /** Until this monotonic time, other endpoints are preferred. */
   suspectUntilMs = Number.NEGATIVE_INFINITY;
+  /** How long the last connection's HTTP/2 handshake took: one round trip, or more under load. */
+  handshakeMs: number | undefined = undefined;
   isClosed = false;
   readonly #options: LinkOptions;
   readonly #events: LinkEvents;
@@ -62,6 +64,7 @@ export class Link {
   #opening: GrpcClient | undefined = undefined;
   #timer: Timer | undefined = undefined;
   #failures = 0;
+  #openedMs = 0;
   #readySinceMs = 0;
   #isRetired = false;
   /** Unary calls in flight, and the time of the last response (or of the first call). */
@@ -137,6 +140,7 @@ export class Link {
     }
     const { group, receiveBytesMax, keepalive, userAgent } = this.#options;
     const { scheme, authority } = partsOf(this.endpoint);
+    this.#openedMs = this.#options.clock.monotonicMs();
     const client: GrpcClient = group.open(connection, {
       authority,
       scheme,
@@ -161,6 +165,7 @@ export class Link {
     this.client = client;
     this.failure = "";
     this.#readySinceMs = this.#options.clock.monotonicMs();
+    this.handshakeMs = this.#readySinceMs - this.#openedMs;
     this.#events.linkReady(this);
   }
 

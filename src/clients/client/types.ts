@@ -21,6 +21,8 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined;
   /** Pins the call to this endpoint, which need not be one of the client's. */
   readonly endpoint?: string | undefined;
+  /** If false, the call takes its turn among all endpoints, however far away. Default true. */
+  readonly preferNearest?: boolean | undefined;
   /** Makes a member that has no leader reject the call at once (FR-21). */
   readonly requireLeader?: boolean | undefined;
   /** Marks a write as idempotent, so that it is retried like a read. */

@@ -98,7 +98,7 @@ export class UnaryCall<Q, R> implements Waiter {
   }
 
   #go(): void {
-    const link = this.#core.balancer.pick(this.endpoint);
+    const link = this.#core.balancer.pick(this.endpoint, this.#options.preferNearest);
     if (link === undefined) this.#wait();
     else this.#attempt(link);
   }

@@ -195,10 +195,12 @@ export class GuardMonitor {
 
   async #attempt(schedule: Schedule, send: Request, nowMs: number): Promise<void> {
     const session = this.#session;
+    // The nearest member may have lost its quorum, and the client may notice that too late.
+    const preferNearest = !schedule.isUnanswered;
     const succeeded = schedule.begin(nowMs);
     const timeoutMs = Math.min(this.#options.maxStaleMs, REQUEST_MS_MAX);
     try {
-      succeeded(await send({ timeoutMs }, nowMs));
+      succeeded(await send({ timeoutMs, preferNearest }, nowMs));
     } catch (error) {
       if (this.#session !== session) return;
       this.#failure = error;

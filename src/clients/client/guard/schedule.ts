@@ -7,6 +7,8 @@ const TRIGGER_GAP_MS = 20;
  */
 export class Schedule {
   dueMs = Number.NEGATIVE_INFINITY;
+  /** No attempt has succeeded since the last one began, so the next one is a retry. */
+  isUnanswered = false;
   readonly #retryMs: number;
   #sentMs = Number.NEGATIVE_INFINITY;
   #triggers = 0;
@@ -20,7 +22,9 @@ export class Schedule {
     const triggers = this.#triggers;
     this.#sentMs = nowMs;
     this.dueMs = nowMs + this.#retryMs;
+    this.isUnanswered = true;
     return (intervalMs) => {
+      this.isUnanswered = false;
       if (this.#triggers === triggers) this.dueMs = nowMs + intervalMs;
     };
   }

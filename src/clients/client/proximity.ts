@@ -1,0 +1,182 @@
+/**
+ * Finds the endpoints that are near and healthy, for a cluster that spans sites.
+ *
+ * Each connection's HTTP/2 handshake gives a round-trip time for free. While all of those are
+ * short, as on a local network, nothing else happens. Otherwise every endpoint is probed with the
+ * gRPC health check. PING frames would not do: servers drop a client that pings an idle connection,
+ * and a member without a leader acknowledges them too.
+ */
+import { Code } from "#errors";
+import type { Clock, Timer, Timers } from "#io";
+import {
+  NEAR_FACTOR,
+  NEAR_MARGIN_MS,
+  PROBE_MS_MAX,
+  PROBE_MS_MIN,
+  PROBE_TIMEOUT_MS,
+  ROUND_TRIPS_KEPT,
+  ROUND_TRIPS_MIN,
+  WATCH_RETURN_MS,
+} from "./limits.ts";
+import type { Link } from "./link.ts";
+import { METHODS } from "./methods.ts";
+
+const PROBE_OPTIONS = { metadata: ["hasleader", "true"], timeoutMs: PROBE_TIMEOUT_MS };
+
+/** What is known about one endpoint. It outlasts a connection, until the next one is ready. */
+interface Distance {
+  /** The latest round-trip times of the connection, oldest first. */
+  samples: number[];
+  /** The least of the samples, since load on either side can only lengthen a round trip. */
+  roundTripMs: number;
+  /** Enough samples have shown that another endpoint is clearly nearer. */
+  isFar: boolean;
+  /** Since when every probe has succeeded and no call has failed; undefined before such a probe. */
+  healthySinceMs: number | undefined;
+  probedMs: number;
+  isProbing: boolean;
+}
+
+/** Whether an endpoint at `roundTripMs` is clearly farther than one at `otherMs`. */
+function isFarther(roundTripMs: number, otherMs: number): boolean {
+  return roundTripMs > otherMs * NEAR_FACTOR + NEAR_MARGIN_MS;
+}
+
+function isServing(response: Buffer): boolean {
+  try {
+    return METHODS.health.decode(response) === "serving";
+  } catch {
+    // A response that cannot be decoded is a failed probe.
+    return false;
+  }
+}
+
+export class Proximity {
+  /** Some endpoint is far. Until then, distance plays no part in the choice of an endpoint. */
+  hasFarEndpoint = false;
+  readonly #clock: Clock;
+  readonly #timers: Timers;
+  #distances = new Map<Link, Distance>();
+  readonly #listeners = new Set<(link: Link) => void>();
+  #ticker: Timer | undefined = undefined;
+
+  constructor(clock: Clock, timers: Timers) {
+    this.#clock = clock;
+    this.#timers = timers;
+  }
+
+  /** Sets the links to choose among. With fewer than two there is nothing to measure. */
+  setLinks(links: readonly Link[]): void {
+    const before = this.#distances;
+    this.#distances = new Map();
+    for (const link of links.length > 1 ? links : []) {
+      this.#distances.set(link, before.get(link) ?? distanceOf(link, false));
+    }
+    this.#update();
+  }
+
+  /** Starts over with a new connection, since the endpoint's name may lead elsewhere now. */
+  connected(link: Link): void {
+    const before = this.#distances.get(link);
+    if (before === undefined) return;
+    this.#distances.set(link, distanceOf(link, before.isFar));
+    this.#update();
+  }
+
+  /** A call has failed on the link. It is not preferred again before a probe has succeeded. */
+  suspect(link: Link): void {
+    const distance = this.#distances.get(link);
+    if (distance !== undefined) distance.healthySinceMs = undefined;
+  }
+
+  /** The healthy links that no other healthy link is clearly nearer than. May be empty. */
+  nearest(nowMs: number): Link[] {
+    const healthy = [...this.#distances].filter(([link, { healthySinceMs }]) => {
+      return healthySinceMs !== undefined && link.client !== undefined && !link.isSuspect(nowMs);
+    });
+    const leastMs = Math.min(...healthy.map(([, { roundTripMs }]) => roundTripMs));
+    return healthy.flatMap(([link, { roundTripMs }]) =>
+      isFarther(roundTripMs, leastMs) ? [] : link,
+    );
+  }
+
+  /**
+   * Calls `move` whenever an endpoint that is clearly nearer than `endpoint` passes a probe, once
+   * it has been healthy for WATCH_RETURN_MS. Returns a function that ends the calls.
+   */
+  onNearer(endpoint: string, move: () => void): () => void {
+    const listener = (healthy: Link): void => {
+      const [, own] = [...this.#distances].find(([link]) => link.endpoint === endpoint) ?? [];
+      const other = this.#distances.get(healthy);
+      if (own?.isFar && other && isFarther(own.roundTripMs, other.roundTripMs)) move();
+    };
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Decides which endpoints are far, and sends the probes that are due. */
+  #update(): void {
+    const measured = [...this.#distances.values()].filter(({ samples }) => samples.length > 0);
+    const leastMs = Math.min(...measured.map(({ roundTripMs }) => roundTripMs));
+    for (const distance of measured) {
+      const isConfirmed = distance.isFar || distance.samples.length >= ROUND_TRIPS_MIN;
+      distance.isFar = isConfirmed && isFarther(distance.roundTripMs, leastMs);
+    }
+    this.hasFarEndpoint = measured.some(({ isFar }) => isFar);
+    if (measured.every(({ roundTripMs }) => roundTripMs <= NEAR_MARGIN_MS)) {
+      this.#ticker?.cancel();
+      this.#ticker = undefined;
+      return;
+    }
+    this.#ticker ??= this.#timers.every(PROBE_MS_MIN, () => this.#update());
+    const nowMs = this.#clock.monotonicMs();
+    for (const [link, distance] of this.#distances) {
+      const isDue = nowMs - distance.probedMs >= probeIntervalMs(distance);
+      if (isDue && !distance.isProbing) this.#probe(link, distance, nowMs);
+    }
+  }
+
+  #probe(link: Link, distance: Distance, sentMs: number): void {
+    const { client } = link;
+    if (client === undefined) return;
+    distance.isProbing = true;
+    distance.probedMs = sentMs;
+    const onDone = (code: Code, _: string, response: Buffer | undefined): void => {
+      distance.isProbing = false;
+      // A proxy in front of the members may lack the health service.
+      if (code === Code.OK ? isServing(response as Buffer) : code === Code.UNIMPLEMENTED) {
+        this.#passed(link, distance, sentMs);
+      } else distance.healthySinceMs = undefined;
+    };
+    const { path, encode } = METHODS.health;
+    client.unary(path, encode({ service: "" }), onDone, PROBE_OPTIONS);
+  }
+
+  #passed(link: Link, distance: Distance, sentMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    distance.samples = [...distance.samples, nowMs - sentMs].slice(-ROUND_TRIPS_KEPT);
+    distance.roundTripMs = Math.min(...distance.samples);
+    distance.healthySinceMs ??= nowMs;
+    const isSteady = nowMs - distance.healthySinceMs >= WATCH_RETURN_MS && !link.isSuspect(nowMs);
+    this.#update();
+    if (isSteady) for (const listener of this.#listeners) listener(link);
+  }
+}
+
+function distanceOf({ handshakeMs }: Link, isFar: boolean): Distance {
+  return {
+    samples: handshakeMs === undefined ? [] : [handshakeMs],
+    roundTripMs: handshakeMs ?? Number.POSITIVE_INFINITY,
+    isFar,
+    healthySinceMs: undefined,
+    probedMs: Number.NEGATIVE_INFINITY,
+    isProbing: false,
+  };
+}
+
+/** Half of PROBE_MS_MIN means at the next tick, however early or late the last one was. */
+function probeIntervalMs({ samples, healthySinceMs }: Distance): number {
+  if (healthySinceMs !== undefined && samples.length < ROUND_TRIPS_MIN) return 0;
+  const isSettled = healthySinceMs !== undefined && samples.length === ROUND_TRIPS_KEPT;
+  return isSettled ? PROBE_MS_MAX : PROBE_MS_MIN / 2;
+}
