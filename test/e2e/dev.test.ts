@@ -99,6 +99,28 @@ describe("holdfast dev", () => {
     assert.equal(await child.end("SIGTERM"), 0);
   });
 
+  test("--sites 3: health shows the zones, also that of a member that was killed", {
+    skip: SKIP_UNLESS_LONG,
+  }, async () => {
+    const port = await basePort(9);
+    const child = dev("--sites", "3", "--latency", "40ms", "--base-port", String(port));
+    await child.until((text) => /^ready; pids: /m.test(text), 4 * START_MS_MAX);
+    const pids = await ready(child);
+    const { program, args } = holdfastCommand();
+    const shows = (pattern: RegExp) => async () =>
+      pattern.test(
+        (await run(program, [...args, "health", `--endpoints=127.0.0.1:${port}`])).stdout,
+      );
+    await poll("the zones", shows(/^site3 +m3 +the cluster survives: 2 of 3/m), 4 * START_MS_MAX);
+    process.kill(pids.get("m3") ?? assert.fail("no m3"), "SIGKILL");
+    await poll(
+      "the loss",
+      shows(/^site2 +m2 +the quorum is lost.*\nsite3 +m3 /m),
+      4 * START_MS_MAX,
+    );
+    assert.equal(await child.end("SIGTERM"), 0);
+  });
+
   test("--data-dir: the directory is kept, and starts the same cluster again", async () => {
     const directory = join(temporaryDirectory("dev"), "cluster");
     const port = await basePort(2);

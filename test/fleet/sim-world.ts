@@ -379,10 +379,18 @@ export const FAULTS = [
 ] as const;
 type Fault = (typeof FAULTS)[number];
 
-function isSettled(
-  { plan, size, voters, healthyVoters, standbys }: FleetStatus,
-  hosts: number,
-): boolean {
+/** No zone has two voters more than a zone that has a standby. */
+function isSpread({ hosts, zones = [] }: FleetStatus): boolean {
+  const most = Math.max(...zones.map(({ voters }) => voters.length));
+  const countIn = (zone: string): number =>
+    zones.find((one) => one.zone === zone)?.voters.length ?? 0;
+  return hosts.every(({ role, zone }) => role !== "standby" || countIn(zone) + 2 > most);
+}
+
+function isSettled(status: FleetStatus, hosts: number): boolean {
+  const { plan, size, voters, healthyVoters, standbys } = status;
   if (hosts < size) return plan.rule === "no-standby" && healthyVoters === hosts;
-  return plan.state === "converged" && voters === size && standbys === hosts - size;
+  return (
+    plan.state === "converged" && voters === size && standbys === hosts - size && isSpread(status)
+  );
 }

@@ -33,6 +33,13 @@ test("skewError: accepts etcd, two minor releases either way, and a later major 
   assert.ok(!isAccepted("1.0.0", "0.1.0"));
 });
 
+test("Peers: a zone of any text reaches the other member", async (t) => {
+  const zone = "Zürich, 東\n1";
+  const [a, b] = await startConnectedPair(t, { zone });
+  assert.equal(a.peers.network.releaseOf(b.id)?.zone, zone);
+  assert.equal(a.peers.network.releaseOf(a.id)?.zone, zone);
+});
+
 test("Peer: a 503 from a starting member does not change its recorded release", async (t) => {
   const [a, b] = await startConnectedPair(t, { holdfastVersion: "0.3.0" });
   const announced = a.peers.network.releaseOf(b.id);

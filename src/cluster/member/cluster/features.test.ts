@@ -66,6 +66,17 @@ test("Features.reloadRecord: a member's newly recorded release overrides the one
   assert.deepEqual(features.obstacles("v2"), [], "only other parts of the record have changed");
 });
 
+test("Features: a member's zone is recorded when it changes, and known while the member is down", () => {
+  const { features, announced, store, tick } = setUp();
+  store(recordOf([NEW, NEW]));
+  announced.set(2n, { ...NEW, zone: "east" });
+  const [record = ""] = tick();
+  announced.delete(2n);
+  store(record);
+  assert.equal(features.releaseOf(2n)?.zone, "east");
+  assert.deepEqual(tick(), []);
+});
+
 test("Features.reloadRecord: stops the member if the cluster uses a feature that it does not know", () => {
   const { failures, store } = setUp();
   store(recordOf([NEW, NEW], ["v2"]));

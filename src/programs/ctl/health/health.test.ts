@@ -388,6 +388,54 @@ test("healthJson: the old fields `spare` and `troubles` repeat `failureTolerance
   assert.deepEqual(json.troubles, json.problems);
 });
 
+/** Members a, b, c and so on, in the zones of `layout`. "?" is no zone, and "-" means down. */
+async function zoned(layout: string) {
+  const fakes = layout.split(" ").map((word, at) => ({
+    id: BigInt(at + 1),
+    name: "abcde".charAt(at),
+    zone: word.replace(/[-?]/g, "") || undefined,
+    state: word.endsWith("-") ? ("down" as const) : ("up" as const),
+  }));
+  const members = fakes.map(({ id, zone }) => ({ id: id.toString(16), zone }));
+  const details = JSON.stringify({ clusterId: "9", revision: 5, members });
+  const reader = clusterReaderOf(fakes);
+  const get = async (url: string): Promise<string> => {
+    const page = await reader.get(url);
+    return url.endsWith("/health/details") ? details : page;
+  };
+  return assess(await pollCluster({ ...reader, get }), 7);
+}
+
+test("health: warns if the quorum depends on one of several zones, or only some voters have a zone", async () => {
+  for (const [layout, expected] of [
+    ["x y z", []],
+    ["x x x", []],
+    ["x x y", ["zone-holds-quorum"]],
+    ["x y ?", ["zone-missing"]],
+    ["x y z-", ["no-fault-tolerance", "unreachable"]],
+    ["x x- y y z", ["no-zone-tolerance", "unreachable"]],
+    ["x y- z-", ["no-quorum", "unreachable", "unreachable"]],
+  ] as const) {
+    const { findings } = await zoned(layout);
+    assert.deepEqual(
+      findings.map(({ state }) => state),
+      expected,
+      layout,
+    );
+  }
+  assert.equal((await zoned("x x y")).verdict, "healthy");
+});
+
+test("health: the table of zones includes a member that is down, by the others' reports", async () => {
+  const assessment = await zoned("x x- y y z");
+  const text = reportText(assessment, { hasColours: false, columns: 200 });
+  assert.match(
+    text,
+    /^x +a,b +the cluster survives: 3 of 5 voters left\ny +c,d +the quorum is lost/m,
+  );
+  assert.equal(JSON.parse(healthJson(assessment)).members[1].zone, "x");
+});
+
 test("changes: prints one line for each difference between two checks", async () => {
   const before = await found(PLAIN);
   const now = await found([...but("b", { state: "down" }).slice(0, 2)]);

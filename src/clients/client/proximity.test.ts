@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { errors } from "#errors";
+import { HEADER, rangeAnswer, type WatchEnd, World } from "../../../test/fixtures/client.ts";
+import type { ClientOptions } from "./client.ts";
+import type { CallOptions } from "./types.ts";
+
+/** A client that has had time to measure servers with these round-trip times. */
+async function worldOf(roundTripsMs: number[], options: Partial<ClientOptions> = {}) {
+  const world = new World(roundTripsMs.length, options);
+  for (const [at, ms] of roundTripsMs.entries()) world.server(at).roundTripMs = ms;
+  await world.end(world.client.kv.get("k"));
+  await world.pass(2_000);
+  return world;
+}
+
+/** How many of six reads each server gets. */
+async function shares(world: World, options: CallOptions = {}): Promise<number[]> {
+  for (const { asked } of world.servers) asked.length = 0;
+  for (let count = 0; count < 6; count += 1) await world.end(world.client.kv.get("k", options));
+  return world.servers.map(({ asked }) => asked.length);
+}
+
+test("Proximity: a local network, one endpoint, or preferNearest off → round-robin, and no probes", async () => {
+  for (const [world, expected] of [
+    [await worldOf([0, 0, 0]), [2, 2, 2]],
+    [await worldOf([100]), [6]],
+    [await worldOf([0, 100], { preferNearest: false }), [3, 3]],
+  ] as const) {
+    assert.deepEqual(await shares(world), expected);
+    assert.ok(world.servers.every(({ probes }) => probes === 0));
+    world.client.close();
+  }
+});
+
+test("Proximity: one slow handshake on a local network → round-robin, and the probes end", async () => {
+  const world = new World(2);
+  world.server(1).isStopped = true;
+  await world.end(world.client.kv.get("k"));
+  await world.pass(200);
+  world.server(1).isStopped = false;
+  await world.settle();
+  assert.deepEqual(await shares(world), [3, 3]);
+  await world.pass(3_000);
+  assert.equal(world.server(1).probes, 1);
+  world.client.close();
+});
+
+test("Proximity: equally near endpoints share the calls, and far ones get only those that ask for it", async () => {
+  const world = await worldOf([100, 300, 150]);
+  assert.deepEqual(await shares(world), [3, 0, 3]);
+  assert.deepEqual(await shares(world, { preferNearest: false }), [2, 2, 2]);
+  world.client.close();
+});
+
+test("Proximity: the nearest endpoint is killed → calls go to the next nearest, and return with it", async () => {
+  const world = await worldOf([300, 0, 100]);
+  assert.deepEqual(await shares(world), [0, 6, 0]);
+  world.server(1).kill();
+  assert.deepEqual(await shares(world), [0, 0, 6]);
+  world.server(1).isDown = false;
+  await world.pass(3_000);
+  assert.deepEqual(await shares(world), [0, 6, 0]);
+  world.client.close();
+});
+
+test("Proximity: the nearest endpoint has no leader → it gets no call until a probe succeeds", async () => {
+  const world = await worldOf([0, 100]);
+  const near = world.server(0);
+  near.behavior = () => errors.NoLeader;
+  near.hasLeader = false;
+  assert.deepEqual(await shares(world), [1, 6]);
+  await world.pass(5_000);
+  assert.deepEqual(await shares(world), [0, 6]);
+  near.behavior = () => rangeAnswer("v");
+  near.hasLeader = true;
+  await world.pass(1_000);
+  assert.deepEqual(await shares(world), [6, 0]);
+  world.client.close();
+});
+
+/** A watch, created at revision 20 on the far server while the near one was down. */
+async function displacedWatch(incarnation: string | undefined) {
+  const world = await worldOf([0, 100]);
+  const [near, far] = [world.server(0), world.server(1)];
+  near.kill();
+  far.incarnation = incarnation;
+  const watch = world.client.watch("k");
+  await world.untilTrue(() => far.watches[0]?.creates.length === 1);
+  const stream = far.watches[0] as WatchEnd;
+  stream.created(1, 20);
+  await world.end(watch.created);
+  near.isDown = false;
+  return { world, near, stream };
+}
+
+test("Proximity: a watch returns to an endpoint that stays healthy, at a revision that the old one confirms", async () => {
+  const { world, near, stream } = await displacedWatch("1");
+  await world.pass(9_000);
+  assert.equal(stream.progressRequests, 0);
+  await world.untilTrue(() => stream.progressRequests === 1);
+  assert.equal(near.watches.length, 0);
+  stream.send({ watchId: -1, header: { ...HEADER, revision: 500 } });
+  await world.untilTrue(() => near.watches[0]?.creates.length === 1);
+  assert.equal(near.watches[0]?.creates[0]?.startRevision, 501);
+  assert.ok(stream.call.isOver);
+  world.client.close();
+});
+
+test("Proximity: a watch on etcd, whose progress reports may come early, stays where it is", async () => {
+  const { world, near, stream } = await displacedWatch(undefined);
+  await world.pass(20_000);
+  assert.deepEqual([stream.progressRequests, near.watches.length], [0, 0]);
+  world.client.close();
+});
