@@ -96,11 +96,12 @@ export class StreamOpener<Q, R> implements Waiter {
     this.#settle();
     const { signal, timeoutMs } = this.#options;
     const metadata = [...this.#core.metadata(this.#options), INCARNATION_FIELD, "?"];
+    const { path, isBulk = false } = this.#method;
     const call = client.stream(
-      this.#method.path,
+      path,
       timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY
-        ? { metadata }
-        : { metadata, timeoutMs },
+        ? { metadata, isBulk }
+        : { metadata, isBulk, timeoutMs },
     );
     this.#resolve(new DuplexCall({ call, method: this.#method, endpoint, signal }));
   }

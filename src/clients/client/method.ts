@@ -17,6 +17,8 @@ export interface UnaryMethod<Q, R> {
 /** A server-streaming or bidirectional call. */
 export interface StreamMethod<Q, R> {
   readonly path: string;
+  /** The responses are a large transfer, of which more may be in flight and buffered. */
+  readonly isBulk?: boolean;
   encode(request: Q): Buffer;
   decode(bytes: Buffer): R;
 }

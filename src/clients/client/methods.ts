@@ -376,6 +376,7 @@ export const STREAMS = {
   },
   snapshot: {
     path: "/etcdserverpb.Maintenance/Snapshot",
+    isBulk: true,
     encode: (_: Record<never, never>) => NOTHING,
     decode: (bytes: Buffer): t.SnapshotChunk => {
       const chunk = decodeMessage(SnapshotResponseSchema, bytes);

@@ -278,3 +278,20 @@ test("GrpcServer: a connection that has sent its share is not read until the nex
   world.settle();
   assert.equal(endings[0]?.text?.length, TURN_READ_BYTES);
 });
+
+test("GrpcClient: a bulk call → the server may have the connection's whole window in flight", () => {
+  const sentBytes = (isBulk: boolean): number => {
+    let server: ServerStream | undefined;
+    const world = new World({
+      "/a.Echo/List": { kind: "stream", handle: (call) => void (server = call) },
+    });
+    world.client().stream("/a.Echo/List", { isBulk }).pauseMessages();
+    world.settle();
+    const message = Buffer.alloc(32 * 1024);
+    let count = 0;
+    for (; count < 1_000 && server?.send(message) === true; count += 1) world.settle();
+    return count * message.length;
+  };
+  const mebibytes = [false, true].map((isBulk) => Math.floor(sentBytes(isBulk) / 1024 / 1024));
+  assert.deepEqual(mebibytes, [1, 16]);
+});

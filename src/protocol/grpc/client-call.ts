@@ -62,6 +62,7 @@ export class ClientCall {
   readonly #prepared: PreparedHeaders;
   readonly #extra: HeaderList | undefined;
   readonly #onDone: UnaryDone | undefined;
+  readonly #isBulk: boolean;
   #stream: Stream<ClientCall> | undefined = undefined;
   #response: Buffer | undefined = undefined;
   #reader: MessageReader | undefined = undefined;
@@ -77,12 +78,18 @@ export class ClientCall {
   constructor(
     host: ClientHost,
     prepared: PreparedHeaders,
-    options: { deadlineMs: number; extra: HeaderList | undefined; onDone?: UnaryDone },
+    options: {
+      deadlineMs: number;
+      extra: HeaderList | undefined;
+      isBulk: boolean;
+      onDone?: UnaryDone;
+    },
   ) {
     this.#host = host;
     this.#prepared = prepared;
     this.#extra = options.extra;
     this.#onDone = options.onDone;
+    this.#isBulk = options.isBulk;
     this.deadlineMs = options.deadlineMs;
   }
 
@@ -107,6 +114,7 @@ export class ClientCall {
   #open(): Stream<ClientCall> {
     const stream = this.#host.http2.openStream(this.#prepared, this.#extra, false);
     stream.context = this;
+    if (this.#isBulk) this.#host.http2.widenWindow(stream);
     this.#stream = stream;
     return stream;
   }

@@ -50,6 +50,8 @@ export interface CallOptions {
   readonly timeoutMs?: number;
   /** Metadata for this call only, as alternating names and values. */
   readonly metadata?: HeaderList;
+  /** The responses are a large transfer, for which the stream gets a wider receive window. */
+  readonly isBulk?: boolean;
 }
 
 const NO_OPTIONS: CallOptions = {};
@@ -180,7 +182,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
       prepared = this.#prepare(path);
       this.#prepared.set(path, prepared);
     }
-    const { timeoutMs } = options;
+    const { timeoutMs, isBulk = false } = options;
     let extra = options.metadata;
     let deadlineMs = Number.POSITIVE_INFINITY;
     if (timeoutMs !== undefined) {
@@ -188,7 +190,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
       if (deadlineMs < this.#deadlineNextMs) this.#deadlineNextMs = deadlineMs;
       extra = ["grpc-timeout", formatTimeout(timeoutMs), ...(extra ?? [])];
     }
-    return new ClientCall(this, prepared, { deadlineMs, extra, ...(onDone && { onDone }) });
+    return new ClientCall(this, prepared, { deadlineMs, extra, isBulk, ...(onDone && { onDone }) });
   }
 
   #prepare(path: string): PreparedHeaders {

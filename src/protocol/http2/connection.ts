@@ -496,7 +496,7 @@ export class Http2Connection<C> {
   }
 
   #returnStreamWindow(stream: Stream<C>): void {
-    const full = this.#limits.streamWindowBytes;
+    const full = stream.receiveWindowMax;
     if (stream.receiveWindow * 2 > full) return;
     const update = full - stream.receiveWindow;
     this.#writeUint32Frame(FrameType.WINDOW_UPDATE << 8, stream.id, update);
@@ -984,6 +984,13 @@ export class Http2Connection<C> {
   /** Withholds flow-control window updates, so that the peer stops sending on this stream. */
   pauseStream(stream: Stream<C>): void {
     stream.isPaused = true;
+  }
+
+  /** Lets one stream use the connection's whole receive window, to fill a long link. */
+  widenWindow(stream: Stream<C>): void {
+    const { streamWindowBytes, connectionWindowBytes } = this.#limits;
+    stream.receiveWindowMax = Math.max(streamWindowBytes, connectionWindowBytes);
+    this.#returnStreamWindow(stream);
   }
 
   resumeStream(stream: Stream<C>): void {

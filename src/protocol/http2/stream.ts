@@ -23,6 +23,8 @@ export class Stream<C> {
   sendWindowDelta = 0;
   /** The receive window: how many bytes the peer may still send. */
   receiveWindow: number;
+  /** The size to which window updates restore `receiveWindow`. */
+  receiveWindowMax: number;
   /** Body bytes announced and not yet received; -1 when no content-length was given. */
   contentLengthLeft = -1;
   /** When the stream was opened, on the connection's clock. */
@@ -45,6 +47,7 @@ export class Stream<C> {
   constructor(id: number, receiveWindow: number, openedMs: number) {
     this.id = id;
     this.receiveWindow = receiveWindow;
+    this.receiveWindowMax = receiveWindow;
     this.openedMs = openedMs;
   }
 }
