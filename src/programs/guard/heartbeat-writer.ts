@@ -15,8 +15,11 @@ import { sleepUntil } from "./sleep.ts";
 
 /** A standby heartbeat writer takes over after this many periods without a heartbeat. */
 const TAKEOVER_PERIODS = 2;
-/** Timeouts of successive attempts: short to fail over quickly, then longer for slow networks. */
-const REQUEST_TIMEOUTS_MS = [500, 1_000, 2_000] as const;
+/** A request's timeout is short to fail over quickly, and doubles with each failure. */
+const REQUEST_MS_MIN = 500;
+const REQUEST_MS_MAX = 2_000;
+/** For a distant cluster, it starts at this multiple of the time that the last request took. */
+const REQUEST_SLACK = 3;
 const RETRY_MS_MAX = 250;
 
 export interface HeartbeatOptions {
@@ -43,7 +46,7 @@ export async function writeHeartbeats(
 ): Promise<void> {
   const { clock } = runtime;
   let seen: Seen | undefined;
-  let failures = 0;
+  let timeoutMs = REQUEST_MS_MIN;
   let role = "";
   const announce = (next: string, detail = ""): void => {
     if (next !== role) options.log(`${next}${detail}`);
@@ -51,9 +54,9 @@ export async function writeHeartbeats(
   };
   while (!signal.aborted) {
     try {
-      const timeoutMs = REQUEST_TIMEOUTS_MS[Math.min(failures, REQUEST_TIMEOUTS_MS.length - 1)];
+      const sentAtMs = clock.monotonicMs();
       seen = await step(runtime, options, seen, { timeoutMs, signal });
-      failures = 0;
+      timeoutMs = requestTimeoutMs(REQUEST_SLACK * (clock.monotonicMs() - sentAtMs));
       const { beat } = seen;
       if (beat?.writer === options.name) announce("writing the heartbeat");
       else if (beat !== undefined) announce(`standing by: ${beat.writer} writes the heartbeat`);
@@ -62,12 +65,16 @@ export async function writeHeartbeats(
       await sleepUntil(runtime, Math.min(writeAtMs(options, seen), pollAtMs), signal);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      failures += 1;
+      timeoutMs = requestTimeoutMs(2 * timeoutMs);
       if (!signal.aborted) announce("cannot write the heartbeat", `: ${describeFailure(error)}`);
       const retryAtMs = clock.monotonicMs() + Math.min(options.periodMs / 4, RETRY_MS_MAX);
       await sleepUntil(runtime, retryAtMs, signal);
     }
   }
+}
+
+function requestTimeoutMs(wantedMs: number): number {
+  return Math.min(Math.max(REQUEST_MS_MIN, Math.ceil(wantedMs)), REQUEST_MS_MAX);
 }
 
 /** When the next heartbeat is due. Guards rely on heartbeats being at least one period apart. */
@@ -81,7 +88,7 @@ async function step(
   { client, clock }: GuardRuntime,
   options: HeartbeatOptions,
   seen: Seen | undefined,
-  call: { readonly timeoutMs: number | undefined; readonly signal: AbortSignal },
+  call: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ): Promise<Seen> {
   const key = registryKeys(options.registryPrefix).heartbeat;
   const read = [op.get(key)];

@@ -188,7 +188,8 @@ export class GuardMonitor {
   }
 
   #scheduleOf(task: Task): Schedule {
-    const schedule = this.#schedules.get(task) ?? new Schedule(this.#retryMs);
+    const retryMsMax = this.#options.maxStaleMs / 10;
+    const schedule = this.#schedules.get(task) ?? new Schedule(this.#retryMs, retryMsMax);
     this.#schedules.set(task, schedule);
     return schedule;
   }
@@ -200,7 +201,8 @@ export class GuardMonitor {
     const succeeded = schedule.begin(nowMs);
     const timeoutMs = Math.min(this.#options.maxStaleMs, REQUEST_MS_MAX);
     try {
-      succeeded(await send({ timeoutMs, preferNearest }, nowMs));
+      const intervalMs = await send({ timeoutMs, preferNearest }, nowMs);
+      succeeded(intervalMs, this.#runtime.clock.monotonicMs() - nowMs);
     } catch (error) {
       if (this.#session !== session) return;
       this.#failure = error;

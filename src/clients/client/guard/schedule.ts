@@ -2,29 +2,36 @@
 const TRIGGER_GAP_MS = 20;
 
 /**
- * When a repeated request is due. It is sent again after `retryMs` unless it has succeeded by then,
+ * When a repeated request is due. It is sent again unless it has succeeded in twice its usual time,
  * without waiting for the earlier attempt: one silent endpoint must not use up the staleness bound.
  */
 export class Schedule {
   dueMs = Number.NEGATIVE_INFINITY;
   /** No attempt has succeeded since the last one began, so the next one is a retry. */
   isUnanswered = false;
-  readonly #retryMs: number;
+  readonly #retryMsMin: number;
+  readonly #retryMsMax: number;
+  /** The last successful attempt's duration, and the shorter of the last two. */
+  #lastTookMs = 0;
+  #usualMs = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
   #triggers = 0;
 
-  constructor(retryMs: number) {
-    this.#retryMs = retryMs;
+  constructor(retryMsMin: number, retryMsMax: number) {
+    this.#retryMsMin = retryMsMin;
+    this.#retryMsMax = retryMsMax;
   }
 
   /** Records an attempt. On success, call the returned function with the delay until the next. */
-  begin(nowMs: number): (intervalMs: number) => void {
+  begin(nowMs: number): (intervalMs: number, tookMs: number) => void {
     const triggers = this.#triggers;
     this.#sentMs = nowMs;
-    this.dueMs = nowMs + this.#retryMs;
     this.isUnanswered = true;
-    return (intervalMs) => {
+    this.dueMs = nowMs + Math.min(Math.max(this.#retryMsMin, 2 * this.#usualMs), this.#retryMsMax);
+    return (intervalMs, tookMs) => {
       this.isUnanswered = false;
+      this.#usualMs = Math.min(this.#lastTookMs, tookMs);
+      this.#lastTookMs = tookMs;
       if (this.#triggers === triggers) this.dueMs = nowMs + intervalMs;
     };
   }
