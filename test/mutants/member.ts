@@ -49,8 +49,8 @@ export const MEMBER: readonly Mutant[] = [
     patches: [
       {
         file: "src/cluster/member/replication/read-rounds.ts",
-        search: "if (round === undefined || !round.context.equals(context)) return;",
-        replace: "if (round === undefined) return;",
+        search: "const at = this.#rounds.findIndex((round) => round.context.equals(context));",
+        replace: "const at = this.#rounds.length - 1;",
       },
     ],
     trial: {

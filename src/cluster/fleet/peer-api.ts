@@ -1,5 +1,5 @@
 /** The agents' calls to each other, on the peer URLs and therefore under peer TLS. */
-import { errorText } from "#base";
+import { errorText, scaledTimeoutMs } from "#base";
 import type { HttpClient, HttpStreamHandler, HttpStreamRequest } from "#io";
 import { readAll } from "#peer";
 import { parseAs } from "#schema";
@@ -44,8 +44,9 @@ export function httpTransport(
   http: HttpClient,
   { peerUrls: [from = ""], electionTimeoutMs }: AgentSettings,
 ): FleetTransport {
+  const commandMs = scaledTimeoutMs(COMMAND_TIMEOUT_MS, electionTimeoutMs);
   const call = async (url: string, target: string, body?: Buffer): Promise<string> => {
-    const timeoutMs = body === undefined ? electionTimeoutMs : COMMAND_TIMEOUT_MS;
+    const timeoutMs = body === undefined ? electionTimeoutMs : commandMs;
     const response = await http.request({
       method: body === undefined ? "GET" : "POST",
       url,

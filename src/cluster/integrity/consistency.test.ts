@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { MessageType, withEntryDigest } from "#wire";
-import { Consistency, REPORT_ENTRIES, RESYNC_RETRY_MS, UNDECIDED_MS_MAX } from "./consistency.ts";
+import { Consistency, REPORT_ENTRIES, RESYNC_RETRY_MS } from "./consistency.ts";
 import { UnresolvedMismatches } from "./unresolved-mismatches.ts";
-import { StateChain } from "./state-chain.ts";
+import { CHAIN_ENTRIES, StateChain } from "./state-chain.ts";
+
+const UNDECIDED_MS_MAX = 2_000;
 
 function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBackend()) {
   const state = {
@@ -22,6 +24,7 @@ function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBac
     unresolvedMismatches: () => state.unresolvedMismatches,
     needsStore: (id) => state.needStores.includes(id),
     isLeader: () => state.isLeader,
+    undecidedMsMax: () => UNDECIDED_MS_MAX,
     members: () => voters.map((id) => ({ id, isVoter: true })),
     quarantined: () => state.quarantined,
     isAllStopped: () => state.isAllStopped,
@@ -274,7 +277,7 @@ test("Consistency: reports ahead of the applied index, or too old to compare, ca
   consistency.tick(0);
   apply(state.chain, 20);
   consistency.tick(50);
-  apply(state.chain, 40_000);
+  apply(state.chain, CHAIN_ENTRIES + 20);
   consistency.reported(3n, { index: 12, a: 99, b: 99 });
   consistency.tick(100);
   assert.deepEqual(state.done, []);

@@ -19,8 +19,6 @@ import { areKnownToDiffer, type PeerAgreement, type Verdict, verdictOf } from ".
 
 /** Append responses report digests only at multiples of this, so that members' indexes match. */
 export const REPORT_ENTRIES = 64;
-/** How long a mismatch may stay undecided, for lack of responses, before writes are stopped. */
-export const UNDECIDED_MS_MAX = 2_000;
 /** Delay before a quarantined member is sent the store again. Doubles with each attempt. */
 export const RESYNC_RETRY_MS = 5_000;
 const RESYNC_RETRY_MS_MAX = 300_000;
@@ -39,6 +37,8 @@ export interface ConsistencyOptions {
   /** The unresolved digest mismatches recorded in the current store. */
   readonly unresolvedMismatches: () => UnresolvedMismatches;
   readonly isLeader: () => boolean;
+  /** How long a mismatch may stay undecided, for lack of responses, before writes are stopped. */
+  readonly undecidedMsMax: () => number;
   /** All members of the Raft configuration, including this one. */
   readonly members: () => readonly ConsistencyMember[];
   /** Members that have a member-scoped CORRUPT alarm. */
@@ -321,7 +321,7 @@ export class Consistency {
       this.#stopAll("no digest has a majority");
     } else if (verdict.kind === "undecided") {
       this.#undecidedSinceMs ??= nowMs;
-      if (nowMs - this.#undecidedSinceMs < UNDECIDED_MS_MAX) return;
+      if (nowMs - this.#undecidedSinceMs < this.#options.undecidedMsMax()) return;
       this.#stopAll("too few members respond for a majority digest");
     }
   }

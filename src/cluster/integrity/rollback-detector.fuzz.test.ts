@@ -74,7 +74,7 @@ class Host {
       watermarks: disk.watermarks,
       protection,
       nowMs: 0,
-      waitMs: 10,
+      waitMs: () => 10,
       view: () => {
         const { term, vote, log, role } = this.node.raft;
         const { committed, applied } = log;

@@ -23,7 +23,7 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
       watermarks: [],
       protection: isStrict ? "strict" : "detect",
       nowMs: 0,
-      waitMs: 300,
+      waitMs: () => 300,
       view: () => views.get(id) as RollbackDetectorView,
       others: () =>
         IDS.filter((other) => other !== id).map((other) => ({ id: other, isVoter: true })),

@@ -60,8 +60,8 @@ export interface RollbackDetectorOptions {
   readonly protection: RollbackProtection;
   /** Start time, on the monotonic clock that `tick` receives. */
   readonly nowMs: number;
-  /** How long `detect` waits for peers that do not answer. */
-  readonly waitMs: number;
+  /** How long `detect` waits for this peer to answer, counted from the start. */
+  readonly waitMs: (id: bigint) => number;
   readonly view: () => RollbackDetectorView;
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
@@ -232,7 +232,7 @@ export class RollbackDetector {
     const isNew =
       bootEpoch.epoch === 1 || (bootEpoch.base > 0 && this.#options.view().lastIndex === 0);
     if (protection === "strict") return (isAll && isNew) || this.#isCovered(this.#options.view());
-    return isAll || isNew || this.#nowMs - nowMs >= waitMs;
+    return isNew || this.missing.every((id) => this.#nowMs - nowMs >= waitMs(id));
   }
 
   /**

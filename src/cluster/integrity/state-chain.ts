@@ -16,8 +16,8 @@
 import { assert } from "#base";
 import type { StateDigest } from "#wire";
 
-/** Number of recent entries whose digests are kept: about a quarter of a second under load. */
-export const CHAIN_ENTRIES = 16_384;
+/** Number of recent entries whose digests are kept: about a second under load. */
+export const CHAIN_ENTRIES = 65_536;
 const SLOT_MASK = CHAIN_ENTRIES - 1;
 
 const MULTIPLIER_A = 0x9e3779b1 | 0;

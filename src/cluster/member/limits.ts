@@ -32,8 +32,14 @@ export const CHECKPOINT_CHECK_MS = 5_000;
 export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
 /** Bytes of forwarded proposals waiting for a batch. If exceeded: the heaviest are dropped. */
 export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
-/** An unanswered ReadIndex request is resent after this long, as in etcd. */
+/** A peer whose round trip takes no longer than this counts as being on the local network. */
+export const LOCAL_ROUND_TRIP_MS_MAX = 5;
+/** A request to the leader counts as lost after this many round trips at the earliest. */
+export const LOST_AFTER_ROUND_TRIPS = 8;
+/** An unanswered ReadIndex request is resent after at least this long, as in etcd. */
 export const READ_RETRY_MS = 500;
+/** ReadIndex rounds in flight: one per millisecond of the round trip, up to this many. */
+export const READ_ROUNDS_MAX = 64;
 /** Reads waiting for a round. If exceeded: `too many requests` for READS_SHED of the heaviest. */
 export const READS_WAITING_MAX = 50_000;
 export const READS_SHED = 5_000;
@@ -48,6 +54,10 @@ export const APPLYING_BYTES_MAX = 8 * 1024 * 1024;
 export const UNCOMMITTED_BYTES_MAX = 256 * 1024 * 1024;
 /** Bytes of appends that a follower has not acknowledged. If exceeded: the leader sends no more. */
 export const INFLIGHT_BYTES_MAX = 64 * 1024 * 1024;
+/** Appends in flight to a distant follower, per millisecond of its round trip. */
+export const INFLIGHT_APPENDS_PER_MS = 10;
+/** The upper limit of those appends, which must fit into the queue of a peer stream. */
+export const INFLIGHT_APPENDS_MAX = 3_072;
 /** Bytes queued for the WAL. If exceeded: a follower drops appends, as if lost in transit. */
 export const LOG_WAITING_BYTES_MAX = 2 * INFLIGHT_BYTES_MAX;
 /** Pending membership changes and leadership transfers. If exceeded: refused. */
@@ -77,9 +87,10 @@ export const QUARANTINE_REPEAT_MS = 10_000;
 export const RESYNC_BYTES_PER_SECOND = 24 * 1024 * 1024;
 /** A repair snapshot waits this long for the local log to reach its index. */
 export const RESYNC_WAIT_MS = 10_000;
-/** A snapshot is sent once peers confirm its digest, or none has contradicted it for this long. */
-export const ATTEST_WAIT_MS = 2_000;
-/** At startup, heartbeats to wait for silent voters before voting (`detect` mode). */
+/** The leader waits for its followers' digests at least this long, and for this many heartbeats. */
+export const DIGEST_WAIT_MS_MIN = 2_000;
+export const DIGEST_WAIT_HEARTBEATS = 4;
+/** At startup, heartbeats to wait for unreachable voters before voting (`detect` mode). */
 export const CONTACT_HEARTBEATS = 3;
 /** The terms, votes and log indexes seen from peers are persisted within this time. */
 export const WATERMARKS_SAVE_MS = 1_000;

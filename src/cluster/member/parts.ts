@@ -346,7 +346,8 @@ export class MemberParts {
   #newRollbackRecovery(): RollbackRecovery {
     const { boot, knownPeers, eventLog } = this.recovered;
     const { state, driver, cluster, proposer } = this;
-    const network: Pick<PeerNetwork, "replace" | "send"> = {
+    const network: Pick<PeerNetwork, "mayRespond" | "replace" | "send"> = {
+      mayRespond: (id) => this.network.mayRespond?.(id) ?? false,
       send: (message) => this.network.send(this.#withClaim(message)),
       ...(this.network.replace && { replace: this.network.replace.bind(this.network) }),
     };
@@ -471,7 +472,7 @@ export class MemberParts {
     this.state.onReplaced(({ previous, confState }) => {
       this.cluster.restored(confState, previous.machine.members());
       driver.reads.appliedTo(driver.applied);
-      answerCovered(driver, timers, settings.heartbeatMs);
+      answerCovered(driver, timers, settings.heartbeatMs + 2 * driver.roundTrips.requestMs);
       this.features.reloadRecord();
       this.watch.hub.storeReplaced();
       this.stateRepair.storeReplaced();

@@ -5,9 +5,15 @@ import { type EtcdError, errors } from "#errors";
 import type { LostMember, PeerMember } from "#io";
 import { openHttpClient, systemClock, systemTimers } from "#host";
 import { readAll } from "./body.ts";
-import { CLUSTER_ID, startTestMember, type TestMember } from "../../../test/fixtures/peer.ts";
+import {
+  CLUSTER_ID,
+  connected,
+  startTestMember,
+  type TestMember,
+} from "../../../test/fixtures/peer.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
-import { ANSWER_BYTES_MAX, FORWARDED_CONCURRENCY } from "./limits.ts";
+import { ANSWER_BYTES_MAX, FORWARDED_CONCURRENCY, FORWARDED_CONCURRENCY_MAX } from "./limits.ts";
+import type { TransportMetrics } from "./metrics.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 
 async function startPair(t: TestContext): Promise<[TestMember, TestMember]> {
@@ -89,6 +95,23 @@ test("ForwardedRequests: 1,000 simultaneous renewals all succeed, with limited c
   await b.kill();
   const late = await Promise.allSettled(renewals());
   assert.ok(late.every(({ status }) => status === "rejected"));
+});
+
+test("ForwardedRequests: a distant member gets more renewals at a time", async (t) => {
+  const [a, b] = await startPair(t);
+  b.peers.network.add(a.id, [a.url]);
+  await connected(a, b);
+  const [metrics] = a.peers.metrics() as [TransportMetrics];
+  for (const ms of [150, 150]) metrics.observeRoundTrip(ms);
+  const all = Promise.withResolvers<number>();
+  let arrived = 0;
+  b.handler.renew = () => {
+    arrived += 1;
+    if (arrived === FORWARDED_CONCURRENCY_MAX) all.resolve(60);
+    return all.promise;
+  };
+  const renewals = Array.from({ length: 40 }, () => a.peers.network.keepAlive(b.id, 1n));
+  assert.ok((await Promise.all(renewals)).every((ttlSeconds) => ttlSeconds === 60));
 });
 
 test("ForwardedRequests: one failed request does not fail queued lease renewals if the member responds", async (t) => {

@@ -25,8 +25,10 @@ import {
   HASH_MS,
   LEASE_ANSWER_BYTES_MAX,
   FORWARDED_CONCURRENCY,
+  FORWARDED_CONCURRENCY_MAX,
 } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
+import type { TransportMetrics } from "./metrics.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 interface PeerRequest {
@@ -59,14 +61,16 @@ export const REMOVAL_BLOCKERS_TARGET = "/holdfast/members/removal-blockers";
 export class ForwardedRequests {
   readonly #context: Context;
   readonly #picker: UrlPicker;
+  readonly #metrics: TransportMetrics;
   #inFlight = 0;
   /** Counts the responses from this member, as soon as each begins to arrive. */
   #responses = 0;
   readonly #waiting: Waiter[] = [];
 
-  constructor(context: Context, picker: UrlPicker) {
+  constructor(context: Context, picker: UrlPicker, metrics: TransportMetrics) {
     this.#context = context;
     this.#picker = picker;
+    this.#metrics = metrics;
   }
 
   async versions(): Promise<PeerVersions> {
@@ -169,7 +173,7 @@ export class ForwardedRequests {
    * queued requests fail too, so that their callers can turn to a new leader.
    */
   async #request(request: PeerRequest): Promise<Answer> {
-    if (this.#inFlight >= FORWARDED_CONCURRENCY) {
+    if (this.#isFull()) {
       await new Promise<void>((begin, fail) => this.#waiting.push({ begin, fail }));
     } else {
       this.#inFlight += 1;
@@ -185,6 +189,12 @@ export class ForwardedRequests {
       // Defer the next request: the connection is reusable only once this response is handled.
       this.#context.timers.soon(() => this.#next());
     }
+  }
+
+  #isFull(): boolean {
+    if (this.#inFlight < FORWARDED_CONCURRENCY) return false;
+    const roundTripMs = Math.floor(this.#metrics.baseRoundTripMs ?? 0);
+    return this.#inFlight >= Math.min(roundTripMs, FORWARDED_CONCURRENCY_MAX);
   }
 
   #next(): void {

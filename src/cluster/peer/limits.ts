@@ -45,6 +45,8 @@ export const REDIAL_AFTER_RESET_MS = 10;
 /** Redial interval after a peer has reported that this member was removed. */
 export const REDIAL_REMOVED_MS = 1_000;
 export const PROBE_PERIOD_MS = 4_000;
+/** The round-trip time to a peer is the shortest of this many probes. */
+export const ROUND_TRIP_PROBES = 15;
 /** Clocks further apart than this are worth a warning (PE-05). */
 export const CLOCK_DIFFERENCE_SECONDS_MAX = 1;
 
@@ -67,5 +69,7 @@ export const REQUEST_TIMEOUT_BASE_MS = 5_000;
  * the peer accepts a limited number of connections and Raft needs some of them.
  */
 export const FORWARDED_CONCURRENCY = 8;
+/** A distant member gets one concurrent peer RPC per millisecond of its round trip, up to this. */
+export const FORWARDED_CONCURRENCY_MAX = 32;
 /** Timeout of a HashKV request, which reads the whole store. */
 export const HASH_MS = 60_000;

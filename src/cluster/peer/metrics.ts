@@ -1,6 +1,7 @@
 /** Transport metrics for one peer. */
 import { Counter, exponentialBounds, Histogram } from "#base";
 import type { PeerMetrics, PeerTraffic } from "#io";
+import { ROUND_TRIP_PROBES } from "./limits.ts";
 
 /** The same histogram buckets as etcd's. */
 const ROUND_TRIP_BOUNDS = exponentialBounds(0.0001, 2, 16);
@@ -29,12 +30,19 @@ export class TransportMetrics implements PeerMetrics, PeerTraffic {
   appendsReceived = 0;
   roundTripMs = { current: 0, average: 0, standardDeviation: 0, minimum: 0, maximum: 0 };
   #squaresSum = 0;
+  #recentMs: readonly number[] = [];
 
   constructor(id: bigint) {
     this.id = id;
   }
 
+  get baseRoundTripMs(): number | undefined {
+    // The first probe includes the time to connect.
+    return this.isActive && this.#recentMs.length > 1 ? Math.min(...this.#recentMs) : undefined;
+  }
+
   observeRoundTrip(current: number): void {
+    this.#recentMs = [...this.#recentMs, current].slice(-ROUND_TRIP_PROBES);
     this.roundTripSeconds.observe(current / 1000);
     this.#squaresSum += current ** 2;
     const { sum, count } = this.roundTripSeconds;

@@ -71,7 +71,7 @@ export class Peer {
     const metrics = new TransportMetrics(id);
     const { onRemoved } = events;
     this.picker = picker;
-    this.requests = new ForwardedRequests(context, picker);
+    this.requests = new ForwardedRequests(context, picker, metrics);
     this.metrics = metrics;
     this.processes = new ProcessCheck(context, {
       id,
@@ -124,6 +124,12 @@ export class Peer {
 
   get isHoldfast(): boolean {
     return this.release !== undefined && this.release.version !== "";
+  }
+
+  /** See `PeerNetwork.mayRespond`. */
+  get mayRespond(): boolean {
+    if (this.metrics.isActive) return this.isHoldfast;
+    return this.#readers.every((reader) => !reader.hasFailed);
   }
 
   /**

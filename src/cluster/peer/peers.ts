@@ -180,6 +180,14 @@ class Network implements PeerNetwork {
     return this.#peers.get(id)?.activeSinceMs;
   }
 
+  roundTripMs(id: bigint): number | undefined {
+    return this.#peers.get(id)?.metrics.baseRoundTripMs;
+  }
+
+  mayRespond(id: bigint): boolean {
+    return this.#peers.get(id)?.mayRespond ?? false;
+  }
+
   async versions(id: bigint): Promise<PeerVersions> {
     return this.#requestsTo(id).versions();
   }

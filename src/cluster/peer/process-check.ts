@@ -5,6 +5,7 @@
  * responds at its peer URL. A clone must be refused before its first message, because its higher
  * boot epoch (start counter) would make the original's disk look rolled back.
  */
+import { scaledTimeoutMs } from "#base";
 import { formatId } from "#datadir";
 import type { HttpHeaders } from "#io";
 import type { Context } from "./context.ts";
@@ -56,7 +57,8 @@ export class ProcessCheck {
 
   async #decide(process: string, sender: HttpHeaders): Promise<ProcessVerdict> {
     const { id, urls, isActive } = this.#options;
-    const options = { http: this.#context.http, timeoutMs: PROBE_MS };
+    const { http, electionTimeoutMs } = this.#context;
+    const options = { http, timeoutMs: scaledTimeoutMs(PROBE_MS, electionTimeoutMs) };
     const outcomes = await Promise.allSettled(urls().map((url) => fetchHeaders(options, url)));
     const responses = outcomes.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
     const processes = responses

@@ -57,6 +57,8 @@ class Refusal extends Error {
 
 export class StreamReader {
   readonly kind: StreamKind;
+  /** Some dial has failed since the start. */
+  hasFailed = false;
   readonly #context: Context;
   readonly #options: StreamReaderOptions;
   readonly #stop = new AbortController();
@@ -178,6 +180,7 @@ export class StreamReader {
   #onFailure(url: string, error: unknown): void {
     const { events, id, picker } = this.#options;
     const reason = reasonOf(error);
+    this.hasFailed = true;
     if (reason !== this.#lastWarning) {
       this.#lastWarning = reason;
       this.#context.logger.warn("cannot open a stream", {

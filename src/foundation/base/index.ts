@@ -43,5 +43,6 @@ export { TransferChecksum } from "./transfer-checksum.ts";
 export { errorText, toError } from "./error-text.ts";
 export { quorumSize } from "./quorum-size.ts";
 export { type ZonedVoter, type ZoneTolerance, zoneTolerance } from "./zone-tolerance.ts";
+export { scaledTimeoutMs } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";

@@ -178,6 +178,10 @@ export interface PeerNetwork {
   releaseOf(id: bigint): PeerRelease | undefined;
   /** Monotonic time since which the member has been connected; undefined if it is not. */
   connectedSinceMs(id: bigint): number | undefined;
+  /** See `PeerMetrics.baseRoundTripMs`. If absent, all members count as near. */
+  roundTripMs?(id: bigint): number | undefined;
+  /** Whether the member is connected and runs Holdfast, or the first dial to it is under way. */
+  mayRespond?(id: bigint): boolean;
   versions(id: bigint): Promise<PeerVersions>;
   keepAlive(id: bigint, leaseId: bigint): Promise<number>;
   leaseTimes(id: bigint, leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer>;
@@ -269,6 +273,11 @@ export interface PeerMetrics {
   /** Transitions from active to inactive. */
   readonly disconnects: Counter;
   readonly roundTripSeconds: Histogram;
+  /**
+   * The shortest round trip of the recent probes, which measures the link and not the load.
+   * Undefined while the peer is not connected, and before the second probe.
+   */
+  readonly baseRoundTripMs: number | undefined;
   /** The peer's clock minus ours in seconds, at the last probe; undefined before the first. */
   readonly clockDifferenceSeconds: number | undefined;
   readonly snapshotsSent: Counter;

@@ -9,7 +9,7 @@ import { assert } from "#base";
  * Source:    thesis 10.2.1 (pipelining needs a bound on what may be outstanding).
  */
 export class Inflights {
-  readonly #messagesMax: number;
+  #messagesMax: number;
   /** Limit on the payload bytes in flight; 0 = no limit. */
   readonly #bytesMax: number;
   #indexes: number[] = [];
@@ -32,9 +32,15 @@ export class Inflights {
     return this.#bytes;
   }
 
+  /** Changes the limit on messages. Those in flight stay, even if they exceed it. */
+  resize(messagesMax: number): void {
+    assert(messagesMax > 0, "inflights: at least one message must be allowed");
+    this.#messagesMax = messagesMax;
+  }
+
   /** One message may exceed the byte limit; otherwise a large one could never be sent. */
   get isFull(): boolean {
-    if (this.#count === this.#messagesMax) return true;
+    if (this.#count >= this.#messagesMax) return true;
     return this.#bytesMax > 0 && this.#bytes >= this.#bytesMax;
   }
 

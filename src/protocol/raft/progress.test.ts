@@ -109,3 +109,15 @@ test("Inflights: fills up at the byte limit, and frees the oldest messages first
   inflights.freeUpTo(1000);
   assert.deepEqual([inflights.count, inflights.bytes], [0, 0]);
 });
+
+test("Inflights: a resized window takes more messages, and keeps them when it shrinks again", () => {
+  const inflights = new Inflights(2, 0);
+  for (const index of [1, 2]) inflights.add(index, 1);
+  inflights.resize(4);
+  for (const index of [3, 4]) inflights.add(index, 1);
+  inflights.resize(2);
+  inflights.freeUpTo(1);
+  assert.deepEqual([inflights.count, inflights.isFull], [3, true]);
+  inflights.freeUpTo(3);
+  assert.deepEqual([inflights.count, inflights.isFull], [1, false]);
+});

@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { ManualTime } from "#fakes";
+import { LOCAL_ROUND_TRIPS } from "../replication/round-trips.ts";
 import { Elections } from "./elections.ts";
 
 const ELECTION_TICKS = 10;
 
 /** Member 1 of the voters 1, 2 and 3, which knows no leader. */
-function setUp(options: { isAdvancing?: boolean; voters?: bigint[] } = {}) {
+function setUp(options: { isAdvancing?: boolean; voters?: bigint[]; quorumMs?: number } = {}) {
   const time = new ManualTime();
   const connected = new Set<bigint>();
   const steps: string[] = [];
@@ -19,6 +20,7 @@ function setUp(options: { isAdvancing?: boolean; voters?: bigint[] } = {}) {
       driver.leader = 0n;
     },
     tick: () => void steps.push("tick"),
+    updateRoundTrips: () => ({ ...LOCAL_ROUND_TRIPS, quorumMs: options.quorumMs ?? 0 }),
   };
   const prng = new Prng(1);
   const bytes = (count: number) => {
@@ -118,4 +120,14 @@ test("Elections: the exit of a non-leader is ignored, and a learner never campai
   time.advance(1_000);
   learner.time.advance(1_000);
   assert.deepEqual([...steps, ...learner.steps], []);
+});
+
+test("Elections: with distant voters, a campaign is not repeated before its votes can arrive", () => {
+  const { time, steps, driver, elections } = setUp({ quorumMs: 150 });
+  driver.leader = 2n;
+  elections.processGone(2n);
+  time.advance(449);
+  assert.deepEqual(steps, ["forget", "campaign"]);
+  time.advance(500);
+  assert.deepEqual(steps, ["forget", "campaign", "campaign"]);
 });

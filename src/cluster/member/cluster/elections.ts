@@ -10,7 +10,10 @@ import type { Driver } from "../replication/driver.ts";
 
 export interface ElectionsOptions {
   readonly id: bigint;
-  readonly driver: Pick<Driver, "leader" | "campaign" | "forgetLeader" | "tick">;
+  readonly driver: Pick<
+    Driver,
+    "leader" | "campaign" | "forgetLeader" | "tick" | "updateRoundTrips"
+  >;
   readonly timers: Timers;
   readonly entropy: Entropy;
   readonly electionTicks: number;
@@ -21,8 +24,11 @@ export interface ElectionsOptions {
 
 /** Maximum random delay, so that followers that lose the leader together campaign apart. */
 const JITTER_MS = 30;
-/** Doubles with each attempt, since votes from distant members may still be in flight. */
+/** Distant followers campaign in order of ID, this far apart, or they would split the vote. */
+const STAGGER_ROUND_TRIPS = 2;
+/** The first retry waits for the longer of these, and each further one twice as long. */
 const RETRY_MS = 100;
+const RETRY_ROUND_TRIPS = 3;
 /** Early campaigns after the leader's process exits. Then the normal election timeout applies. */
 const TRIES_MAX = 4;
 /** Ticks of the first election timeout that remain after fast-forwarding. */
@@ -67,12 +73,14 @@ export class Elections {
   }
 
   processGone(gone: bigint): void {
-    const { driver, id, voters } = this.#options;
+    const { driver, id, voters, isConnected } = this.#options;
     if (gone !== driver.leader || gone === id || !voters().includes(id)) return;
     driver.forgetLeader();
     if (this.#isTrying) return;
     this.#isTrying = true;
-    this.#tryLater(this.#prng.below(JITTER_MS), 1);
+    const ahead = voters().filter((voter) => voter < id && voter !== gone && isConnected(voter));
+    const staggerMs = STAGGER_ROUND_TRIPS * driver.updateRoundTrips().quorumMs;
+    this.#tryLater(ahead.length * staggerMs + this.#prng.below(JITTER_MS), 1);
   }
 
   #tryLater(delayMs: number, attempt: number): void {
@@ -81,7 +89,8 @@ export class Elections {
       this.#isTrying = driver.leader === NONE && attempt <= TRIES_MAX;
       if (!this.#isTrying) return;
       driver.campaign();
-      const backoffMs = RETRY_MS * 2 ** (attempt - 1);
+      const retryMs = Math.max(RETRY_MS, RETRY_ROUND_TRIPS * driver.updateRoundTrips().quorumMs);
+      const backoffMs = retryMs * 2 ** (attempt - 1);
       this.#tryLater(backoffMs + this.#prng.below(backoffMs), attempt + 1);
     });
   }

@@ -14,6 +14,7 @@ async function setUp({
   voters = [1n, 2n, 3n],
   knownPeers = [] as object[],
   disk = new SimulatedDisk(),
+  mayRespond = false,
 } = {}) {
   const clock = new ManualTime();
   const paths = await openDataDirectory(disk, "/data");
@@ -35,6 +36,7 @@ async function setUp({
     cluster: { changes: { confState: { ...emptyConfState(), voters } } },
     state: { current: { machine: { members: () => [], isRemovedMember: () => false } } },
     network: {
+      mayRespond: () => mayRespond,
       send: ({ type }: Message) => void sent.push(type),
       replace: (id: bigint) => {
         if (id !== 1n) return Promise.reject(errors.NotLeader);
@@ -123,4 +125,16 @@ test("RollbackRecovery: the replacement is reported as blocked if peers respond 
   assert.equal(recovery.blockage, undefined);
   for (let count = 0; count < 8; count += 1) await tick();
   assert.equal(recovery.blockage, "no-quorum");
+});
+
+test("RollbackRecovery: a starting member waits longer for a peer that may be distant than for one that is down", async () => {
+  const mayVoteAfterTicks = async (mayRespond: boolean): Promise<boolean[]> => {
+    const { recovery, tick } = await setUp({ mayRespond });
+    await tick();
+    const first = recovery.detector.mayVote;
+    await tick();
+    return [first, recovery.detector.mayVote];
+  };
+  assert.deepEqual(await mayVoteAfterTicks(false), [true, true]);
+  assert.deepEqual(await mayVoteAfterTicks(true), [false, true]);
 });

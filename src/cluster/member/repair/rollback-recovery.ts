@@ -67,7 +67,7 @@ export interface RollbackRecoveryOptions {
   readonly driver: Driver;
   readonly cluster: Pick<ClusterService, "changes" | "leadership" | "promote">;
   readonly state: CurrentState<"alarmSet" | "machine">;
-  readonly network: Pick<PeerNetwork, "replace" | "send">;
+  readonly network: Pick<PeerNetwork, "mayRespond" | "replace" | "send">;
   readonly proposer: Pick<Proposer, "propose">;
   /** Asks the owner to close and reopen the member. Called once. */
   readonly onReplaced: () => void;
@@ -105,7 +105,11 @@ export class RollbackRecovery {
       watermarks: boot.watermarks,
       protection: settings.rollbackProtection,
       nowMs,
-      waitMs: CONTACT_HEARTBEATS * settings.heartbeatMs,
+      // Connecting to a distant peer and the handshake take up to seven round trips.
+      waitMs: (other) =>
+        options.network.mayRespond?.(other) === true
+          ? settings.electionTimeoutMs
+          : CONTACT_HEARTBEATS * settings.heartbeatMs,
       view,
       others: () => this.#others(),
       isRemoved: (other) => options.state.current.machine.isRemovedMember(other),

@@ -30,6 +30,7 @@ function setUp() {
       return state.term;
     },
     applied: 7,
+    roundTrips: { farthestMs: 0 },
     storeCaughtUp: () => undefined,
     // The last peer lags.
     progress: new Map([1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }])),
@@ -52,6 +53,7 @@ function setUp() {
       changes: { confState: { voters: [], learners: [] } },
     } as unknown as ClusterService,
     alarms: alarms as unknown as AlarmRaiser,
+    settings: { heartbeatMs: 100 },
     isInstalling: () => false,
     resync: () => undefined,
     damage: undefined,

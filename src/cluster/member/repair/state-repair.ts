@@ -24,7 +24,13 @@ import type { AlarmRaiser } from "../alarms/alarm-raiser.ts";
 import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Driver } from "../replication/driver.ts";
-import { ATTEST_WAIT_MS, QUARANTINE_REPEAT_MS, RESYNC_WAIT_MS } from "../limits.ts";
+import {
+  DIGEST_WAIT_HEARTBEATS,
+  DIGEST_WAIT_MS_MIN,
+  QUARANTINE_REPEAT_MS,
+  RESYNC_WAIT_MS,
+} from "../limits.ts";
+import type { MemberSettings } from "../settings.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 
 const POLL_MS = 20;
@@ -39,6 +45,7 @@ export interface StateRepairOptions {
   readonly id: bigint;
   readonly state: CurrentState;
   readonly driver: Driver;
+  readonly settings: Pick<MemberSettings, "heartbeatMs">;
   readonly cluster: Pick<ClusterService, "changes" | "voters">;
   readonly alarms: Pick<AlarmRaiser, "allAgree" | "corrupt" | "healed" | "repeat">;
   /** Whether a received store is being installed. */
@@ -72,6 +79,7 @@ export class StateRepair {
       chain: (): StateChain => state.current.chain,
       unresolvedMismatches: () => state.current.unresolvedMismatches,
       isLeader: () => driver.isLeader,
+      undecidedMsMax: () => this.#digestWaitMs(),
       members: () => membersOf(cluster),
       quarantined: () => state.current.alarmSet.scoped,
       needsStore: (other) => driver.progressOf(other)?.state === "snapshot",
@@ -240,11 +248,18 @@ export class StateRepair {
    */
   async attested(index: number, to: bigint): Promise<void> {
     const { consistency } = this;
-    if (await this.#within(ATTEST_WAIT_MS, () => consistency.isAttested(index, to))) return;
+    if (await this.#within(this.#digestWaitMs(), () => consistency.isAttested(index, to))) return;
     const { isCorrupt } = this.#options.state.current.alarmSet;
     if (!consistency.hasUnresolvedMismatch && (!isCorrupt || consistency.isUncontested(index, to)))
       return;
     throw new Error(`peers report a different state digest at index ${index}`);
+  }
+
+  /** Followers report their digests in their responses to heartbeats. */
+  #digestWaitMs(): number {
+    const { settings, driver } = this.#options;
+    const reportMs = settings.heartbeatMs + driver.roundTrips.farthestMs;
+    return Math.max(DIGEST_WAIT_MS_MIN, DIGEST_WAIT_HEARTBEATS * reportMs);
   }
 
   /** Resolves once the log is committed and durable up to a received store's applied index. */

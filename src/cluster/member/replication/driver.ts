@@ -44,6 +44,8 @@ import { type Applier, ApplyQueue } from "./apply-queue.ts";
 import { CommitNotifier } from "./commit-notifier.ts";
 import {
   APPLYING_BYTES_MAX,
+  INFLIGHT_APPENDS_MAX,
+  INFLIGHT_APPENDS_PER_MS,
   INFLIGHT_BYTES_MAX,
   LOG_WAITING_BYTES_MAX,
   ENTRY_WITH_DIGEST_BYTES_MAX,
@@ -53,6 +55,7 @@ import { ProposalWindow } from "./proposal-window.ts";
 import { type ProposalBatch, Proposals } from "./proposals.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 import { ReadRounds } from "./read-rounds.ts";
+import { LOCAL_ROUND_TRIPS, type RoundTrips, roundTripsOf } from "./round-trips.ts";
 import { LazyFollowers } from "./lazy-followers.ts";
 import { type DurableLog, StorageQueue } from "./storage-queue.ts";
 import { ReadyScheduler } from "./ready-scheduler.ts";
@@ -124,6 +127,8 @@ export class Driver {
   readonly reads: ReadRounds;
   /** The monotonic time as of the member's last tick, which is precise enough for timeouts. */
   nowMs: number;
+  /** As of the last Raft tick. */
+  roundTrips = LOCAL_ROUND_TRIPS;
   readonly #node: RawNode;
   readonly #options: DriverOptions;
   #host!: DriverHost;
@@ -169,11 +174,16 @@ export class Driver {
     });
     const sending = { node: this.#node, timers, wake: () => this.wake() };
     this.#commits = new CommitNotifier(sending);
-    this.#lazy = new LazyFollowers({ ...sending, isCommitAwaited: () => this.#commits.isAwaited });
+    this.#lazy = new LazyFollowers({
+      ...sending,
+      isCommitAwaited: () => this.#commits.isAwaited,
+      isDistant: (other) => this.roundTrips.distant.includes(other),
+    });
     this.#changes = new PendingConfChanges(this.#node);
     this.proposals = new Proposals(Number(id & 0xffffn));
     const isAlone = (): boolean => this.#node.raft.tracker.ids.length === 1;
-    this.window = new ProposalWindow(options.clock, options.scheduler, isAlone);
+    const roundTripMs = (): number => this.roundTrips.requestMs;
+    this.window = new ProposalWindow(options.clock, options.scheduler, { isAlone, roundTripMs });
     this.reads = new ReadRounds({
       id,
       epoch,
@@ -181,6 +191,7 @@ export class Driver {
       send: (message) => options.network.send(message),
       applied: () => storage.applied,
       term: () => this.term,
+      roundTripMs,
     });
     this.#storageQueue = new StorageQueue({
       log: options.log,
@@ -290,7 +301,21 @@ export class Driver {
     this.#node.forgetPromises(id);
   }
 
+  /** Updates `roundTrips`, and widens the windows of appends to distant followers. */
+  updateRoundTrips(): RoundTrips {
+    const { raft } = this.#node;
+    const { network } = this.#options;
+    this.roundTrips = roundTripsOf(raft, network);
+    for (const id of raft.tracker.ids) {
+      const wanted = Math.ceil(INFLIGHT_APPENDS_PER_MS * (network.roundTripMs?.(id) ?? 0));
+      const appends = Math.max(wanted, ETCD_RAFT_OPTIONS.inflightMessagesMax);
+      raft.tracker.progress(id)?.inflights.resize(Math.min(appends, INFLIGHT_APPENDS_MAX));
+    }
+    return this.roundTrips;
+  }
+
   tick(): void {
+    this.updateRoundTrips();
     // A member that may not campaign must still notice that its leader is gone, or it would
     // refuse the vote that another candidate needs.
     const { mayCampaign } = this.#host.filter;

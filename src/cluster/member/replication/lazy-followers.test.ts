@@ -14,11 +14,12 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
   node.shareCommit();
   cluster.settle();
   const time = new ManualTime();
-  const state = { isCommitAwaited: false };
+  const state = { isCommitAwaited: false, distant: 0n };
   const lazy = new LazyFollowers({
     node,
     timers: time,
     isCommitAwaited: () => state.isCommitAwaited,
+    isDistant: (id) => id === state.distant,
     wake: () => undefined,
   });
   const sent = (from: number): string[] =>
@@ -125,4 +126,14 @@ test("LazyFollowers: the extra delay of appends ends once clients read from the 
   answer(4n, false);
   write("a");
   assert.deepEqual(stream("bc"), ["4:ab", "4:c"]);
+});
+
+test("LazyFollowers: a distant follower never takes the place of a near one, even if its clients wait", () => {
+  const { cluster, lazy, state, write } = setUp([1n, 2n, 3n]);
+  state.distant = 2n;
+  cluster.holds = ({ from }) => from === 2n;
+  assert.deepEqual(write("a"), ["2:a", "3:a"]);
+  lazy.asks(2n);
+  assert.deepEqual(write("b"), ["2:b", "3:b"]);
+  assert.deepEqual(write("c"), ["3:c"]);
 });

@@ -2,7 +2,8 @@
  * Followers that are not needed for quorum and have no waiting client get their appends batched,
  * slightly later. Under light load each would otherwise cost a message, a sync and a response per
  * write, competing with the quorum (docs/design/replication.md). A follower that no client reads
- * from is delayed longer while the commit index keeps advancing.
+ * from is delayed longer while the commit index keeps advancing. No follower is delayed on account
+ * of a distant one, whose acknowledgement would come later than its own.
  */
 import type { Progress } from "#raft";
 import type { Message } from "#wire";
@@ -12,6 +13,8 @@ import { COMMIT_NOTIFY_DELAY_MS, UNREAD_WAITS_MAX } from "../limits.ts";
 export interface LazyFollowersOptions extends CommitNotifierOptions {
   /** A commit must be announced at once, so appends may not be delayed for any follower. */
   readonly isCommitAwaited: () => boolean;
+  /** The follower responds later than the nearest quorum. */
+  readonly isDistant: (id: bigint) => boolean;
 }
 
 interface Follower {
@@ -47,7 +50,7 @@ export class LazyFollowers {
 
   /** Chooses the followers whose appends are delayed. Call it before proposing entries. */
   choose(): void {
-    const { node, isCommitAwaited } = this.#options;
+    const { node, isCommitAwaited, isDistant } = this.#options;
     const { id: self, log, tracker } = node.raft;
     this.#hasProposed = true;
     if (isCommitAwaited()) return this.#asking.clear();
@@ -56,7 +59,7 @@ export class LazyFollowers {
     for (const id of tracker.ids) {
       const progress = tracker.progress(id);
       if (id === self || progress?.state !== "replicate") continue;
-      if (this.#asking.has(id)) needed -= progress.isLearner ? 0 : 1;
+      if (this.#asking.has(id)) needed -= progress.isLearner || isDistant(id) ? 0 : 1;
       // A follower that lags for another reason is left to catch up at full speed.
       else if (progress.isDeferred || progress.next > log.lastIndex()) {
         insert(others, { id, match: progress.isLearner ? -1 : progress.match });
@@ -66,7 +69,7 @@ export class LazyFollowers {
     for (const { id, match } of others) {
       if (needed > 0 && match >= 0) this.#resume(id);
       else this.#defer(id);
-      needed -= 1;
+      if (!isDistant(id)) needed -= 1;
     }
   }
 

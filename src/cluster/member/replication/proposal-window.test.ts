@@ -3,10 +3,12 @@ import { test } from "node:test";
 import { ManualTime } from "#fakes";
 import { ProposalWindow, WINDOW_MAX, WINDOW_MIN } from "./proposal-window.ts";
 
+const LOCAL = { isAlone: () => false, roundTripMs: () => 0 };
+
 /** Floods a pipeline for 3 s of simulated time. Returns its use, and the last batch's latency. */
 function flood(bytesPerMs: number, delayMs: number) {
   const time = new ManualTime();
-  const window = new ProposalWindow(time, { isContended: true }, () => false);
+  const window = new ProposalWindow(time, { isContended: true }, LOCAL);
   let [freeAtMs, latencyMs, sent] = [0, 0, 0];
   for (let step = 0; step < 30_000; step += 1) {
     time.advance(0.1);
@@ -35,7 +37,7 @@ test("ProposalWindow: it grows to fill a pipeline with a slow disk or distant pe
 test("ProposalWindow: it is wide open without contention, and forgets a batch that was lost", () => {
   const time = new ManualTime();
   const load = { isContended: false };
-  const window = new ProposalWindow(time, load, () => false);
+  const window = new ProposalWindow(time, load, LOCAL);
   assert.equal(window.size, WINDOW_MAX);
   load.isContended = true;
   window.add(WINDOW_MIN, () => false);
@@ -55,4 +57,19 @@ test("ProposalWindow: it also grows when every batch takes over half a second", 
     window.update();
   }
   assert.ok(window.size > 4 * WINDOW_MIN, `${window.size}`);
+});
+
+test("ProposalWindow: on a follower far from its leader, it grows and stays open", () => {
+  const time = new ManualTime();
+  const peers = { ...LOCAL, roundTripMs: () => 300 };
+  const window = new ProposalWindow(time, { isContended: true }, peers);
+  const sizes: number[] = [];
+  for (let step = 0; step < 4_000; step += 1) {
+    time.advance(10);
+    window.update();
+    const doneAtMs = time.monotonicMs() + 600;
+    if (window.capacity >= 1_024) window.add(window.capacity, () => time.monotonicMs() >= doneAtMs);
+    sizes.push(window.size);
+  }
+  assert.equal(Math.min(...sizes.slice(2_000)), WINDOW_MAX);
 });

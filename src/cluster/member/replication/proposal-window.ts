@@ -7,7 +7,7 @@
  * peer therefore still gets large batches. Amounts are in bytes, with a surcharge for each entry.
  */
 import type { Clock } from "#io";
-import { BATCH_BYTES_MAX } from "../limits.ts";
+import { BATCH_BYTES_MAX, LOST_AFTER_ROUND_TRIPS } from "../limits.ts";
 
 /** The smallest window of a cluster. A single member has no peers to keep busy, and needs half. */
 export const WINDOW_MIN = 512 * 1024;
@@ -16,8 +16,16 @@ export const WINDOW_MAX = 2 * BATCH_BYTES_MAX;
 const QUEUEING_MS = 2;
 /** How often the window is closed to its minimum, to measure the fastest batch again. */
 export const PROBE_MS = 10_000;
-/** A batch counts as applied after this long: a forwarded one may have been lost. */
-const BATCH_AGE_MS_MAX = 500;
+/** The same in round trips, if that is longer: the window takes up to 30 to grow back. */
+const PROBE_ROUND_TRIPS = 300;
+/** A batch counts as applied after at least this long: a forwarded one may have been lost. */
+const BATCH_LOST_MS_MIN = 500;
+
+export interface WindowPeers {
+  readonly isAlone: () => boolean;
+  /** See `RoundTrips.requestMs`. */
+  readonly roundTripMs: () => number;
+}
 
 interface Batch {
   readonly cost: number;
@@ -28,7 +36,7 @@ interface Batch {
 export class ProposalWindow {
   readonly #clock: Clock;
   readonly #load: { readonly isContended: boolean };
-  readonly #isAlone: () => boolean;
+  readonly #peers: WindowPeers;
   /** Oldest first. */
   readonly #batches: Batch[] = [];
   #inFlight = 0;
@@ -37,15 +45,15 @@ export class ProposalWindow {
   #fastestMs = Number.POSITIVE_INFINITY;
   #probeAtMs = 0;
 
-  constructor(clock: Clock, load: { readonly isContended: boolean }, isAlone: () => boolean) {
-    this.#isAlone = isAlone;
+  constructor(clock: Clock, load: { readonly isContended: boolean }, peers: WindowPeers) {
+    this.#peers = peers;
     this.#clock = clock;
     this.#load = load;
   }
 
   get size(): number {
     if (!this.#load.isContended) return WINDOW_MAX;
-    return (this.#isAlone() ? WINDOW_MIN / 2 : WINDOW_MIN) + this.#growth;
+    return (this.#peers.isAlone() ? WINDOW_MIN / 2 : WINDOW_MIN) + this.#growth;
   }
 
   /** What the next batch may hold: half the window at most, so that two batches overlap. */
@@ -67,9 +75,10 @@ export class ProposalWindow {
   update(): void {
     if (this.#batches.length === 0) return;
     const nowMs = this.#clock.monotonicMs();
+    const lostMs = Math.max(BATCH_LOST_MS_MIN, LOST_AFTER_ROUND_TRIPS * this.#peers.roundTripMs());
     for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
       const tookMs = nowMs - batch.atMs;
-      if (tookMs < BATCH_AGE_MS_MAX && !batch.isApplied()) return;
+      if (tookMs < lostMs && !batch.isApplied()) return;
       this.#adapt(batch.cost, tookMs, nowMs);
       this.#batches.shift();
       this.#inFlight -= batch.cost;
@@ -78,7 +87,7 @@ export class ProposalWindow {
 
   #adapt(cost: number, tookMs: number, nowMs: number): void {
     if (nowMs >= this.#probeAtMs) {
-      this.#probeAtMs = nowMs + PROBE_MS;
+      this.#probeAtMs = nowMs + Math.max(PROBE_MS, PROBE_ROUND_TRIPS * this.#peers.roundTripMs());
       this.#fastestMs = tookMs;
       this.#growth = 0;
     }

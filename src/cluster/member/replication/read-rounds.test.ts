@@ -3,7 +3,12 @@ import { test } from "node:test";
 import { type EtcdError, errors } from "#errors";
 import { requesterOf } from "#scheduler";
 import { emptyRaftMessage, EntryType, type Message, MessageType } from "#wire";
-import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
+import {
+  PROBE_LAG_ENTRIES_MAX,
+  READ_RETRY_MS,
+  READ_ROUNDS_MAX,
+  READS_WAITING_MAX,
+} from "../limits.ts";
 import { ReadRounds } from "./read-rounds.ts";
 
 /** A fake Raft node records ReadIndex requests, and confirms them when the test says so. */
@@ -11,7 +16,7 @@ function setUp() {
   const asked: Buffer[] = [];
   const sent: Message[] = [];
   const answers: string[] = [];
-  const world = { hasLeader: true, applied: 10 };
+  const world = { hasLeader: true, applied: 10, roundTripMs: 0 };
   const rounds = new ReadRounds({
     id: 1n,
     epoch: 99n,
@@ -22,6 +27,7 @@ function setUp() {
     send: (message) => sent.push(message),
     applied: () => world.applied,
     term: () => 4,
+    roundTripMs: () => world.roundTripMs,
   });
   const read = (name: string, atMs = 0, isProbe = false) =>
     rounds.add(
@@ -266,4 +272,37 @@ test("ReadRounds: progress within a large entry answers no health probe while th
   world.applied += 1;
   rounds.sliceApplied();
   assert.deepEqual(answers, ["probe"]);
+});
+
+test("ReadRounds: over a long distance rounds overlap, and one answers only reads that came before it", () => {
+  const { rounds, asked, answers, world, read, confirm } = setUp();
+  world.roundTripMs = 150;
+  for (const name of ["a", "b", "c", "d"]) {
+    read(name);
+    rounds.start(0);
+  }
+  assert.equal(asked.length, 4);
+  confirm(0);
+  assert.deepEqual(answers, ["a"]);
+  confirm(2);
+  confirm(1);
+  assert.deepEqual(answers, ["a", "b", "c"]);
+  rounds.leaderChanged();
+  confirm(3);
+  assert.equal(rounds.size, 1, "the old leader's round no longer counts");
+});
+
+test("ReadRounds: over a long distance rounds are limited, and the newest is retried later", () => {
+  const { rounds, asked, world, read, confirm, tick } = setUp();
+  world.roundTripMs = 150;
+  for (let count = 0; count <= READ_ROUNDS_MAX; count += 1) {
+    read("a");
+    rounds.start(0);
+  }
+  tick(READ_RETRY_MS);
+  assert.equal(asked.length, READ_ROUNDS_MAX);
+  tick(1_200);
+  assert.equal(asked.length, READ_ROUNDS_MAX + 1);
+  confirm(READ_ROUNDS_MAX);
+  assert.equal(rounds.size, 1);
 });

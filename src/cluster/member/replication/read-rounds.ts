@@ -2,14 +2,22 @@
  * Batches linearizable reads into ReadIndex rounds (thesis 6.4, KV-10).
  *
  * A read needs a round that started after it arrived, so reads that arrive during a round wait for
- * the next. The leader's rounds also answer forwarded reads. A round is retried if its messages are
- * lost, and replaced if the leader changes. Lists of reads are in arrival order.
+ * the next. Over a long distance that need not wait for the earlier round to end. The leader's
+ * rounds also answer forwarded reads. A round is retried if its messages are lost, and replaced if
+ * the leader changes. Lists of reads are in arrival order.
  */
 import { type ReadState, readRequestContext } from "#raft";
 import { type EtcdError, errors } from "#errors";
 import { FairQueue, Lane, type Requester } from "#scheduler";
 import { emptyRaftMessage, type Message, MessageType } from "#wire";
-import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_SHED, READS_WAITING_MAX } from "../limits.ts";
+import {
+  LOST_AFTER_ROUND_TRIPS,
+  PROBE_LAG_ENTRIES_MAX,
+  READ_RETRY_MS,
+  READ_ROUNDS_MAX,
+  READS_SHED,
+  READS_WAITING_MAX,
+} from "../limits.ts";
 import type { Waiter } from "../types.ts";
 
 interface Read {
@@ -41,13 +49,16 @@ export interface ReadRoundsOptions {
   readonly send: (message: Message) => void;
   readonly applied: () => number;
   readonly term: () => number;
+  /** See `RoundTrips.requestMs`. */
+  readonly roundTripMs: () => number;
 }
 
 export class ReadRounds {
   readonly #options: ReadRoundsOptions;
   #waiting: Read[] = [];
   #forwarded: Message[] = [];
-  #round: Round | undefined;
+  /** The rounds in flight, oldest first. */
+  #rounds: Round[] = [];
   /** Rounds that were confirmed at an index that is not applied yet, in order of the index. */
   #confirmed: Confirmed[] = [];
   /** How many rounds at the front of `#confirmed` have had all their health probes answered. */
@@ -73,7 +84,7 @@ export class ReadRounds {
 
   /** A round is in flight, or reads wait for one. */
   get isBusy(): boolean {
-    return this.#round !== undefined || this.isWaiting;
+    return this.#rounds.length > 0 || this.isWaiting;
   }
 
   add(waiter: Waiter<void>, nowMs: number, isProbe = false, requester?: Requester): void {
@@ -85,7 +96,7 @@ export class ReadRounds {
 
   /** Refuses reads of the clients that have the most. It takes a scan, so it frees many places. */
   #shed(): void {
-    const holders = [...this.#confirmed, ...(this.#round === undefined ? [] : [this.#round])];
+    const holders = [...this.#confirmed, ...this.#rounds];
     const byClient = new FairQueue<Read>(1, () => 1);
     for (const read of [...holders.flatMap(({ reads }) => reads), ...this.#waiting]) {
       if (read.requester !== undefined) byClient.push(read.requester, Lane.SMALL, read);
@@ -103,16 +114,17 @@ export class ReadRounds {
     if (this.#forwarded.length < READS_WAITING_MAX) this.#forwarded.push(message);
   }
 
-  /** Starts a round if reads are waiting and none is in flight. */
+  /** Starts a round if reads are waiting and few enough are in flight: on a local network, none. */
   start(nowMs: number): void {
-    if (this.#round !== undefined || !this.isWaiting) return;
+    const roundsMax = Math.min(Math.max(1, this.#options.roundTripMs()), READ_ROUNDS_MAX);
+    if (this.#rounds.length >= roundsMax || !this.isWaiting) return;
     const context = this.#newContext();
     if (!this.#options.ask(context)) return;
     const reads = this.#waiting;
     const forwarded = this.#forwarded;
     this.#waiting = [];
     this.#forwarded = [];
-    this.#round = { context, reads, forwarded, askedAtMs: nowMs };
+    this.#rounds.push({ context, reads, forwarded, askedAtMs: nowMs });
   }
 
   #newContext(): Buffer {
@@ -120,10 +132,13 @@ export class ReadRounds {
     return readRequestContext(this.#options.epoch, this.#sequence);
   }
 
+  /** Also ends the earlier rounds, since the confirmed one started after their reads arrived. */
   confirmed({ index, context }: ReadState): void {
-    const round = this.#round;
-    if (round === undefined || !round.context.equals(context)) return;
-    this.#round = undefined;
+    const at = this.#rounds.findIndex((round) => round.context.equals(context));
+    for (const round of this.#rounds.splice(0, at + 1)) this.#end(round, index);
+  }
+
+  #end(round: Round, index: number): void {
     for (const asked of round.forwarded) this.#options.send(this.#answerTo(asked, index));
     if (index <= this.#options.applied()) return this.#answer(round.reads);
     this.#confirmed.push({ index, reads: round.reads });
@@ -173,27 +188,26 @@ export class ReadRounds {
   }
 
   /**
-   * Abandons the current round. Its local reads wait for the next one; followers resend their
-   * forwarded reads to the new leader.
+   * Abandons the rounds in flight. Their local reads wait for the next one; followers resend
+   * their forwarded reads to the new leader.
    */
   leaderChanged(): void {
-    const round = this.#round;
-    if (round === undefined) return;
-    this.#round = undefined;
-    this.#waiting = [...round.reads, ...this.#waiting];
+    this.#waiting = [...this.#rounds.flatMap(({ reads }) => reads), ...this.#waiting];
+    this.#rounds = [];
   }
 
-  /** Retries an unanswered round, and fails the reads that arrived before `deadlineMs`. */
+  /** Retries the newest unanswered round, and fails the reads that arrived before `deadlineMs`. */
   tick(nowMs: number, deadlineMs: number, errorOf: (atMs: number) => EtcdError): void {
     this.#waiting = this.#expire(this.#waiting, deadlineMs, errorOf) as Read[];
     for (const confirmed of this.#confirmed) {
       confirmed.reads = this.#expire(confirmed.reads, deadlineMs, errorOf);
     }
-    const round = this.#round;
-    if (round === undefined) return;
-    round.reads = this.#expire(round.reads, deadlineMs, errorOf);
-    if (round.reads.length === 0 && round.forwarded.length === 0) this.#round = undefined;
-    else if (nowMs - round.askedAtMs >= READ_RETRY_MS) this.#askAgain(round, nowMs);
+    if (this.#rounds.length === 0) return;
+    for (const round of this.#rounds) round.reads = this.#expire(round.reads, deadlineMs, errorOf);
+    this.#rounds = this.#rounds.filter((round) => round.reads.length + round.forwarded.length > 0);
+    const newest = this.#rounds.at(-1);
+    const retryMs = Math.max(READ_RETRY_MS, LOST_AFTER_ROUND_TRIPS * this.#options.roundTripMs());
+    if (newest !== undefined && nowMs - newest.askedAtMs >= retryMs) this.#askAgain(newest, nowMs);
   }
 
   /** Resends ReadIndex with the same context, so that a late response to any attempt counts. */
@@ -222,12 +236,12 @@ export class ReadRounds {
   refuseAll(error: EtcdError): void {
     const reads = [
       ...this.#confirmed.flatMap((confirmed) => confirmed.reads),
-      ...(this.#round?.reads ?? []),
+      ...this.#rounds.flatMap((round) => round.reads),
       ...this.#waiting,
     ];
     this.#confirmed = [];
     this.#probedRounds = 0;
-    this.#round = undefined;
+    this.#rounds = [];
     this.#waiting = [];
     this.#forwarded = [];
     this.#size = 0;

@@ -77,7 +77,7 @@ function begin(
       initialCluster: readInitialCluster(cluster),
       initialClusterState: "existing",
       clusterToken: "token",
-      flags: { "max-learners": 1 },
+      flags: { "max-learners": 1, "election-timeout": 1_000 },
       minorVersion: 7,
       ...more,
     },

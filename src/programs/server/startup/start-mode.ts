@@ -3,6 +3,7 @@
  * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { scaledTimeoutMs } from "#base";
 import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "#datadir";
 import {
   bestReport,
@@ -19,7 +20,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";
 import { differenceOf, type Resolve } from "./same-urls.ts";
 
-/** A peer that does not respond delays a start by this much. */
+/** A peer that does not respond delays a start by this much, at the default election timeout. */
 const SURVEY_MS_MAX = 500;
 /** The wait for peers to dial in. They redial every 100 ms if their cluster lists this address. */
 const CALLERS_WAIT_MS = 300;
@@ -39,7 +40,7 @@ export interface StartModeParts {
     | "initialClusterState"
     | "clusterToken"
     | "minorVersion"
-  > & { readonly flags: Pick<ServerConfig["flags"], "max-learners"> };
+  > & { readonly flags: Pick<ServerConfig["flags"], "max-learners" | "election-timeout"> };
   readonly http: HttpClient;
   /** The peer URLs of members that have called this one. */
   readonly callers: () => readonly string[];
@@ -51,10 +52,11 @@ export interface StartModeParts {
 export function discoveryOf(parts: Pick<StartModeParts, "callers" | "config" | "http">): Discovery {
   const { config, http, callers } = parts;
   const listed = config.initialCluster.find(({ name }) => name === config.name)?.peerUrls ?? [];
+  const timeoutMs = scaledTimeoutMs(SURVEY_MS_MAX, config.flags["election-timeout"]);
   return {
     peerUrls: [...new Set([...config.advertisePeerUrls, ...listed])],
     hints: () => [...otherUrls(config), ...callers()],
-    survey: (urls) => surveyPeers({ http, timeoutMs: SURVEY_MS_MAX }, urls),
+    survey: (urls) => surveyPeers({ http, timeoutMs }, urls),
   };
 }
 
@@ -72,7 +74,7 @@ export async function decideStartMode(parts: StartModeParts): Promise<StartMode>
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {
-    await sleep(CALLERS_WAIT_MS);
+    await sleep(scaledTimeoutMs(CALLERS_WAIT_MS, config.flags["election-timeout"]));
     reports = await discover({ ...discovery, hints: parts.callers });
   }
   // The address may be reused, so keep only clusters that match by ID, peer URL or member name.

@@ -1,0 +1,10 @@
+/** The default of --election-timeout, which suits round trips of up to 100 ms. */
+const ELECTION_TIMEOUT_MS_DEFAULT = 1_000;
+
+/**
+ * The timeout of a request to a peer whose round-trip time is not known yet. It is `baseMs` up to
+ * the default election timeout, and grows in proportion to a longer one.
+ */
+export function scaledTimeoutMs(baseMs: number, electionTimeoutMs: number): number {
+  return Math.ceil(baseMs * Math.max(1, electionTimeoutMs / ELECTION_TIMEOUT_MS_DEFAULT));
+}
