@@ -269,6 +269,10 @@ tests:
       - { series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="a", instance="h2", le="0.512"}', values: 0+60x30 }
       - { series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="a", instance="h1", le="+Inf"}', values: 0+60x30 }
       - { series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="a", instance="h2", le="+Inf"}', values: 0+60x30 }
+      # The link of h3 is as slow as that of h1, and its election timeout suits it.
+      - { series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="a", instance="h3", le="0.512"}', values: 0+60x30 }
+      - { series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="a", instance="h3", le="+Inf"}', values: 0+60x30 }
+      - { series: 'holdfast_election_timeout_seconds{job="a", instance="h3"}', values: 5x30 }
     promql_expr_test:
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
       - expr: *firing

@@ -56,6 +56,16 @@ function linkMetrics(read: () => readonly PeerMetrics[], both: LabelsOf): Metric
       histogram: (row) => row.roundTripSeconds,
     }),
     {
+      name: "holdfast_peer_round_trip_seconds",
+      help: "Shortest round-trip time to a connected peer in the last minute.",
+      type: "gauge",
+      samples: () =>
+        read().flatMap((row) => {
+          const ms = row.baseRoundTripMs;
+          return ms === undefined ? [] : [{ labels: to(row), value: ms / 1000 }];
+        }),
+    },
+    {
       name: "holdfast_peer_clock_difference_seconds",
       help: "A peer's clock minus this member's.",
       type: "gauge",

@@ -6,6 +6,7 @@ import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import { clusterVerdict } from "./member-check.ts";
 import { type MemberRow, type Role, rowOf } from "./member-row.ts";
 import { assessZones, zoneOf } from "./zones.ts";
+import { type RoundTrip, roundTripsOf, timeoutFindings } from "./round-trips.ts";
 
 export interface Assessment {
   /** "healthy", "degraded", "unavailable", "unhealthy", or "unknown" if TLS blocked all queries. */
@@ -21,6 +22,7 @@ export interface Assessment {
   /** Empty unless the cluster has a leader and all available voters have a zone. */
   readonly zones: readonly ZoneTolerance[];
   readonly rows: readonly MemberRow[];
+  readonly roundTrips: readonly RoundTrip[];
   readonly findings: readonly Finding[];
   /** The findings as text. */
   readonly problems: readonly string[];
@@ -58,6 +60,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
       const context = { names, present: connectableOf(poll), before: earlier.get(one.member.id) };
       return memberFindings(one, rows[at] as MemberRow, context);
     }),
+    ...timeoutFindings(poll),
   ]);
   const isUnknown = unknownVoters > 0 && answeringVoters === 0 && failureTolerance >= 0;
   return {
@@ -70,6 +73,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
     failureTolerance,
     zones,
     rows,
+    roundTrips: roundTripsOf(poll.members),
     findings,
     problems: findings.map(findingText),
   };

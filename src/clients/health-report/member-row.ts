@@ -41,7 +41,7 @@ const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 export const CLOCK_METRIC = "holdfast_peer_clock_difference_seconds";
 const RECOVERING = /^(rolled-back|diverged|empty|duplicate-member)/;
 
-function nameOf(member: MemberPoll["member"]): string {
+export function nameOf(member: MemberPoll["member"]): string {
   return member.name === "" ? member.id.toString(16) : member.name;
 }
 

@@ -347,6 +347,19 @@ const RESOURCE_STATES = {
       "certificates may be rejected, and log and backup times mislead",
       "check time synchronization (`timedatectl`)",
     ),
+  "timeouts-too-short": (
+    facts: Facts<
+      Record<"between" | "roundTrip", string> &
+        Record<"currentMs" | "heartbeatMs" | "electionMs", number>
+    >,
+  ) =>
+    warning(
+      `the election timeout of ${facts.currentMs} ms is too short for the round trip of ` +
+        `${facts.roundTrip} between ${facts.between}`,
+      "needless leader elections, during which writes fail",
+      `set \`--heartbeat-interval=${facts.heartbeatMs} --election-timeout=${facts.electionMs}\` ` +
+        "on all members, and restart them one at a time",
+    ),
   "peer-disconnected": ({ peer }: Facts<{ peer: string }>) =>
     warning(
       `it has no connection to ${peer}`,

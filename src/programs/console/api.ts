@@ -21,6 +21,8 @@ export interface MemberView {
   readonly version: string | undefined;
   readonly zone: string | undefined;
   readonly lagEntries: number | undefined;
+  /** The round-trip times to the other members, each like "m2 40 ms". */
+  readonly roundTrips: readonly string[];
   readonly dbBytes: number | undefined;
   readonly quotaBytes: number | undefined;
   readonly alarms: readonly string[];

@@ -6,8 +6,10 @@ import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 /** A fake cluster observation with one member for each /metrics text in `pages`. */
 function observation(atMs: number, ...pages: string[]): Observation {
   const members = pages.map((page, id) => ({ member: { id }, metrics: new MetricsPage(page) }));
-  const rows = pages.map((_, id) => ({ id: String(id) }));
-  const assessment = { rows, findings: [], failureTolerance: -1, voters: 3, answeringVoters: 1 };
+  const rows = pages.map((_, id) => ({ id: String(id), name: `m${id}` }));
+  const roundTrips = [{ from: "m0", to: "m1", seconds: 0.04 }];
+  const voting = { failureTolerance: -1, voters: 3, answeringVoters: 1 };
+  const assessment = { rows, roundTrips, findings: [], ...voting };
   return { atMs, poll: { members, alarms: [] }, assessment } as unknown as Observation;
 }
 
@@ -61,4 +63,12 @@ test("cluster view: the restorable range is that of the uploading member with th
     newestMs: 70_000,
   });
   assert.equal(rangeOf(page(0, 0, 99)), undefined);
+});
+
+test("cluster view: each member has the round-trip times that it has measured", () => {
+  const { members } = clusterStateOf(observation(0, "", ""), undefined);
+  assert.deepEqual(
+    members.map(({ roundTrips }) => roundTrips),
+    [["m1 40 ms"], []],
+  );
 });

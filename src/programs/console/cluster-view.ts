@@ -1,5 +1,11 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
-import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#health-report";
+import {
+  type Assessment,
+  type ClusterPoll,
+  type MemberPoll,
+  type MetricsPage,
+  secondsText,
+} from "#health-report";
 import type { ClusterView, FleetView, RestorableView, Sample } from "./api.ts";
 
 export interface Observation {
@@ -40,6 +46,9 @@ export function clusterStateOf(
       return {
         ...{ id, name, role, version, lagEntries, dbBytes, alarms },
         zone: fleet?.hosts.find(({ memberId }) => memberId === id)?.zone || zone,
+        roundTrips: assessment.roundTrips
+          .filter(({ from }) => from === name)
+          .map(({ to, seconds }) => `${to} ${secondsText(seconds)}`),
         quotaBytes: status?.dbSizeQuotaBytes || metrics?.value("etcd_server_quota_backend_bytes"),
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };

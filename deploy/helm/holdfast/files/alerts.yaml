@@ -139,12 +139,15 @@ groups:
       - alert: HoldfastSlowNetwork
         expr: >-
           histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
+          unless
+          histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m]))
+          <= on (job, instance) group_left () (0.15 * holdfast_election_timeout_seconds)
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "A peer link of {{ $labels.instance }} is slow"
-          description: Every write waits for it.
+          description: Writes may wait for it. If the link is long, set the timeouts that "holdfast health" advises.
       - alert: HoldfastAlarm
         expr: etcd_debugging_server_alarms == 1
         for: 5m

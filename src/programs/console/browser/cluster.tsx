@@ -107,7 +107,9 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
   const { members, allowsWrites } = props;
   const [target, setTarget] = useState<MemberView>();
   const hasZones = members.some(({ zone }) => zone !== undefined);
-  const head = ["Name", "Role", "Lag", "Version", ...(hasZones ? ["Zone"] : []), "Database size"];
+  const hasPeers = members.length > 1;
+  const place = [...(hasZones ? ["Zone"] : []), ...(hasPeers ? ["Round trip to"] : [])];
+  const head = ["Name", "Role", "Lag", "Version", ...place, "Database size"];
   const rows = members
     .toSorted((a, b) => a.name.localeCompare(b.name))
     .map((member) => [
@@ -123,6 +125,7 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
       numberText(member.lagEntries),
       member.version,
       ...(hasZones ? [member.zone] : []),
+      ...(hasPeers ? [member.roundTrips.toSorted().join(", ") || undefined] : []),
       <Size member={member} />,
       ...(allowsWrites
         ? [

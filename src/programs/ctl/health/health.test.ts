@@ -366,6 +366,21 @@ test("reportText: prints one row per member, cut at the terminal's width", async
   assert.ok((lines[6] ?? "").startsWith("! no further voter may fail. Risk: the next failure"));
 });
 
+test("reportText: distant members → their round-trip times, and the timeouts to set", async () => {
+  const page = (to: number): string =>
+    `holdfast_election_timeout_seconds 1\nholdfast_peer_round_trip_seconds{To="${to}"} 0.15`;
+  const fakes = PLAIN.map((fake) => ({ ...fake, metrics: page(fake.name === "c" ? 1 : 3) }));
+  const lines = reportText(await found(fakes), { hasColours: false, columns: 200 }).split("\n");
+  assert.deepEqual(lines.slice(5, 10), [
+    "ROUND TRIP  to a    to b  to c",
+    "from a      -       -     150 ms",
+    "from b      -       -     150 ms",
+    "from c      150 ms  -     -",
+    "",
+  ]);
+  assert.match(lines[11] ?? "", /^! the election timeout of 1000 ms is too short for the round/);
+});
+
 test("healthJson: lists the members, and replaces Infinity with a finite number", async () => {
   const metrics = 'etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 3\n';
   const text = healthJson(await found(but("b", { metrics })));

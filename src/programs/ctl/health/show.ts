@@ -27,10 +27,24 @@ export function reportText(found: Assessment, style: ReportStyle): string {
     ...zoneTable(found.zones, found.voters).map((line, at) =>
       at === 0 ? paint(cut(line), ["bold"]) : cut(line),
     ),
+    ...roundTripLines(found).map((line, at) => paint(cut(line), at === 0 ? ["bold"] : [])),
     paint(cut(summaryOf(found)), found.failureTolerance < 0 ? ["red"] : isAtRisk ? ["yellow"] : []),
     ...found.problems.map((problem) => paint(`${MARK}${problem}`, ["yellow"])),
     "",
   ].join("\n");
+}
+
+/** A table of the round-trip times from each member to the others, and an empty line. */
+function roundTripLines({ rows, roundTrips }: Assessment): string[] {
+  if (roundTrips.length === 0) return [];
+  const names = rows.map(({ name }) => name);
+  const cell = (from: string, to: string): string =>
+    secondsText(roundTrips.find((one) => one.from === from && one.to === to)?.seconds);
+  const table = columns([
+    ["ROUND TRIP", ...names.map((to) => `to ${to}`)],
+    ...names.map((from) => [`from ${from}`, ...names.map((to) => cell(from, to))]),
+  ]);
+  return [...table.trimEnd().split("\n"), ""];
 }
 
 function cellsOf(row: MemberRow): string[] {

@@ -15,6 +15,7 @@ import {
   debugVariables,
   hostMetrics,
   requestMetrics,
+  timingMetrics,
   tlsMetrics,
   transportMetrics,
 } from "./host-metrics.ts";
@@ -99,6 +100,7 @@ function peerAtRest() {
     receivedFailures: counter,
     disconnects: counter,
     roundTripSeconds: histogram,
+    baseRoundTripMs: 40,
     clockDifferenceSeconds: 0.5,
     snapshotsSent: counter,
     snapshotSendFailures: counter,
@@ -143,6 +145,7 @@ async function metricsPage(): Promise<string> {
     ...requestMetrics(rpc),
     ...connectionMetrics({ refused: 3 }),
     ...peerMetrics(1n, () => [peerAtRest()]),
+    ...timingMetrics(1_000),
     ...tlsMetrics({ expiresAtMs: 1_800_000_000_000 }),
     ...backupMetrics(backupsAtRest()),
     ...v2Metrics({
@@ -269,6 +272,7 @@ test("metrics: peer counters and histograms are labelled with the peer's ID (HT-
     'etcd_network_peer_round_trip_time_seconds_sum{To="abc"} 0',
     'etcd_network_peer_round_trip_time_seconds_count{To="abc"} 0',
     'holdfast_peer_clock_difference_seconds{To="abc"} 0.5',
+    'holdfast_peer_round_trip_seconds{To="abc"} 0.04',
   ]) {
     assert.ok(page.includes(`\n${line}\n`), line);
   }

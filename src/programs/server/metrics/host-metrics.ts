@@ -36,6 +36,11 @@ export function connectionMetrics(gate: { readonly refused: number }): MetricSou
   ];
 }
 
+export function timingMetrics(electionTimeoutMs: number): MetricSource[] {
+  const seconds = electionTimeoutMs / 1000;
+  return [gauge("holdfast_election_timeout_seconds", "The election timeout.", () => seconds)];
+}
+
 /** Empty without TLS. `expiresAtMs` changes when the certificate is reloaded. */
 export function tlsMetrics(
   tls: { readonly expiresAtMs: number | undefined } | undefined,

@@ -26,6 +26,7 @@ import {
   debugVariables,
   hostMetrics,
   requestMetrics,
+  timingMetrics,
   tlsMetrics,
   transportMetrics,
 } from "../metrics/host-metrics.ts";
@@ -95,6 +96,7 @@ export function serveClientApi(
       ...calls.metrics(),
       ...applies.metrics(),
       ...v2Metrics(v2),
+      ...timingMetrics(flags["election-timeout"]),
       ...processMetrics(member, ports, parts),
     ],
     variables: debugVariables,
