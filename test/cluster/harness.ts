@@ -22,6 +22,7 @@ import {
 } from "#wire";
 import { Invariants } from "./invariants.ts";
 import { type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
+import { roundTripBetween, siteOf, type SiteRoundTrips } from "./sites.ts";
 import { Trace } from "./trace.ts";
 import { systemCaller } from "../../src/cluster/member/auth/auth-service.ts";
 import { MEMBER_SETTINGS } from "../fixtures/member-settings.ts";
@@ -32,6 +33,8 @@ export interface ClusterOptions {
   readonly size: number;
   readonly settings?: Partial<MemberSettings>;
   readonly link?: Partial<LinkConditions>;
+  /** Spreads the hosts over three sites that are this far apart. */
+  readonly siteRoundTripsMs?: SiteRoundTrips | undefined;
   readonly diskDelayMaxMs?: number;
   /** A directory on each host that is not rolled back with the rest of its disk. */
   readonly witnessDirectory?: string;
@@ -85,11 +88,15 @@ export class Cluster {
     this.prng = new Prng(options.seed);
     this.settings = { ...MEMBER_SETTINGS, ...options.settings };
     this.#startMs = this.time.monotonicMs();
+    const { siteRoundTripsMs } = options;
     this.network = new SimulatedNetwork({
       time: this.time,
       prng: new Prng(this.prng.uint32()),
       digests: systemDigests,
       ...(options.link === undefined ? {} : { link: options.link }),
+      ...(siteRoundTripsMs && {
+        roundTripMs: (from, to) => roundTripBetween(siteRoundTripsMs, siteOf(from), siteOf(to)),
+      }),
       observe: (event) => {
         this.invariants.network(event);
         const isSnapshot = event.message.type === MessageType.SNAP;
@@ -135,6 +142,11 @@ export class Cluster {
   /** Maximum latency of an operation on a healthy disk. */
   get diskDelayMaxMs(): number {
     return this.#options.diskDelayMaxMs ?? 0.5;
+  }
+
+  /** The longest round trip between two sites; 0 without sites. */
+  get roundTripMaxMs(): number {
+    return Math.max(0, ...(this.#options.siteRoundTripsMs ?? []));
   }
 
   addHost(name: string): ClusterNode {

@@ -33,6 +33,8 @@ export class SimulatedLink {
   readonly from: string;
   readonly to: string;
   conditions: LinkConditions;
+  /** The time that the way between two sites takes. Faults add their delays to it. */
+  distanceMs = 0;
   isCut = false;
   changedMs: number;
   inFlight = 0;

@@ -51,6 +51,8 @@ export interface SimulatedNetworkOptions {
   readonly prng: Prng;
   readonly digests: Digests;
   readonly link?: Partial<LinkConditions>;
+  /** The round-trip time between the sites of two hosts. If absent, there is only one site. */
+  readonly roundTripMs?: (from: string, to: string) => number;
   readonly observe?: (event: NetworkEvent) => void;
 }
 
@@ -59,6 +61,8 @@ const IN_FLIGHT_MAX = 4_096;
 /** How long a member takes to notice a cut link or a dead peer. */
 const NOTICE_MS = 5;
 const FORWARD_TIMEOUT_MS = 1_000;
+/** The way between two sites takes up to this share longer. */
+const DISTANCE_JITTER = 0.1;
 
 /** A request in progress between two hosts. It fails if the link is cut or a process ends. */
 export interface OpenExchange {
@@ -78,6 +82,7 @@ export class SimulatedNetwork implements NetworkFabric {
   readonly time: ManualTime;
   readonly prng: Prng;
   readonly digests: Digests;
+  readonly roundTripMs: SimulatedNetworkOptions["roundTripMs"];
   readonly #link: LinkConditions;
   readonly #observe: ((event: NetworkEvent) => void) | undefined;
   readonly #links = new Map<string, SimulatedLink>();
@@ -92,6 +97,7 @@ export class SimulatedNetwork implements NetworkFabric {
     this.time = options.time;
     this.prng = options.prng;
     this.digests = options.digests;
+    this.roundTripMs = options.roundTripMs;
     this.#link = { ...QUIET_LINK, ...options.link };
     this.#observe = options.observe;
   }
@@ -118,6 +124,7 @@ export class SimulatedNetwork implements NetworkFabric {
     let link = this.#links.get(name);
     if (link === undefined) {
       link = new SimulatedLink(from, to, this.#link, this.time.monotonicMs());
+      link.distanceMs = (this.roundTripMs?.(from, to) ?? 0) / 2;
       this.#links.set(name, link);
     }
     return link;
@@ -195,7 +202,8 @@ export class SimulatedNetwork implements NetworkFabric {
   /** A random one-way delay for the link. */
   delayMs(link: SimulatedLink): number {
     const { delayMinMs, delayMaxMs } = link.conditions;
-    return delayMinMs + (this.prng.uint32() / 0x1_0000_0000) * (delayMaxMs - delayMinMs);
+    const spreadMs = delayMaxMs - delayMinMs + DISTANCE_JITTER * link.distanceMs;
+    return link.distanceMs + delayMinMs + (this.prng.uint32() / 0x1_0000_0000) * spreadMs;
   }
 
   /* Endpoints */
@@ -450,6 +458,18 @@ class EndpointNetwork implements PeerNetwork {
   connectedSinceMs(id: bigint): number | undefined {
     const urls = this.#endpoint.peers.get(id);
     return urls === undefined ? undefined : this.#network.connectedSinceMs(this.#endpoint, urls);
+  }
+
+  /** Known at once, but only if there are sites. */
+  roundTripMs(id: bigint): number | undefined {
+    const network = this.#network;
+    if (network.roundTripMs === undefined || this.connectedSinceMs(id) === undefined) return;
+    const { host, peers } = this.#endpoint;
+    return network.roundTripMs(host, network.hostOf(peers.get(id) ?? []));
+  }
+
+  mayRespond(id: bigint): boolean {
+    return this.roundTripMs(id) !== undefined;
   }
 
   async close(): Promise<void> {

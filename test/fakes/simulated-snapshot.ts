@@ -147,7 +147,8 @@ class Transfer implements SnapshotArrival {
       if (network.breaksSnapshot(link, at)) throw new Error(`the connection broke at byte ${at}`);
       return await network.exchange(from, target, async () => {
         const made = await inProcess(from, run);
-        await network.sleep(network.delayMs(link));
+        // Chunks follow each other without waiting, so the distance counts only when connecting.
+        await network.sleep(network.delayMs(link) - link.distanceMs);
         await inProcess(target, () => Promise.resolve());
         return made;
       });

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { SimWorker } from "./sim-worker.ts";
-import { FAULT_EFFECTS, type FaultKind, kindsFor } from "./faults/kinds.ts";
+import { FAULT_EFFECTS, type FaultKind, kindsFor, SITE_KINDS } from "./faults/kinds.ts";
 import { makePlan } from "./plan.ts";
 
 const SIMULATED_MS = 10_000;
@@ -37,7 +37,7 @@ async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
   return FAULT_EFFECTS[kind].filter((name) => more[name] > less[name]);
 }
 
-for (const kind of kindsFor(3)) {
+for (const kind of [...kindsFor(3), ...SITE_KINDS]) {
   test(`sim: the ${kind} fault → has an observable effect`, { skip }, async () => {
     for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
       if ((await effectsOf(kind, seed)).length > 0) return;

@@ -21,6 +21,7 @@ const USAGE = `npm run sim -- [options]
                  (--faults none: none at all)
   --locks        lock and election clients in every run (default: the seed chooses)
   --quotas       set, change and delete quotas in every run (default: the seed chooses)
+  --sites        three sites, 2 to 150 ms apart, and the loss of whole sites
   --disk-loss    instead of faults, wipe one disk, a majority or all, and follow the advice
   --trace FILE   every message, call, fault and log line of the (last) run
   --replay FILE  the run of a case that was kept, instead of seeds
@@ -42,6 +43,7 @@ function parse() {
       "disk-loss": { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
       quotas: { type: "boolean", default: false },
+      sites: { type: "boolean", default: false },
       trace: { type: "string" },
       replay: { type: "string" },
       results: { type: "string" },
@@ -135,6 +137,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
       ...(flags.members === undefined
         ? {}
         : { members: positive("members", flags.members, USAGE) }),
+      hasSites: flags.sites,
       ...(flags.locks ? { hasLocks: true } : {}),
       ...(flags.quotas ? { hasQuotas: true, hasLocks: false } : {}),
       ...(flags.faults === undefined ? {} : { faults: kindsOf(flags.faults) }),

@@ -1,7 +1,8 @@
 /** The plan of one run. All of it is derived from the seed before the run begins. */
 import { Prng } from "#base";
 import type { MemberSettings } from "#member";
-import { type Fault, type FaultKind, kindsFor } from "./faults/kinds.ts";
+import type { SiteRoundTrips } from "../cluster/sites.ts";
+import { type Fault, type FaultKind, kindsFor, SITE_KINDS } from "./faults/kinds.ts";
 import { planTraffic, type TrafficPlan } from "./traffic.ts";
 
 /** Largest gap between the faults of a burst. Many bugs need two faults at nearly the same time. */
@@ -33,6 +34,8 @@ export interface Plan {
   readonly hasLocks?: boolean;
   /** An operator sets, changes and deletes prefix quotas. */
   readonly hasQuotas?: boolean;
+  /** The hosts are at three sites that are this far apart. */
+  readonly siteRoundTripsMs?: SiteRoundTrips;
   readonly traffic: TrafficPlan;
   /** The faults to inject, sorted by time. */
   readonly faults: readonly Fault[];
@@ -48,11 +51,35 @@ export interface PlanOptions {
   readonly hasLocks?: boolean;
   /** Likewise. */
   readonly hasQuotas?: boolean;
+  /** Spreads the hosts over three sites, and adds the loss of a site to the faults. */
+  readonly hasSites?: boolean;
 }
 
 export const SIMULATED_MS = 60_000;
 
 export function makePlan(options: PlanOptions): Plan {
+  if (options.hasSites !== true) return planOneSite(options);
+  const prng = new Prng(~options.seed >>> 0);
+  const plan = planOneSite({ ...options, members: options.members ?? prng.pick([3, 3, 5]) });
+  const roundTripMs = (): number => prng.pick([2, 40, 150]);
+  const losses = planFaults(prng, plan.simulatedMs, options.faults ? [] : SITE_KINDS);
+  return {
+    ...plan,
+    siteRoundTripsMs: [roundTripMs(), roundTripMs(), roundTripMs()],
+    settings: {
+      ...plan.settings,
+      // The defaults, and what `holdfast health` advises for 150 ms.
+      ...prng.pick([
+        { electionTimeoutMs: 1_000, heartbeatMs: 100 },
+        { electionTimeoutMs: 2_000, heartbeatMs: 200 },
+      ]),
+    },
+    traffic: { ...plan.traffic, timeoutMs: Math.max(1_000, plan.traffic.timeoutMs) },
+    faults: [...plan.faults, ...losses].sort((a, b) => a.atMs - b.atMs),
+  };
+}
+
+function planOneSite(options: PlanOptions): Plan {
   const { seed, simulatedMs = SIMULATED_MS } = options;
   const prng = new Prng(seed);
   // Each part has its own seed, so that adding a random choice to one does not change the others.

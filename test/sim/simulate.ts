@@ -30,6 +30,7 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
     seed: plan.seed,
     size: plan.members,
     settings: plan.settings,
+    siteRoundTripsMs: plan.siteRoundTripsMs,
     diskDelayMaxMs: plan.diskDelayMaxMs,
     ...(plan.hasWitness === true ? { witnessDirectory: WITNESS } : {}),
     ...(options.traceFile === undefined ? {} : { traceFile: options.traceFile }),

@@ -18,7 +18,8 @@ function goWrong(run: FaultRun, mistake: Mistake): void {
   const node = prng.chance(0.5) ? leaderOrAny(run) : anyNode(run);
   if (node.member === undefined || !hosts.mayMislead(node)) return;
   const callOff = node.misapply(mistake);
-  node.onStrike(() => run.hold(COMPARED_HEARTBEATS * run.cluster.settings.heartbeatMs));
+  const { settings, roundTripMaxMs } = run.cluster;
+  node.onStrike(() => run.hold(COMPARED_HEARTBEATS * settings.heartbeatMs + 2 * roundTripMaxMs));
   const { process } = node;
   later(lengthMs, () => {
     if (node.process === process && node.isArmed) callOff();

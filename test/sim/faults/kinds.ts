@@ -30,6 +30,9 @@ export const FAULT_EFFECTS = {
   reorder: ["appendsRefused", "overtaken"],
   breakSnapshot: ["snapshotsBroken"],
   fallBehind: ["snapshots"],
+  /* sites.ts */
+  crashSite: ["leaderships", "sectorsLost", "refusals"],
+  isolateSite: ["leaderships", "appendsRefused", "refusals"],
   /* disks.ts */
   writeError: ["failures", "startsRefused", "diskErrors"],
   readError: ["failures", "startsRefused", "diskErrors"],
@@ -81,9 +84,13 @@ const BETWEEN_MEMBERS: ReadonlySet<FaultKind> = new Set<FaultKind>([
   "twice",
 ]);
 
-/** The kinds that a plan may use for a cluster of this size. */
+/** Kinds that only a plan with sites uses. */
+export const SITE_KINDS: readonly FaultKind[] = ["crashSite", "isolateSite"];
+
+/** The other kinds that a plan may use for a cluster of this size. */
 export function kindsFor(members: number): readonly FaultKind[] {
-  return FAULT_KINDS.filter((kind) => members > 1 || !BETWEEN_MEMBERS.has(kind));
+  const kinds = FAULT_KINDS.filter((kind) => !SITE_KINDS.includes(kind));
+  return kinds.filter((kind) => members > 1 || !BETWEEN_MEMBERS.has(kind));
 }
 
 /** One planned fault. Its own seed determines its target and severity. */

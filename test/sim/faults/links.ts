@@ -67,7 +67,7 @@ export class Links {
   }
 }
 
-function bothWays(some: readonly string[], rest: readonly string[]): Direction[] {
+export function bothWays(some: readonly string[], rest: readonly string[]): Direction[] {
   return some.flatMap((one) =>
     rest.flatMap((other): Direction[] => [
       [one, other],

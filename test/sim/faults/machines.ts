@@ -7,7 +7,7 @@ const BLINK_MAX_MS = 30;
 /** A crash during disk I/O interrupts a random call among this many upcoming disk calls. */
 const CALLS_MAX = 24;
 
-function down(
+export function down(
   { hosts, later }: FaultRun,
   nodes: readonly ClusterNode[],
   lengthMs: number,
@@ -18,7 +18,7 @@ function down(
   later(lengthMs, () => hosts.restart(running));
 }
 
-function crash(node: ClusterNode): void {
+export function crash(node: ClusterNode): void {
   node.crash();
 }
 

@@ -14,10 +14,12 @@ import { changeMembers, replaceMember } from "./membership.ts";
 import { putBack } from "./old-disks.ts";
 import { operations } from "./operations.ts";
 import type { Inject } from "./run.ts";
+import { sites } from "./sites.ts";
 
 const INJECT: Readonly<Record<FaultKind, Inject>> = {
   ...machines,
   ...links,
+  ...sites,
   ...disks,
   ...applies,
   ...clocks,
