@@ -1,11 +1,11 @@
 /**
- * Three datacenters as network namespaces, each with a member and a heartbeat writer. The leader's
- * datacenter is cut off, so the majority also goes through a leader change.
+ * Three datacenters, as network namespaces or behind delaying proxies, each with a member and a
+ * heartbeat writer. The leader's is cut off, so the majority also goes through a leader change.
  */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { IS_IDLE, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
@@ -19,6 +19,7 @@ import {
   run,
   temporaryDirectory,
 } from "../harness/process.ts";
+import { DISTANT_TIMING, ThreeSites } from "../harness/sites.ts";
 import {
   guard,
   isAlive,
@@ -31,17 +32,7 @@ import {
 
 const EXAMPLES = join(ROOT, "docs", "examples", "guard");
 const SYNC = join(EXAMPLES, "sync.sh");
-const MAX_STALE_MS = 6_000;
 const LADDER_MS = 400;
-const RUN = [
-  "run",
-  "--key",
-  "/primary",
-  "--restart",
-  "on-fresh",
-  "--max-stale",
-  `${MAX_STALE_MS}ms`,
-];
 const STUBBORN = `trap '' INT TERM; echo "started $HOLDFAST_GUARD_VALUE $$"; exec sleep 600`;
 const STARTED = /^started (\S+) (\d+)$/;
 
@@ -56,17 +47,21 @@ function storage(): string {
   return directory;
 }
 
-test("partition: only the guards on the minority side stop their commands, and a switchover of the file sync loses no file", {
-  skip: namespacesMissing(),
-}, async (t) => {
-  const network = new NamespaceNetwork();
-  const cluster = await Cluster.start("holdfast", {
-    members: 3,
-    network,
-    heartbeatMs: 50,
-    electionMs: 500,
-  });
+/** A datacenter's link to the others. `readMs` is enough for a linearizable read over it. */
+interface Link {
+  cut(member: ClusterMember): void;
+  heal(member: ClusterMember): void;
+  readonly readMs: number;
+}
+
+async function switchOver(
+  t: TestContext,
+  cluster: Cluster,
+  maxStaleMs: number,
+  link: Link,
+): Promise<void> {
   t.after(() => cluster.dispose());
+  const guardRun = ["run", "--key=/primary", "--restart=on-fresh", `--max-stale=${maxStaleMs}ms`];
   const minority = await cluster.leader();
   const majority = cluster.members.find((member) => member !== minority) as ClusterMember;
   const switchTo = async (key: string, value: string): Promise<void> => {
@@ -86,11 +81,11 @@ test("partition: only the guards on the minority side stop their commands, and a
   const [cutOff, steady] = [minority, majority].map((member) => {
     return ["quorum", "heartbeat"].map((method) => {
       const flags = [...kill, "--method", method, "--key", "/steady"];
-      return startGuard(t, at(member), ...RUN, ...flags, "--", "sh", "-c", STUBBORN);
+      return startGuard(t, at(member), ...guardRun, ...flags, "--", "sh", "-c", STUBBORN);
     });
   }) as [Background[], Background[]];
   const [guarded, unguarded] = [storage(), storage()];
-  const job = startGuard(t, at(minority), ...RUN, ...kill, "--", SYNC, guarded);
+  const job = startGuard(t, at(minority), ...guardRun, ...kill, "--", SYNC, guarded);
   const plainJob = new Background(SYNC, [unguarded, "dc1"]);
   t.after(() => plainJob.end("SIGKILL"));
   const pidOf = async (one: Background): Promise<number> =>
@@ -99,7 +94,7 @@ test("partition: only the guards on the minority side stop their commands, and a
   const steadyPids = await Promise.all(steady.map(pidOf));
   await printed(job, /^synced dc1 to dc2$/);
 
-  network.cut(minority.place.peerHost);
+  link.cut(minority);
   const cutAtMs = performance.now();
   const stopping = cutOffPids.map((pid) =>
     untilGone([pid]).then(() => performance.now() - cutAtMs),
@@ -115,11 +110,11 @@ test("partition: only the guards on the minority side stop their commands, and a
   const stopMs = await Promise.all(stopping);
   for (const { stderr } of cutOff) assert.match(stderr, /stopping the command \(unreachable\)/);
 
-  network.heal(minority.place.peerHost);
+  link.heal(minority);
   const healedAtMs = performance.now();
   const rejoining = poll("the member's return", async () => {
     const request = { key: Buffer.from("/primary") };
-    return (await minority.client.call(METHODS.range, request, { deadlineMs: 100 })).ok;
+    return (await minority.client.call(METHODS.range, request, { deadlineMs: link.readMs })).ok;
   }).then(() => performance.now() - healedAtMs);
   const restartMs = await Promise.all(
     cutOff.map((one) => printed(one, STARTED, 2).then(() => performance.now() - healedAtMs)),
@@ -141,7 +136,31 @@ test("partition: only the guards on the minority side stop their commands, and a
   t.diagnostic(`the member served reads ${shown([await rejoining])} ms after the heal`);
   // The stop time limit holds only on a machine that is not overloaded. The restart time is
   // reported, not asserted: it depends on how soon the member reconnects to its peers.
-  if (IS_IDLE) assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
+  if (IS_IDLE) assert.ok(Math.max(...stopMs) <= maxStaleMs + LADDER_MS + 200);
+}
+
+test("partition: only the guards on the minority side stop their commands, and a switchover of the file sync loses no file", {
+  skip: namespacesMissing(),
+}, async (t) => {
+  const network = new NamespaceNetwork();
+  const options = { members: 3, network, heartbeatMs: 50, electionMs: 500 };
+  await switchOver(t, await Cluster.start("holdfast", options), 6_000, {
+    cut: ({ place }) => network.cut(place.peerHost),
+    heal: ({ place }) => network.heal(place.peerHost),
+    readMs: 100,
+  });
+});
+
+test("partition: the same holds for three sites that are 40 and 150 ms apart", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
+  const network = new ThreeSites([40, 150, 150]);
+  const cluster = await Cluster.start("holdfast", { members: 3, network, ...DISTANT_TIMING });
+  await switchOver(t, cluster, 15_000, {
+    cut: ({ place }) => network.toggle(place),
+    heal: ({ place }) => network.toggle(place),
+    readMs: 1_000,
+  });
 });
 
 test("example: switchover.sh loses a file only without the guard", {

@@ -84,7 +84,7 @@ export class ClusterMember {
       ["--data-dir", this.dataDirectory],
       ["--listen-client-urls", clientUrl],
       ["--advertise-client-urls", clientUrl],
-      ["--listen-peer-urls", peerUrl],
+      ["--listen-peer-urls", `http://${place.peerHost}:${place.listenPeerPort ?? place.peerPort}`],
       ["--initial-advertise-peer-urls", peerUrl],
       ["--initial-cluster", options.initialCluster],
       ["--initial-cluster-state", options.state],

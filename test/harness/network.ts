@@ -15,6 +15,8 @@ export interface Place {
   /** The address at which peers reach the member. */
   readonly peerHost: string;
   readonly peerPort: number;
+  /** The port on which the member listens for peers, if a proxy has `peerPort`. */
+  readonly listenPeerPort?: number;
   /** The command prefix that runs a program in the member's network namespace. */
   readonly prefix: readonly string[];
 }

@@ -15,23 +15,30 @@ const UNKNOWN_SITE = 0;
 type Place = Pick<PlannedMember, "site" | "peerPort" | "listenPeerPort">;
 
 export class SiteNetwork {
-  readonly #latencyMs: number;
+  readonly #latencyMs: (from: number, to: number) => number;
+  readonly #jitterShare: number;
+  readonly #members: Place[] = [];
   readonly #paths = new Map<string, { readonly sites: number[]; readonly path: NetworkPath }>();
   readonly #cutOff = new Set<number>();
   readonly #proxies: DelayProxy[] = [];
 
-  /** `latencyMs` is the round-trip time between any two sites. */
-  constructor(latencyMs: number) {
-    this.#latencyMs = latencyMs;
+  /** `latencyMs` is the round-trip time between any two sites, or gives it for each pair. */
+  constructor(
+    latencyMs: number | ((from: number, to: number) => number),
+    jitterShare = JITTER_SHARE,
+  ) {
+    this.#latencyMs = typeof latencyMs === "number" ? () => latencyMs : latencyMs;
+    this.#jitterShare = jitterShare;
   }
 
-  /** Starts a proxy for each member that has a site. */
+  /** Starts a proxy for each member that has a site. Members may be added by further calls. */
   async start(members: readonly Place[]): Promise<void> {
+    this.#members.push(...members);
     for (const { site, peerPort, listenPeerPort } of members) {
       if (site === undefined) continue;
       const route = (chunk: Buffer): NetworkPath | undefined => {
         const port = Number(CALLER_PORT.exec(chunk.toString("latin1"))?.[1]);
-        const from = members.find((member) => member.peerPort === port)?.site;
+        const from = this.#members.find((member) => member.peerPort === port)?.site;
         return from === undefined ? undefined : this.#between(from, site);
       };
       const path = this.#between(UNKNOWN_SITE, site);
@@ -58,8 +65,8 @@ export class SiteNetwork {
     const key = `${from}-${to}`;
     const known = this.#paths.get(key);
     if (known !== undefined) return known.path;
-    const roundTripMs = from === to ? 0 : this.#latencyMs;
-    const path = new NetworkPath(roundTripMs, roundTripMs * JITTER_SHARE);
+    const roundTripMs = from === to ? 0 : this.#latencyMs(from, to);
+    const path = new NetworkPath(roundTripMs, roundTripMs * this.#jitterShare);
     this.#paths.set(key, { sites: from === to ? [] : [from, to], path });
     this.#applyCuts();
     return path;
