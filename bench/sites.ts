@@ -105,7 +105,7 @@ async function loggedAtMs({ server }: ClusterMember, message: RegExp): Promise<n
 
 /**
  * One member sends its store to a learner at the same site, and then to one 150 ms away. Both go
- * through the proxy, so that only the delay differs. The time is that between the leader's log lines.
+ * through the proxy, so that only the delay differs. The leader's log lines give the times.
  */
 async function snapshot(kind: Kind): Promise<void> {
   const options = {
