@@ -87,7 +87,7 @@ export function helpText(): string {
 }
 
 export function agentHelpText(): string {
-  const flags = FLAGS.filter(({ section }) => section === "Agent").map(
+  const flags = FLAGS.filter(({ section, name }) => section === "Agent" || name === "zone").map(
     (flag) => `  --${flag.name} '${flag.default}'\n${wrapped(describeFlag(flag))}`,
   );
   return `Usage: holdfast agent --join HOST,... [flags]

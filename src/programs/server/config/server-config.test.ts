@@ -368,3 +368,9 @@ test("config: an http URL beside the cluster secret → the warning names the se
   assert.match(text, /without TLS, and --cluster-secret-file does not protect it; .* https/);
   assert.doesNotMatch(text, /client-cert-auth/);
 });
+
+test("config: --zone is any text of up to 255 characters", () => {
+  const zoneOf = (zone: string) => resolveConfig(new Map([["zone", zone]])).config.flags.zone;
+  assert.equal(zoneOf("z".repeat(255)).length, 255);
+  assert.throws(() => zoneOf("z".repeat(256)), /--zone must be at most 255 characters/);
+});

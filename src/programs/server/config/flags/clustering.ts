@@ -50,10 +50,6 @@ export const CLUSTERING_FLAGS = {
     help: "Maximum number of learners in the cluster.",
     setting: "learnersMax",
   },
-  zone: {
-    kind: "string",
-    help: "Failure domain of this host, such as a rack or a site. `holdfast health` says whether the cluster survives the loss of each zone, and a fleet spreads its voters over zones.",
-  },
   "discovery-srv": {
     kind: "string",
     help: "DNS domain whose SRV records _etcd-server-ssl._tcp and _etcd-server._tcp list the initial members. Replaces --initial-cluster.",

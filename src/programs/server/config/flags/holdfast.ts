@@ -2,6 +2,10 @@
 import type { FlagSpecs } from "./spec.ts";
 
 export const HOLDFAST_FLAGS = {
+  zone: {
+    kind: "string",
+    help: "Failure domain of this host, such as a rack or a site. `holdfast health` says whether the cluster survives the loss of each zone, and a fleet spreads its voters over zones.",
+  },
   "backup-location": {
     kind: "string",
     help: "Directory or s3://BUCKET/PREFIX for scheduled backups. Backups are disabled unless it is set.",
