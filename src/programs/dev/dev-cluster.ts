@@ -162,7 +162,7 @@ class DevCluster {
 
   #siteText(site: number | undefined): string | undefined {
     if (site === undefined) return undefined;
-    return siteName(site) + (this.#network.isCutOff(site) ? " (cut)" : "");
+    return siteName(site) + (this.#network.isCutOff(site) ? " cut" : "");
   }
 
   #footer(): string {

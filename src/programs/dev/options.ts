@@ -4,6 +4,7 @@ import {
   durationFlag,
   FlagError,
   type Flags,
+  type FlagSpec,
   pathFlag,
   runCommand,
   textFlag,
@@ -30,6 +31,33 @@ const MEMBERS_MAX = 9;
 const LATENCY_MS_MAX = 2_000;
 const PORTS_PER_MEMBER = 2;
 const BASE_PORT_MAX = 65_535 - MEMBERS_MAX * PORTS_PER_MEMBER;
+
+const FLAGS: readonly FlagSpec[] = [
+  { ...textFlag("members", "", "number of members (default 3)"), valueName: "count" },
+  { ...textFlag("hosts", "", "run a fleet of this many agents"), valueName: "count" },
+  {
+    ...textFlag("size", "", "number of voters of the fleet (default 3)"),
+    valueName: "count",
+  },
+  {
+    ...textFlag("sites", "", "spread the members over this many sites, each a zone"),
+    valueName: "count",
+  },
+  durationFlag("latency", "40ms", "round-trip time between two sites"),
+  pathFlag("data-dir", "", "where to keep the data (default a temporary directory)"),
+  {
+    ...textFlag(
+      "base-port",
+      "",
+      "first port; each member takes a client and a peer port (default 2379)",
+    ),
+    valueName: "port",
+  },
+  {
+    ...textFlag("kill-leader-every", "", "kill the leader at this interval"),
+    valueName: "seconds",
+  },
+];
 
 /** The options, or the exit code when help or a usage error was printed instead. */
 export async function readDevOptions(
@@ -68,32 +96,7 @@ export async function readDevOptions(
           says: "use other ports, and pass the flags after -- to every member",
         },
       ],
-      flags: [
-        { ...textFlag("members", "", "number of members (default 3)"), valueName: "count" },
-        { ...textFlag("hosts", "", "run a fleet of this many agents"), valueName: "count" },
-        {
-          ...textFlag("size", "", "number of voters of the fleet (default 3)"),
-          valueName: "count",
-        },
-        {
-          ...textFlag("sites", "", "spread the members over this many sites, each a zone"),
-          valueName: "count",
-        },
-        durationFlag("latency", "40ms", "round-trip time between two sites"),
-        pathFlag("data-dir", "", "where to keep the data (default a temporary directory)"),
-        {
-          ...textFlag(
-            "base-port",
-            "",
-            "first port; each member takes a client and a peer port (default 2379)",
-          ),
-          valueName: "port",
-        },
-        {
-          ...textFlag("kill-leader-every", "", "kill the leader at this interval"),
-          valueName: "seconds",
-        },
-      ],
+      flags: FLAGS,
       run: async (_invocation, memberFlags, flags) => {
         options = {
           ...readCounts(flags),
