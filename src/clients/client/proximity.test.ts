@@ -79,6 +79,16 @@ test("Proximity: the nearest endpoint has no leader → it gets no call until a 
   world.client.close();
 });
 
+test("Proximity: the nearest endpoint hangs → a guard's retries reach another within its bound", async () => {
+  const world = await worldOf([0, 100]);
+  for (const server of world.servers) server.behavior = () => "silence";
+  const opening = world.client.guard({ key: "k", maxStaleMs: 1_000 });
+  await world.pass(400);
+  assert.ok(world.server(1).asked.includes("LeaseGrant"));
+  await assert.rejects(world.end(opening), /no quorum is reachable/);
+  world.client.close();
+});
+
 /** A watch, created at revision 20 on the far server while the near one was down. */
 async function displacedWatch(incarnation: string | undefined) {
   const world = await worldOf([0, 100]);
