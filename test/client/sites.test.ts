@@ -1,7 +1,7 @@
 /** The client library with a near and a distant endpoint of a real member. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { connect } from "#client";
+import { connect, type WatchBatch } from "#client";
 import { NetworkPath, startDelayProxy } from "../../src/programs/dev/delay-proxy.ts";
 import { GrpcClient } from "../../src/protocol/grpc/client.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
@@ -31,7 +31,7 @@ test("client: the near endpoint is cut off → a guard stays fresh, and a watch 
   await watch.created;
   const expectEvent = async (value: string): Promise<void> => {
     await direct.kv.put("k", value);
-    const { value: batch } = await watch[Symbol.asyncIterator]().next();
+    const batch: WatchBatch | undefined = (await watch[Symbol.asyncIterator]().next()).value;
     assert.deepEqual(
       batch?.events.map(({ kv }) => kv.value.toString()),
       [value],
