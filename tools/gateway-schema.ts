@@ -11,11 +11,23 @@ import { KV } from "../test/contract/gen/etcdserverpb/kv_pb.ts";
 import { Lease } from "../test/contract/gen/etcdserverpb/lease_pb.ts";
 import { Maintenance } from "../test/contract/gen/etcdserverpb/maintenance_pb.ts";
 import { Watch } from "../test/contract/gen/etcdserverpb/watch_pb.ts";
+import { Leadership } from "../test/contract/gen/holdfastpb/leadership_pb.ts";
 import { Quota } from "../test/contract/gen/holdfastpb/quota_pb.ts";
 import { Election } from "../test/contract/gen/v3electionpb/v3election_pb.ts";
 import { Lock } from "../test/contract/gen/v3lockpb/v3lock_pb.ts";
 
-export const SERVICES = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election, Quota];
+export const SERVICES = [
+  KV,
+  Watch,
+  Lease,
+  Cluster,
+  Maintenance,
+  Auth,
+  Lock,
+  Election,
+  Quota,
+  Leadership,
+];
 
 export function schemaTable(): SchemaTable {
   const methods: Record<string, [string, string]> = {};

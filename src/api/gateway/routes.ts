@@ -56,6 +56,11 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "auth/role/grant": "RoleGrantPermission",
     "auth/role/revoke": "RoleRevokePermission",
   },
+  "holdfastpb.Leadership": {
+    "leadership/priority/list": "PriorityList",
+    "leadership/priority/set": "PrioritySet",
+    "leadership/release": "LeaderRelease",
+  },
   "holdfastpb.Quota": {
     "quota/set": "QuotaSet",
     "quota/delete": "QuotaDelete",

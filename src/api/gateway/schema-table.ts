@@ -172,6 +172,18 @@ export const SCHEMA_TABLE: SchemaTable = {
       "holdfastpb.QuotaDeleteResponse",
     ],
     "/holdfastpb.Quota/QuotaList": ["holdfastpb.QuotaListRequest", "holdfastpb.QuotaListResponse"],
+    "/holdfastpb.Leadership/PriorityList": [
+      "holdfastpb.PriorityListRequest",
+      "holdfastpb.PriorityResponse",
+    ],
+    "/holdfastpb.Leadership/PrioritySet": [
+      "holdfastpb.PrioritySetRequest",
+      "holdfastpb.PriorityResponse",
+    ],
+    "/holdfastpb.Leadership/LeaderRelease": [
+      "holdfastpb.LeaderReleaseRequest",
+      "holdfastpb.PriorityResponse",
+    ],
   },
   messages: {
     "etcdserverpb.RangeRequest": [
@@ -587,6 +599,26 @@ export const SCHEMA_TABLE: SchemaTable = {
       [4, "counting", "bool"],
       [5, "requests_per_second", "int64"],
     ],
+    "holdfastpb.PriorityListRequest": [],
+    "holdfastpb.PriorityResponse": [
+      [1, "header", "etcdserverpb.ResponseHeader"],
+      [2, "members", "holdfastpb.MemberPriority", "repeated"],
+      [3, "leader", "uint64"],
+      [4, "held", "bool"],
+    ],
+    "holdfastpb.MemberPriority": [
+      [1, "ID", "uint64"],
+      [2, "name", "string"],
+      [3, "priority", "uint32"],
+      [4, "flag", "uint32"],
+      [5, "overridden", "bool"],
+    ],
+    "holdfastpb.PrioritySetRequest": [
+      [1, "ID", "uint64"],
+      [2, "priority", "uint32"],
+      [3, "reset", "bool"],
+    ],
+    "holdfastpb.LeaderReleaseRequest": [],
   },
   enums: {
     "etcdserverpb.RangeRequest.SortOrder": { NONE: 0, ASCEND: 1, DESCEND: 2 },
