@@ -514,7 +514,7 @@ export async function refusalOf(attempt: Promise<unknown>): Promise<EtcdError> {
   throw new Error("it was expected to be refused");
 }
 
-function isAnswer(error: unknown): boolean {
+export function isAnswer(error: unknown): boolean {
   return error instanceof ProcessGone || error instanceof EtcdError;
 }
 

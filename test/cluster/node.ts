@@ -108,6 +108,8 @@ export class ClusterNode {
   isArmed = false;
   /** Where the member records its progress, on a separate volume, to detect disk rollbacks. */
   witnessDirectory: string | undefined;
+  /** This host's --leader-priority from its next start on; by default that of the cluster. */
+  leaderPriority: number | undefined;
   /** The skew of this host's wall clock. */
   wallOffsetMs = 0;
   /** Maximum latency of a disk operation; may be changed at any time. */
@@ -164,7 +166,9 @@ export class ClusterNode {
 
   /** Starts a process; settles when the member runs. Rejects as `openMember`. */
   async start(options: StartOptions = {}): Promise<ClusterMember> {
-    const { time, network, settings, log } = this.#context;
+    const { time, network, log } = this.#context;
+    const leaderPriority = this.leaderPriority ?? this.#context.settings.leaderPriority;
+    const settings = { ...this.#context.settings, leaderPriority };
     this.process = new SimulatedProcess(time);
     this.process.wallOffsetMs = this.wallOffsetMs;
     if (this.clockRate !== 1) this.process.setRate(this.clockRate);

@@ -14,6 +14,7 @@ import { file_etcdserverpb_header } from "./gen/etcdserverpb/header_pb.ts";
 import { file_etcdserverpb_lease } from "./gen/etcdserverpb/lease_pb.ts";
 import { file_etcdserverpb_maintenance } from "./gen/etcdserverpb/maintenance_pb.ts";
 import { file_grpc_health_v1_health } from "./gen/grpc/health/v1/health_pb.ts";
+import { file_holdfastpb_leadership } from "./gen/holdfastpb/leadership_pb.ts";
 import { file_holdfastpb_quota } from "./gen/holdfastpb/quota_pb.ts";
 import { file_leasepb_lease } from "./gen/leasepb/lease_pb.ts";
 import { file_mvccpb_kv } from "./gen/mvccpb/kv_pb.ts";
@@ -31,6 +32,7 @@ const GENERATED: Registry = createRegistry(
   file_etcdserverpb_lease,
   file_etcdserverpb_maintenance,
   file_grpc_health_v1_health,
+  file_holdfastpb_leadership,
   file_holdfastpb_quota,
   file_leasepb_lease,
   file_mvccpb_kv,

@@ -18,6 +18,7 @@ import {
   MemberRemoveRequestSchema,
   MemberUpdateRequestSchema,
   MoveLeaderRequestSchema,
+  PrioritySetRequestSchema,
   type RequestOp,
 } from "#wire";
 import {
@@ -52,6 +53,11 @@ const ADMINISTRATION: Readonly<Record<string, Describe>> = {
   MemberRemove: (bytes) => target(decodeMessage(MemberRemoveRequestSchema, bytes).ID),
   MemberPromote: (bytes) => target(decodeMessage(MemberPromoteRequestSchema, bytes).ID),
   MoveLeader: (bytes) => target(decodeMessage(MoveLeaderRequestSchema, bytes).targetID),
+  PrioritySet: (bytes) => {
+    const { ID, priority, reset } = decodeMessage(PrioritySetRequestSchema, bytes);
+    return { ...target(ID), ...(reset ? { reset } : { priority }) };
+  },
+  LeaderRelease: () => undefined,
   Downgrade: (bytes) => {
     const { action, version } = decodeMessage(DowngradeRequestSchema, bytes);
     return { action: DOWNGRADE_ACTIONS[action], version: clip(version) };

@@ -183,6 +183,21 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
       "1 while a snapshot is being applied.",
       () => cluster?.snapshotsBeingApplied ?? 0,
     ),
+    gauge(
+      "holdfast_leader_priority",
+      "This member's leader priority.",
+      () => cluster?.leaderPriority ?? 1,
+    ),
+    gauge(
+      "holdfast_leader_held",
+      "1 while this member leads because of move-leader, and priorities do not apply.",
+      () => (cluster?.isLeaderHeld === true ? 1 : 0),
+    ),
+    counter(
+      "holdfast_leader_transfers_total",
+      "Leadership transfers from this member to one with a higher priority.",
+      () => cluster?.priorityTransfers ?? 0,
+    ),
   ];
 }
 

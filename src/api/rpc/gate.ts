@@ -23,6 +23,7 @@ const STATE_SERVICES = [
   "/etcdserverpb.KV/",
   "/etcdserverpb.Lease/",
   "/etcdserverpb.Watch/",
+  "/holdfastpb.Leadership/",
   "/holdfastpb.Quota/",
 ];
 const RANGE = "/etcdserverpb.KV/Range";

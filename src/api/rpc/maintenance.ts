@@ -162,7 +162,10 @@ function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   if (member.leader !== member.id) return failCall(call, errors.NotLeader);
   const target = member.members().find(({ id }) => id === targetID);
   if (target === undefined || target.isLearner) return failCall(call, errors.BadLeaderTransferee);
-  const respond = () => call.respond(encodeMessage(MoveLeaderResponseSchema, {}));
+  const respond = (): void => {
+    member.priorities.hold();
+    call.respond(encodeMessage(MoveLeaderResponseSchema, {}));
+  };
   if (targetID === member.id) return respond();
   member.cluster.moveLeader(targetID, answering(context, call, respond));
 }

@@ -1,7 +1,6 @@
 /** holdfastpb.Quota, and the request rate limit that the other services are subject to. */
 import type { Caller } from "#auth";
-import type { Method, ServerCall, ServerStream } from "#grpc";
-import { promised } from "#member";
+import type { Method, ServerCall } from "#grpc";
 import {
   decodeQuota,
   encodeMessage,
@@ -11,7 +10,8 @@ import {
 } from "#wire";
 import { deny } from "./access.ts";
 import { InternalCall } from "./caller-client.ts";
-import { attemptAsync, coldHeader, proposerOf, type RpcContext } from "./context.ts";
+import { coldHeader, type RpcContext } from "./context.ts";
+import { rootMethod } from "./root-method.ts";
 
 /**
  * The methods that count toward a user's request rate. Left out are those that keep or release
@@ -43,20 +43,10 @@ export function limitRate({ member, access }: RpcContext, call: ServerCall): voi
 /** With authentication on, these need root, as does every method that access.ts does not list. */
 export function quotaMethods(context: RpcContext): [string, Method][] {
   const { member } = context;
-  /** Runs `respond` on the current state, in which the caller must still be root. */
-  const unary = (
-    name: string,
-    respond: (request: Buffer, caller: Caller) => Buffer | Promise<Buffer>,
-  ): [string, Method] => {
-    const handle = (call: ServerStream, request: Buffer): void =>
-      attemptAsync(context, call, async () => {
-        await promised<void>((waiter) => member.readIndex(waiter));
-        const caller = proposerOf(context, call);
-        deny(member.auth.authorizer.checkRoot(caller));
-        call.respond(await respond(request, caller));
-      });
-    return [`/holdfastpb.Quota/${name}`, { kind: "unary", handle }];
-  };
+  const unary = (name: string, respond: Parameters<typeof rootMethod>[1]): [string, Method] => [
+    `/holdfastpb.Quota/${name}`,
+    rootMethod(context, respond),
+  ];
   const change = (action: "set" | "delete") => async (request: Buffer, caller: Caller) => {
     await member.quotas[action](decodeQuota(request), caller);
     return encodeMessage(QuotaSetResponseSchema, { header: coldHeader(context) });

@@ -25,6 +25,7 @@ import {
 } from "./context.ts";
 import { HealthService } from "./health.ts";
 import { kvMethods } from "./kv.ts";
+import { leadershipMethods } from "./leadership.ts";
 import { leaseMethods } from "./lease.ts";
 import { maintenanceMethods } from "./maintenance.ts";
 import { limitRate, quotaMethods } from "./quota.ts";
@@ -73,6 +74,7 @@ export function openRpc(options: RpcOptions): Rpc {
     maintenanceMethods(context),
     authMethods(context),
     quotaMethods(context),
+    leadershipMethods(context),
     concurrencyMethods(context, methods),
     health.methods(),
     options.moreMethods ?? [],

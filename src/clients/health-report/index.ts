@@ -1,7 +1,13 @@
 /** Assesses a cluster through its client URLs: what `holdfast health` prints, for any program. */
 export { eventKindName } from "#runbook";
 export { type Assessment, assess } from "./assess.ts";
-export { bytesText, type MemberRow, secondsText } from "./member-row.ts";
+export {
+  bytesText,
+  HELD_METRIC,
+  type MemberRow,
+  PRIORITY_METRIC,
+  secondsText,
+} from "./member-row.ts";
 export {
   type MemberPoll,
   type ClusterPoll,

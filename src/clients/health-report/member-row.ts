@@ -33,12 +33,18 @@ export interface MemberRow {
   /** The largest difference to another member's clock. */
   readonly clockSeconds: number | undefined;
   readonly alarms: readonly string[];
+  /** Missing if the member reports none. */
+  readonly leaderPriority?: number;
+  /** The member leads because of move-leader, and priorities do not move it. */
+  readonly isLeaderHeld?: true;
 }
 
 /** With fewer fsyncs than this between two polls, the p99 covers all since the member started. */
 const FSYNCS_MIN = 100;
 const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 export const CLOCK_METRIC = "holdfast_peer_clock_difference_seconds";
+export const PRIORITY_METRIC = "holdfast_leader_priority";
+export const HELD_METRIC = "holdfast_leader_held";
 const RECOVERING = /^(rolled-back|diverged|empty|duplicate-member)/;
 
 export function nameOf(member: MemberPoll["member"]): string {
@@ -55,6 +61,7 @@ export function rowOf(
   const quota = status?.dbSizeQuotaBytes ?? 0;
   const since = (metrics?.count(FSYNC) ?? 0) - (before?.count(FSYNC) ?? 0);
   const fsync = metrics?.quantile(FSYNC, 0.99, since < FSYNCS_MIN ? undefined : before);
+  const leaderPriority = metrics?.value(PRIORITY_METRIC);
   return {
     id: member.id.toString(16),
     name: nameOf(member),
@@ -72,6 +79,8 @@ export function rowOf(
     alarms: alarms
       .filter(({ memberId }) => memberId === member.id)
       .map(({ alarm }) => alarm.toUpperCase()),
+    ...(leaderPriority !== undefined && { leaderPriority }),
+    ...(metrics?.value(HELD_METRIC) === 1 && { isLeaderHeld: true }),
   };
 }
 

@@ -5,7 +5,13 @@ import { NONE } from "#raft";
 import { AlarmType } from "#wire";
 import type { Action } from "./plan/step.ts";
 import type { ManagedMember } from "./ports.ts";
-import { type ClusterRef, type FleetRecord, isSameCluster, readRecord } from "./record.ts";
+import {
+  type ClusterRef,
+  type FleetRecord,
+  isSameCluster,
+  mayGetLeadership,
+  readRecord,
+} from "./record.ts";
 import {
   hasSameUrls,
   hostRunning,
@@ -31,6 +37,10 @@ export class LocalMember {
     this.#member = member;
     void member.published.then((isPublished) => {
       this.#isPublished = isPublished;
+    });
+    member.fleet.limitPriorityTransfers((id) => {
+      const record = this.#record(member.fleet.record(), member.incarnation ?? "");
+      return mayGetLeadership(record, formatId(id));
     });
   }
 
@@ -61,6 +71,10 @@ export class LocalMember {
   /** On the leader: the time since the member last took part in Raft. */
   silentMs(id: string): number {
     return this.#member.fleet.silentMs(parseId(id));
+  }
+
+  leaderPriority(id: string): number {
+    return this.#member.fleet.leaderPriority(parseId(id));
   }
 
   isConnected(id: string): boolean {

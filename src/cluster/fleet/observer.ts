@@ -94,6 +94,7 @@ export class Observer {
       members: source.members,
       hosts,
       progress: (id, agent) => this.#progress(id, agent, source, local),
+      priorityOf: local && ((id) => local.leaderPriority(id)),
       repairing: local?.repairing ?? [],
       deadAfterMs,
       standbyMs: ({ boot }) => nowMs - (this.#standbySinceMs.get(boot) ?? nowMs),

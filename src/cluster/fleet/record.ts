@@ -73,6 +73,13 @@ export function isRunOn(
   return id === host && (peerUrl === undefined || peerUrls.includes(peerUrl));
 }
 
+/** Whether priorities may move leadership to a member: they must not undo a restart or a drain. */
+export function mayGetLeadership(record: FleetRecord, id: string): boolean {
+  const { restart, placements, drained } = record;
+  if (restart?.state === "running") return false;
+  return !placements.some(({ memberId, host }) => memberId === id && drained.includes(host));
+}
+
 /** An unknown incarnation matches any, since a new member learns it only from the Raft log. */
 export function isSameCluster(a: ClusterRef | undefined, b: ClusterRef | undefined): boolean {
   if (a === undefined || a.id !== b?.id) return false;

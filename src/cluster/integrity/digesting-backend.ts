@@ -14,6 +14,7 @@ import {
   CLUSTER_FEATURES,
   CLUSTER_FLEET,
   CLUSTER_ORIGIN,
+  CLUSTER_PRIORITIES,
   CLUSTER_TOKENS,
   META_DIGEST,
   type ReadView,
@@ -31,7 +32,13 @@ import { StateChain } from "./state-chain.ts";
 
 const SCRUB_PROGRESS = "finishedCompactRev";
 /** Rows of table `cluster` that members of earlier releases do not write. */
-const OPTIONAL_ROWS = [CLUSTER_FEATURES, CLUSTER_FLEET, CLUSTER_ORIGIN, CLUSTER_TOKENS];
+const OPTIONAL_ROWS = [
+  CLUSTER_FEATURES,
+  CLUSTER_FLEET,
+  CLUSTER_ORIGIN,
+  CLUSTER_PRIORITIES,
+  CLUSTER_TOKENS,
+];
 
 /** A seed per table, so that equal rows in different tables have different checksums. */
 const SEEDS = new Map<Table, number>(

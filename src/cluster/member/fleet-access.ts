@@ -18,6 +18,9 @@ export interface FleetAccess {
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
   redirect(id: bigint, peerUrls: readonly string[]): void;
+  leaderPriority(id: bigint): number;
+  /** From now on, priorities move leadership only to members that `allows` accepts. */
+  limitPriorityTransfers(allows: (id: bigint) => boolean): void;
 
   /* Only on the leader */
 
@@ -46,6 +49,8 @@ export function fleetAccessOf(parts: MemberParts): FleetAccess {
     record: () => state.current.machine.fleetRecord,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
+    leaderPriority: (id) => parts.priorities.of(id),
+    limitPriorityTransfers: (allows) => void (parts.priorityTransfers.allows = allows),
     silentMs: (id) => (id === environment.id ? 0 : rollback.detector.silentMs(id)),
     matchIndex: (id) => driver.progressOf(id)?.match ?? 0,
     commitRecord: (fleet, attributes, waiter) =>

@@ -40,6 +40,9 @@ export function collectMetrics(parts: MemberParts): MemberMetrics {
       learnerPromotions: cluster.changes.promotions,
       learnerPromotionFailures: cluster.changes.promotionFailures,
       snapshotsBeingApplied: parts.snapshots.isInstalling ? 1 : 0,
+      leaderPriority: parts.priorities.of(parts.environment.id),
+      isLeaderHeld: driver.isLeader && parts.priorities.isHeld,
+      priorityTransfers: parts.priorityTransfers.count,
     },
   };
 }

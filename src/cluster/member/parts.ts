@@ -25,6 +25,8 @@ import { AppliedLog } from "./log/applied-log.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
 import { RaftStorage } from "./log/raft-storage.ts";
 import { PeerSide } from "./peer-side.ts";
+import { Priorities } from "./priority/priorities.ts";
+import { PriorityTransfers } from "./priority/priority-transfers.ts";
 import { QuotaFence } from "./quotas/quota-fence.ts";
 import { QuotaService } from "./quotas/quota-service.ts";
 import { MemberRepair } from "./repair/member-repair.ts";
@@ -60,6 +62,8 @@ export class MemberParts {
   readonly features: Features;
   readonly alarms: AlarmRaiser;
   readonly cluster: ClusterService;
+  readonly priorities: Priorities;
+  readonly priorityTransfers: PriorityTransfers;
   readonly releaser: LogReleaser;
   readonly rollback: RollbackRecovery;
   readonly incarnations: IncarnationMonitor;
@@ -122,6 +126,8 @@ export class MemberParts {
     this.alarms = new AlarmRaiser({ ...environment, state, proposer });
     const forwarder = this.#newForwarder();
     this.cluster = this.#newCluster(forwarder);
+    this.priorities = this.#newPriorities();
+    this.priorityTransfers = this.#newPriorityTransfers();
     this.releaser = this.#newReleaser();
     this.rollback = this.#newRollbackRecovery();
     const { cluster, rollback } = this;
@@ -225,7 +231,10 @@ export class MemberParts {
       events: {
         leadershipChanged: () => this.#leadershipChanged(),
         evidence: (evidence) => this.#invariantViolated(evidence),
-        digestReported: (from, digest) => stateRepair.consistency.reported(from, digest),
+        digestReported: (from, digest) => {
+          stateRepair.consistency.reported(from, digest);
+          this.priorityTransfers.answered(from, digest);
+        },
         sendSnapshot: (message) => {
           if (fence.allows(message)) snapshots.send(message);
         },
@@ -311,7 +320,23 @@ export class MemberParts {
       survey: this.#owner.discovery?.survey,
       areKnownToDiffer: (ids) => this.stateRepair.consistency.areKnownToDiffer(ids),
       mayVote: () => this.rollback.detector.mayVote,
+      preferredSuccessor: () => this.priorityTransfers.successor(),
       onRemoved: () => this.#removed(),
+    });
+  }
+
+  #newPriorities(): Priorities {
+    const { state, driver, proposer, features } = this;
+    return new Priorities({ ...this.environment, state, driver, proposer, features });
+  }
+
+  #newPriorityTransfers(): PriorityTransfers {
+    const { state, driver, network, cluster, priorities } = this;
+    const parts = { state, driver, network, cluster, priorities };
+    return new PriorityTransfers({
+      ...this.environment,
+      ...parts,
+      areKnownToDiffer: (ids) => this.stateRepair.consistency.areKnownToDiffer(ids),
     });
   }
 
@@ -329,6 +354,7 @@ export class MemberParts {
   #leadershipChanged(): void {
     const { lessor } = this.state.current;
     if (!this.driver.isLeader && lessor.isPrimary) lessor.demote();
+    this.priorityTransfers.leaderChanged();
     this.cluster.leaderChanged();
   }
 

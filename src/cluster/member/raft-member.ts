@@ -32,6 +32,7 @@ import type {
   MemberKv,
   MemberLeases,
   MemberMetrics,
+  MemberPriorities,
   MemberQuotas,
   MemberStatus,
   Waiter,
@@ -42,6 +43,7 @@ export class RaftMember implements Member {
   readonly clusterId: bigint;
   readonly auth: MemberAuth;
   readonly quotas: MemberQuotas;
+  readonly priorities: MemberPriorities;
   readonly features: MemberFeatures;
   readonly name: string;
   readonly kv: MemberKv;
@@ -69,6 +71,7 @@ export class RaftMember implements Member {
     this.clusterId = clusterId;
     this.auth = parts.auth;
     this.quotas = parts.quotas;
+    this.priorities = parts.priorities;
     this.features = parts.features;
     this.#attributes = attributes;
     this.kv = parts.reads;
@@ -262,6 +265,8 @@ export class RaftMember implements Member {
     this.parts.auth.tick(nowMs);
     this.parts.quotas.tick();
     if (this.#isPublished) this.parts.features.tick(nowMs, this.#attributes);
+    if (this.#isPublished) this.parts.priorities.tick(nowMs);
+    this.parts.priorityTransfers.tick();
     if (driver.reads.isBusy) driver.wake();
   }
 
@@ -276,7 +281,7 @@ export class RaftMember implements Member {
 
   /* Shutdown */
 
-  /** If this member leads, transfers the leadership to the most up-to-date follower. */
+  /** If this member leads, transfers the leadership to the best follower. */
   tryTransferLeadership(): Promise<void> {
     return this.parts.cluster.tryTransferLeadership();
   }

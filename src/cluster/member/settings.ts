@@ -35,6 +35,8 @@ export interface MemberSettings {
   /** Once a quorum is connected, the first election need not wait its whole timeout. */
   readonly electionTickAdvance: boolean;
   readonly preVote: boolean;
+  /** Leadership moves to the healthy voter with the highest priority. */
+  readonly leaderPriority: number;
   readonly strictReconfig: boolean;
   readonly learnersMax: number;
   readonly compactStepRecords: number;

@@ -127,6 +127,11 @@ export interface ClusterMetrics {
   readonly learnerPromotionFailures: ReadonlyMap<string, number>;
   /** Snapshots being installed now: 0 or 1. */
   readonly snapshotsBeingApplied: number;
+  /** This member's leader priority, and whether it leads because of an operator's move-leader. */
+  readonly leaderPriority: number;
+  readonly isLeaderHeld: boolean;
+  /** Leadership transfers from this member to one with a higher priority. */
+  readonly priorityTransfers: number;
 }
 
 /** The member's identity and its view of the cluster. All reads are local. */
@@ -213,6 +218,31 @@ export interface MemberCluster {
   promote(id: bigint, waiter: Waiter<MembershipChange>, token?: string): void;
   /** Fails with NotLeader on any member but the leader (MA-08). */
   moveLeader(target: bigint, waiter: Waiter<void>): void;
+}
+
+export interface MemberPriority {
+  readonly id: bigint;
+  readonly name: string;
+  /** The priority in force. */
+  readonly priority: number;
+  /** The member's --leader-priority. */
+  readonly flag: number;
+  /** `priority` was set at run time. */
+  readonly isOverridden: boolean;
+}
+
+/** Leader priorities. Promises reject with an EtcdError. */
+export interface MemberPriorities {
+  /** As applied on this member. */
+  list(): MemberPriority[];
+  /** Overrides a member's flag, or with undefined returns to it. Also does what `release` does. */
+  set(id: bigint, priority: number | undefined): Promise<void>;
+  /** An operator chose the current leader, so priorities do not move it. */
+  readonly isHeld: boolean;
+  /** Holds the current leader for the rest of its term, in the background. Logs a failure. */
+  hold(): void;
+  /** Ends a hold, and the backoff from members that failed as leaders. */
+  release(): Promise<void>;
 }
 
 /** Operations on the whole store. */
@@ -307,6 +337,7 @@ export interface Member extends MemberInfo, MemberDiagnostics {
   readonly features: MemberFeatures;
   readonly auth: MemberAuth;
   readonly quotas: MemberQuotas;
+  readonly priorities: MemberPriorities;
   /** The v2 API's keys. A snapshot replaces this object. */
   readonly v2: V2Reader;
   readonly kv: MemberKv;

@@ -4,6 +4,7 @@ import { message } from "./schema.ts";
 
 export * from "./auth-schemas.ts";
 export * from "./concurrency-schemas.ts";
+export * from "./leadership-schemas.ts";
 export * from "./quota-schemas.ts";
 
 /** grpc.health.v1.HealthCheckResponse.ServingStatus. */

@@ -68,6 +68,7 @@ const TWO_32 = 0x1_0000_0000;
 const INCARNATION_TAG = 100 * 8 + 2;
 const FLEET_TAG = 101 * 8 + 2;
 const FEATURES_TAG = 102 * 8 + 2;
+const PRIORITIES_TAG = 103 * 8 + 2;
 const TOKEN_ID_TAG = 110 * 8 + 2;
 const HEADER_FIELD = 100;
 /** Field numbers for alarm requests that etcd and releases before 0.3.0 must skip. */
@@ -245,6 +246,10 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
       if (operation.features !== undefined) {
         writer.uint(FEATURES_TAG); // Field 102, a Holdfast extension
         writer.utf8(operation.features);
+      }
+      if (operation.priorities !== undefined) {
+        writer.uint(PRIORITIES_TAG); // Field 103, a Holdfast extension
+        writer.utf8(operation.priorities);
       }
       if (operation.tokenId !== undefined) {
         writer.uint(TOKEN_ID_TAG); // Field 110, a Holdfast extension
@@ -553,6 +558,8 @@ function readMemberAttributesSet(
       set.fleet = reader.utf8();
     } else if (tag === FEATURES_TAG) {
       set.features = reader.utf8();
+    } else if (tag === PRIORITIES_TAG) {
+      set.priorities = reader.utf8();
     } else if (tag === TOKEN_ID_TAG) {
       set.tokenId = reader.utf8();
     } else if (tag === 18) {

@@ -234,6 +234,8 @@ export type RaftOperation =
       attributes: MemberAttributes;
       fleet?: string;
       features?: string;
+      /** The record of leader priorities, which etcd and releases up to 0.2 skip. */
+      priorities?: string;
       /** Identifies the member's --initial-cluster-token. */
       tokenId?: string;
     }

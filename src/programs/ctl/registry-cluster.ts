@@ -52,6 +52,12 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   },
   {
     group: "Cluster",
+    name: "member priority",
+    summary: "Shows or changes the members' leader priorities",
+    load: async () => (await import("./priority/command.ts")).memberPriority,
+  },
+  {
+    group: "Cluster",
     name: "member replace",
     summary: "Replaces a failed member with a new one",
     load: async () => (await import("./commands/member-replace.ts")).memberReplace,

@@ -3,6 +3,7 @@ export {
   ALREADY_APPLIED,
   CLUSTER_INCARNATION,
   createMachine,
+  priorityRevisionOf,
 } from "./machine.ts";
 export { decodeMemberRecord, encodeMemberRecord } from "./member-table.ts";
 export {

@@ -10,8 +10,8 @@
  */
 import type { AlarmSet } from "#alarm";
 import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "#auth";
-import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET } from "#backend";
-import { assert, type Sliced, SlicedTask, WorkBudget } from "#base";
+import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET, CLUSTER_PRIORITIES } from "#backend";
+import { assert, parseJsonObject, type Sliced, SlicedTask, WorkBudget } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { Lessor } from "#lease";
 import type { RevisionChanges, Store, WriteTransaction } from "#mvcc";
@@ -84,6 +84,12 @@ export function createMachine(parts: MachineParts): Machine {
   return new StateMachine(parts);
 }
 
+/** The revision of a priority record; 0 if there is none, or if it has no valid revision. */
+export function priorityRevisionOf(record: string | undefined): number {
+  const revision = record === undefined ? 0 : parseJsonObject(record)?.["revision"];
+  return Number.isSafeInteger(revision) ? (revision as number) : 0;
+}
+
 class StateMachine implements Machine {
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
@@ -102,6 +108,7 @@ class StateMachine implements Machine {
   #incarnation: string | undefined;
   #fleetRecord: string | undefined;
   #featureRecord: string | undefined;
+  #priorityRecord: string | undefined;
   lastTxnPath: readonly boolean[] = [];
   /** Counts the writes of the open transaction, if any prefix has a quota. */
   #tally: Tally | undefined;
@@ -124,6 +131,7 @@ class StateMachine implements Machine {
     this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
     this.#fleetRecord = parts.backend.get("cluster", CLUSTER_FLEET)?.toString();
     this.#featureRecord = parts.backend.get("cluster", CLUSTER_FEATURES)?.toString();
+    this.#priorityRecord = parts.backend.get("cluster", CLUSTER_PRIORITIES)?.toString();
     this.#downgrade = decodeDowngrade(parts.backend.get("cluster", DOWNGRADE)?.toString() ?? "");
   }
 
@@ -199,6 +207,10 @@ class StateMachine implements Machine {
     return this.#featureRecord;
   }
 
+  get priorityRecord(): string | undefined {
+    return this.#priorityRecord;
+  }
+
   get downgrade(): DowngradeInfo {
     return this.#downgrade;
   }
@@ -259,6 +271,7 @@ class StateMachine implements Machine {
       case "memberAttributesSet":
         if (operation.fleet !== undefined) this.#setFleetRecord(operation.fleet);
         if (operation.features !== undefined) this.#setFeatureRecord(operation.features);
+        if (operation.priorities !== undefined) this.#setPriorityRecord(operation.priorities);
         if (operation.tokenId !== undefined) this.bootstrap.addToken(operation.tokenId);
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
@@ -457,6 +470,13 @@ class StateMachine implements Machine {
   #setFeatureRecord(record: string): void {
     this.#backend.put("cluster", CLUSTER_FEATURES, Buffer.from(record));
     this.#featureRecord = record;
+  }
+
+  /** Ignores a record whose writer had not seen the stored one. */
+  #setPriorityRecord(record: string): void {
+    if (priorityRevisionOf(record) <= priorityRevisionOf(this.#priorityRecord)) return;
+    this.#backend.put("cluster", CLUSTER_PRIORITIES, Buffer.from(record));
+    this.#priorityRecord = record;
   }
 
   #setDowngrade(enabled: boolean, version: string): ApplyOutcome {

@@ -111,6 +111,8 @@ export interface Machine {
   readonly fleetRecord: string | undefined;
   /** The leader's JSON record of cluster features (member/cluster/feature-record.ts), if any. */
   readonly featureRecord: string | undefined;
+  /** The JSON record of leader priorities (member/priority/record.ts), if any. */
+  readonly priorityRecord: string | undefined;
   /** The members as of the applied index, sorted by id. */
   members(): readonly MemberRecord[];
   /** The effects of a configuration change, for member/ to call while it applies one. */

@@ -41,6 +41,8 @@ export const META_DIGEST = Buffer.from("holdfast_digest2");
 export const CLUSTER_FLEET = Buffer.from("fleet");
 /** Key in `cluster` of the enabled features. Not in the state digest: older members lack it. */
 export const CLUSTER_FEATURES = Buffer.from("features");
+/** Key in `cluster` of the leader priorities. Likewise not in the state digest. */
+export const CLUSTER_PRIORITIES = Buffer.from("priorities");
 /** Keys in `cluster` of apply/bootstrap-record.ts. The state digest skips these too. */
 export const CLUSTER_ORIGIN = Buffer.from("origin");
 export const CLUSTER_TOKENS = Buffer.from("tokens");

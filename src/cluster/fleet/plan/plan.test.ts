@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { checkDisaster } from "../disaster-check.ts";
 import { decideHost } from "../host/decide.ts";
 import { publicStatus, withRealId } from "../public-status.ts";
-import { type FleetRecord, readRecord, recordAfterDisaster } from "../record.ts";
+import { type FleetRecord, mayGetLeadership, readRecord, recordAfterDisaster } from "../record.ts";
 import type { HostReport, MemberReport } from "../report.ts";
 import { statusOf, stopObjection } from "../status.ts";
 import { planCommand } from "./commands.ts";
@@ -194,6 +194,19 @@ test("plan: a fleet restart takes standbys, then followers, then the leader, and
     plan(view("a b::dead c", waiting, 60_000), 0).text,
     "stop the restart: b did not come back within 60s",
   );
+});
+
+test("plan: a drain and a restart choose the next leader by priority, and priorities undo neither", () => {
+  const priorityOf = (id: string): number => (id === "c" ? 5 : 1);
+  const drain = view("a b c d", { drained: ["a"] });
+  const pending = [{ host: "a", name: "a", boot: "boot-a" }];
+  const restart = view("a b c", { restart: { state: "running", pending } });
+  for (const fleet of [drain, restart]) {
+    assert.match(plan({ ...fleet, priorityOf }, 0).text, /^transfer the leadership to c /);
+  }
+  const allowed = ({ record }: FleetView) =>
+    ["a", "b"].filter((id) => mayGetLeadership(record, id));
+  assert.deepEqual([view("a b c"), drain, restart].map(allowed), [["a", "b"], ["b"], []]);
 });
 
 test("plan: the last host cannot be drained", () => {

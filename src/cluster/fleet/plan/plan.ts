@@ -9,6 +9,7 @@ import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
 import {
+  byPriority,
   type FleetView,
   hostsWithId,
   isDead,
@@ -213,7 +214,8 @@ function addLearner(view: FleetView, voters: Voters): Plan | undefined {
 }
 
 /** Removes a drained or surplus voter, if the healthy ones that remain are a quorum. */
-function shrink({ record }: FleetView, { all, staying }: Voters): Plan | undefined {
+function shrink(view: FleetView, { all, staying }: Voters): Plan | undefined {
+  const { record } = view;
   const drained = all.filter(({ isDrained }) => isDrained);
   const voter = surplusVoter(
     drained.length === 0 && staying.length > record.size ? staying : drained,
@@ -225,7 +227,7 @@ function shrink({ record }: FleetView, { all, staying }: Voters): Plan | undefin
     return blocked("catching-up", `${name} is catching up`);
   }
   const rest = all.filter((other) => other !== voter);
-  const healthy = rest.filter(isHealthy);
+  const healthy = byPriority(rest.filter(isHealthy), view);
   const successor = healthy.find(({ isDrained }) => !isDrained) ?? healthy[0];
   if (successor === undefined || healthy.length < quorumSize(rest.length)) {
     const text = `${name} stays: without it, ${healthy.length} of ${rest.length} voters would be healthy`;

@@ -2,7 +2,14 @@
 import { type HostRun, isRunOn, type Restart } from "../record.ts";
 import { type HostReport, namesOf } from "../report.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
-import { type FleetView, isDead, isHealthy, type MemberView, votersOf } from "./view.ts";
+import {
+  byPriority,
+  type FleetView,
+  isDead,
+  isHealthy,
+  type MemberView,
+  votersOf,
+} from "./view.ts";
 
 /** The plan while a host restarts, which blocks all other steps. Undefined if none does. */
 export function awaitRestart(view: FleetView): Plan | undefined {
@@ -58,7 +65,7 @@ export function nextRestart(view: FleetView): Plan | undefined {
   if (current === undefined) {
     return step("all hosts have restarted", undefined, { restart: { state: "done", pending: [] } });
   }
-  const successor = votersOf(view).find(({ isLeader }) => !isLeader);
+  const successor = byPriority(votersOf(view), view).find(({ isLeader }) => !isLeader);
   if (memberOf(current)?.isLeader === true && successor !== undefined) {
     const text = `transfer the leadership to ${successor.name} before ${current.name} restarts`;
     return step(text, { kind: "transfer", id: successor.id });

@@ -31,6 +31,8 @@ export interface Observation {
   /** All hosts that respond, this one included. */
   readonly hosts: readonly HostReport[];
   readonly progress: (id: string, agent: HostReport | undefined) => Progress;
+  /** A member's leader priority. Undefined on a host without a member. */
+  readonly priorityOf?: ((id: string) => number) | undefined;
   /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
   readonly repairing: readonly string[];
   readonly deadAfterMs: number;
@@ -113,6 +115,14 @@ export function hostsWithId(
 
 export function votersOf({ members }: FleetView): MemberView[] {
   return members.filter(({ isLearner }) => !isLearner);
+}
+
+/** Sorts by descending leader priority, and keeps the order of equal ones. */
+export function byPriority(
+  members: readonly MemberView[],
+  { priorityOf = () => 0 }: FleetView,
+): MemberView[] {
+  return members.toSorted((a, b) => priorityOf(b.id) - priorityOf(a.id));
 }
 
 export function isHealthy({ isActive, isCaughtUp }: MemberView): boolean {

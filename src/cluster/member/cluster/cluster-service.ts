@@ -58,6 +58,8 @@ export interface ClusterServiceOptions {
   readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
   /** Whether rollback protection allows this member to campaign. */
   readonly mayVote: () => boolean;
+  /** On the leader: the healthy voter with the highest priority; undefined if all are equal. */
+  readonly preferredSuccessor: () => bigint | undefined;
 }
 
 export class ClusterService implements MemberCluster {
@@ -119,6 +121,11 @@ export class ClusterService implements MemberCluster {
 
   get isRemoved(): boolean {
     return this.#isRemoved;
+  }
+
+  /** A leadership transfer is pending, or this member is stopping and starts none. */
+  get isTransferring(): boolean {
+    return this.#transfers.isPending || this.#isStopped;
   }
 
   /** Connects to the members in the member table, and to `knownPeers` from outside the store. */
@@ -241,7 +248,7 @@ export class ClusterService implements MemberCluster {
     this.#transfers.start(target, clock.monotonicMs(), waiter);
   }
 
-  /** If this member is leader, transfers leadership to the most up-to-date connected voter. */
+  /** If this member is leader, transfers leadership by priority, else to the most up-to-date. */
   tryTransferLeadership(): Promise<void> {
     const target = this.#bestFollower();
     if (target === undefined) return Promise.resolve();
@@ -253,6 +260,8 @@ export class ClusterService implements MemberCluster {
   #bestFollower(): bigint | undefined {
     const { id: self, driver, network } = this.#options;
     if (!driver.isLeader) return undefined;
+    const preferred = this.#options.preferredSuccessor();
+    if (preferred !== undefined) return preferred;
     const others = [...driver.progress].filter(
       ([id, { isLearner }]) =>
         id !== self && !isLearner && network.connectedSinceMs(id) !== undefined,

@@ -20,6 +20,10 @@ export class LeadershipTransfers {
     this.#timeoutMs = timeoutMs;
   }
 
+  get isPending(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   start(target: bigint, nowMs: number, waiter: Waiter<void>): void {
     if (this.#waiting.length >= TRANSFERS_WAITING_MAX) {
       return waiter.refused(errors.TooManyRequests);

@@ -144,6 +144,8 @@ export class Driver {
   #isStopped = false;
   /** Since when this leader's own WAL or store has delayed proposals; see `DiskMonitor`. */
   heldSinceMs: number | undefined;
+  /** The last term in which this member campaigned because the leader asked it to. */
+  transferTerm = 0;
   #idleWaiters: (() => void)[] = [];
 
   constructor(options: DriverOptions) {
@@ -376,6 +378,7 @@ export class Driver {
       this.#lazy.answered(message);
       this.#host.events.digestReported(message.from, message.digest);
     }
+    if (message.type === MessageType.TIMEOUT_NOW) this.transferTerm = message.term + 1;
     if (message.type === MessageType.PROP) {
       this.#takeForwarded(message);
       return "taken";

@@ -8,7 +8,7 @@ export const moveLeader: Command = {
   usage: "<id>",
   description:
     "Transfers leadership to another voting member without waiting for an election timeout. One\n" +
-    "of the endpoints must be the leader.",
+    "of the endpoints must be the leader. Leader priorities do not undo it: see `member priority`.",
   examples: [
     {
       line: "etcdctl --endpoints=10.10.1.10:2379,10.10.1.11:2379 move-leader cca4e6f315097b3b",

@@ -6,6 +6,7 @@ import { zoneTable } from "../zone-table.ts";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
 const MARK = "! ";
+const RELEASE_COMMAND = "holdfast ctl member priority --release";
 
 export interface ReportStyle {
   readonly hasColours: boolean;
@@ -28,6 +29,7 @@ export function reportText(found: Assessment, style: ReportStyle): string {
       at === 0 ? paint(cut(line), ["bold"]) : cut(line),
     ),
     ...roundTripLines(found).map((line, at) => paint(cut(line), at === 0 ? ["bold"] : [])),
+    ...priorityLines(found).map(cut),
     paint(cut(summaryOf(found)), found.failureTolerance < 0 ? ["red"] : isAtRisk ? ["yellow"] : []),
     ...found.problems.map((problem) => paint(`${MARK}${problem}`, ["yellow"])),
     "",
@@ -45,6 +47,16 @@ function roundTripLines({ rows, roundTrips }: Assessment): string[] {
     ...names.map((from) => [`from ${from}`, ...names.map((to) => cell(from, to))]),
   ]);
   return [...table.trimEnd().split("\n"), ""];
+}
+
+/** Nothing while every member has the default priority. */
+function priorityLines({ rows }: Assessment): string[] {
+  if (rows.every(({ leaderPriority = 1 }) => leaderPriority === 1)) return [];
+  const priorities = rows.map(({ name, leaderPriority = "-" }) => `${name} ${leaderPriority}`);
+  const holds = rows
+    .filter(({ isLeaderHeld }) => isLeaderHeld)
+    .map(({ name }) => `move-leader holds ${name}; to end that: ${RELEASE_COMMAND}`);
+  return [`leader priorities: ${priorities.join(", ")}`, ...holds];
 }
 
 function cellsOf(row: MemberRow): string[] {

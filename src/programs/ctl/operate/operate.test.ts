@@ -45,6 +45,9 @@ class World {
   /** Steps left before the command is killed. */
   steps = Number.POSITIVE_INFINITY;
   caughtUpPerPoll = 10;
+  /** Leader priorities by member name, and the member that a MoveLeader holds. */
+  priorities: Record<string, number> | undefined;
+  held = 0n;
   /** Simulates the `--exec` command. */
   exec = (member: FakeMember): void => this.restart(member);
 
@@ -116,7 +119,11 @@ class World {
       list: async () => ({ header, members: this.members.map(memberOf) }),
       get: async (url) => {
         if (!this.hasPages) throw new Error("EOF");
-        return `process_start_time_seconds ${find(url).startSeconds}\n`;
+        const { id, name, startSeconds } = find(url);
+        const page = `process_start_time_seconds ${startSeconds}\n`;
+        if (this.priorities === undefined) return page;
+        const held = `holdfast_leader_held ${Number(id === this.held)}\n`;
+        return `${page}${held}holdfast_leader_priority ${this.priorities[name]}\n`;
       },
       alarms: async () => this.alarms,
       status: async (url) => {
@@ -138,8 +145,9 @@ class World {
     return {
       moveLeader: async (endpoint, target) => {
         assert.equal(endpoint, `http://h${this.leader}:2379`);
-        this.step(`move to m${target}`, () => (this.leader = target));
+        this.step(`move to m${target}`, () => (this.leader = this.held = target));
       },
+      releaseLeader: async () => this.step("release", () => (this.held = 0n)),
       readAt: async () => undefined,
       releaseAt: async () => "0.1.0",
     };
@@ -169,6 +177,13 @@ test("RollingRestart: restarts followers, then transfers leadership and restarts
   assert.deepEqual(world.did, ["exec m2", "exec m3", "move to m2", "exec m1"]);
   assert.match(world.text, /-> m2 \(follower\): restart m2 on h2\n {3}m2 is back/);
   assert.match(world.text, /3 members restarted; every member has caught up/);
+});
+
+test("RollingRestart: with priorities → the best follower leads meanwhile, and is released at the end", async () => {
+  const world = new World(3);
+  world.priorities = { m1: 5, m2: 1, m3: 2 };
+  await rolling(world, newPath()).run();
+  assert.deepEqual(world.did, ["exec m2", "exec m3", "move to m3", "exec m1", "release"]);
 });
 
 test("RollingRestart: resumes after a kill at any step, and skips no member", async () => {

@@ -14,7 +14,7 @@ import {
   type ReplaceStep,
   startVariables,
 } from "./replace-plan.ts";
-import { CatchUp, moveLeadership, type Operation, tell } from "./steps.ts";
+import { CatchUp, moveLeadership, type Operation, releaseLeadership, tell } from "./steps.ts";
 import { type ClusterView, type MemberView, viewOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
@@ -66,6 +66,7 @@ export class Replacement {
   /** The new member's name, peer URLs and role, once resolved. */
   #wanted: ReplaceNotes | undefined;
   #isCaughtUp = false;
+  #hasMovedLeadership = false;
 
   constructor(options: ReplaceOptions) {
     this.#options = options;
@@ -103,6 +104,7 @@ export class Replacement {
       const step = this.#step(view, wanted);
       if (step.is === "done") {
         notes.remove();
+        if (this.#hasMovedLeadership) await releaseLeadership(this.#options, view);
         const { fresh } = step;
         const does = fresh.member.isLearner ? "learns" : "votes";
         return tell(io, `${fresh.name} ${does} as member ${fresh.id}; the replacement is complete`);
@@ -143,6 +145,7 @@ export class Replacement {
       case "remove": {
         await this.#untilQuorum();
         if (step.old === view.leader) {
+          this.#hasMovedLeadership = true;
           return await moveLeadership(this.#options, view, () => false);
         }
         notes.write(wanted);

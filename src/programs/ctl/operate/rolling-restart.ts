@@ -12,7 +12,7 @@ import {
   type RollingNotes,
   problemOfOthers,
 } from "./rolling-plan.ts";
-import { CatchUp, moveLeadership, type Operation, tell } from "./steps.ts";
+import { CatchUp, moveLeadership, type Operation, releaseLeadership, tell } from "./steps.ts";
 import { type ClusterView, type MemberView, viewOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
@@ -54,16 +54,23 @@ export class RollingRestart {
     const { reader, io } = this.#options;
     let notes = this.#notes(await viewOf(reader));
     const restarted: string[] = [];
+    let hasMoved = false;
     for (;;) {
       const { view, done, turn } = await this.#next(notes);
       if (restarted.length === 0) {
         for (const one of done)
           if (one.id !== notes.current) tell(io, `-  ${one.name}: already done`);
       }
-      if (turn === undefined) break;
+      if (turn === undefined) {
+        // If the leader's turn came, in this run or in the one that it resumes, the hold is ours.
+        const isOurs = hasMoved || (view.leader !== undefined && isRestarted(notes, view.leader));
+        if (isOurs) await releaseLeadership(this.#options, view);
+        break;
+      }
       const isDone = done.includes(turn);
       if (turn === view.leader && !isDone) {
         await moveLeadership(this.#options, view, (one) => done.includes(one));
+        hasMoved = true;
         continue;
       }
       checkMajority(view, turn);

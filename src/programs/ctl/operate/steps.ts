@@ -5,6 +5,7 @@ import type { Context } from "../context.ts";
 import { CliError, type CliIo } from "#cli";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { type ClusterReader, listByMajority } from "#health-report";
+import { LEADER_RELEASE } from "../priority/methods.ts";
 import { type ClusterView, isServing, lagOf, type MemberView, viewOf, votersOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
@@ -24,6 +25,8 @@ const MOVES_MAX = 3;
 export interface MemberActions {
   /** `endpoint` must be the leader's. */
   moveLeader(endpoint: string, target: bigint): Promise<void>;
+  /** Ends the hold of `moveLeader`, so that priorities choose the leader again. */
+  releaseLeader(endpoint: string): Promise<void>;
   /** Resolves when the member can answer a linearizable read. */
   readAt(endpoint: string): Promise<void>;
   /** The Holdfast version from `/version`; undefined for other servers. */
@@ -57,6 +60,9 @@ function memberActionsOf(client: Client, reader: ClusterReader, timeoutMs: numbe
     moveLeader: async (endpoint, target) => {
       await client.at(endpoint).moveLeader(target, { timeoutMs });
     },
+    releaseLeader: async (endpoint) => {
+      await client.unary(LEADER_RELEASE, undefined, { endpoint, timeoutMs });
+    },
     readAt: async (endpoint) => {
       try {
         await client.kv.get("health", { endpoint, timeoutMs, failFast: true });
@@ -76,8 +82,9 @@ export function tell(io: CliIo, line: string): void {
 }
 
 /**
- * Transfers leadership to a healthy voter, chosen by `isPreferred` and then by least lag. Waits
- * until all responding voters follow a new leader. Throws CliError if there is no candidate.
+ * Transfers leadership to a healthy voter, chosen by `isPreferred`, priority and least lag, and to
+ * priority 0 last. Waits until all responding voters follow a new leader. Throws CliError if there
+ * is no candidate. If priorities differ, the new leader is held until `releaseLeadership`.
  */
 export async function moveLeadership(
   operation: Operation,
@@ -87,7 +94,11 @@ export async function moveLeadership(
   const { leader } = view;
   const candidates = votersOf(view).filter((one) => one !== leader && isServing(view, one));
   const target = candidates.sort(
-    (a, b) => Number(isPreferred(b)) - Number(isPreferred(a)) || lagOf(view, a) - lagOf(view, b),
+    (a, b) =>
+      Number(a.priority === 0) - Number(b.priority === 0) ||
+      Number(isPreferred(b)) - Number(isPreferred(a)) ||
+      (b.priority ?? 1) - (a.priority ?? 1) ||
+      lagOf(view, a) - lagOf(view, b),
   )[0];
   if (leader === undefined || target === undefined) {
     throw new CliError("cannot transfer leadership: no other voting member responds");
@@ -115,6 +126,21 @@ export async function moveLeadership(
     return { is: "waiting", why };
   });
   tell(io, `   ${target.name} took over leadership from ${leader.name}`);
+}
+
+/** Ends the hold that `moveLeadership` left, if any. A failure is reported, and not thrown. */
+export async function releaseLeadership(
+  { io, actions }: Operation,
+  { leader }: ClusterView,
+): Promise<void> {
+  if (leader?.isHeld !== true) return;
+  const line = await actions.releaseLeader(leader.member.clientUrls[0] ?? "").then(
+    () => "priorities choose the leader again",
+    (error: Error) =>
+      `${leader.name} stays the leader whatever the priorities (${error.message}); ` +
+      "run `holdfast ctl member priority --release`",
+  );
+  tell(io, `   ${line}`);
 }
 
 /**

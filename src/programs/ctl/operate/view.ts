@@ -3,7 +3,13 @@
  * MemberList, Status, Alarm, and `process_start_time_seconds` from /metrics.
  */
 import type { ClusterMember, MemberAlarm, StatusResponse } from "#client";
-import { type ClusterReader, pollCluster, type MemberPoll } from "#health-report";
+import {
+  type ClusterReader,
+  HELD_METRIC,
+  pollCluster,
+  PRIORITY_METRIC,
+  type MemberPoll,
+} from "#health-report";
 
 export interface MemberView {
   readonly member: ClusterMember;
@@ -14,6 +20,10 @@ export interface MemberView {
   readonly status: StatusResponse | undefined;
   /** The process start time by the member's clock; undefined if /metrics is unavailable. */
   readonly startSeconds: number | undefined;
+  /** Undefined if the member reports no leader priority. */
+  readonly priority: number | undefined;
+  /** The member leads because of a MoveLeader, and priorities do not move it. */
+  readonly isHeld: boolean;
   /** The member's own alarms and the cluster-wide ones. */
   readonly alarms: readonly string[];
 }
@@ -47,6 +57,8 @@ function memberView(
     // Ignore a status from a different member that now has this address.
     status: status?.header.memberId === member.id ? status : undefined,
     startSeconds: metrics?.value("process_start_time_seconds"),
+    priority: metrics?.value(PRIORITY_METRIC),
+    isHeld: metrics?.value(HELD_METRIC) === 1,
     alarms: alarms
       .filter(({ memberId }) => memberId === member.id || memberId === 0n)
       .map(({ alarm }) => alarm),

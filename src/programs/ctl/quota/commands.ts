@@ -1,12 +1,12 @@
 /** `quota set`, `quota list` and `quota delete`. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { badArgs, CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
-import { ClientError, type UnaryMethod } from "#client";
-import { Code } from "#errors";
+import { badArgs, CliError, countFlag, type Flags, switchFlag, textFlag } from "#cli";
+import type { UnaryMethod } from "#client";
 import { AUTH } from "../auth/methods.ts";
 import { printDone } from "../auth/print.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
+import { callExtension } from "../extension-call.ts";
 import { QUOTA_DELETE, QUOTA_LIST, QUOTA_SET, type QuotaRow, type Subject } from "./methods.ts";
 import { limitsText, printQuotas, stateOf, subjectText } from "./print.ts";
 import { parseSize } from "./size.ts";
@@ -131,13 +131,7 @@ async function untilCounted(context: Context, subject: Subject): Promise<QuotaRo
   }
 }
 
-async function call<Q, R>(context: Context, method: UnaryMethod<Q, R>, request: Q): Promise<R> {
-  const client = await context.client();
-  try {
-    return await client.unary(method, request, { timeoutMs: context.timeoutMs });
-  } catch (error) {
-    if (!(error instanceof ClientError) || error.code !== Code.UNIMPLEMENTED) throw error;
-    const message = "this endpoint has no quotas: every member must run Holdfast 0.3.0 or later";
-    throw new CliError(message, Exit.BAD_FEATURE);
-  }
+function call<Q, R>(context: Context, method: UnaryMethod<Q, R>, request: Q): Promise<R> {
+  const lacking = "this endpoint has no quotas: every member must run Holdfast 0.3.0 or later";
+  return callExtension(context, method, request, lacking);
 }

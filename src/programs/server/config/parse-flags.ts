@@ -75,6 +75,9 @@ function validate(flag: Flag, text: string, warnings: string[]): Value {
   if (typeof value !== "number") return value;
   if (value <= 0 && flag.positive) throw new ConfigError(`--${name} must be >0 (set to ${text})`);
   if (value <= 0 && flag.zeroIsDefault) return parse(flag, flag.default);
+  if (value > (flag.maximum ?? value)) {
+    throw new ConfigError(`--${name} must be at most ${flag.maximum} (set to ${text})`);
+  }
   if (flag.atLeast === undefined) return value;
   const minimum = parse(flag, flag.atLeast) as number;
   if (value < minimum) warnings.push(`--${name} increased to its minimum, ${flag.atLeast}`);

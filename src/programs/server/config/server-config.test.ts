@@ -330,6 +330,11 @@ test("config: zero and small values are adjusted as in etcd", () => {
   assert.equal(resolve({ "grpc-keepalive-min-time": "0" }).keepalive.minTimeMs, 300_000);
 });
 
+test("config: --leader-priority may be 0, and at most 1000", () => {
+  assert.equal(resolve({ "leader-priority": "0" }).flags["leader-priority"], 0);
+  assert.throws(() => resolve({ "leader-priority": "1001" }), /must be at most 1000/);
+});
+
 test("config: log rotation → its settings, or an error that names the mistake", () => {
   const on = { "enable-log-rotation": "true", "log-outputs": "stderr,a.log" };
   const json = (text: string) => ({ ...on, "log-rotation-config-json": text });

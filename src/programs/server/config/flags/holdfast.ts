@@ -55,6 +55,13 @@ export const HOLDFAST_FLAGS = {
     kind: "string",
     help: "Incarnation to join, as `holdfast health` names it. If the member holds another, its data is moved aside first.",
   },
+  "leader-priority": {
+    kind: "uint",
+    default: "1",
+    help: "Leadership moves to the healthy member with the highest priority, from 0 to 1000. A member with 0 leads only while no other can.",
+    maximum: 1_000,
+    setting: "leaderPriority",
+  },
   "rollback-protection": {
     kind: "string",
     default: "detect",

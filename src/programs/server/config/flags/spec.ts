@@ -31,6 +31,8 @@ export interface FlagSpec {
   readonly zeroIsDefault?: true;
   /** Smaller values are raised to this one, with a warning. */
   readonly atLeast?: string;
+  /** Larger values are rejected. */
+  readonly maximum?: number;
 
   /** A string flag for which a bare number in the configuration file is a duration. */
   readonly takesNanoseconds?: true;

@@ -1,0 +1,43 @@
+/** To whom a leader transfers leadership because of priorities, and when. Pure. */
+
+/* All times are in election timeouts. */
+
+/** A member must be healthy for this long before it gets leadership. */
+const SETTLE_TIMEOUTS = 3;
+/** The wait for a member that resigned. A leader with a slow disk resigns at most this often. */
+const RESIGNED_TIMEOUTS = 60;
+/** Each failure after the first multiplies the wait by this factor, up to the maximum. */
+const BACKOFF_FACTOR = 4;
+const BACKOFF_TIMEOUTS_MAX = 300;
+/** A member's failures are forgotten after this long without another. */
+export const FORGET_TIMEOUTS = 600;
+
+/** A voter that is healthy and caught up now. */
+export interface Candidate {
+  readonly id: bigint;
+  readonly priority: number;
+  /** For how many election timeouts it has been so without interruption. */
+  readonly healthyTimeouts: number;
+  /** How often it has recently lost leadership to a lower priority, or failed to take it. */
+  readonly failures: number;
+  /** It gave up leadership and has kept running: it is stopping, or its disk is slow. */
+  readonly hasResigned: boolean;
+}
+
+/** The candidate to transfer leadership to now, if any. */
+export function chooseLeader(
+  ownPriority: number,
+  candidates: readonly Candidate[],
+): Candidate | undefined {
+  // Wait for a better candidate that is about to be ready, so that leadership moves only once.
+  const [best] = candidates
+    .filter((one) => one.priority > ownPriority && timeoutsLeft(one) <= SETTLE_TIMEOUTS)
+    .sort((a, b) => b.priority - a.priority || timeoutsLeft(a) - timeoutsLeft(b));
+  return best !== undefined && timeoutsLeft(best) <= 0 ? best : undefined;
+}
+
+function timeoutsLeft({ healthyTimeouts, failures, hasResigned }: Candidate): number {
+  const backoff = SETTLE_TIMEOUTS * BACKOFF_FACTOR ** Math.max(0, failures - 1);
+  const wait = Math.min(backoff, BACKOFF_TIMEOUTS_MAX);
+  return Math.max(wait, hasResigned ? RESIGNED_TIMEOUTS : 0) - healthyTimeouts;
+}

@@ -1,0 +1,211 @@
+/**
+ * On the leader, tracks which voters are healthy and caught up, and transfers leadership when
+ * choice.ts says so. Every member counts the failures of the others, since any may lead next.
+ */
+import { formatId } from "#datadir";
+import type { Logger, PeerNetwork } from "#io";
+import { NONE } from "#raft";
+import type { StateDigest } from "#wire";
+import type { ClusterService } from "../cluster/cluster-service.ts";
+import type { Driver } from "../replication/driver.ts";
+import type { MemberSettings } from "../settings.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import { type Candidate, chooseLeader, FORGET_TIMEOUTS } from "./choice.ts";
+import type { Priorities } from "./priorities.ts";
+import type { PriorityRecord } from "./record.ts";
+
+export interface PriorityTransfersOptions {
+  readonly id: bigint;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
+  readonly priorities: Pick<Priorities, "areEqual" | "isHeld" | "of" | "record">;
+  readonly state: CurrentState<"alarmSet" | "backend">;
+  readonly driver: Pick<
+    Driver,
+    "committed" | "isLeader" | "leader" | "nowMs" | "progressOf" | "term" | "transferTerm"
+  >;
+  readonly cluster: Pick<ClusterService, "isTransferring" | "moveLeader" | "voters">;
+  readonly network: Pick<PeerNetwork, "connectedSinceMs">;
+  /** Whether these members have different state digests. */
+  readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
+  readonly logger: Logger;
+}
+
+/** What this leader has seen of a voter on its current connection. */
+interface Follower {
+  readonly connectedSinceMs: number | undefined;
+  answeredAtMs: number;
+  /** Undefined if it reports no state digest, as etcd does not. */
+  applied: number | undefined;
+  /** Undefined while it is not healthy. */
+  healthySinceMs: number | undefined;
+}
+
+export class PriorityTransfers {
+  /** Transfers that priorities caused and that succeeded. */
+  count = 0;
+  /** Whether priorities may move leadership to a member now. The fleet agent replaces it. */
+  allows: (id: bigint) => boolean = () => true;
+  readonly #options: PriorityTransfersOptions;
+  readonly #followers = new Map<bigint, Follower>();
+  /** The commit index at the ticks of the last election timeout, oldest first. */
+  #commits: { readonly atMs: number; readonly index: number }[] = [];
+  readonly #failures = new Map<bigint, { readonly count: number; readonly atMs: number }>();
+  #lastLeader = NONE;
+  /** The member that transferred leadership to this one, until it goes silent or reconnects. */
+  #resigned: { readonly id: bigint; readonly connectedSinceMs: number | undefined } | undefined;
+  #record: PriorityRecord | undefined;
+
+  constructor(options: PriorityTransfersOptions) {
+    this.#options = options;
+  }
+
+  /** The leader or this member's role changed. */
+  leaderChanged(): void {
+    const { driver, priorities, network } = this.#options;
+    this.#forgetFollowers();
+    if (driver.leader === NONE) return;
+    const previous = this.#lastLeader;
+    this.#lastLeader = driver.leader;
+    if (previous === NONE || priorities.areEqual) return;
+    this.#forgetFailures();
+    if (priorities.of(previous) > priorities.of(driver.leader)) this.#failed(previous);
+    if (!driver.isLeader || driver.transferTerm !== driver.term) return;
+    this.#resigned = { id: previous, connectedSinceMs: network.connectedSinceMs(previous) };
+  }
+
+  /** A follower answered this leader. */
+  answered(from: bigint, digest: StateDigest | undefined): void {
+    if (this.#followers.size === 0) return;
+    const follower = this.#followers.get(from);
+    if (follower === undefined) return;
+    follower.answeredAtMs = this.#options.driver.nowMs;
+    // The response to an append reports an index that is rounded down.
+    follower.applied = digest && Math.max(follower.applied ?? 0, digest.index);
+  }
+
+  /** For a leader that must resign: the healthy voter with the highest priority, if they differ. */
+  successor(): bigint | undefined {
+    const { priorities, driver } = this.#options;
+    const matchOf = (id: bigint): number => driver.progressOf(id)?.match ?? 0;
+    const healthy = [...this.#followers].filter(([id, one]) => this.#isHealthy(id, one));
+    return healthy
+      .map(([id]) => id)
+      .sort((a, b) => priorities.of(b) - priorities.of(a) || matchOf(b) - matchOf(a))[0];
+  }
+
+  tick(): void {
+    const { id, driver, priorities, cluster, state } = this.#options;
+    if (!driver.isLeader || priorities.areEqual) return this.#forgetFollowers();
+    this.#forgetFailures();
+    this.#sampleCommit();
+    const candidates = cluster.voters.flatMap((one) => (one === id ? [] : this.#observe(one)));
+    // Until it has applied an entry of its own term, this leader may have an outdated record.
+    const isCurrent = state.current.backend.applied.term === driver.term;
+    if (!isCurrent || priorities.isHeld || cluster.isTransferring) return;
+    const target = chooseLeader(priorities.of(id), candidates);
+    if (target !== undefined) this.#transfer(target);
+  }
+
+  #forgetFollowers(): void {
+    this.#resigned = undefined;
+    if (this.#commits.length === 0) return;
+    this.#followers.clear();
+    this.#commits = [];
+  }
+
+  /** Forgets old failures, and all of them when the record is written, as by an operator. */
+  #forgetFailures(): void {
+    const { priorities, driver, settings } = this.#options;
+    if (priorities.record !== this.#record) {
+      this.#record = priorities.record;
+      this.#failures.clear();
+      this.#resigned = undefined;
+    }
+    const oldestMs = driver.nowMs - FORGET_TIMEOUTS * settings.electionTimeoutMs;
+    for (const [id, { atMs }] of this.#failures) if (atMs < oldestMs) this.#failures.delete(id);
+  }
+
+  #failed(id: bigint): void {
+    const count = (this.#failures.get(id)?.count ?? 0) + 1;
+    this.#failures.set(id, { count, atMs: this.#options.driver.nowMs });
+  }
+
+  #sampleCommit(): void {
+    const { driver, settings } = this.#options;
+    const oldestMs = driver.nowMs - settings.electionTimeoutMs;
+    this.#commits = this.#commits.filter(({ atMs }) => atMs >= oldestMs);
+    this.#commits.push({ atMs: driver.nowMs, index: driver.committed });
+  }
+
+  /** The commit index of `agoMs` ago, or the oldest one known. */
+  #committed(agoMs: number): number {
+    const { nowMs, committed } = this.#options.driver;
+    return this.#commits.find(({ atMs }) => atMs >= nowMs - agoMs)?.index ?? committed;
+  }
+
+  /** Updates what is known of a voter, and returns it if it is a candidate. */
+  #observe(id: bigint): Candidate[] {
+    const { driver, network, priorities, settings } = this.#options;
+    const { nowMs } = driver;
+    const connectedSinceMs = network.connectedSinceMs(id);
+    let follower = this.#followers.get(id);
+    if (follower === undefined || follower.connectedSinceMs !== connectedSinceMs) {
+      follower = { connectedSinceMs, answeredAtMs: nowMs, applied: 0, healthySinceMs: undefined };
+      this.#followers.set(id, follower);
+    }
+    if (id === this.#resigned?.id) {
+      const isSameConnection = this.#resigned.connectedSinceMs === connectedSinceMs;
+      if (!isSameConnection || this.#isSilent(follower)) this.#resigned = undefined;
+    }
+    const isHealthy = this.#isHealthy(id, follower);
+    follower.healthySinceMs = isHealthy ? (follower.healthySinceMs ?? nowMs) : undefined;
+    if (follower.healthySinceMs === undefined || !this.allows(id)) return [];
+    const candidate = {
+      id,
+      priority: priorities.of(id),
+      healthyTimeouts: (nowMs - follower.healthySinceMs) / settings.electionTimeoutMs,
+      failures: this.#failures.get(id)?.count ?? 0,
+      hasResigned: id === this.#resigned?.id,
+    };
+    return [candidate];
+  }
+
+  #isSilent({ connectedSinceMs, answeredAtMs }: Follower): boolean {
+    const { driver, settings } = this.#options;
+    const silentMs = driver.nowMs - answeredAtMs;
+    return connectedSinceMs === undefined || silentMs > settings.electionTimeoutMs;
+  }
+
+  /** Writes pause until the new leader has the whole log, and reads until it has applied it. */
+  #isHealthy(id: bigint, follower: Follower): boolean {
+    const { id: self, driver, state, settings, areKnownToDiffer } = this.#options;
+    const { electionTimeoutMs } = settings;
+    const progress = driver.progressOf(id);
+    if (progress?.state !== "replicate" || this.#isSilent(follower)) return false;
+    if (progress.match < this.#committed(electionTimeoutMs / 2)) return false;
+    if ((follower.applied ?? progress.match) < this.#committed(electionTimeoutMs)) return false;
+    const hasAlarm = state.current.alarmSet.list().some(({ memberId }) => memberId === id);
+    return !hasAlarm && !areKnownToDiffer([self, id]);
+  }
+
+  #transfer({ id, priority }: Candidate): void {
+    const { id: self, cluster, priorities, logger } = this.#options;
+    const fields = {
+      "transferee-member-id": formatId(id),
+      "transferee-priority": priority,
+      "local-priority": priorities.of(self),
+    };
+    logger.info("transferring leadership to a member with a higher priority", fields);
+    cluster.moveLeader(id, {
+      done: () => void (this.count += 1),
+      refused: (error) => {
+        logger.warn("could not transfer leadership to a member with a higher priority", {
+          ...fields,
+          error: error.message,
+        });
+        this.#failed(id);
+        this.#followers.delete(id);
+      },
+    });
+  }
+}
