@@ -33,6 +33,7 @@ async function simulated(
       seed,
       simulatedMs,
       hasLocks: trial.hasLocks ?? false,
+      hasPriorities: false,
       ...(members === undefined ? {} : { members }),
       ...(faults === undefined ? {} : { faults }),
     });

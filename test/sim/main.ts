@@ -22,6 +22,7 @@ const USAGE = `npm run sim -- [options]
   --locks        lock and election clients in every run (default: the seed chooses)
   --quotas       set, change and delete quotas in every run (default: the seed chooses)
   --sites        three sites, 2 to 150 ms apart, and the loss of whole sites
+  --priorities   leader priorities that change in every run (default: the seed chooses)
   --disk-loss    instead of faults, wipe one disk, a majority or all, and follow the advice
   --trace FILE   every message, call, fault and log line of the (last) run
   --replay FILE  the run of a case that was kept, instead of seeds
@@ -44,6 +45,7 @@ function parse() {
       locks: { type: "boolean", default: false },
       quotas: { type: "boolean", default: false },
       sites: { type: "boolean", default: false },
+      priorities: { type: "boolean", default: false },
       trace: { type: "string" },
       replay: { type: "string" },
       results: { type: "string" },
@@ -139,6 +141,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
         : { members: positive("members", flags.members, USAGE) }),
       hasSites: flags.sites,
       ...(flags.locks ? { hasLocks: true } : {}),
+      ...(flags.priorities ? { hasPriorities: true } : {}),
       ...(flags.quotas ? { hasQuotas: true, hasLocks: false } : {}),
       ...(flags.faults === undefined ? {} : { faults: kindsOf(flags.faults) }),
       ...(flags.trace === undefined ? {} : { traceFile: flags.trace }),

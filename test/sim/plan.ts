@@ -19,6 +19,9 @@ const NOT_WITH_LOCKS: readonly FaultKind[] = ["leftOut", "wrongValue", "twice"];
 /** Share of the other plans in which quotas are set, changed and deleted. */
 const QUOTAS_SHARE = 0.3;
 
+/** Share of plans in which the members have leader priorities, and an operator changes them. */
+const PRIORITIES_SHARE = 0.2;
+
 export interface Plan {
   readonly seed: number;
   readonly members: number;
@@ -36,6 +39,8 @@ export interface Plan {
   readonly hasQuotas?: boolean;
   /** The hosts are at three sites that are this far apart. */
   readonly siteRoundTripsMs?: SiteRoundTrips;
+  /** The members have leader priorities, which an operator changes. */
+  readonly hasPriorities?: boolean;
   readonly traffic: TrafficPlan;
   /** The faults to inject, sorted by time. */
   readonly faults: readonly Fault[];
@@ -51,6 +56,7 @@ export interface PlanOptions {
   readonly hasLocks?: boolean;
   /** Likewise. */
   readonly hasQuotas?: boolean;
+  readonly hasPriorities?: boolean;
   /** Spreads the hosts over three sites, and adds the loss of a site to the faults. */
   readonly hasSites?: boolean;
 }
@@ -110,6 +116,7 @@ function planOneSite(options: PlanOptions): Plan {
     hasWitness: shape.chance(0.5),
     hasLocks,
     hasQuotas: options.hasQuotas ?? (isFree && !hasLocks && part().chance(QUOTAS_SHARE)),
+    hasPriorities: options.hasPriorities ?? (isFree && part().chance(PRIORITIES_SHARE)),
     traffic: planTraffic(traffic),
     faults: planFaults(schedule, simulatedMs, kinds),
   };

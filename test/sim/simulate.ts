@@ -8,6 +8,7 @@ import { Schedule } from "./faults/schedule.ts";
 import { LockTraffic } from "./lock-traffic.ts";
 import { CheckFailed, type Failure, failureOf, type Outcome } from "./outcome.ts";
 import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
+import { PriorityOperator } from "./priorities.ts";
 import { QuotaOperator } from "./quotas.ts";
 import { Traffic } from "./traffic.ts";
 
@@ -81,14 +82,21 @@ async function run(
   traffic: Traffic | LockTraffic,
   plan: Plan,
 ): Promise<void> {
+  const priorities =
+    plan.hasPriorities === true
+      ? new PriorityOperator(cluster, new Prng(plan.traffic.seed + 2))
+      : undefined;
   await cluster.startAll();
+  priorities?.start();
   traffic.start();
   const quotas = new QuotaOperator(cluster, new Prng(plan.traffic.seed + 1));
   if (plan.hasQuotas === true) quotas.start();
   await schedule.during(plan.simulatedMs);
   quotas.stop();
+  priorities?.stop();
   await traffic.finish();
   await cluster.heal();
+  await priorities?.check();
   await traffic.settle();
   traffic.check(schedule.compacted);
   if (plan.hasQuotas === true) quotas.check();
