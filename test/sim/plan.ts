@@ -68,7 +68,7 @@ export function makePlan(options: PlanOptions): Plan {
   const prng = new Prng(~options.seed >>> 0);
   const plan = planOneSite({ ...options, members: options.members ?? prng.pick([3, 3, 5]) });
   const roundTripMs = (): number => prng.pick([2, 40, 150]);
-  const losses = planFaults(prng, plan.simulatedMs, options.faults ? [] : SITE_KINDS);
+  const losses = options.faults === undefined ? planSiteLosses(prng, plan.simulatedMs) : [];
   return {
     ...plan,
     siteRoundTripsMs: [roundTripMs(), roundTripMs(), roundTripMs()],
@@ -83,6 +83,18 @@ export function makePlan(options: PlanOptions): Plan {
     traffic: { ...plan.traffic, timeoutMs: Math.max(1_000, plan.traffic.timeoutMs) },
     faults: [...plan.faults, ...losses].sort((a, b) => a.atMs - b.atMs),
   };
+}
+
+/** A site is lost for up to this long, and there is about one loss in twice that time. */
+const SITE_LOSS_MS = 10_000;
+
+function planSiteLosses(prng: Prng, untilMs: number): Fault[] {
+  const faults: Fault[] = [];
+  for (let atMs = prng.below(SITE_LOSS_MS); atMs < untilMs; atMs += prng.below(4 * SITE_LOSS_MS)) {
+    const lengthMs = prng.below(SITE_LOSS_MS);
+    faults.push({ atMs, kind: prng.pick(SITE_KINDS), lengthMs, seed: prng.uint32() });
+  }
+  return faults;
 }
 
 function planOneSite(options: PlanOptions): Plan {
