@@ -145,30 +145,35 @@ async function snapshot(kind: Kind): Promise<void> {
 }
 
 /** The preferred leader's site is cut off until another member leads, and then comes back. */
-async function priority(kind: Kind): Promise<void> {
-  if (kind === "etcd") return console.log("etcd: has no leader priority");
+async function timeReturn(): Promise<number> {
   const network = new ThreeSites([40, FAR_MS, FAR_MS]);
-  await withCluster(kind, { members: 3, network }, async (cluster) => {
+  return await withCluster("holdfast", { members: 3, network }, async (cluster) => {
     const [preferred, other] = [cluster.member(0), cluster.member(1)];
     const id = await preferred.id();
     const untilLeader = (isWanted: (leader: bigint) => boolean): Promise<void> =>
       poll("the leader", async () => isWanted((await other.status())?.leader ?? 0n), DEADLINE_MS);
     await preferred.stop();
     preferred.launch(["--leader-priority=2"]);
-    await untilLeader((leader) => leader !== id && leader !== 0n);
+    await preferred.server.ready();
     await untilLeader((leader) => leader === id);
-    for (let round = 0; round < RETURNS; round += 1) {
-      network.toggle(preferred.place);
-      await untilLeader((leader) => leader !== id && leader !== 0n);
-      // Long enough for the connections to time out.
-      await sleep(WARM_UP_MS);
-      network.toggle(preferred.place);
-      const startMs = performance.now();
-      await untilLeader((leader) => leader === id);
-      const seconds = (performance.now() - startMs) / 1000;
-      console.log(`${kind}: the preferred leader is back ${seconds.toFixed(1)} s after its site`);
-    }
+    network.toggle(preferred.place);
+    await untilLeader((leader) => leader !== id && leader !== 0n);
+    // Long enough for the connections to time out.
+    await sleep(WARM_UP_MS);
+    network.toggle(preferred.place);
+    const startMs = performance.now();
+    await untilLeader((leader) => leader === id);
+    return (performance.now() - startMs) / 1000;
   });
+}
+
+/** Each return has a new cluster, because a member that is lost repeatedly has to wait longer. */
+async function priority(kind: Kind): Promise<void> {
+  if (kind === "etcd") return console.log("etcd: has no leader priority");
+  for (let round = 0; round < RETURNS; round += 1) {
+    const seconds = await timeReturn();
+    console.log(`${kind}: the preferred leader is back ${seconds.toFixed(1)} s after its site`);
+  }
 }
 
 const CASES = new Map(Object.entries({ put, snapshot, priority }));
