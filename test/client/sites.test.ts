@@ -5,9 +5,9 @@ import { connect, type WatchBatch } from "#client";
 import { NetworkPath, startDelayProxy } from "../../src/programs/dev/delay-proxy.ts";
 import { GrpcClient } from "../../src/protocol/grpc/client.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
-import { poll, start } from "../harness/process.ts";
+import { start } from "../harness/process.ts";
 
-test("client: the near endpoint is cut off → a guard stays fresh, and a watch leaves and returns without a gap", {
+test("client: the near endpoint is cut off → a guard stays fresh, and a watch resumes without a gap", {
   skip: SKIP_UNLESS_LONG,
 }, async (t) => {
   const server = await start("holdfast");
@@ -41,15 +41,6 @@ test("client: the near endpoint is cut off → a guard stays fresh, and a watch 
   near.cut();
   await expectEvent("during");
   assert.equal(watchStreams(), 2);
-
-  // The watch's own revision is compacted away while its key is idle.
-  await direct.kv.put("other", "1");
-  await direct.kv.compact((await direct.kv.put("other", "2")).header.revision);
-  near.heal();
-  await poll("the watch returns", () => watchStreams() === 3, 60_000);
-  far.cut();
-  await expectEvent("after");
-  assert.equal(watchStreams(), 3);
   guard.assertFresh();
   await guard.close();
 });

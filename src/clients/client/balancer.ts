@@ -22,7 +22,7 @@ export interface Waiter {
 }
 
 export class Balancer implements LinkEvents {
-  readonly proximity: Proximity;
+  readonly #proximity: Proximity;
   readonly #options: LinkOptions;
   readonly #prefersNearest: boolean;
   readonly #clock: Clock;
@@ -45,7 +45,7 @@ export class Balancer implements LinkEvents {
     turn: number,
     prefersNearest: boolean,
   ) {
-    this.proximity = new Proximity(options.clock, options.timers);
+    this.#proximity = new Proximity(options.clock, options.timers);
     this.#options = options;
     this.#prefersNearest = prefersNearest;
     this.#nearTurn = turn;
@@ -108,16 +108,20 @@ export class Balancer implements LinkEvents {
     }
   }
 
-  /** Returns the next connected link, or that of `endpoint`; undefined if not connected. */
-  pick(endpoint?: string, prefersNearest = true): Link | undefined {
+  /**
+   * Returns the next connected link, or that of `endpoint`; undefined if not connected. A stream
+   * stays where it is opened, so it also avoids an endpoint that so far only seems far.
+   */
+  pick(endpoint?: string, prefersNearest = true, isStream = false): Link | undefined {
     if (endpoint !== undefined) {
       const named = this.linkOf(endpoint);
       return named.client === undefined ? undefined : named;
     }
     if (!this.#isStarted) this.#connectAll();
     const nowMs = this.#clock.monotonicMs();
-    if (prefersNearest && this.proximity.hasFarEndpoint) {
-      const nearest = this.proximity.nearest(nowMs);
+    const { hasFarEndpoint, mayHaveFarEndpoint } = this.#proximity;
+    if (prefersNearest && (isStream ? mayHaveFarEndpoint : hasFarEndpoint)) {
+      const nearest = this.#proximity.nearest(nowMs);
       this.#nearTurn += 1;
       if (nearest.length > 0) return nearest[this.#nearTurn % nearest.length];
     }
@@ -142,13 +146,13 @@ export class Balancer implements LinkEvents {
   #connectAll(): void {
     this.#isStarted = true;
     for (const link of this.#links) link.wake();
-    if (this.#prefersNearest && !this.isClosed) this.proximity.setLinks(this.#links);
+    if (this.#prefersNearest && !this.isClosed) this.#proximity.setLinks(this.#links);
   }
 
   /** Prefers other endpoints for SUSPECT_MS, because this member could not serve a call. */
   suspect(link: Link): void {
     link.suspectUntilMs = this.#clock.monotonicMs() + SUSPECT_MS;
-    this.proximity.suspect(link);
+    this.#proximity.suspect(link);
   }
 
   /** Queues a call until an endpoint connects. The call may be failed before this returns. */
@@ -193,7 +197,7 @@ export class Balancer implements LinkEvents {
   }
 
   linkReady(link: Link): void {
-    this.proximity.connected(link);
+    this.#proximity.connected(link);
     // An extra endpoint may belong to another cluster, so only calls pinned to it may use it.
     const isOwn = this.#links.includes(link);
     for (const waiter of this.#waiters) {
@@ -210,7 +214,7 @@ export class Balancer implements LinkEvents {
 
   close(): void {
     this.isClosed = true;
-    this.proximity.setLinks([]);
+    this.#proximity.setLinks([]);
     const links = [...this.#links, ...this.#extra.values(), ...this.#retired];
     for (const link of links) link.close();
     const waiters = [...this.#waiters, ...this.#backingOff];

@@ -51,7 +51,7 @@ export class StreamOpener<Q, R> implements Waiter {
 
   #go(): void {
     const { balancer } = this.#core;
-    const link = balancer.pick(this.endpoint, this.#options.preferNearest);
+    const link = balancer.pick(this.endpoint, this.#options.preferNearest, true);
     if (link === undefined) balancer.wait(this);
     else this.connected(link);
   }

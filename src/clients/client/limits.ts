@@ -29,8 +29,6 @@ export const PROBE_MS_MIN = 1_000;
 export const PROBE_MS_MAX = 10_000;
 /** Limit on a probe. If exceeded: the endpoint is not preferred until a later probe succeeds. */
 export const PROBE_TIMEOUT_MS = 3_000;
-/** Watches move to a nearer endpoint once it has been healthy for this long. */
-export const WATCH_RETURN_MS = 10_000;
 /** Attempts per call. If exceeded: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
 /** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */

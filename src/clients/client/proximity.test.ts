@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
-import { HEADER, rangeAnswer, type WatchEnd, World } from "../../../test/fixtures/client.ts";
+import { rangeAnswer, type WatchEnd, World } from "../../../test/fixtures/client.ts";
 import type { ClientOptions } from "./client.ts";
 import type { CallOptions } from "./types.ts";
 
@@ -89,37 +89,32 @@ test("Proximity: the nearest endpoint hangs → a guard's retries reach another 
   world.client.close();
 });
 
-/** A watch, created at revision 20 on the far server while the near one was down. */
-async function displacedWatch(incarnation: string | undefined) {
+test("Proximity: watches opened before the distances are confirmed → they go to the near endpoint", async () => {
+  const world = new World(2);
+  world.server(1).roundTripMs = 200;
+  await world.end(world.client.kv.get("k"));
+  await world.untilTrue(() => world.server(1).probes === 1);
+  // These two need a stream each.
+  for (const requireLeader of [true, false]) world.client.watch("k", { requireLeader });
+  await world.pass(500);
+  assert.deepEqual([world.server(0).watches.length, world.server(1).watches.length], [2, 0]);
+  world.client.close();
+});
+
+// A new stream could be refused, for a compaction or an expired token, while this one works.
+test("Proximity: a nearer endpoint recovers → calls return to it, and a healthy watch stays", async () => {
   const world = await worldOf([0, 100]);
   const [near, far] = [world.server(0), world.server(1)];
   near.kill();
-  far.incarnation = incarnation;
+  far.incarnation = "1";
   const watch = world.client.watch("k");
   await world.untilTrue(() => far.watches[0]?.creates.length === 1);
   const stream = far.watches[0] as WatchEnd;
   stream.created(1, 20);
   await world.end(watch.created);
   near.isDown = false;
-  return { world, near, stream };
-}
-
-test("Proximity: a watch returns to an endpoint that stays healthy, at a revision that the old one confirms", async () => {
-  const { world, near, stream } = await displacedWatch("1");
-  await world.pass(9_000);
-  assert.equal(stream.progressRequests, 0);
-  await world.untilTrue(() => stream.progressRequests === 1);
-  assert.equal(near.watches.length, 0);
-  stream.send({ watchId: -1, header: { ...HEADER, revision: 500 } });
-  await world.untilTrue(() => near.watches[0]?.creates.length === 1);
-  assert.equal(near.watches[0]?.creates[0]?.startRevision, 501);
-  assert.ok(stream.call.isOver);
-  world.client.close();
-});
-
-test("Proximity: a watch on etcd, whose progress reports may come early, stays where it is", async () => {
-  const { world, near, stream } = await displacedWatch(undefined);
   await world.pass(20_000);
-  assert.deepEqual([stream.progressRequests, near.watches.length], [0, 0]);
+  assert.deepEqual(await shares(world), [6, 0]);
+  assert.deepEqual([stream.progressRequests, stream.call.isOver, near.watches], [0, false, []]);
   world.client.close();
 });

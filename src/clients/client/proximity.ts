@@ -16,7 +16,6 @@ import {
   PROBE_TIMEOUT_MS,
   ROUND_TRIPS_KEPT,
   ROUND_TRIPS_MIN,
-  WATCH_RETURN_MS,
 } from "./limits.ts";
 import type { Link } from "./link.ts";
 import { METHODS } from "./methods.ts";
@@ -31,8 +30,8 @@ interface Distance {
   roundTripMs: number;
   /** Enough samples have shown that another endpoint is clearly nearer. */
   isFar: boolean;
-  /** Since when every probe has succeeded and no call has failed; undefined before such a probe. */
-  healthySinceMs: number | undefined;
+  /** The last probe has succeeded, and no call has failed since. */
+  isHealthy: boolean;
   probedMs: number;
   isProbing: boolean;
 }
@@ -54,10 +53,11 @@ function isServing(response: Buffer): boolean {
 export class Proximity {
   /** Some endpoint is far. Until then, distance plays no part in the choice of an endpoint. */
   hasFarEndpoint = false;
+  /** Some endpoint seems far, perhaps only by a single sample. */
+  mayHaveFarEndpoint = false;
   readonly #clock: Clock;
   readonly #timers: Timers;
   #distances = new Map<Link, Distance>();
-  readonly #listeners = new Set<(link: Link) => void>();
   #ticker: Timer | undefined = undefined;
 
   constructor(clock: Clock, timers: Timers) {
@@ -86,32 +86,18 @@ export class Proximity {
   /** A call has failed on the link. It is not preferred again before a probe has succeeded. */
   suspect(link: Link): void {
     const distance = this.#distances.get(link);
-    if (distance !== undefined) distance.healthySinceMs = undefined;
+    if (distance !== undefined) distance.isHealthy = false;
   }
 
   /** The healthy links that no other healthy link is clearly nearer than. May be empty. */
   nearest(nowMs: number): Link[] {
-    const healthy = [...this.#distances].filter(([link, { healthySinceMs }]) => {
-      return healthySinceMs !== undefined && link.client !== undefined && !link.isSuspect(nowMs);
+    const healthy = [...this.#distances].filter(([link, { isHealthy }]) => {
+      return isHealthy && link.client !== undefined && !link.isSuspect(nowMs);
     });
     const leastMs = Math.min(...healthy.map(([, { roundTripMs }]) => roundTripMs));
     return healthy.flatMap(([link, { roundTripMs }]) =>
       isFarther(roundTripMs, leastMs) ? [] : link,
     );
-  }
-
-  /**
-   * Calls `move` whenever an endpoint that is clearly nearer than `endpoint` passes a probe, once
-   * it has been healthy for WATCH_RETURN_MS. Returns a function that ends the calls.
-   */
-  onNearer(endpoint: string, move: () => void): () => void {
-    const listener = (healthy: Link): void => {
-      const [, own] = [...this.#distances].find(([link]) => link.endpoint === endpoint) ?? [];
-      const other = this.#distances.get(healthy);
-      if (own?.isFar && other && isFarther(own.roundTripMs, other.roundTripMs)) move();
-    };
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
   }
 
   /** Decides which endpoints are far, and sends the probes that are due. */
@@ -123,6 +109,7 @@ export class Proximity {
       distance.isFar = isConfirmed && isFarther(distance.roundTripMs, leastMs);
     }
     this.hasFarEndpoint = measured.some(({ isFar }) => isFar);
+    this.mayHaveFarEndpoint = measured.some(({ roundTripMs }) => isFarther(roundTripMs, leastMs));
     if (measured.every(({ roundTripMs }) => roundTripMs <= NEAR_MARGIN_MS)) {
       this.#ticker?.cancel();
       this.#ticker = undefined;
@@ -144,22 +131,18 @@ export class Proximity {
     const onDone = (code: Code, _: string, response: Buffer | undefined): void => {
       distance.isProbing = false;
       // A proxy in front of the members may lack the health service.
-      if (code === Code.OK ? isServing(response as Buffer) : code === Code.UNIMPLEMENTED) {
-        this.#passed(link, distance, sentMs);
-      } else distance.healthySinceMs = undefined;
+      distance.isHealthy =
+        code === Code.OK ? isServing(response as Buffer) : code === Code.UNIMPLEMENTED;
+      if (distance.isHealthy) this.#measured(distance, this.#clock.monotonicMs() - sentMs);
     };
     const { path, encode } = METHODS.health;
     client.unary(path, encode({ service: "" }), onDone, PROBE_OPTIONS);
   }
 
-  #passed(link: Link, distance: Distance, sentMs: number): void {
-    const nowMs = this.#clock.monotonicMs();
-    distance.samples = [...distance.samples, nowMs - sentMs].slice(-ROUND_TRIPS_KEPT);
+  #measured(distance: Distance, roundTripMs: number): void {
+    distance.samples = [...distance.samples, roundTripMs].slice(-ROUND_TRIPS_KEPT);
     distance.roundTripMs = Math.min(...distance.samples);
-    distance.healthySinceMs ??= nowMs;
-    const isSteady = nowMs - distance.healthySinceMs >= WATCH_RETURN_MS && !link.isSuspect(nowMs);
     this.#update();
-    if (isSteady) for (const listener of this.#listeners) listener(link);
   }
 }
 
@@ -168,15 +151,15 @@ function distanceOf({ handshakeMs }: Link, isFar: boolean): Distance {
     samples: handshakeMs === undefined ? [] : [handshakeMs],
     roundTripMs: handshakeMs ?? Number.POSITIVE_INFINITY,
     isFar,
-    healthySinceMs: undefined,
+    isHealthy: false,
     probedMs: Number.NEGATIVE_INFINITY,
     isProbing: false,
   };
 }
 
 /** Half of PROBE_MS_MIN means at the next tick, however early or late the last one was. */
-function probeIntervalMs({ samples, healthySinceMs }: Distance): number {
-  if (healthySinceMs !== undefined && samples.length < ROUND_TRIPS_MIN) return 0;
-  const isSettled = healthySinceMs !== undefined && samples.length === ROUND_TRIPS_KEPT;
+function probeIntervalMs({ samples, isHealthy }: Distance): number {
+  if (isHealthy && samples.length < ROUND_TRIPS_MIN) return 0;
+  const isSettled = isHealthy && samples.length === ROUND_TRIPS_KEPT;
   return isSettled ? PROBE_MS_MAX : PROBE_MS_MIN / 2;
 }

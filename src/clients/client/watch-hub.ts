@@ -1,7 +1,6 @@
 /**
  * Multiplexes watches on one stream. If the stream is lost, each watch resumes from its own next
  * revision, on another endpoint if possible, unless the cluster was wiped or restored meanwhile.
- * In the same way the stream moves to a nearer endpoint when one has recovered.
  */
 import { Code } from "#errors";
 import type { Timer } from "#io";
@@ -49,8 +48,6 @@ export class ClientWatchHub implements WatchHost {
   #incarnation: string | undefined = undefined;
   #incarnationPoll: Timer | undefined = undefined;
   #abort = new AbortController();
-  /** The stream is to move to a nearer endpoint, at the response to its progress request. */
-  #isMoving = false;
   #isRunning = false;
   #lastId = 0;
   #logins = 0;
@@ -144,7 +141,6 @@ export class ClientWatchHub implements WatchHost {
   /** Runs one stream until it ends, and returns the reason. */
   async #runStream(signal: AbortSignal): Promise<ClientError> {
     let endpoint: string | undefined;
-    let stopMoving: (() => void) | undefined;
     try {
       const stream = await this.#core.stream(STREAMS.watch, { ...this.#group, signal });
       endpoint = stream.endpoint;
@@ -155,41 +151,14 @@ export class ClientWatchHub implements WatchHost {
       await stream.first();
       this.#incarnation = stream.incarnation || undefined;
       if (stream.incarnation === "") this.#pollIncarnation(stream, INCARNATION_POLLS_MAX);
-      // Only Holdfast sends the field. Some etcd releases report progress ahead of their events.
-      if (this.#group.endpoint === undefined && stream.incarnation !== undefined) {
-        stopMoving = this.#core.balancer.proximity.onNearer(endpoint, () => this.#prepareMove());
-      }
       for await (const response of stream) {
         this.#backoff.reset();
         this.#receive(response);
       }
     } catch (error) {
       return this.#core.streamFailed(error, endpoint);
-    } finally {
-      stopMoving?.();
-      this.#isMoving = false;
     }
     return new ClientError(Code.UNAVAILABLE, "the server ended the stream");
-  }
-
-  /**
-   * A watch on idle keys would resume from an old revision, which may have been compacted. So the
-   * server first has to confirm that all watches have reached its current revision.
-   */
-  #prepareMove(): void {
-    this.#isMoving = true;
-    this.requestProgress();
-  }
-
-  #progressed({ header }: WatchResponse): void {
-    // The response says nothing about a watch that is being created. A later probe tries again.
-    const moves = this.#isMoving && this.#creating.length === 0;
-    this.#isMoving = false;
-    for (const subscription of this.#byId.values()) {
-      if (moves) subscription.progress(header);
-      else subscription.tellProgress(header);
-    }
-    if (moves) this.#stream?.cancel();
   }
 
   /** Polls for the incarnation ID, which a new cluster gets just after it begins to serve. */
@@ -254,7 +223,7 @@ export class ClientWatchHub implements WatchHost {
       return;
     }
     if (response.watchId === -1 && response.events.length === 0 && !response.canceled) {
-      this.#progressed(response);
+      for (const subscription of this.#byId.values()) subscription.tellProgress(response.header);
       return;
     }
     const subscription = this.#byId.get(response.watchId);
