@@ -69,6 +69,21 @@ test("priority: the preferred member stops → the next best leads, until it is 
   await leads(m1);
 });
 
+test("priority: the preferred member restarts again and again → it is back as fast each time", async (t) => {
+  const { cluster, m1, m2, m3, leads } = await start(t, [3, 2, 2]);
+  for (const successor of [m2, m2, m2, m3]) {
+    await move(cluster, m1, successor);
+    await cluster.settled(m1.stop());
+    await cluster.settled(m1.start());
+    await leads(m1, 6_000);
+  }
+  // No member holds those restarts against it after a crash.
+  m1.crash();
+  await cluster.until(() => [m2, m3].includes(cluster.leader() as ClusterNode), "a new leader");
+  await cluster.settled(m1.start());
+  await leads(m1, 6_000);
+});
+
 test("priority: 0 leads while no other can, and not while the other has an alarm", async (t) => {
   const { cluster, m1, m2, m3, leads, stays } = await start(t, [2, 1, 0]);
   m2.crash();
@@ -143,6 +158,13 @@ test("priority: the fleet agent forbids a member → the next best leads instead
   await stays(m3, 5_000);
 });
 
+test("priority: the leader stops, and the fleet agent forbids the next best → another takes over", async (t) => {
+  const { cluster, m1, m2, m3 } = await start(t, [3, 2, 1]);
+  m1.running.fleet.limitPriorityTransfers((id) => id !== m2.id);
+  await cluster.settled(m1.stop());
+  assert.equal(cluster.leader()?.host, m3.host);
+});
+
 test("priority: concurrent changes all take effect, and outlast a restart but not a new flag", async (t) => {
   const { cluster, m1, m2, m3, set } = await start(t, [2, 1, 1]);
   const priorities = () =>
@@ -171,4 +193,15 @@ test("priority: a member's release changes → the record is written again for i
 
   upgraded.version = "";
   await assert.rejects(m1.running.priorities.set(m2.id, 0), /m2 runs etcd, which has no leader/);
+});
+
+test("priority: an etcd member, whose snapshots lack the record, ceases to lead → the record is written again", async (t) => {
+  const { cluster, m1, m2, m3 } = await start(t, [2, 1, 1]);
+  const { features } = m2.running.parts;
+  const releaseOf = features.releaseOf.bind(features);
+  features.releaseOf = (id) => (id === m1.id ? { version: "", features: [] } : releaseOf(id));
+  await cluster.run(2_000);
+  const before = recordOf(m2);
+  await move(cluster, m1, m3);
+  await cluster.until(() => recordOf(m3) !== before, "a new revision", 2_000);
 });

@@ -8,7 +8,7 @@ export {
   isMember,
 } from "./conf-change.ts";
 export type { Progress } from "./progress.ts";
-export { decodeChange } from "./raft.ts";
+export { decodeChange, TRANSFER_CONTEXT } from "./raft.ts";
 export { RawNode } from "./raw-node.ts";
 export { readRequestContext } from "./read-only.ts";
 export { type Ready, withoutCoveredAcks } from "./ready.ts";

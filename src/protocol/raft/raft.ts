@@ -49,7 +49,7 @@ import {
 } from "./types.ts";
 
 /** Marks a vote request of a leadership transfer, which bypasses the leader lease. */
-const TRANSFER_CONTEXT = Buffer.from("CampaignTransfer");
+export const TRANSFER_CONTEXT = Buffer.from("CampaignTransfer");
 const EMPTY = Buffer.alloc(0);
 const NOBODY: ReadonlySet<bigint> = new Set();
 /** Page size when scanning the unapplied log for configuration changes. */

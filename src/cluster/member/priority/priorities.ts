@@ -9,7 +9,7 @@ import { priorityRevisionOf } from "#apply";
 import { errorText } from "#base";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
-import { isOldRelease, type Logger } from "#io";
+import { isOldRelease, type Logger, type PeerRelease } from "#io";
 import type { Features } from "../cluster/features.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { Proposer } from "../replication/proposer.ts";
@@ -54,8 +54,8 @@ export class Priorities implements MemberPriorities {
   /** The stored text that `#decoded` was decoded from. */
   #text: string | undefined;
   #decoded = EMPTY_RECORD;
-  /** The feature record when this member last wrote the priority record or had no need to. */
-  #releases: { readonly text: string | undefined } | undefined;
+  /** `#releasesNow()` when this member last wrote the priority record or had no need to. */
+  #releases: string | undefined;
   #checkAtMs = 0;
 
   constructor(options: PrioritiesOptions) {
@@ -121,7 +121,7 @@ export class Priorities implements MemberPriorities {
 
   #requireSupport({ id, name }: ClusterMember): void {
     const release = this.#options.features.releaseOf(id);
-    if (release === undefined || (release.version !== "" && !isOldRelease(release))) return;
+    if (release === undefined || !lacksPriorities(release)) return;
     const runs = release.version === "" ? "etcd" : `Holdfast ${release.version}`;
     throw new EtcdError(
       "PrioritiesNotSupported",
@@ -156,17 +156,17 @@ export class Priorities implements MemberPriorities {
   }
 
   /**
-   * Records this member's flag. Also rewrites the record when some member's release has changed,
-   * since an upgraded member skipped all earlier writes. Call it once the member is published.
+   * Records this member's flag, and rewrites the record when some member may have an outdated one.
+   * Call it once the member is published.
    */
   tick(nowMs: number): void {
     if (nowMs < this.#checkAtMs) return;
     this.#checkAtMs = nowMs + CHECK_PERIOD_MS;
-    const { state, logger } = this.#options;
-    const releases = { text: state.current.machine.featureRecord };
+    const { logger } = this.#options;
+    const releases = this.#releasesNow();
     const { record } = this;
     if (this.#releases === undefined || record === EMPTY_RECORD) this.#releases = releases;
-    if (this.#releases.text === releases.text && this.#withOwnFlag(record) === undefined) return;
+    if (this.#releases === releases && this.#withOwnFlag(record) === undefined) return;
     this.#checkAtMs = Number.POSITIVE_INFINITY;
     // Another member's write serves the upgraded member just as well.
     const change = (now: PriorityRecord): PriorityRecord | undefined =>
@@ -178,6 +178,17 @@ export class Priorities implements MemberPriorities {
           logger.debug("could not write the priority record yet", { error: errorText(error) }),
       )
       .finally(() => (this.#checkAtMs = nowMs + CHECK_PERIOD_MS));
+  }
+
+  /**
+   * Changes when a member is upgraded, since it skipped all earlier writes. Also changes when a
+   * member that skips them begins or ceases to lead, since its snapshots lack the record.
+   */
+  #releasesNow(): string {
+    const { state, driver, features } = this.#options;
+    const leader = features.releaseOf(driver.leader);
+    const oldLeaderTerm = leader !== undefined && lacksPriorities(leader) ? driver.term : 0;
+    return `${oldLeaderTerm} ${state.current.machine.featureRecord}`;
   }
 
   #withOwnFlag(record: PriorityRecord): PriorityRecord | undefined {
@@ -202,6 +213,11 @@ export class Priorities implements MemberPriorities {
     }
     throw errors.TooManyRequests;
   }
+}
+
+/** etcd, which has no Holdfast version, and Holdfast before 0.3.0. */
+function lacksPriorities(release: PeerRelease): boolean {
+  return release.version === "" || isOldRelease(release);
 }
 
 function named({ id, name }: ClusterMember): Named {

@@ -68,8 +68,11 @@ export class PriorityTransfers {
     this.#lastLeader = driver.leader;
     if (previous === NONE || priorities.areEqual) return;
     this.#forgetFailures();
+    const wasTransferred = driver.transferTerm === driver.term;
+    // A transfer for a clean restart is no failure, and only the new leader can tell if it was one.
+    if (wasTransferred && !driver.isLeader) return;
     if (priorities.of(previous) > priorities.of(driver.leader)) this.#failed(previous);
-    if (!driver.isLeader || driver.transferTerm !== driver.term) return;
+    if (!wasTransferred) return;
     this.#resigned = { id: previous, connectedSinceMs: network.connectedSinceMs(previous) };
   }
 
@@ -90,7 +93,12 @@ export class PriorityTransfers {
     const healthy = [...this.#followers].filter(([id, one]) => this.#isHealthy(id, one));
     return healthy
       .map(([id]) => id)
-      .sort((a, b) => priorities.of(b) - priorities.of(a) || matchOf(b) - matchOf(a))[0];
+      .sort(
+        (a, b) =>
+          Number(this.allows(b)) - Number(this.allows(a)) ||
+          priorities.of(b) - priorities.of(a) ||
+          matchOf(b) - matchOf(a),
+      )[0];
   }
 
   tick(): void {
@@ -154,8 +162,10 @@ export class PriorityTransfers {
       this.#followers.set(id, follower);
     }
     if (id === this.#resigned?.id) {
-      const isSameConnection = this.#resigned.connectedSinceMs === connectedSinceMs;
-      if (!isSameConnection || this.#isSilent(follower)) this.#resigned = undefined;
+      const hasStopped =
+        connectedSinceMs === undefined || connectedSinceMs !== this.#resigned.connectedSinceMs;
+      if (hasStopped) this.#failures.delete(id);
+      if (hasStopped || this.#isSilent(follower)) this.#resigned = undefined;
     }
     const isHealthy = this.#isHealthy(id, follower);
     follower.healthySinceMs = isHealthy ? (follower.healthySinceMs ?? nowMs) : undefined;

@@ -23,6 +23,7 @@ import {
   type Ready,
   type Role,
   type StepResult,
+  TRANSFER_CONTEXT,
 } from "#raft";
 import type { Clock, Entropy, PeerNetwork, Receipt, Timers } from "#io";
 import { internalRequester, type Scheduler } from "#scheduler";
@@ -144,7 +145,7 @@ export class Driver {
   #isStopped = false;
   /** Since when this leader's own WAL or store has delayed proposals; see `DiskMonitor`. */
   heldSinceMs: number | undefined;
-  /** The last term in which this member campaigned because the leader asked it to. */
+  /** The last term in which some member campaigned because the leader asked it to. */
   transferTerm = 0;
   #idleWaiters: (() => void)[] = [];
 
@@ -379,6 +380,9 @@ export class Driver {
       this.#host.events.digestReported(message.from, message.digest);
     }
     if (message.type === MessageType.TIMEOUT_NOW) this.transferTerm = message.term + 1;
+    if (message.type === MessageType.VOTE && message.context.equals(TRANSFER_CONTEXT)) {
+      this.transferTerm = message.term;
+    }
     if (message.type === MessageType.PROP) {
       this.#takeForwarded(message);
       return "taken";
