@@ -15,7 +15,7 @@ function setUp() {
   const jobs: Job[] = [];
   const codes: number[] = [];
   rpc.member.scheduler.submit = (_requester, _bytes, job) => void jobs.push(job);
-  const send = async (path: string, request = EMPTY) => {
+  const send = async (path: string, request: Buffer = EMPTY) => {
     const call = rpc.client.unary(`/etcdserverpb.${path}`, request, (code) => codes.push(code));
     await rpc.settle();
     return call;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TABLES } from "#backend";
+import { type Backend, TABLES } from "#backend";
 import { restoreSnapshot } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
@@ -76,8 +76,10 @@ test("restoreBackups: a bump of 0 restores the exact state, with the same HashKV
 });
 
 test("restoreBackups: replaying WAL files gives the rows that a snapshot of that revision gives", async () => {
-  const rowsOf = ({ backend }) =>
-    [...TABLES, "local"].map((table) => backend.scan(table, Buffer.alloc(0), undefined, Infinity));
+  const rowsOf = ({ backend }: { backend: Backend }) =>
+    [...TABLES, "local" as const].map((table) =>
+      backend.scan(table, Buffer.alloc(0), undefined, Infinity),
+    );
   const [replayed, direct] = [await backedUp(), await backedUp()];
   const target = { revision: replayed.member.position.revision - 7 };
   const plan = await locatePlan(direct.location, target);

@@ -50,7 +50,7 @@ test("ProposalWindow: it is wide open without contention, and forgets a batch th
 
 test("ProposalWindow: it also grows when every batch takes over half a second", () => {
   const time = new ManualTime();
-  const window = new ProposalWindow(time, { isContended: true }, () => false);
+  const window = new ProposalWindow(time, { isContended: true }, LOCAL);
   for (let batch = 0; batch < 15; batch += 1) {
     window.add(window.capacity, () => false);
     time.advance(600);

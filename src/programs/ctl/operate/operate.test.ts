@@ -413,6 +413,20 @@ test("Replacement: transfers leadership first when it replaces the leader", asyn
   assert.deepEqual(world.did, ["move to m1", ...SEVEN]);
 });
 
+test("Replacement: with priorities → releases the leader that it chose, and not an operator's", async () => {
+  for (const [leader, expected] of [
+    [3n, ["move to m2", ...SEVEN, "release"]],
+    [1n, SEVEN],
+  ] as const) {
+    const world = lostThird();
+    world.member(3).isUp = true;
+    world.priorities = { m1: 1, m2: 2, m3: 5 };
+    world.leader = world.held = leader;
+    await replacing(world, newPath()).run();
+    assert.deepEqual(world.did, expected);
+  }
+});
+
 test("Replacement: explains a missing quorum, an unknown ID and a member that never starts", async () => {
   const world = lostThird();
   world.member(2).isUp = false;

@@ -176,7 +176,13 @@ test("decideStartMode: a cluster with more learners than --max-learners is refus
   const rows = ROWS.map((row) => ({ ...row, isLearner: row.id !== 1n }));
   await assert.rejects(begin(ALL, { [A]: { rows } }), /too many learner members in cluster/);
   assert.equal(
-    (await begin(ALL, { [A]: { rows } }, { flags: { "max-learners": 2 } })).kind,
+    (
+      await begin(
+        ALL,
+        { [A]: { rows } },
+        { flags: { "max-learners": 2, "election-timeout": 1_000 } },
+      )
+    ).kind,
     "join",
   );
 });
