@@ -79,6 +79,12 @@ test("leader priority: beside a 0.2.0 member → nobody diverges, and its upgrad
   }
   await must("member priority m2 9", [m1]);
   assert.match((await run("member priority m3 0", [m1])).stderr, /m3 runs Holdfast 0.2.0/);
+  for (let turn = 0; turn < 3; turn += 1) await must("member priority", [old, m1, m2]);
+  assert.match((await run("member priority", [old])).stderr, /has no leader priorities/);
+  await must(`move-leader ${(await old.id()).toString(16)}`, [m1, m2, old]);
+  await poll("health explains the leader", async () =>
+    (await run("health", [m1])).stdout.includes("m3 leads and ignores priorities"),
+  );
   await must(`move-leader ${(await m1.id()).toString(16)}`, [m1, m2, old]);
   await must("member priority --release", [m1]);
   await leads(cluster, m2);

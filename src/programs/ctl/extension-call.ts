@@ -4,7 +4,7 @@ import { ClientError, type UnaryMethod } from "#client";
 import { Code } from "#errors";
 import type { Context } from "./context.ts";
 
-/** Throws a CliError with the text `lacking` if the endpoint does not have the method. */
+/** Throws a CliError with the text `lacking` if no endpoint has the method. */
 export async function callExtension<Q, R>(
   context: Context,
   method: UnaryMethod<Q, R>,
@@ -12,10 +12,18 @@ export async function callExtension<Q, R>(
   lacking: string,
 ): Promise<R> {
   const client = await context.client();
-  try {
-    return await client.unary(method, request, { timeoutMs: context.timeoutMs });
-  } catch (error) {
-    if (!(error instanceof ClientError) || error.code !== Code.UNIMPLEMENTED) throw error;
-    throw new CliError(lacking, Exit.BAD_FEATURE);
+  // The client's own choice comes first, because it avoids endpoints that are down.
+  let failure: unknown;
+  for (const endpoint of [undefined, ...client.endpoints]) {
+    try {
+      const options = { endpoint, timeoutMs: context.timeoutMs, failFast: endpoint !== undefined };
+      return await client.unary(method, request, options);
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      if (error.code === Code.UNIMPLEMENTED) continue;
+      if (endpoint === undefined || !error.isUnprocessed) throw error;
+      failure = error;
+    }
   }
+  throw failure ?? new CliError(lacking, Exit.BAD_FEATURE);
 }

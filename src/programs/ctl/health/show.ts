@@ -56,7 +56,10 @@ function priorityLines({ rows }: Assessment): string[] {
   const holds = rows
     .filter(({ isLeaderHeld }) => isLeaderHeld)
     .map(({ name }) => `move-leader holds ${name}; to end that: ${RELEASE_COMMAND}`);
-  return [`leader priorities: ${priorities.join(", ")}`, ...holds];
+  const unaware = rows
+    .filter(({ role, leaderPriority }) => role === "leader" && leaderPriority === undefined)
+    .map(({ name }) => `${name} leads and ignores priorities; upgrade it, or use move-leader`);
+  return [`leader priorities: ${priorities.join(", ")}`, ...holds, ...unaware];
 }
 
 function cellsOf(row: MemberRow): string[] {
