@@ -20,6 +20,9 @@ export interface MemberView {
   readonly role: string;
   readonly version: string | undefined;
   readonly zone: string | undefined;
+  readonly leaderPriority: number | undefined;
+  /** The member leads because of move-leader, and priorities do not move it. */
+  readonly isLeaderHeld: boolean;
   readonly lagEntries: number | undefined;
   /** The round-trip times to the other members, each like "m2 40 ms". */
   readonly roundTrips: readonly string[];

@@ -39,12 +39,14 @@ export function clusterStateOf(
     summary: summaryOf(assessment),
     // Errors come before warnings.
     findings: findings.toSorted((a, b) => a.severity.localeCompare(b.severity)),
-    members: rows.map(({ id, name, role, version, lagEntries, dbBytes, alarms, zone }, at) => {
+    members: rows.map((row, at) => {
+      const { id, name, role, version, lagEntries, dbBytes, alarms, zone, leaderPriority } = row;
       const { status, metrics } = poll.members[at] as MemberPoll;
       const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
       const known = expiries.filter((seconds) => seconds > 0);
       return {
-        ...{ id, name, role, version, lagEntries, dbBytes, alarms },
+        ...{ id, name, role, version, lagEntries, dbBytes, alarms, leaderPriority },
+        isLeaderHeld: row.isLeaderHeld === true,
         zone: fleet?.hosts.find(({ memberId }) => memberId === id)?.zone || zone,
         roundTrips: assessment.roundTrips
           .filter(({ from }) => from === name)

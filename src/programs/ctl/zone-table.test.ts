@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { zoneTolerance } from "#base";
+import type { FleetStatus } from "#fleet";
+import { statusText } from "./fleet/print.ts";
 import { zoneTable } from "./zone-table.ts";
 
 test("zoneTable: says for each zone what its loss would leave, and nothing without zones", () => {
@@ -14,4 +16,14 @@ test("zoneTable: says for each zone what its loss would leave, and nothing witho
     "",
   ]);
   assert.deepEqual(zoneTable([], 3), []);
+});
+
+test("fleet status: warns of a zone that holds the quorum, unless it is the only one", () => {
+  const textOf = (...names: string[]): string => {
+    const zones = zoneTolerance(names.map((zone) => ({ name: "m", zone, isAvailable: true })));
+    const status = { hosts: [], voters: 3, zones, plan: { state: "converged", text: "" } };
+    return statusText(status as unknown as FleetStatus);
+  };
+  assert.match(textOf("east", "west", "east"), /^Warning: .* the loss of zone east\.\nConverged/m);
+  assert.doesNotMatch(textOf("east", "west", "north") + textOf("a", "a", "a"), /Warning/);
 });

@@ -12,6 +12,8 @@ const BASE_PORT_DEFAULT = 2379;
 const PORT_MAX = 65_535;
 /** The agents' --dead-after: short, so that a user can watch a dead member being replaced. */
 const DEAD_AFTER = "5s";
+/** `fleet restart` gives a host this long, and a distant one needs more time to rejoin. */
+const DEAD_AFTER_AT_SITES = "15s";
 const STATE_FILE = "dev.json";
 
 export interface PlannedMember {
@@ -79,7 +81,8 @@ export function makePlan(options: DevOptions): Plan {
         String(options.fleet?.size ?? MEMBERS_DEFAULT),
       ],
       ...["--join", places.map(({ peerPort }) => urlOf(peerPort)).join(",")],
-      ...["--bootstrap-expect", String(shape.members), "--dead-after", DEAD_AFTER],
+      ...["--bootstrap-expect", String(shape.members)],
+      ...["--dead-after", place.site === undefined ? DEAD_AFTER : DEAD_AFTER_AT_SITES],
     ];
     const bootstrap = ["--initial-cluster", cluster, "--initial-cluster-token", "holdfast-dev"];
     const flags = [

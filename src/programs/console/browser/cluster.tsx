@@ -107,9 +107,11 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
   const { members, allowsWrites } = props;
   const [target, setTarget] = useState<MemberView>();
   const hasZones = members.some(({ zone }) => zone !== undefined);
+  const hasPriorities = members.some(({ leaderPriority = 1 }) => leaderPriority !== 1);
   const hasPeers = members.length > 1;
   const place = [...(hasZones ? ["Zone"] : []), ...(hasPeers ? ["Round trip to"] : [])];
-  const head = ["Name", "Role", "Lag", "Version", ...place, "Database size"];
+  const priority = hasPriorities ? ["Priority"] : [];
+  const head = ["Name", "Role", ...priority, "Lag", "Version", ...place, "Database size"];
   const rows = members
     .toSorted((a, b) => a.name.localeCompare(b.name))
     .map((member) => [
@@ -118,10 +120,12 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
         <Badge tone={ROLE_TONES[member.role] ?? "warning"}>
           {member.role === "silent" ? "down" : member.role}
         </Badge>
+        {member.isLeaderHeld && <Badge tone="warning">held by move-leader</Badge>}
         {member.alarms.map((alarm) => (
           <Badge tone="error">{alarm}</Badge>
         ))}
       </>,
+      ...(hasPriorities ? [numberText(member.leaderPriority)] : []),
       numberText(member.lagEntries),
       member.version,
       ...(hasZones ? [member.zone] : []),
@@ -148,6 +152,12 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
           onClose={() => setTarget(undefined)}
         >
           <p>Writes pause briefly while leadership is transferred.</p>
+          {hasPriorities && (
+            <p>
+              Leader priorities then have no effect until the next election, or until{" "}
+              <code>holdfast ctl member priority --release</code>.
+            </p>
+          )}
         </Confirm>
       )}
     </Card>

@@ -31,11 +31,16 @@ export function statusText(status: FleetStatus): string {
   const summary =
     `Size ${size}: ${healthyVoters} of ${plural(voters, "voter")} healthy, ${plural(standbys, "standby")}. ` +
     `The cluster can tolerate ${plural(failureTolerance, "failure")}.\n`;
+  const zones = status.zones ?? [];
+  const needed = zones
+    .filter(({ survivesLoss }) => zones.length > 1 && !survivesLoss)
+    .map(({ zone }) => `Warning: the cluster would not survive the loss of zone ${zone}.\n`);
   return [
     columns([HEADER, ...hosts.map(hostRow)]),
     "\n",
-    ...zoneTable(status.zones ?? [], voters).map((line) => `${line}\n`),
+    ...zoneTable(zones, voters).map((line) => `${line}\n`),
     voters === 0 ? "" : summary,
+    ...needed,
     planLine(status),
     restart?.state === "stopped" ? `The last restart stopped: ${restart.reason}\n` : "",
     ...notes,
