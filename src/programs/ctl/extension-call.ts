@@ -13,7 +13,7 @@ export async function callExtension<Q, R>(
 ): Promise<R> {
   const client = await context.client();
   // The client's own choice comes first, because it avoids endpoints that are down.
-  let failure: unknown;
+  let failure: ClientError | undefined;
   for (const endpoint of [undefined, ...client.endpoints]) {
     try {
       const options = { endpoint, timeoutMs: context.timeoutMs, failFast: endpoint !== undefined };

@@ -14,7 +14,7 @@ test("BoundedQueue: a login overtakes a flood of them, and the flood gets the re
         assert.equal(error, errors.TooManyRequests);
         return name;
       });
-  const runs = [..."12345"].map((name) => run("10.0.0.1", name));
+  const runs = ["1", "2", "3", "4", "5"].map((name) => run("10.0.0.1", name));
   const refused = await Promise.all([...runs, run("10.0.0.2", "modest")]);
   assert.deepEqual(log, ["1", "2", "modest", "3", "4"]);
   assert.deepEqual(refused.filter(Boolean), ["5"]);
