@@ -231,24 +231,24 @@ for (const kind of ["holdfast", "etcd"] as const) {
       assert.deepEqual(outcomes, ["create", "create", "too-large"]);
     });
 
-    test("undo: a full prefix → the deletes are made, and a second run restores the rest", {
-      skip: kind === "etcd",
-    }, async () => {
-      const quota = (line: string) =>
-        ctl([`--endpoints=${server.address}`, "quota", ...line.split(" ")]);
-      const good = await fill("quota/a", 10, "old");
-      await remove("quota/a");
-      const keepAfter = await fill("quota/z", 10, "junk");
-      assert.equal((await quota("set prefix quota/ --keys 10")).code, 0);
-      const line = `quota/ --to-revision=${good} --keep-after=${keepAfter} --yes`;
-      const first = await run(line);
-      assert.equal(first.code, 7, first.stderr);
-      assert.match(first.stdout, /skipped: its prefix has reached its quota/);
-      assert.deepEqual(await stored("quota/z"), []);
-      assert.equal((await run(line)).code, 0);
-      assert.equal((await stored("quota/a")).length, 10);
-      assert.equal((await quota("delete prefix quota/")).code, 0);
-    });
+    if (kind === "holdfast") {
+      test("undo: a full prefix → the deletes are made, and a second run restores the rest", async () => {
+        const quota = (line: string) =>
+          ctl([`--endpoints=${server.address}`, "quota", ...line.split(" ")]);
+        const good = await fill("quota/a", 10, "old");
+        await remove("quota/a");
+        const keepAfter = await fill("quota/z", 10, "junk");
+        assert.equal((await quota("set prefix quota/ --keys 10")).code, 0);
+        const line = `quota/ --to-revision=${good} --keep-after=${keepAfter} --yes`;
+        const first = await run(line);
+        assert.equal(first.code, 7, first.stderr);
+        assert.match(first.stdout, /skipped: its prefix has reached its quota/);
+        assert.deepEqual(await stored("quota/z"), []);
+        assert.equal((await run(line)).code, 0);
+        assert.equal((await stored("quota/a")).length, 10);
+        assert.equal((await quota("delete prefix quota/")).code, 0);
+      });
+    }
 
     test("undo: leased keys stay as they are unless --leased says otherwise", async () => {
       const lease = async () => (await client.lease.grant(600)).id;
