@@ -32,7 +32,9 @@ async function shrink(scenario: Scenario, member: ClusterMember): Promise<void> 
   await load.acknowledged(30);
 }
 
-test(`replace: a member's disk is lost, a learner takes its place, ${times} → nothing is lost (CL-08)`, async (t) => {
+test(`replace: a member's disk is lost, a learner takes its place, ${times} → nothing is lost (CL-08)`, {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   await runScenario(t, {}, async (scenario) => {
     const { cluster, load, random } = scenario;
     const lost = random.pick(cluster.members);
