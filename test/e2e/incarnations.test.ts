@@ -64,7 +64,7 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
       const sides = [/\(m1: 1 keys, revision 2\)/, /\(m2, m3: 2 keys, revision 3\)/];
       return status === 503 && sides.every((side) => side.test(text));
     });
-    assert.match(member.server.log, /"level":"error".*different incarnations.*--join-incarnation=/);
+    await member.server.says(/"level":"error".*different incarnations.*--join-incarnation=/);
   }
   assert.doesNotMatch(texts.join(), /delete |remove /);
   const { code, stdout } = await health(three.members);
@@ -139,7 +139,7 @@ test("a wiped member: rejoins twice with its original flags, but not after it wa
     await untilVoters(three, 3);
     assert.notEqual(await m3.id(), before);
     assert.deepEqual(await keysOf(m3), ["old"]);
-    assert.match(m3.server.log, /m3: its data directory was empty; it is rejoining/);
+    await m3.server.says(/m3: its data directory was empty; it is rejoining/);
     assert.doesNotMatch(m3.server.log, /"level":"error"/);
   }
   const id = await m3.id();
