@@ -1,8 +1,7 @@
 /** etcdserverpb.Auth (AU-01 to AU-16): logins, and the management of users and roles. */
-import { PermissionType, ROOT, wirePermissions } from "#auth";
+import { type Caller, PermissionType, ROOT, wirePermissions } from "#auth";
 import { errors } from "#errors";
 import type { Method, ServerStream } from "#grpc";
-import { promised } from "#member";
 import {
   type AuthRequest,
   type AuthRequestType,
@@ -19,13 +18,8 @@ import {
   encodeMessage,
 } from "#wire";
 import { deny } from "./access.ts";
-import {
-  afterReadIndex,
-  attemptAsync,
-  coldHeader,
-  proposerOf,
-  type RpcContext,
-} from "./context.ts";
+import { afterReadIndex, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
+import { rootMethod } from "./root-method.ts";
 
 /** Limit on a user or role name, which is a store key. If exceeded: `invalid auth management`. */
 const NAME_BYTES_MAX = 1_024;
@@ -63,11 +57,14 @@ export function authMethods(context: RpcContext): [string, Method][] {
     unary("Authenticate", (call, bytes) =>
       attemptAsync(context, call, () => authenticate(context, call, bytes)),
     ),
-    ...Object.entries(CHANGES).map(([name, type]) =>
-      unary(name, (call, bytes) =>
-        attemptAsync(context, call, () => change(context, call, decodeAuthRequest(type, bytes))),
+    // The root role is checked again when the entry is applied. The early check keeps unauthorized
+    // callers from queueing bcrypt work and from growing the log.
+    ...Object.entries(CHANGES).map(([name, type]): [string, Method] => [
+      `/etcdserverpb.Auth/${name}`,
+      rootMethod(context, (bytes, caller) =>
+        change(context, decodeAuthRequest(type, bytes), caller),
       ),
-    ),
+    ]),
     ...Object.entries(READS).map(([name, read]) =>
       unary(name, (call, bytes) =>
         afterReadIndex(context, call, () => call.respond(read(context, call, bytes))),
@@ -82,20 +79,11 @@ async function authenticate(context: RpcContext, call: ServerStream, bytes: Buff
   call.respond(encodeMessage(AuthenticateResponseSchema, { header: coldHeader(context), token }));
 }
 
-async function change(
-  context: RpcContext,
-  call: ServerStream,
-  request: AuthRequest,
-): Promise<void> {
-  const { member, access } = context;
-  // The root role is checked again when the entry is applied. This early check keeps unauthorized
-  // callers from queueing bcrypt work and from growing the log.
-  await promised<void>((waiter) => member.readIndex(waiter, call));
-  deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
+async function change(context: RpcContext, request: AuthRequest, caller: Caller): Promise<Buffer> {
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;
-  await member.auth.change(await withHashedPassword(context, request), proposerOf(context, call));
-  call.respond(encodeMessage(AuthChangeResponseSchema, { header: coldHeader(context) }));
+  await context.member.auth.change(await withHashedPassword(context, request), caller);
+  return encodeMessage(AuthChangeResponseSchema, { header: coldHeader(context) });
 }
 
 /** A password never enters the log (AU-05, AU-09). */

@@ -13,7 +13,7 @@ export function rootMethod(
   const { member } = context;
   const handle = (call: ServerStream, request: Buffer): void =>
     attemptAsync(context, call, async () => {
-      await promised<void>((waiter) => member.readIndex(waiter));
+      await promised<void>((waiter) => member.readIndex(waiter, call));
       const caller = proposerOf(context, call);
       deny(member.auth.authorizer.checkRoot(caller));
       call.respond(await respond(request, caller));
