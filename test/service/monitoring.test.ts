@@ -236,6 +236,17 @@ test("monitoring: /debug/vars shows a vote for another member, or 0 for none (HT
   }
 });
 
+test("monitoring: /debug/vars names each Raft role as etcd does (HT-08)", async (t) => {
+  const { get, service } = await setUp();
+  const states = [];
+  for (const role of ["follower", "preCandidate", "candidate", "leader"] as const) {
+    const { mock } = t.mock.getter(service.member.parts.driver, "role", () => role);
+    states.push(JSON.parse(String((await get("/debug/vars")).body))["raft.status"].raftState);
+    mock.restore();
+  }
+  assert.deepEqual(states, ["StateFollower", "StatePreCandidate", "StateCandidate", "StateLeader"]);
+});
+
 test("monitoring: the metrics port has the health pages and no more (HT-11)", async () => {
   const { getMetrics } = await setUp();
   for (const path of ["/metrics", "/health", "/livez", "/readyz"]) {

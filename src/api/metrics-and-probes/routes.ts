@@ -60,6 +60,14 @@ const CHECK_PAGES: readonly (readonly [string, Checks])[] = [
   ["readyz", READY_CHECKS],
 ];
 
+/** The names that etcd gives to the roles. */
+const RAFT_STATES = {
+  follower: "StateFollower",
+  preCandidate: "StatePreCandidate",
+  candidate: "StateCandidate",
+  leader: "StateLeader",
+} as const;
+
 type Route = (request: HttpRequest) => Promise<HttpResponse>;
 
 export interface Monitoring {
@@ -172,7 +180,6 @@ function metricsPage(sources: readonly MetricSource[]): HttpResponse {
 /** /debug/vars (HT-08). Only root sees the command line, which may hold a token or a password. */
 function debugVariables({ member, variables }: MonitoringOptions, audience: Audience): object {
   const now = member.status();
-  const isLeader = now.leader === member.id;
   return {
     ...variables(),
     ...(audience !== "root" && { cmdline: [] }),
@@ -182,7 +189,7 @@ function debugVariables({ member, variables }: MonitoringOptions, audience: Audi
       vote: now.raftVote.toString(16),
       commit: now.raftIndex,
       lead: now.leader.toString(16),
-      raftState: isLeader ? "StateLeader" : "StateFollower",
+      raftState: RAFT_STATES[now.raftRole],
       applied: now.raftAppliedIndex,
       progress: {},
       leadtransferee: "0",

@@ -125,6 +125,7 @@ export function attemptInTurn(
   requestBytes: number,
   step: () => void,
 ): void {
+  call.trace?.enter("queue");
   context.member.scheduler.submit(call, requestBytes, new CallJob(context, call, step));
 }
 
@@ -140,6 +141,7 @@ class CallJob implements Job {
   }
 
   run(): void {
+    this.#call.trace?.leave();
     if (!this.#call.isOver) attemptNext(this.#context, this.#call, this.#step);
   }
 

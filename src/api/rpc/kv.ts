@@ -142,6 +142,7 @@ function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 }
 
 function serveRange(context: RpcContext, call: ServerStream, request: RangeRequest): void {
+  call.trace?.enter("read");
   context.access.requireRange(call, request);
   const isOfMany = request.rangeEnd.length > 0 && !request.countOnly;
   if (isOfMany && isStreamable(request)) return serveLargeRange(context, call, request);
@@ -184,6 +185,7 @@ function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest):
 
 function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
   if (call.isOver) return;
+  call.trace?.enter("read");
   context.access.requireTxn(call, request);
   const answer = (outcome: ReadTxnOutcome): void =>
     "code" in outcome ? refuseCall(context, call, outcome) : respondTxn(context, call, outcome);

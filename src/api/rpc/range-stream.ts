@@ -44,6 +44,7 @@ export function serveRangeStream(
   if (request.sortTarget !== SortTarget.KEY) return serveRange(context, asUnaryRange(call), bytes);
   // Construct it only after the ReadIndex round: the constructor takes the current revision.
   const start = (): void => {
+    call.trace?.enter("read");
     context.access.requireRange(call, request);
     new RangeStream(context, call, request).start();
   };

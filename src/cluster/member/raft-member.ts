@@ -8,7 +8,7 @@ import type { AppliedPoint } from "#backend";
 import { type EtcdError, errors } from "#errors";
 import type { Requester, Scheduler } from "#scheduler";
 import type { RepairEventRow } from "#integrity";
-import type { Timer } from "#io";
+import type { LogProgress, Timer } from "#io";
 import { NONE } from "#raft";
 import type { AlarmMember, MemberAttributes, RaftOperation, StateDigest } from "#wire";
 import { type FleetAccess, fleetAccessOf } from "./fleet-access.ts";
@@ -37,6 +37,7 @@ import type {
   MemberStatus,
   Waiter,
 } from "./types.ts";
+import { inStage } from "./waiter.ts";
 
 export class RaftMember implements Member {
   readonly id: bigint;
@@ -144,6 +145,7 @@ export class RaftMember implements Member {
       leader: this.leader,
       raftTerm: this.raftTerm,
       raftVote: driver.vote,
+      raftRole: this.parts.lifecycle.hasFailed ? "follower" : driver.role,
       raftIndex: driver.committed,
       raftAppliedIndex: driver.applied,
       isLearner: this.isLearner,
@@ -203,11 +205,14 @@ export class RaftMember implements Member {
     requester?: Requester,
   ): void {
     if (this.isQuarantined) return waiter.refused(errors.Corrupt);
+    requester?.trace?.enter("queue");
     this.parts.proposer.propose(operation, waiter, caller, requester);
   }
 
   readIndex(waiter: Waiter<void>, requester?: Requester): void {
-    this.parts.barrier.readIndex(waiter, false, requester);
+    const trace = requester?.trace;
+    const traced = trace === undefined ? waiter : inStage(trace, "read_index", waiter);
+    this.parts.barrier.readIndex(traced, false, requester);
   }
 
   probe(waiter: Waiter<void>): void {
@@ -229,6 +234,10 @@ export class RaftMember implements Member {
 
   timeApplies(timer: ApplyTimer): void {
     this.parts.applier.timer = timer;
+  }
+
+  observeLog(progress: LogProgress): void {
+    this.parts.driver.logProgress = progress;
   }
 
   observeChanges(observer: ChangeObserver): void {

@@ -23,6 +23,7 @@ import type {
   TxnRequest,
 } from "#wire";
 import type { Finding } from "#runbook";
+import type { Role } from "#raft";
 import type { Requester, Scheduler } from "#scheduler";
 
 /** Receives a request's result: either `done` or `refused` is called, exactly once. */
@@ -46,6 +47,7 @@ export interface MemberStatus {
   readonly raftTerm: number;
   /** The member that this one voted for in that term, or 0n. */
   readonly raftVote: bigint;
+  readonly raftRole: Role;
   /** The commit index. */
   readonly raftIndex: number;
   readonly raftAppliedIndex: number;

@@ -49,3 +49,4 @@ export {
   RUNS_ELSEWHERE,
 } from "./peers.ts";
 export type { CallMeter } from "./call-meter.ts";
+export type { CallStage, CallTrace, LogProgress } from "./call-trace.ts";

@@ -1,5 +1,5 @@
 /** Whose work is scheduled, and of which kind it is. */
-import { type CallMeter, identityOfPeer, type PeerInfo } from "#io";
+import { type CallMeter, type CallTrace, identityOfPeer, type PeerInfo } from "#io";
 
 /** The client of one request. A gRPC call is its own `Requester`. */
 export interface Requester {
@@ -9,6 +9,8 @@ export interface Requester {
   readonly peer: { readonly address: string };
   /** Is told how long the request has waited for the main thread or for a Raft batch. */
   readonly meter?: Pick<CallMeter, "waited"> | undefined;
+  /** Set only if the request is sampled for tracing. */
+  readonly trace?: CallTrace | undefined;
 }
 
 /** `user`: the authenticated user; empty if there is none. */

@@ -3,7 +3,7 @@
  * The handler cannot tell it from a call over HTTP/2, so the same checks apply to both.
  */
 import { Code } from "#errors";
-import type { CallMeter, PeerInfo } from "#io";
+import type { CallMeter, CallTrace, PeerInfo } from "#io";
 import type { MethodStats } from "./method-stats.ts";
 import type { Method, ServerStream } from "./types.ts";
 
@@ -36,6 +36,7 @@ export class LocalCall implements ServerStream {
   identity = "";
   isOver = false;
   meter: CallMeter | undefined = undefined;
+  trace: CallTrace | undefined = undefined;
   /** Set while the handler accepts no request messages. `onResume` is called when that ends. */
   isPaused = false;
   onResume: (() => void) | undefined = undefined;
@@ -165,6 +166,7 @@ export class LocalCall implements ServerStream {
     const handled = this.#stats?.handled;
     if (handled !== undefined) handled[code] = (handled[code] as number) + 1;
     this.meter?.ended(code);
+    this.trace?.ended(code);
     const releases = this.#releases;
     this.#releases = [];
     for (const release of releases) release();

@@ -12,7 +12,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "#http2";
-import type { CallMeter, Clock, PeerInfo } from "#io";
+import type { CallMeter, CallTrace, Clock, PeerInfo } from "#io";
 import type { Exchange } from "./exchange.ts";
 import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";
@@ -52,6 +52,7 @@ export class Call implements Exchange, ServerStream {
   identity = "";
   isOver = false;
   meter: CallMeter | undefined = undefined;
+  trace: CallTrace | undefined = undefined;
   onMessage: ((message: Buffer) => void) | undefined = undefined;
   onHalfClose: (() => void) | undefined = undefined;
   onDrain: (() => void) | undefined = undefined;
@@ -251,6 +252,7 @@ export class Call implements Exchange, ServerStream {
     this.#entry.stats.handled[code] = (this.#entry.stats.handled[code] as number) + 1;
     const nowMs = this.#host.clock.monotonicMs();
     this.meter?.ended(code, nowMs);
+    this.trace?.ended(code);
     this.#host.onCallEnded?.(this, this.#entry.stats, code, nowMs - this.startMs);
     if (this.#reader !== undefined) {
       this.#reader.close();

@@ -6,7 +6,7 @@
  * answering one that is over is allowed and does nothing.
  */
 import type { Code } from "#errors";
-import type { CallMeter, PeerInfo } from "#io";
+import type { CallMeter, CallTrace, PeerInfo } from "#io";
 
 export interface ServerCall {
   /** The method's full path, such as "/etcdserverpb.KV/Put". */
@@ -22,6 +22,8 @@ export interface ServerCall {
   readonly isOver: boolean;
   /** If set, it is told of the bytes that the call sends, and of its end. */
   meter: CallMeter | undefined;
+  /** Set only if the call is sampled for tracing. It is told of the call's end. */
+  trace?: CallTrace | undefined;
   /** First value of a request header, ASCII, by lower-case name. */
   metadata(name: string): string | undefined;
   /** All fields of the request's header block, pseudo-header fields first. */

@@ -192,6 +192,7 @@ export class ApplyQueue {
       this.#left -= Math.max(operation.txn.success.length, operation.txn.failure.length);
     }
     const waiter = proposal?.waiter;
+    proposal?.requester?.trace?.applying(entry.index);
     let outcome: Applying;
     try {
       outcome = applier.applyRequest(entry, request, waiter !== undefined);

@@ -25,7 +25,7 @@ import {
   type StepResult,
   TRANSFER_CONTEXT,
 } from "#raft";
-import type { Clock, Entropy, PeerNetwork, Receipt, Timers } from "#io";
+import type { Clock, Entropy, LogProgress, PeerNetwork, Receipt, Timers } from "#io";
 import { internalRequester, type Scheduler } from "#scheduler";
 import {
   type ConfChange,
@@ -147,6 +147,8 @@ export class Driver {
   heldSinceMs: number | undefined;
   /** The last term in which some member campaigned because the leader asked it to. */
   transferTerm = 0;
+  /** Set only while tracing is on. */
+  logProgress: LogProgress | undefined = undefined;
   #idleWaiters: (() => void)[] = [];
 
   constructor(options: DriverOptions) {
@@ -199,7 +201,10 @@ export class Driver {
     this.#storageQueue = new StorageQueue({
       log: options.log,
       hardState: options.hardState,
-      onEntries: (entries) => storage.append(entries),
+      onEntries: (entries) => {
+        this.logProgress?.writing((entries[0] as Entry).index, (entries.at(-1) as Entry).index);
+        storage.append(entries);
+      },
       install: (snapshot) => this.#host.events.installSnapshot(snapshot),
       deliver: (responses) => this.#written(responses),
       onBroken: (error) => this.#broken(error),
@@ -523,7 +528,10 @@ export class Driver {
   #track({ own, cost }: ProposalBatch): void {
     const { term, lastIndex } = this;
     const nowMs = this.#options.clock.monotonicMs();
-    for (const { requester, atMs } of own) requester?.meter?.waited(nowMs - atMs);
+    for (const { requester, atMs } of own) {
+      requester?.meter?.waited(nowMs - atMs);
+      requester?.trace?.enter("raft");
+    }
     // A follower does not know where in the log its proposals will be.
     const last = this.isLeader ? undefined : own.at(-1);
     const isApplied = (): boolean =>
@@ -562,6 +570,7 @@ export class Driver {
   #apply(entries: readonly Entry[], responses: readonly Message[]): void {
     const last = entries[entries.length - 1]?.index ?? 0;
     assert(last <= this.committed, "only committed entries may be applied");
+    this.logProgress?.committed(last);
     this.#applyQueue.push(entries, () => this.#applied(responses));
   }
 
@@ -584,6 +593,7 @@ export class Driver {
 
   #written(responses: readonly Message[]): void {
     this.#deliver(responses);
+    this.logProgress?.durable(this.durableIndex);
     if (this.proposals.isWaiting) this.wake();
     else this.#scheduler.wakeNow();
     this.#commits.durable(this.#storageQueue.durableCommit);

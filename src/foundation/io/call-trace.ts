@@ -1,0 +1,23 @@
+/** What a call waits for, or does. Each becomes a span of this name. */
+export type CallStage = "queue" | "read_index" | "read" | "raft";
+
+/** Records where a sampled call spends its time. A stage lasts until the next one begins. */
+export interface CallTrace {
+  enter(stage: CallStage): void;
+  /** Ends the current stage without beginning another. */
+  leave(): void;
+  /** The member begins to apply the call's log entry, which ends the stage `raft`. */
+  applying(index: number): void;
+  /** `code` is the gRPC status, 0 for success. Later calls of any method are ignored. */
+  ended(code: number): void;
+}
+
+/** Is told how far the Raft log has come, so that a trace can show its entry's progress. */
+export interface LogProgress {
+  /** These entries were handed to the WAL. They replace any earlier ones from `first` on. */
+  writing(first: number, last: number): void;
+  /** The log is durable up to `index` on this member. */
+  durable(index: number): void;
+  /** The entries up to `index` are committed, and were queued to be applied. */
+  committed(index: number): void;
+}
