@@ -44,7 +44,7 @@ function scenarios(kind: Kind): void {
   let client: Client;
 
   before(async () => {
-    cluster = await Cluster.start(kind, { members: 3, heartbeatMs: 50, electionMs: 500 });
+    cluster = await Cluster.start(kind, { members: 3 });
     client = connect({ endpoints: cluster.addresses, timeoutMs: PATIENCE_MS });
   });
   after(async () => {

@@ -371,11 +371,11 @@ describe("etcdctl", { skip }, () => {
         ...["make-mirror", "--prefix", "mirror/", "--dest-prefix", prefix, to.server.address],
       ]);
       await must(from, ["put", "mirror/2", prefix]);
-      const deadline = performance.now() + 10_000;
       let copied = "";
-      while (!copied.includes(`${prefix}2`) && performance.now() < deadline) {
+      await poll(`the mirror has ${prefix}2`, async () => {
         copied = await must(to, ["get", prefix, "--prefix"]);
-      }
+        return copied.includes(`${prefix}2`);
+      });
       await mirror.end();
       assert.match(copied, new RegExp(`${prefix}1\n${prefix}\n${prefix}2\n${prefix}\n`));
     }

@@ -137,7 +137,7 @@ test("member-scoped alarm: 0.2.0 and etcd are both members → 0.2.0 sees the al
   old.root = checkOutRelease("0.2.0");
   await old.start(PATIENCE_MS);
   await (await cluster.register(true, "etcd")).startLearner();
-  await poll("the warning", async () => ours.server.log.includes("older than 0.3.0"), PATIENCE_MS);
+  await ours.server.says("older than 0.3.0", { deadlineMs: PATIENCE_MS });
   const corrupt = { memberId, alarm: AlarmType.CORRUPT };
   await ours.client.must(SCOPED_ALARM, { action, ...corrupt, isScoped: true });
   assert.equal((await old.client.must(METHODS.alarm, {})).alarms.length, 1);

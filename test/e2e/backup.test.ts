@@ -94,28 +94,24 @@ function revisionOf(path: string): number {
   return Number(/_r(\d+)_/.exec(path)?.[1] ?? 0);
 }
 
-/** How many backup snapshots the member has made since it started. */
-function backedUp({ log }: Server): number {
-  return log.split("created and verified a backup").length - 1;
-}
-
-/** Writes until stopped or `countMax` is reached. `stop` also reports the slowest write. */
+/** Writes until stopped or `countMax` is reached. `stop` also reports how many writes failed. */
 function load(address: string, from = 0, countMax = Number.POSITIVE_INFINITY) {
   const client = new TestClient(address);
   let isStopped = false;
   let revision = 0;
-  let longestMs = 0;
+  let failed = 0;
   let count = 0;
   const write = async (writer: number): Promise<void> => {
     for (let at = from; !isStopped && count < countMax; at += 1) {
       const key = Buffer.from(`key ${writer} ${at % 50}`);
-      const startMs = performance.now();
       const answer =
         at % 11 === 10
           ? await client.call(METHODS.deleteRange, { key })
           : await client.call(METHODS.put, { key, value: Buffer.from(`value ${at}`) });
-      longestMs = Math.max(longestMs, performance.now() - startMs);
-      if (!answer.ok) continue;
+      if (!answer.ok) {
+        failed += 1;
+        continue;
+      }
       revision = Math.max(revision, Number(answer.value.header?.revision ?? 0));
       count += 1;
     }
@@ -129,7 +125,7 @@ function load(address: string, from = 0, countMax = Number.POSITIVE_INFINITY) {
       isStopped = true;
       await Promise.all(writers);
       client.close();
-      return { revision, longestMs, count };
+      return { revision, failed };
     },
   };
 }
@@ -202,7 +198,7 @@ describe("backups", () => {
     for (let boot = 0; boot < KILLS; boot += 1) {
       const loaded = load(server.address, boot * 1_000, RUN_WRITES);
       // A snapshot follows soon after the start, whatever the previous process left behind.
-      await poll("a snapshot", () => backedUp(server) > 0, RUN_MS_MAX);
+      await server.says("created and verified a backup", { deadlineMs: RUN_MS_MAX });
       const isWriting = (): boolean =>
         filesIn(location).some((path) => path.endsWith(SNAPSHOT_PART));
       await poll("the next snapshot is begun", isWriting, RUN_MS_MAX);
@@ -219,11 +215,7 @@ describe("backups", () => {
       const wasWriting = isWriting();
       const { dataDirectory, ports } = server;
       server = await begin("holdfast", { ...options, dataDirectory, ports });
-      await poll(
-        "scheduled backups started",
-        () => server.log.includes("scheduled backups started"),
-        RUN_MS_MAX,
-      );
+      await server.says("scheduled backups started", { deadlineMs: RUN_MS_MAX });
       if (wasWriting) await server.says(/removed an incomplete backup.*image\.part/);
     }
     t.diagnostic(`killed while a snapshot was written: ${kills} of ${KILLS}`);
@@ -298,12 +290,17 @@ describe("backups", () => {
     const server = await begin("holdfast", { flags: flags(location, "100ms", "100ms") });
     await poll("a snapshot", () => revisionsOf(location, "etcd").length > 0);
     const loaded = load(server.address);
-    const before = loaded.count;
-    await disk.stall(1, 2_500, 0);
-    const { longestMs, count } = await loaded.stop();
-    assert.ok(count - before > 20, `${count - before} writes in 2.5 s`);
-    // A write that had waited for the disk would have taken as long as the stall.
-    assert.ok(longestMs < 2_000, `a write took ${longestMs} ms`);
+    await disk.whileFrozen(async () => {
+      try {
+        // Many backup periods pass, so a snapshot and an archive both hang by now.
+        await delay(2_500);
+        const before = loaded.count;
+        await poll("writes go on", () => loaded.count > before + 20);
+      } finally {
+        // The location still hangs, so a write that waits for it can only time out.
+        assert.equal((await loaded.stop()).failed, 0);
+      }
+    });
   });
 
   test("snapshot restore: from backups, with the default revision bump → the cluster gets a new incarnation ID, and no revision is reused", async () => {
@@ -356,7 +353,7 @@ describe("backups", () => {
     assert.match(refused.log, /--initial-restore-from needs a cluster of this member alone/);
     const fresh = ["--initial-restore-from", join(root, "nothing there")];
     const empty = await begin("holdfast", { flags: fresh });
-    assert.match(empty.log, /no backups found/);
+    await empty.says(/no backups found/);
   });
 
   test("backups: etcdctl accepts a backup snapshot like any other (UT-02, UT-03)", async () => {

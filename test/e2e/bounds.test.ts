@@ -15,6 +15,7 @@ import {
   holdfastCommand,
   http,
   poll,
+  probe,
   Server,
   start,
   type StartOptions,
@@ -117,8 +118,9 @@ test("external memory of over twice the heap limit → writes do not cause one m
   });
   const transactions = 30;
   await bulkPut(server.url, transactions * BULK_TXN_PUTS, (at) => ({ key: `/key/${at}` }));
+  await server.says("major GC");
   const count = server.log.split("major GC").length - 1;
-  assert.ok(count > 0 && count < transactions, `${count} major GCs`);
+  assert.ok(count < transactions, `${count} major GCs`);
 });
 
 test("compaction: every second record is removed → the file grows by less than a tenth", async (t) => {
@@ -167,6 +169,6 @@ test("file descriptors: idle clients reach the connection limit → the metrics 
   await Promise.all(idle.map((socket) => once(socket, "connect")));
   await server.says(/rejected connections/);
   for (const url of [`${metricsUrl}/livez`, `${metricsUrl}/metrics`, `${peerUrl}/version`]) {
-    await poll(url, async () => (await http(url).catch(() => undefined))?.status === 200);
+    await poll(url, async () => (await probe(url))?.status === 200);
   }
 });

@@ -6,7 +6,7 @@ import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { freePort } from "../harness/ports.ts";
 import { poll } from "../harness/process.ts";
 
-const ELECTION_MS = 500;
+const ELECTION_MS = 1_000;
 const WANTS_LEADER = { hasleader: "true" };
 const ALL = Buffer.from([0]);
 /** A machine that is busy with other tests elects and starts slowly. */
@@ -20,7 +20,6 @@ async function withCluster(
 ): Promise<void> {
   const cluster = await Cluster.start("holdfast", {
     members,
-    heartbeatMs: 50,
     electionMs,
     env,
   });
@@ -38,6 +37,8 @@ async function page(
   const response = await fetch(`${member.clientUrl}${path}`);
   return { status: response.status, text: await response.text() };
 }
+
+const statusOf = ({ client }: ClusterMember) => client.must(METHODS.status, {});
 
 async function metric(member: ClusterMember, name: string): Promise<number> {
   const { text } = await page(member, "/metrics");
@@ -62,7 +63,7 @@ test("cluster: a member without a leader reports it in status, health and RPC er
     const lostAtMs = performance.now();
     await leader.kill();
     await poll("no leader", async () => (await left.status())?.leader === 0n, PATIENCE_MS);
-    assert.deepEqual((await left.status())?.errors, ["etcdserver: no leader"]);
+    assert.deepEqual((await statusOf(left)).errors, ["etcdserver: no leader"]);
     assert.deepEqual(await page(left, "/health"), {
       status: 503,
       text: '{"health":"false","reason":"RAFT NO LEADER"}',
@@ -113,7 +114,7 @@ test("cluster: a learner serves only serializable reads and status, and everythi
     const watch = client.watch();
     watch.send({ create: { key: ALL, rangeEnd: ALL } });
     assert.deepEqual(await watch.untilEnd(), refusal);
-    assert.equal((await learner.status())?.isLearner, true);
+    assert.equal((await statusOf(learner)).isLearner, true);
     assert.equal(await metric(learner, "etcd_server_is_learner"), 1);
     const ready = await page(learner, "/readyz");
     assert.equal(ready.status, 503);
@@ -131,12 +132,12 @@ test("cluster: MoveLeader transfers leadership to the target, and headers show t
     const leader = await cluster.leader();
     const [target] = (await cluster.followers()) as [ClusterMember];
     const targetId = await target.id();
-    const before = await leader.status();
+    const before = await statusOf(leader);
     const answer = await leader.client.must(METHODS.moveLeader, { targetId });
     assert.equal(answer.header, undefined);
     const put = await leader.client.must(METHODS.put, { key: Buffer.from("a") });
-    assert.ok((put.header?.raftTerm ?? 0n) > (before?.raftTerm ?? 0n));
-    assert.equal((await leader.status())?.leader, targetId);
+    assert.ok((put.header?.raftTerm ?? 0n) > before.raftTerm);
+    assert.equal((await statusOf(leader)).leader, targetId);
     const late = await leader.client.call(METHODS.moveLeader, { targetId });
     assert.deepEqual(late.ok || late.refusal, { code: 9, message: "etcdserver: not leader" });
     assert.ok((await metric(leader, "etcd_server_leader_changes_seen_total")) >= 2);
@@ -231,7 +232,7 @@ test("cluster: a downgrade ends once every member has restarted at the lower ver
     for (const member of cluster.members) {
       await member.stop();
       await member.start(PATIENCE_MS);
-      assert.equal((await member.status())?.version, "3.6.11");
+      assert.equal((await statusOf(member)).version, "3.6.11");
     }
     await poll("it is over", async () => (await ask(0, "3.5")) === "ok 3.6", PATIENCE_MS);
     const { client } = await cluster.leader();

@@ -91,7 +91,7 @@ test("cluster secret: each port admits only its own, valid certificates", async 
   }
   assert.equal(await statusAt(`${plainPeerUrl}/pki/status`, undefined), 403);
   assert.equal(await statusAt(`${url}/pki/status`, app.tls), 404);
-  assert.ok(logged("for the client port, not for the peer port").length > 0);
+  await poll("the reason", () => logged("for the client port, not for the peer port").length > 0);
 
   assert.equal((await etcdctl({ address: url }, [...app.flags, "put", "k", "v"])).stdout, "OK\n");
   const metrics = await httpGet(`${url}/metrics`, { tls: app.tls, timeoutMs: 30_000 });

@@ -9,8 +9,9 @@ import { Pki } from "../harness/pki.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   etcdctl,
-  type Ports,
   poll,
+  type Ports,
+  probe,
   type Server,
   start,
   type StartOptions,
@@ -72,6 +73,8 @@ describe("cluster of processes", () => {
   test("start: three processes with the same list → one cluster, with etcd's ids (RA-06 ID-01 ID-02 ID-05)", async () => {
     const all = await places("a", "b", "c");
     const servers = await Promise.all(all.map((one) => begin(one, { flags: flagsOf(one, all) })));
+    // /health may pass before a member has published its name.
+    for (const server of servers) await server.says("ready to serve client requests");
     const ids = all.map((one) => deriveMemberId([urlOf(one)], "etcd-cluster", systemDigests));
     const [first] = servers;
     assert.ok(first !== undefined);
@@ -85,9 +88,7 @@ describe("cluster of processes", () => {
     assert.equal((await etcdctl(first, ["put", "k", "v"])).code, 0);
     for (const server of servers) {
       assert.equal((await etcdctl(server, ["get", "k"])).stdout, "k\nv\n");
-      for (const line of ["ready to serve client requests", "enabled capabilities for version"]) {
-        await poll(line, () => server.log.includes(line));
-      }
+      await server.says("enabled capabilities for version");
     }
   });
 
@@ -206,7 +207,11 @@ describe("cluster of processes", () => {
     const out = await begin(c, { ...secured(c, stranger), isReadyAwaited: false });
     const [first] = await Promise.all([begin(a, secured(a)), begin(b, secured(b))]);
     assert.equal((await etcdctl(first, ["put", "k", "v"])).code, 0);
-    await poll("refusals", () => first.log.includes("certificate common name is not allowed"));
+    await first.says("certificate common name is not allowed");
+    await poll(
+      "the stranger listens",
+      async () => (await probe(`${out.url}/health`)) !== undefined,
+    );
     assert.equal((await fetch(`${out.url}/health`)).status, 503);
   });
 
@@ -259,9 +264,7 @@ describe("cluster of processes", () => {
       const answer = await fetch(`${alone.url}/health`).catch(() => undefined);
       return answer?.status === 503;
     });
-    const startedAt = performance.now();
-    assert.deepEqual(await alone.stop(), { code: 0, signal: null }, alone.tail());
-    assert.ok(performance.now() - startedAt < 5_000);
+    await alone.assertStopsGracefully();
   });
 
   test("stop: the leader transfers leadership first, so writes continue without an election timeout (FR-13)", async () => {
@@ -274,16 +277,11 @@ describe("cluster of processes", () => {
     const put = async (i: number): Promise<void> => {
       await client.must(METHODS.put, { key: Buffer.from(`k${i}`), value: Buffer.from("v") });
     };
-    // Warm up: the first puts of a new process run before the JIT has compiled the code.
-    for (let i = 0; i < 200; i += 1) await put(i);
-    let longestMs = 0;
+    await put(0);
+    const { raftTerm } = await client.must(METHODS.status, {});
     let isOver = false;
     const writing = (async (): Promise<void> => {
-      for (let i = 0; !isOver; i += 1) {
-        const startedAt = performance.now();
-        await put(i);
-        longestMs = Math.max(longestMs, performance.now() - startedAt);
-      }
+      for (let i = 1; !isOver; i += 1) await put(i);
     })();
     assert.deepEqual(await leader.stop(), { code: 0, signal: null });
     isOver = true;
@@ -291,8 +289,9 @@ describe("cluster of processes", () => {
     await writing;
     const last = server.tail(100);
     const stop = last.slice(last.indexOf("received signal"));
-    assert.match(stop, /"elected leader"/, `it lived to see the next leader:\n${last}`);
-    // Without a leadership transfer, an election takes 1 to 2 s.
-    assert.ok(longestMs < 700, `${longestMs} ms`);
+    // The member that it chose won the very next term, so no election timed out.
+    const chosen = /"transferee-member-id":"(\w+)"/.exec(stop)?.[1] ?? assert.fail(last);
+    const won = `"elected leader".*"leader-member-id":"${chosen}".*"term":${raftTerm + 1n}\\b`;
+    assert.match(stop, new RegExp(won), `it lived to see the next leader:\n${last}`);
   });
 });

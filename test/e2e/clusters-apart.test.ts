@@ -18,7 +18,7 @@ const OTHER_TOKEN = "--initial-cluster-token=second";
 const skip = SKIP_UNLESS_LONG;
 
 async function cluster(t: TestContext): Promise<Cluster> {
-  const options = { members: 3, heartbeatMs: 50, electionMs: 500, token: TOKEN };
+  const options = { members: 3, token: TOKEN };
   const three = await Cluster.start("holdfast", options);
   t.after(() => three.dispose());
   await put(three.member(0), "old");
@@ -84,7 +84,7 @@ test("--initial-cluster-token: a different token starts a new cluster, although 
 
 async function started(member: ClusterMember, flags: readonly string[]): Promise<{ log: string }> {
   const server = member.launch(flags);
-  await poll("it has a WAL", () => server.log.includes('"recovered"'), WAIT_MS);
+  await server.says('"recovered"', { deadlineMs: WAIT_MS });
   return { log: server.log };
 }
 

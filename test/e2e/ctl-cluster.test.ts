@@ -17,6 +17,8 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
   before(async () => {
     server = await start("holdfast");
     mirror = await start("holdfast");
+    // The leader decides the cluster version some time after /health passes.
+    await server.says(/"cluster-version":"3\.7/);
     client = new TestClient(server.address);
     copy = new TestClient(mirror.address);
   });

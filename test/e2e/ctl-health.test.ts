@@ -19,7 +19,7 @@ import {
 
 const { program, args: MAIN } = holdfastCommand();
 /** Timeout for a process to start on a busy machine. */
-const BEGIN_MS_MAX = 15_000;
+const BEGIN_MS_MAX = 30_000;
 
 function holdfast(...words: string[]): Promise<CommandResult> {
   return run(program, [...MAIN, ...words], { deadlineMs: 60_000 });
@@ -90,7 +90,10 @@ describe("health of three members", { timeout: 120_000 }, () => {
           async () => {
             found = await holdfast(...words, "--endpoints", all());
             const states = Object.values(verdicts(found.stdout));
-            return !states.includes("unavailable") && !states.includes("unhealthy");
+            return (
+              states.filter((state) => state === "healthy").length >= 2 &&
+              !states.includes("unavailable")
+            );
           },
           BEGIN_MS_MAX,
         );
@@ -108,6 +111,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     }
     await watching.until((text) => /is healthy\n(?!.*is degraded)/s.test(text), BEGIN_MS_MAX);
     assert.equal(await watching.end("SIGINT"), 0);
+    await cluster.caughtUp();
   });
 
   test("cluster-health: --forever → prints the result and repeats until Ctrl-C", async (t) => {
@@ -122,6 +126,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
   test("health: a NOSPACE alarm → the cluster is unavailable, and the alarm and its member are named", async () => {
     const memberId = await follower.id();
     await follower.client.must(METHODS.alarm, { action: 1, memberId, alarm: 1 });
+    await cluster.caughtUp();
     const { code, stdout } = await holdfast("health", "--endpoints", all());
     assert.equal(code, 5);
     assert.match(stdout, /^cluster is unavailable$/m);
@@ -138,6 +143,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
       if (answer.ok) id = answer.value.member?.id ?? 0n;
       return answer.ok;
     });
+    await cluster.caughtUp();
     const { code, stdout } = await holdfast("health", "--endpoints", all());
     await cluster.member(0).client.must(METHODS.memberRemove, { id });
     assert.equal(code, 5);
@@ -157,7 +163,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     ];
     await gone.kill();
     await poll("another leader", async () => (await last.status())?.leader !== 0n, 20_000);
-    await last.server.ready();
+    await cluster.caughtUp();
     const two = await holdfast("health", "-w", "json", "--endpoints", all());
     const { verdict, failureTolerance, members } = JSON.parse(two.stdout) as {
       verdict: string;

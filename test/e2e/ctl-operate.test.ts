@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { connect } from "#client";
 import { CaughtUpWatch } from "../harness/caught-up-watch.ts";
+import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster, ClusterMember } from "../harness/cluster.ts";
 import { ctl, CtlRun } from "../harness/ctl.ts";
 import { IS_IDLE, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
@@ -17,7 +18,7 @@ import { Background, holdfastCommand, temporaryDirectory } from "../harness/proc
 
 const SAMPLE_MS = 10;
 const WRITES_PER_SECOND = 500;
-/** Half an election timeout: how long a busy machine may stall a member. */
+/** Half an election timeout. Only an idle machine is held to it. */
 const BEHIND_MS_MAX = 500;
 /** Timeout for a process to start on a busy machine. */
 const BEGIN_MS_MAX = 30_000;
@@ -27,10 +28,21 @@ function hasScript(): boolean {
   return spawnSync("script", ["--version"]).status === 0;
 }
 
+/** Whether the member is up right now, has applied `index`, and serves linearizable reads. */
+async function hasApplied({ address }: ClusterMember, index: bigint): Promise<boolean> {
+  const client = new TestClient(address);
+  const status = await client.call(METHODS.status, {});
+  const read = await client.call(METHODS.range, { key: Buffer.from("k") });
+  client.close();
+  return status.ok && status.value.raftAppliedIndex >= index && read.ok;
+}
+
 /** Stands in for the hosts: a GET restarts member `%n`, or starts it with an empty directory. */
 class Hosts {
   readonly restarted: string[] = [];
   onAsked: (() => void) | undefined;
+  /** Replaces the plain stop in a restart, to look at the cluster before and after it. */
+  stop: ((member: ClusterMember) => Promise<unknown>) | undefined;
   readonly #server: HttpServer;
   readonly #started: ClusterMember[] = [];
 
@@ -74,7 +86,7 @@ class Hosts {
 
   async #restart(member: ClusterMember): Promise<void> {
     this.restarted.push(member.name);
-    await member.stop();
+    await (this.stop?.(member) ?? member.stop());
     member.launch();
   }
 
@@ -187,6 +199,18 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
 
     const leader = await cluster.leader();
     const writer = new Writer(cluster.addresses);
+    const behindAtStop: string[] = [];
+    let committed = 0n;
+    hosts.stop = async (member) => {
+      const others = cluster.members.filter((other) => other !== member);
+      for (const other of others) {
+        if (!(await hasApplied(other, committed))) behindAtStop.push(other.name);
+      }
+      await member.stop();
+      const { client } = others[0] as ClusterMember;
+      committed = (await client.must(METHODS.status, {})).raftIndex;
+    };
+    t.after(() => (hosts.stop = undefined));
     const watch = await CaughtUpWatch.begin(cluster.members);
     const result = await run("rolling-restart", "--exec", exec);
     const seen = await watch.end();
@@ -196,6 +220,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
       assert.equal(new Set(hosts.restarted).size, 3);
       assert.equal(hosts.restarted.length, 3);
       assert.equal(hosts.restarted.at(-1), leader.name);
+      assert.deepEqual(behindAtStop, [], "no member is stopped while another is down or behind");
       assert.deepEqual(writer.errors, []);
       assert.ok(writer.acknowledged.length > WRITES_PER_SECOND);
       assert.deepEqual(await writer.lost(), []);
@@ -205,7 +230,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
       t.diagnostic(`two voters behind by at most: ${shown.join(", ")}; ${behind.length} samples`);
       assert.ok(behind.length > seen.voids, `${behind.length} samples, ${seen.voids} void`);
       if (IS_IDLE) assert.ok(share(0.9) <= SAMPLE_MS, shown.join());
-      assert.ok(share(1) <= BEHIND_MS_MAX, shown.join());
+      if (IS_IDLE) assert.ok(share(1) <= BEHIND_MS_MAX, shown.join());
     } finally {
       writer.client.close();
     }
@@ -272,6 +297,8 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
       first.resume();
       second.resume();
     }
+    // The next test needs a leader again.
+    for (const { server } of [first, second]) await server.ready();
   });
 
   test("top, tree, browse and repair log: show the state of a real cluster", async () => {

@@ -71,15 +71,17 @@ describe("holdfast dev", () => {
     assert.match(session, /"allowsWrites":true/);
     const endpoints = /ETCDCTL_ENDPOINTS=(\S+)/.exec(child.stdout)?.[1] ?? "";
     await child.until((text) => /^m\d leads: term \d+/m.test(text), START_MS_MAX);
-    const leader = /^(m\d) leads/m.exec(child.stdout)?.[1] ?? "";
     assert.equal((await etcdctl({ address: endpoints }, ["put", "k", "1"])).code, 0);
+    const leaderIn = (text: string): string => text.match(/^m\d(?= leads)/gm)?.at(-1) ?? "";
+    const leader = leaderIn(child.stdout);
     process.kill(pids.get(leader) ?? 0, "SIGKILL");
     await child.until(
       (text) => text.includes(`${leader} exited unexpectedly (SIGKILL)`),
       START_MS_MAX,
     );
+    // Until then, a write may be forwarded to the dead leader and time out.
+    await child.until((text) => leaderIn(text) !== leader, START_MS_MAX);
     assert.equal((await etcdctl({ address: endpoints }, ["put", "k", "2"])).code, 0);
-    await child.until((text) => (text.match(/^m\d leads/gm) ?? []).length === 2, START_MS_MAX);
     assert.equal(await child.end("SIGTERM"), 0);
     for (const pid of pids.values()) assert.equal(isAlive(pid), false);
     assert.equal(existsSync(directory), false);

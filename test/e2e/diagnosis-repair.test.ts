@@ -54,7 +54,7 @@ test("diagnosis: a store is corrupted repeatedly → three repairs, then faulty-
     assert.equal(read.ok, false);
   };
   const repaired = async (count: number): Promise<void> => {
-    await poll("the repair", () => m3.server.log.split("repair complete").length > count, 60_000);
+    await m3.server.says("repair complete", { times: count, deadlineMs: 60_000 });
     await untilVoters(three, 3);
   };
   const id = (await m3.id()).toString(16);

@@ -65,7 +65,7 @@ test("diagnosis: two members are rolled back → reported as recovering, and the
   m2.launch(["--accept-rollback"]);
   await untilVoters(three, 3);
   for (const member of three.members) assert.deepEqual(await keysOf(member), ["before", "later"]);
-  assert.match(m3.server.log, /"level":"info"[^\n]*integrity: rejoined as voter/);
+  await m3.server.says(/"level":"info"[^\n]*integrity: rejoined as voter/);
 });
 
 test("diagnosis: each kind of alarm is reported under its own name, and CORRUPT clears when all members agree", {

@@ -12,7 +12,6 @@ import { lockDirectory } from "#host";
 import { freePort } from "../harness/ports.ts";
 import {
   holdfastCommand,
-  poll,
   run,
   type Server,
   start,
@@ -116,7 +115,7 @@ test("backups: a wiped member backs itself up → it warns, the old backups stay
   rmSync(data, { recursive: true });
   const after = await begin(t, data, ...flags);
   await after.says(new RegExp(`started without the data.*--incarnation ${old}`));
-  await poll("retention has run", () => after.log.includes("removed old backups"));
+  await after.says("removed old backups");
   await after.stop();
   assert.deepEqual(readdirSync(join(location, directory)), files);
 

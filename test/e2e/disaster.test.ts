@@ -10,7 +10,7 @@ import { Prng } from "#base";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { IS_LONG, randomRuns } from "../harness/long-suite.ts";
-import { http, numberFromEnv, poll, temporaryDirectory } from "../harness/process.ts";
+import { numberFromEnv, poll, probe, temporaryDirectory } from "../harness/process.ts";
 import { Shell } from "../harness/shell.ts";
 
 const SEED = numberFromEnv("SEED", 1);
@@ -193,7 +193,7 @@ class Recovery {
       `${command} answers`,
       async () => {
         assert.equal(child.exitCode, null, `${command} ended`);
-        return (await http(`${url}${path}`).catch(() => undefined))?.status === 200;
+        return (await probe(`${url}${path}`))?.status === 200;
       },
       CATCH_UP_MS_MAX,
     );

@@ -9,8 +9,7 @@ import { poll } from "../harness/process.ts";
 
 async function put(member: ClusterMember, key: string): Promise<void> {
   const pair = { key: Buffer.from(key), value: Buffer.from(key) };
-  const answer = await member.client.call(METHODS.put, pair);
-  assert.ok(answer.ok, `put ${key}`);
+  await member.client.must(METHODS.put, pair);
 }
 
 describe("disk rollback", () => {
@@ -39,7 +38,7 @@ describe("disk rollback", () => {
     const server = old.launch();
     const { pid } = server;
     const found = /disk rollback or WAL loss detected \([^}]*"state":"rolled-back"/;
-    await poll("the finding", async () => found.test(server.log));
+    await server.says(found);
     await poll(
       "the return as a voter",
       async () => {

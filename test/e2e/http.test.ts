@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { METHODS, TestClient } from "../harness/client.ts";
-import { http, type Server, start } from "../harness/process.ts";
+import { http, poll, type Server, start } from "../harness/process.ts";
 
 describe("http", () => {
   let server: Server;
@@ -42,6 +42,10 @@ describe("http", () => {
   });
 
   test("http: /version → server, cluster and storage version (HT-07 PV-01 SV-01)", async () => {
+    // The leader decides the cluster version some time after /health passes.
+    await poll("a cluster version", async () =>
+      (await http(`${server.url}/version`)).body.includes('"3.7.0"'),
+    );
     const answer = await http(`${server.url}/version`);
     const version = JSON.parse(answer.body) as Record<string, string>;
     assert.match(version.etcdserver ?? "", /^3\.7\.\d+$/);

@@ -14,7 +14,7 @@ const WAIT_MS = 60_000;
 const skip = SKIP_UNLESS_LONG;
 
 async function cluster(t: TestContext, members = 3): Promise<Cluster> {
-  const started = await Cluster.start("holdfast", { members, heartbeatMs: 50, electionMs: 500 });
+  const started = await Cluster.start("holdfast", { members });
   t.after(() => started.dispose());
   for (const member of started.members) await untilIncarnation(member);
   await put(started.member(0), "old");
@@ -120,7 +120,8 @@ test("--force-new-cluster: refused without changes while the other members have 
   const three = await cluster(t);
   const leader = await three.leader();
   await leader.kill();
-  const forced = leader.launch(["--force-new-cluster"]);
+  // It waits three of its own election timeouts for the others to elect a leader.
+  const forced = leader.launch(["--force-new-cluster", "--election-timeout=20000"]);
   assert.equal((await forced.exited).code, 1);
   assert.match(forced.log, /--force-new-cluster is refused: the other members have a leader \(m\d/);
   await leader.start();
@@ -135,7 +136,8 @@ test("a wiped member: rejoins twice with its original flags, but not after it wa
     await m3.stop();
     m3.wipe();
     await m3.start(WAIT_MS);
-    assert.equal((await m3.status())?.isLearner, false, "/health passes only for the voter");
+    const { isLearner } = await m3.client.must(METHODS.status, {});
+    assert.equal(isLearner, false, "/health passes only for the voter");
     await untilVoters(three, 3);
     assert.notEqual(await m3.id(), before);
     assert.deepEqual(await keysOf(m3), ["old"]);

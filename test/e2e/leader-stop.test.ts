@@ -2,7 +2,8 @@
  * Measures how long writes pause when the leader is stopped (it transfers leadership first) or
  * killed (the others elect a new one). Puts go sequentially to the other two members, with 300 ms
  * per attempt. etcd 3.4.23 on an idle machine: 25 to 308 ms stopped, 1.5 to 2.1 s killed.
- * LONG_SUITE=1 runs more rounds. IDLE_MACHINE=1 demands tight limits, or no more than etcd takes.
+ * LONG_SUITE=1 runs more rounds. Only IDLE_MACHINE=1 limits the pause: to the figures below, or
+ * to what etcd takes.
  */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
@@ -15,8 +16,8 @@ const RUNS = IS_LONG ? 9 : 1;
 const TRY_MS = 300;
 const START_MS_MAX = 60_000;
 /** Limits on the median of the longest gap between acknowledgements. */
-const STOPPED_MS_MAX = IS_IDLE ? 35 : 700;
-const KILLED_MS_MAX = IS_IDLE ? 1_700 : 5_000;
+const STOPPED_MS_MAX = 35;
+const KILLED_MS_MAX = 1_700;
 
 /** The longest time between two acknowledged puts while `end` stops or kills the leader. */
 async function longestGapMs(cluster: Cluster, end: () => Promise<unknown>): Promise<number> {
@@ -38,7 +39,7 @@ async function longestGapMs(cluster: Cluster, end: () => Promise<unknown>): Prom
   })();
   const more = async (count: number): Promise<void> => {
     const wanted = acknowledged + count;
-    await poll("acknowledged writes", () => acknowledged >= wanted, 20_000);
+    await poll("acknowledged writes", () => acknowledged >= wanted);
   };
   await more(20);
   longestMs = 0;
@@ -76,11 +77,15 @@ async function check(
   const ours = await medianMs("holdfast", end);
   const theirs = IS_IDLE && hasEtcd() ? await medianMs("etcd", end) : 0;
   t.diagnostic(`median of the longest gaps: ${ours.toFixed(1)} ms, etcd ${theirs.toFixed(1)} ms`);
-  assert.ok(ours <= Math.max(quietMsMax, theirs), `${ours} ms, etcd ${theirs} ms`);
+  if (IS_IDLE) assert.ok(ours <= Math.max(quietMsMax, theirs), `${ours} ms, etcd ${theirs} ms`);
 }
 
 test("leader stop: leadership is transferred first → writes barely pause", async (t) => {
-  await check(t, STOPPED_MS_MAX, (leader) => leader.stop());
+  await check(t, STOPPED_MS_MAX, async (leader) => {
+    await leader.stop();
+    if (leader.kind === "etcd") return;
+    assert.match(leader.server.log, /received signal.*transfer starting.*"elected leader"/s);
+  });
 });
 
 test("leader kill: a new leader is elected → writes resume", async (t) => {

@@ -11,6 +11,7 @@ import {
   holdfastCommand,
   http,
   poll,
+  probe,
   run,
   type Server,
   start,
@@ -19,8 +20,11 @@ import {
 
 function holdfast(args: readonly string[], env: Record<string, string> = {}) {
   const command = holdfastCommand();
-  return run(command.program, [...command.args, ...args], { env, deadlineMs: 15_000 });
+  return run(command.program, [...command.args, ...args], { env });
 }
+
+/** The default ports may be in use on this machine. */
+const ANY_PORT = "http://127.0.0.1:0";
 
 describe("lifecycle", () => {
   const started: Server[] = [];
@@ -38,7 +42,8 @@ describe("lifecycle", () => {
 
   test("start: log lines are JSON, and include the ready line that tools wait for", async () => {
     const server = await begin("holdfast");
-    await poll("the line", () => server.log.includes("ready to serve client requests"));
+    await server.says("ready to serve client requests");
+    await server.stop();
     const lines = server.log.trim().split("\n");
     for (const line of lines) {
       const entry = JSON.parse(line) as Record<string, unknown>;
@@ -51,14 +56,14 @@ describe("lifecycle", () => {
   test("start: --compat 3.4 logs, at every start, the two lines that 3.4-era tools wait for", async () => {
     const flags = ["--compat", "3.4"];
     const server = await begin("holdfast", { flags });
-    await server.stop();
-    const again = await begin("holdfast", { flags, dataDirectory: server.dataDirectory });
-    for (const line of [
+    const lines = [
       "published local member to cluster through raft",
       "enabled capabilities for version",
-    ]) {
-      await poll(line, () => server.log.includes(line) && again.log.includes(line));
-    }
+    ];
+    for (const line of lines) await server.says(line);
+    await server.stop();
+    const again = await begin("holdfast", { flags, dataDirectory: server.dataDirectory });
+    for (const line of lines) await again.says(line);
     const version = await http(`${again.url}/version`);
     assert.match(version.body, /"etcdserver":"3\.4\.\d+"/);
   });
@@ -76,9 +81,7 @@ describe("lifecycle", () => {
     };
     const writers = [write(), write(), write()];
     await poll("some writes", () => acknowledged > 20);
-    const startedAt = performance.now();
-    assert.deepEqual(await server.stop(), { code: 0, signal: null });
-    assert.ok(performance.now() - startedAt < 5_000);
+    await server.assertStopsGracefully();
     await Promise.all(writers);
     client.close();
   });
@@ -177,6 +180,7 @@ describe("lifecycle", () => {
     const second = await holdfast([
       ...["--data-dir", owner.dataDirectory],
       ...["--listen-client-urls", url, "--advertise-client-urls", url],
+      ...["--listen-peer-urls", ANY_PORT],
     ]);
     assert.equal(second.code, 1, second.stderr);
     assert.ok(second.stderr.includes(owner.dataDirectory), second.stderr);
@@ -189,7 +193,7 @@ describe("lifecycle", () => {
     directories.push(directory);
     const second = await holdfast([
       ...["--data-dir", directory, "--listen-client-urls", owner.url],
-      ...["--advertise-client-urls", owner.url],
+      ...["--advertise-client-urls", owner.url, "--listen-peer-urls", ANY_PORT],
     ]);
     assert.equal(second.code, 1, second.stderr);
     assert.ok(second.stderr.includes(owner.address), second.stderr);
@@ -201,7 +205,10 @@ describe("lifecycle", () => {
     const file = join(directory, "file");
     writeFileSync(file, "not a directory");
     const path = join(file, "data");
-    const result = await holdfast(["--data-dir", path]);
+    const result = await holdfast([
+      ...["--data-dir", path, "--listen-peer-urls", ANY_PORT],
+      ...["--listen-client-urls", ANY_PORT, "--advertise-client-urls", "http://127.0.0.1:1"],
+    ]);
     assert.equal(result.code, 1, result.stderr);
     assert.ok(result.stderr.includes(path), result.stderr);
   });
@@ -250,6 +257,7 @@ describe("lifecycle", () => {
       `data-dir: ${data}`,
       `listen-client-urls: ${url}`,
       `advertise-client-urls: ${url}`,
+      `listen-peer-urls: ${ANY_PORT}`,
     ];
     writeFileSync(file, `${lines.join("\n")}\n`);
     const server = await start("holdfast", {
@@ -257,10 +265,7 @@ describe("lifecycle", () => {
       isReadyAwaited: false,
     });
     started.push(server);
-    await poll(
-      "health",
-      async () => (await http(`${url}/health`).catch(() => undefined))?.status === 200,
-    );
+    await poll("health", async () => (await probe(`${url}/health`))?.status === 200);
     assert.ok(readFileSync(join(data, "member", "format")).length > 0);
   });
 });

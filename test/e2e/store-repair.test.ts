@@ -97,8 +97,9 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
           return false;
         }
         assert.equal(answer.value.kvs[0]?.value.toString(), valueOf(number, round).toString());
-        const { alarms } = await member.client.must(METHODS.alarm, {});
-        return alarms.length === 0;
+        // This fails while a quarantined leader hands over.
+        const listed = await member.client.call(METHODS.alarm, {});
+        return listed.ok && listed.value.alarms.length === 0;
       },
       HEALED_MS_MAX,
     );

@@ -136,10 +136,7 @@ test("watch: the server stops → the stream ends with an error status (WA-15 FR
     const watch = client.watch();
     watch.send({ create: { key: bytes("k") } });
     await watch.until((received) => received.length > 0);
-    const started = performance.now();
-    const exit = await server.stop();
-    assert.deepEqual(exit, { code: 0, signal: null });
-    assert.ok(performance.now() - started < 5_000);
+    await server.assertStopsGracefully();
     const status = await watch.untilEnd();
     assert.notEqual(status.code, 0);
   } finally {

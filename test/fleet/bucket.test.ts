@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { runUtl } from "#utl";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { IS_IDLE, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll } from "../harness/process.ts";
 import { skipWithoutS3, startS3 } from "../harness/s3.ts";
 import { Fleet, type Host } from "./harness.ts";
@@ -100,7 +100,11 @@ test("fleet: loses every disk under writes → the same command on each host res
     [0, 0],
   );
   // Lose the disks shortly before the next upload, when the most is at stake.
-  await soleUploader(fleet, (await metric(second, "log_segments_total")) + 1);
+  const nextUpload = async () =>
+    soleUploader(fleet, (await metric(second, "log_segments_total")) + 1);
+  await nextUpload();
+  const acknowledgedBeforeUpload = writer.acknowledgedMs.length;
+  await nextUpload();
   await delay(0.8 * LOG_PERIOD_MS);
   const lostMs = performance.now();
   await Promise.all(fleet.hosts.map((host) => host.destroy()));
@@ -124,7 +128,8 @@ test("fleet: loses every disk under writes → the same command on each host res
   t.diagnostic(
     `kept ${numbers.length} of ${writer.acknowledgedMs.length} writes; lost ${lossMs.toFixed(0)} ms`,
   );
-  assert.ok(lossMs <= LOG_PERIOD_MS, `lost the writes of ${lossMs} ms`);
+  assert.ok(numbers.length >= acknowledgedBeforeUpload, "an upload holds every earlier write");
+  if (IS_IDLE) assert.ok(lossMs <= LOG_PERIOD_MS, `lost the writes of ${lossMs} ms`);
 
   // The restored fleet backs up beside the old backups, and the next restore would use its own.
   const { revision } = (await client.kv.put("after", "1")).header;

@@ -13,6 +13,7 @@ import {
   holdfastCommand,
   http,
   poll,
+  PROBE_MS_MAX,
   Server,
   temporaryDirectory,
 } from "../harness/process.ts";
@@ -93,7 +94,10 @@ export class Host {
   /** Fetches a page from the metrics port. The HTTP status is 0 if the host does not respond. */
   page(path: string): Promise<{ status: number; body: string }> {
     const url = `http://127.0.0.1:${this.ports.metrics}${path}`;
-    return http(url).catch((error: unknown) => ({ status: 0, body: String(error) }));
+    return http(url, "GET", undefined, PROBE_MS_MAX).catch((error: unknown) => ({
+      status: 0,
+      body: String(error),
+    }));
   }
 
   async status(): Promise<FleetStatus | undefined> {

@@ -77,8 +77,10 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
   );
   assert.deepEqual(order.slice(0, 2).sort(), withRole(three, "standby"));
   assert.deepEqual(order.toSorted(), ["h1", "h2", "h3", "h4", "h5"]);
-  for (const { server } of fleet.hosts)
+  for (const { server } of fleet.hosts) {
+    await server?.says("starting Holdfast", { times: 2 });
     assert.equal(server?.log.match(/starting Holdfast/g)?.length, 2);
+  }
 
   const { leader = "" } = await fleet.settled(3, 2);
   assert.match(

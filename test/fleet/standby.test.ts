@@ -5,7 +5,7 @@ import { cpSync } from "node:fs";
 import { test } from "node:test";
 import { connect } from "node:tls";
 import { ctl } from "../harness/ctl.ts";
-import { http, poll } from "../harness/process.ts";
+import { http, poll, PROBE_MS_MAX } from "../harness/process.ts";
 import { Fleet } from "./harness.ts";
 
 test("fleet: hosts without a member", async (t) => {
@@ -18,7 +18,7 @@ test("fleet: hosts without a member", async (t) => {
   await t.test(
     "standby: /version does not guess the cluster version before the host has a cluster",
     async () => {
-      await assert.rejects(http(`${standby.url}/version`));
+      await assert.rejects(http(`${standby.url}/version`, "GET", undefined, PROBE_MS_MAX));
     },
   );
 

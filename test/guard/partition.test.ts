@@ -23,6 +23,7 @@ import { DISTANT_TIMING, ThreeSites } from "../harness/sites.ts";
 import {
   guard,
   isAlive,
+  logged,
   PATIENCE_MS,
   printed,
   startGuard,
@@ -108,7 +109,7 @@ async function switchOver(
     PATIENCE_MS,
   );
   const stopMs = await Promise.all(stopping);
-  for (const { stderr } of cutOff) assert.match(stderr, /stopping the command \(unreachable\)/);
+  for (const one of cutOff) await logged(one, /stopping the command \(unreachable\)/);
 
   link.heal(minority);
   const healedAtMs = performance.now();

@@ -144,6 +144,7 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     const { guards } = JSON.parse((await inProcess("list", "-w", "json")).stdout);
     assert.ok(guards.find(({ name }: { name: string }) => name === "job").revision >= revision);
     assert.match((await inProcess("list")).stdout, /^job +\w+ +\/primary +\d+ +quorum +10.3s/m);
+    await logged(running, /metrics on port \d+\D/);
     const port = /metrics on port (\d+)/.exec(running.stderr)?.[1];
     const { body } = await http(`http://127.0.0.1:${port}/metrics`);
     assert.match(body, /^holdfast_guard_stops_total\{reason="changed"\} 1$/m);
@@ -205,7 +206,8 @@ describe("holdfast guard", { concurrency: 2 }, () => {
         const watchdog = parentOf(main);
         const guardPid = parentOf(watchdog);
         const path = readFileSync(`/proc/${main}/cgroup`, "utf8");
-        assert.equal(path.includes("holdfast-guard-"), /runs in the cgroup/.test(running.stderr));
+        if (path.includes("holdfast-guard-")) await logged(running, /runs in the cgroup/);
+        else assert.doesNotMatch(running.stderr, /runs in the cgroup/);
         if (cause === "watchdog frozen") process.kill(watchdog, "SIGSTOP");
         if (cause === "condition" || cause === "watchdog frozen") await client.kv.put(key, "stop");
         else if (cause === "watchdog killed") process.kill(watchdog, "SIGKILL");

@@ -64,6 +64,7 @@ export const METHODS = {
 } as const;
 
 const DEADLINE_MS_DEFAULT = 10_000;
+const STREAM_WAIT_MS_MAX = 30_000;
 const RECEIVE_BYTES_MAX = 256 * 1024 * 1024;
 
 function identity(bytes: Buffer): Buffer {
@@ -120,7 +121,10 @@ export class Duplex<Q extends object, R extends object> {
   }
 
   /** Resolves when `isDone` holds. It is checked after each message and when the stream ends. */
-  async until(isDone: (received: readonly R[]) => boolean, deadlineMs = 10_000): Promise<void> {
+  async until(
+    isDone: (received: readonly R[]) => boolean,
+    deadlineMs = STREAM_WAIT_MS_MAX,
+  ): Promise<void> {
     const giveUpAt = performance.now() + deadlineMs;
     while (!isDone(this.received)) {
       if (this.status !== undefined) {
@@ -139,7 +143,7 @@ export class Duplex<Q extends object, R extends object> {
     }
   }
 
-  async untilEnd(deadlineMs = 10_000): Promise<Refusal> {
+  async untilEnd(deadlineMs = STREAM_WAIT_MS_MAX): Promise<Refusal> {
     await this.until(() => this.status !== undefined, deadlineMs);
     return this.status ?? { code: -1, message: "" };
   }
@@ -171,9 +175,13 @@ export class TestClient {
   call<Q extends object, R extends object>(
     method: Method<Q, R>,
     request: Part<Q>,
-    options: { deadlineMs?: number; metadata?: Record<string, string> } = {},
+    options: {
+      deadlineMs?: number;
+      metadata?: Record<string, string>;
+      waitForReady?: boolean;
+    } = {},
   ): Promise<Answer<R>> {
-    const metadata = new Metadata();
+    const metadata = new Metadata({ waitForReady: options.waitForReady ?? false });
     for (const [name, value] of Object.entries(options.metadata ?? {})) metadata.set(name, value);
     const deadline = Date.now() + (options.deadlineMs ?? DEADLINE_MS_DEFAULT);
     return new Promise((resolve) => {
@@ -192,12 +200,15 @@ export class TestClient {
     });
   }
 
-  /** Returns the response, or throws with the error's code and message. */
+  /**
+   * Returns the response, or throws with the error's code and message. Waits for the connection,
+   * which may still be backing off from a restart of the server.
+   */
   async must<Q extends object, R extends object>(
     method: Method<Q, R>,
     request: Part<Q>,
   ): Promise<R> {
-    const answer = await this.call(method, request);
+    const answer = await this.call(method, request, { waitForReady: true });
     if (answer.ok) return answer.value;
     throw new Error(`${method.path}: ${answer.refusal.code} ${answer.refusal.message}`);
   }

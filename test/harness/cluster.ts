@@ -180,7 +180,7 @@ export class ClusterMember {
     rmSync(this.dataDirectory, { recursive: true, force: true });
   }
 
-  /** Resolves to undefined if the member does not respond. */
+  /** For polling: resolves to undefined if the member does not respond within a second. */
   async status(): Promise<m.StatusResponse | undefined> {
     const answer = await this.client.call(METHODS.status, {}, { deadlineMs: PROBE_MS });
     return answer.ok ? answer.value : undefined;
@@ -365,6 +365,14 @@ export class Cluster {
     const member = this.#make(name, place, initial.flat().join(","), "existing", kind);
     this.#members.push(member);
     return member;
+  }
+
+  /** Waits until every running member has applied what is committed now. */
+  async caughtUp(): Promise<void> {
+    for (const { client, name } of this.running) {
+      const read = async () => (await client.call(METHODS.range, { key: Buffer.from("key-0") })).ok;
+      await poll(`${name} serves a linearizable read`, read);
+    }
   }
 
   /** Asserts that HashKV is the same on all members, once each has caught up. */

@@ -45,7 +45,7 @@ export async function advice(member: ClusterMember, state: StateName): Promise<s
 /** Waits for `state`, and checks that the log and /readyz agree with /health/details. */
 export async function reported(member: ClusterMember, state: StateName): Promise<string> {
   const text = await advice(member, state);
-  await poll(`${state} in the log`, () => member.server.log.includes(JSON.stringify(text)));
+  await member.server.says(JSON.stringify(text));
   assert.ok((await page(member, "/readyz")).text.includes(text), `${state} in /readyz`);
   return text;
 }

@@ -2,6 +2,7 @@
  * Starts real etcd and Holdfast processes in the same way, so that a test can send the same
  * requests to both. Each server gets its own ports and data directory.
  */
+import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
@@ -9,12 +10,17 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { COMPARED_SERIES, etcdBinaries, type EtcdSeries } from "./etcd-binaries.ts";
+import { IS_IDLE } from "./long-suite.ts";
 import { freePort } from "./ports.ts";
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 /** Generous, for busy machines. A process that exits is noticed at once. */
 const READY_MS_MAX = 60_000;
 const STOP_MS_MAX = 30_000;
+/** How long a test waits for something that must happen. Only a failing test waits this long. */
+const EVENT_MS_MAX = 30_000;
+/** Timeout of a request that is repeated anyway, or that is expected to get no response. */
+export const PROBE_MS_MAX = 2_000;
 const LOG_BYTES_MAX = 8 * 1024 * 1024;
 
 export type Kind = "etcd" | "holdfast";
@@ -98,9 +104,14 @@ export interface HttpAnswer {
 }
 
 /** One HTTP/1.1 request; rejects when there is no answer. */
-export function http(url: string, method = "GET", body?: string): Promise<HttpAnswer> {
+export function http(
+  url: string,
+  method = "GET",
+  body?: string,
+  timeoutMs = EVENT_MS_MAX,
+): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
-    const call = request(url, { method, timeout: 2_000, agent: false }, (response) => {
+    const call = request(url, { method, timeout: timeoutMs, agent: false }, (response) => {
       const chunks: Buffer[] = [];
       response.on("data", (chunk: Buffer) => chunks.push(chunk));
       response.on("error", reject);
@@ -109,24 +120,31 @@ export function http(url: string, method = "GET", body?: string): Promise<HttpAn
         resolve({ status: response.statusCode ?? 0, body: text, headers: response.headers });
       });
     });
-    call.on("timeout", () => call.destroy(new Error(`no answer from ${url} within 2 s`)));
+    call.on("timeout", () =>
+      call.destroy(new Error(`no answer from ${url} within ${timeoutMs} ms`)),
+    );
     call.on("error", reject);
     call.end(body);
   });
+}
+
+/** A GET for polling: undefined if the server is down, or does not respond soon. */
+export function probe(url: string): Promise<HttpAnswer | undefined> {
+  return http(url, "GET", undefined, PROBE_MS_MAX).catch(() => undefined);
 }
 
 function delay(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** Polls until `probe` is true. For waiting on something in another process. */
+/** Polls until `isDone` is true. For waiting on something in another process. */
 export async function poll(
   what: string,
-  probe: () => Promise<boolean> | boolean,
-  deadlineMs = 30_000,
+  isDone: () => Promise<boolean> | boolean,
+  deadlineMs = EVENT_MS_MAX,
 ): Promise<void> {
   const giveUpAt = performance.now() + deadlineMs;
-  while (!(await probe())) {
+  while (!(await isDone())) {
     if (performance.now() > giveUpAt) throw new Error(`${what}: not within ${deadlineMs} ms`);
     await delay(10);
   }
@@ -190,14 +208,19 @@ export class Server {
     return `http://${this.address}`;
   }
 
-  /** Both output streams so far. */
+  /** Both output streams so far. While the process runs, wait for a line with `says`. */
   get log(): string {
     return this.#log;
   }
 
-  /** Waits for a matching log line, which may arrive after a response that was sent later. */
-  async says(line: RegExp): Promise<void> {
-    await poll(`${this.kind} says ${line}`, () => line.test(this.#log)).catch((error: unknown) => {
+  /** Waits for a log line, which may arrive after a response that was sent later. */
+  async says(line: RegExp | string, { times = 1, deadlineMs = EVENT_MS_MAX } = {}): Promise<void> {
+    const count = (): number =>
+      typeof line === "string"
+        ? this.#log.split(line).length - 1
+        : (this.#log.match(new RegExp(line, `${line.flags}g`))?.length ?? 0);
+    const isSaid = (): boolean => count() >= times;
+    await poll(`${this.kind} says ${line}`, isSaid, deadlineMs).catch((error: unknown) => {
       throw new Error(`${String(error)}\n${this.tail()}`);
     });
   }
@@ -216,7 +239,7 @@ export class Server {
             `${this.kind} exited with ${this.#exit.code ?? this.#exit.signal}:\n${this.tail()}`,
           );
         }
-        const answer = await http(`${this.url}/health`).catch(() => undefined);
+        const answer = await probe(`${this.url}/health`);
         return answer?.status === 200 && answer.body.includes('"true"');
       },
       deadlineMs,
@@ -242,6 +265,17 @@ export class Server {
     const exit = await this.exited;
     clearTimeout(timer);
     return exit;
+  }
+
+  /**
+   * Asserts that SIGTERM closes a Holdfast member in order (FR-13). The last line is missing if the
+   * member's own shutdown deadline had to end it.
+   */
+  async assertStopsGracefully(): Promise<void> {
+    const startMs = performance.now();
+    assert.deepEqual(await this.stop(), { code: 0, signal: null }, this.tail());
+    assert.match(this.tail(), /closed Holdfast member/);
+    if (IS_IDLE) assert.ok(performance.now() - startMs < 5_000, "it exits within 5 s");
   }
 
   /** SIGKILL: the process has no chance to tidy up. */
@@ -361,7 +395,7 @@ export function run(
     child.stderr.on("data", (chunk: Buffer) => {
       stderr += chunk.toString("utf8");
     });
-    const timer = setTimeout(() => child.kill("SIGKILL"), options.deadlineMs ?? 30_000);
+    const timer = setTimeout(() => child.kill("SIGKILL"), options.deadlineMs ?? EVENT_MS_MAX);
     child.on("error", (error) => {
       stderr += error.message;
     });
@@ -420,7 +454,7 @@ export class Background {
   }
 
   /** Resolves when `isDone(stdout)` holds. */
-  async until(isDone: (stdout: string) => boolean, deadlineMs = 10_000): Promise<void> {
+  async until(isDone: (stdout: string) => boolean, deadlineMs = EVENT_MS_MAX): Promise<void> {
     try {
       await poll("output of a command", () => isDone(this.stdout), deadlineMs);
     } catch {

@@ -11,7 +11,7 @@ import { test } from "node:test";
 import { Cluster } from "../harness/cluster.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { freePort } from "../harness/ports.ts";
-import { Background, http, poll, run, temporaryDirectory } from "../harness/process.ts";
+import { Background, poll, probe, run, temporaryDirectory } from "../harness/process.ts";
 
 const PATRONI = "/usr/bin/patroni";
 const [INITDB] = globSync("/usr/lib/postgresql/*/bin/initdb");
@@ -73,7 +73,7 @@ async function startNode(name: string, directory: string, store: object) {
     becomes: (role: "leader" | "replica") =>
       poll(
         `${name} is ${role}`,
-        async () => (await http(`http://${api}/${role}`).catch(() => undefined))?.status === 200,
+        async () => (await probe(`http://${api}/${role}`))?.status === 200,
         PATIENCE_MS,
       ).catch((error: unknown) => assert.fail(`${String(error)}\n${patroni.stderr.slice(-4_000)}`)),
     /** Like a machine crash: the leader key is not released, and has to expire. */

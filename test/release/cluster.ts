@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { connect } from "#client";
 import { freePort } from "../harness/ports.ts";
-import { cleanEnv, holdfastCommand, http, poll, Server } from "../harness/process.ts";
+import { cleanEnv, holdfastCommand, http, poll, probe, Server } from "../harness/process.ts";
 
 export const NAMES = ["m1", "m2", "m3"] as const;
 
@@ -51,7 +51,7 @@ export async function startMembers(launch: Launch): Promise<Server[]> {
     const isReady = async (): Promise<boolean> => {
       assert.ok(!server.hasExited, server.tail());
       // The connection is refused until the member listens.
-      const response = await http(`${server.url}/readyz`).catch(() => undefined);
+      const response = await probe(`${server.url}/readyz`);
       return response?.status === 200;
     };
     await poll("member ready", isReady, 90_000);

@@ -191,16 +191,20 @@ test("Peer: a full stream queue is reported as unreachable and does not delay ot
   a.peers.network.add(stalled.id, [stalled.url]);
   stalled.peers.network.add(a.id, [a.url]);
   await connected(a, stalled);
-  stalled.handler.receive = () => "taken";
+  let drained = 0;
+  stalled.handler.receive = () => {
+    drained += 1;
+    return "taken";
+  };
   const entries = [entryOf(2, 1, "x".repeat(1024 * 1024))];
   const append = { type: MessageType.APP, from: a.id, term: 1, logTerm: 1, index: 1, entries };
   // Send more than the queue holds without yielding, so that it cannot drain.
   for (let at = 0; at < 100; at += 1)
     a.peers.network.send(messageOf({ ...append, to: stalled.id }));
   a.peers.network.send(messageOf({ type: MessageType.HEARTBEAT, from: a.id, to: b.id, term: 1 }));
-  const startMs = performance.now();
   assert.equal((await b.handler.messages.next()).type, MessageType.HEARTBEAT);
-  assert.ok(performance.now() - startMs < 500);
+  const queued = STREAM_QUEUE_BYTES_MAX / (1024 * 1024);
+  assert.ok(drained < queued / 2, `the heartbeat waited for ${drained} appends to the other peer`);
   assert.equal(await a.handler.unreachables.next(), stalled.id);
   assert.deepEqual(new Set(a.handler.unreachables.all), new Set([stalled.id]));
 });

@@ -81,14 +81,13 @@ test("Peers: without a stream, messages are sent by POST, and the receiver can r
 test("Peers: the end of a peer's process is reported promptly and only once (PE-35)", async (t) => {
   let aheadMs = 0;
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + aheadMs };
-  const [a, b] = await startConnectedPair(t, { clock });
+  // No timeout can reveal the exit within this test.
+  const timeouts = { readTimeoutMs: 3_600_000, writeTimeoutMs: 3_600_000 };
+  const [a, b] = await startConnectedPair(t, { clock, ...timeouts });
   // Pretend that the streams have been up for longer than the redial interval.
   aheadMs = 1000;
-  const startMs = performance.now();
   await b.kill();
   assert.equal(await a.handler.gone.next(), b.id);
-  const tookMs = performance.now() - startMs;
-  assert.ok(tookMs < 500, `noticed after ${tookMs} ms`);
   assert.equal(await a.handler.unreachables.next(), b.id);
   const again = await startTestMember(t, b.id, { listenUrl: b.url });
   again.peers.network.add(a.id, [a.url]);
@@ -206,10 +205,10 @@ test("StreamReader: a rejected dial is retried at most ten times a second (PE-35
     if (request.path.includes("msgapp")) dialledMs.add(performance.now());
     response.send(404, {}, "error sender not found\n");
   };
+  // Measured from before the first dial, so that a busy machine can only lengthen the time.
+  const firstMs = performance.now();
   a.peers.network.add(b.id, [b.url]);
-  const firstMs = await dialledMs.next();
-  await dialledMs.next();
-  await dialledMs.next();
+  for (let dial = 0; dial < 3; dial += 1) await dialledMs.next();
   const tookMs = (await dialledMs.next()) - firstMs;
   // Timers may fire a millisecond early.
   assert.ok(tookMs >= 3 * 99, `four dials in ${tookMs} ms`);

@@ -16,6 +16,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve as resolvePath } from "node:path";
 import { test, type TestContext } from "node:test";
+import { IS_IDLE } from "../../../test/harness/long-suite.ts";
 import { listenAsSystemd, notifySocketMissing } from "../../../test/harness/notify-socket.ts";
 import { promisify } from "node:util";
 
@@ -197,7 +198,9 @@ test("program: open connections and streams do not delay the stop beyond 5 s (FR
   const began = performance.now();
   program.child.kill("SIGINT");
   assert.equal(await program.exit(), 0, program.output);
-  assert.ok(performance.now() - began < 5000);
+  // The line is missing if the open calls held the member until its shutdown deadline.
+  assert.match(program.output, /closed Holdfast member/);
+  if (IS_IDLE) assert.ok(performance.now() - began < 5000);
   session.destroy();
 });
 

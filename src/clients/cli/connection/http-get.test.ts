@@ -6,6 +6,7 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { goDialText, httpGet, HttpGetError } from "./http-get.ts";
 
 const GENEROUS_MS = 10_000;
@@ -32,12 +33,12 @@ test("httpGet: resolves for any HTTP status", async (t) => {
 
 test("httpGet: times out if the server accepts but never responds", async (t) => {
   const url = await serving(t, undefined);
-  const begin = performance.now();
-  await assert.rejects(httpGet(url, { tls: undefined, timeoutMs: 50 }), {
+  // Timers fire in order on a busy machine too, so the shorter timeout always wins.
+  const later = delay(GENEROUS_MS / 2, undefined, { ref: false });
+  await assert.rejects(Promise.race([httpGet(url, { tls: undefined, timeoutMs: 50 }), later]), {
     code: "ETIMEDOUT",
     message: "context deadline exceeded (Client.Timeout exceeded while awaiting headers)",
   });
-  assert.ok(performance.now() - begin < GENEROUS_MS / 2);
 });
 
 test("httpGet: rejects a truncated response", async (t) => {
