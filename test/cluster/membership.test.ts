@@ -101,6 +101,20 @@ test("learner: does not vote, is promoted once it has caught up, then counts tow
   await allWell(cluster, workload, nodes);
 });
 
+test("learner: cut off with the leader → its acknowledgements commit nothing", async () => {
+  const { cluster, workload } = await busy({ seed: 104 });
+  const learner = await cluster.join("m4", { isLearner: true });
+  await cluster.settled(learner.running.published);
+  const leader = await cluster.untilLeader();
+  const majority = cluster.nodes.filter((node) => node !== leader && node !== learner);
+  cluster.network.partition([[leader.host, learner.host], majority.map(({ host }) => host)]);
+  await cluster.refusal(cluster.putOn(leader, "minority", "lost"));
+  await cluster.settled(cluster.putOn(majority[0] as ClusterNode, "majority", "kept"));
+  cluster.network.heal();
+  assert.equal(await cluster.get("minority"), undefined);
+  await allWell(cluster, workload);
+});
+
 test("learner: one that lags is refused promotion, and can be removed while it is down (CL-08)", async () => {
   const { cluster, workload } = await busy({ seed: 104 });
   const learner = await cluster.join("m4", { isLearner: true });

@@ -105,6 +105,26 @@ test("snapshot: leadership moves during the transfer → the follower installs o
   }
 });
 
+test("snapshot: a second one arrives while the first is being installed → the follower installs one at a time", async () => {
+  const { cluster, late, workload } = await lagging({ seed: 78 });
+  await cluster.settled(late.start());
+  late.diskDelayMaxMs = 400;
+  // Each new leader sends its own snapshot, at a later index.
+  for (let round = 0; round < 12; round += 1) {
+    const leader = await cluster.untilLeader();
+    const other = cluster.live.find((node) => node !== leader && node !== late) as ClusterNode;
+    for (let number = 0; number < 40; number += 1) {
+      await cluster.settled(workload.write(leader, `k${number % 30}`, `${round} ${number}`));
+    }
+    await cluster.run(1_000);
+    await cluster.settled(
+      cluster.ask<void>(leader, (member, waiter) => member.cluster.moveLeader(other.id, waiter)),
+    );
+  }
+  late.diskDelayMaxMs = 0;
+  await allWell(cluster, workload);
+});
+
 test("snapshot: writes continue during the transfer → none is lost or applied twice", async () => {
   const { cluster, late, workload } = await lagging({ seed: 75 });
   cluster.network.setConditions("m1", "m2", { delayMinMs: 5, delayMaxMs: 15 });

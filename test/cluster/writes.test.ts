@@ -106,6 +106,9 @@ test("get: on a deposed leader that does not know it yet → never returns stale
   await cluster.put("a", "old");
   // The old leader still hears the others, which no longer hear it.
   for (const { host } of cluster.followers()) cluster.network.cutOneWay(old.host, host);
+  // It still considers itself the leader, but no majority can confirm that.
+  const unconfirmed = cluster.getOn(old, "a");
+  unconfirmed.catch(() => undefined);
   const ask = () =>
     cluster.getOn(old, "a").then(
       (value) => assert.equal(value, "new"),
@@ -119,6 +122,7 @@ test("get: on a deposed leader that does not know it yet → never returns stale
     asked.push(ask());
   }
   await cluster.settled(Promise.all(asked));
+  await cluster.refusal(unconfirmed);
   cluster.network.heal();
   await cluster.until(() => old.running.leader === second.id, "the old leader to follow");
   assert.equal(await cluster.settled(cluster.getOn(old, "a")), "new");

@@ -93,7 +93,7 @@ export const CONSENSUS: readonly Mutant[] = [
         replace: "if (this.id !== 0n) {",
       },
     ],
-    trial: { kind: "simulate", members: 3 },
+    trial: { kind: "test", file: "test/cluster/writes.test.ts", name: "^get: on a deposed leader" },
   },
   {
     name: "read-before-own-term",
@@ -135,11 +135,9 @@ export const CONSENSUS: readonly Mutant[] = [
       },
     ],
     trial: {
-      kind: "simulate",
-      members: 3,
-      faults: ["changeMembers", "changeMembers", "split", "cuts", "bridge"],
-      settings: { electionTimeoutMs: 2_000, heartbeatMs: 100 },
-      traffic: { profile: "put", restMaxMs: 60 },
+      kind: "test",
+      file: "test/cluster/membership.test.ts",
+      name: "^learner: cut off with the leader",
     },
   },
   {

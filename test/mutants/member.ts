@@ -88,16 +88,9 @@ export const MEMBER: readonly Mutant[] = [
       },
     ],
     trial: {
-      kind: "simulate",
-      members: 3,
-      faults: ["fallBehind", "moveLeader", "isolateLeader", "crashLeader"],
-      settings: {
-        snapshotCount: 5,
-        snapshotCatchUpEntries: 0,
-        electionTimeoutMs: 300,
-        heartbeatMs: 30,
-      },
-      diskDelayMaxMs: 400,
+      kind: "test",
+      file: "test/cluster/snapshot.test.ts",
+      name: "^snapshot: a second one arrives",
     },
   },
   {

@@ -24,8 +24,8 @@ export type Trial =
     }
   /** Exhaustive exploration of the states of three Raft nodes. */
   | { readonly kind: "explore"; readonly scope: string }
-  /** A test file. */
-  | { readonly kind: "test"; readonly file: string };
+  /** A test file, or only its tests whose names match the pattern `name`. */
+  | { readonly kind: "test"; readonly file: string; readonly name?: string };
 
 export interface Mutant {
   readonly name: string;

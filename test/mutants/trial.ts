@@ -66,10 +66,11 @@ function explored(scope: string): Found {
   };
 }
 
-function tested(file: string): Found {
+function tested({ file, name }: Extract<Trial, { kind: "test" }>): Found {
   // Remove NODE_TEST_CONTEXT, so that the child test runner does not report to ours.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const result = spawnSync(process.execPath, ["--test", file], { encoding: "utf8", env });
+  const only = name === undefined ? [] : [`--test-name-pattern=${name}`];
+  const result = spawnSync(process.execPath, ["--test", ...only, file], { encoding: "utf8", env });
   const text = /^✖ .*$/m.exec(result.stdout)?.[0] ?? "";
   return { isCaught: result.status !== 0, check: file, text, tried: "1 test file" };
 }
@@ -78,7 +79,7 @@ async function main([name = "", first = "1", count = "100"]: string[]): Promise<
   const { trial } = mutantNamed(name);
   let found: Found;
   if (trial.kind === "simulate") found = await simulated(trial, Number(first), Number(count));
-  else found = trial.kind === "explore" ? explored(trial.scope) : tested(trial.file);
+  else found = trial.kind === "explore" ? explored(trial.scope) : tested(trial);
   console.log(JSON.stringify({ ...found, text: found.text.slice(0, 1_000) }));
   process.exit(0);
 }
