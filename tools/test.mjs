@@ -7,7 +7,7 @@
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import {
   bin,
@@ -54,12 +54,14 @@ function parse() {
         unit: { type: "boolean", default: false },
         strict: { type: "boolean", default: false },
         seed: { type: "string" },
+        passed: { type: "string" },
         minutes: { type: "string" },
         "check-only": { type: "boolean", default: false },
       },
     });
   } catch (error) {
-    const options = "--unit, --long, --scale F, --strict, --seed N, --minutes N, --check-only";
+    const options =
+      "--unit, --long, --scale F, --strict, --seed N, --passed PATH, --minutes N, --check-only";
     return fail(`${error.message}; the options are ${options}`, 2);
   }
 }
@@ -96,7 +98,26 @@ function select(patterns) {
   return { files: all, names: patterns.map((pattern) => `--test-name-pattern=${pattern}`) };
 }
 
+/**
+ * Runs the files with `args`, and returns the exit code. With `--passed`, it leaves out those that
+ * the list at that path plus `suffix` names, and adds to the list those that pass.
+ */
+async function runFiles(args, paths, moreEnv, suffix) {
+  const list = passedPath === undefined ? undefined : passedPath + suffix;
+  const done = list !== undefined && existsSync(list) ? readFileSync(list, "utf8").split("\n") : [];
+  const left = paths.filter((path) => !done.includes(path));
+  if (left.length < paths.length) {
+    say(`${paths.length - left.length} test files passed in an earlier run`);
+  }
+  // Without files, the runner would look for them by itself.
+  if (left.length === 0) return 0;
+  const all = ["--test", ...args, ...left];
+  return await runInForeground(nodePath(), all, { ...env, ...moreEnv, PASSED_FILE: list });
+}
+
 const { values, positionals } = parse();
+if (values.passed !== undefined && !values.long) fail("--passed needs --long", 2);
+const passedPath = values.passed === undefined ? undefined : resolve(values.passed);
 process.chdir(ROOT);
 if (values.unit) setUpPackages();
 const built = !values.unit && setUp();
@@ -132,18 +153,21 @@ if (!narrowed) {
 }
 
 const { files, names } = select(positionals);
+if (passedPath !== undefined && names.length > 0) fail("--passed needs whole test files", 2);
 const timeoutMs = (values.long ? FILE_MINUTES_MAX.long : FILE_MINUTES_MAX.short) * 60_000;
 const limits = [`--test-concurrency=${CONCURRENCY}`, `--test-timeout=${timeoutMs}`];
 const skipFile = join(ROOT, ".cache", `skips-${process.pid}.jsonl`);
 mkdirSync(join(ROOT, ".cache"), { recursive: true });
-const reporters = [
-  ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
-  ...["--test-reporter=./tools/skip-reporter.mjs", `--test-reporter-destination=${skipFile}`],
+const reporter = (name, to) => [`--test-reporter=${name}`, `--test-reporter-destination=${to}`];
+const shownReporters = [
+  ...reporter("spec", "stdout"),
+  // The long suite takes hours, so its failures are also printed at once.
+  ...(values.long ? reporter("./tools/progress-reporter.mjs", "stdout") : []),
 ];
+const reporters = [...shownReporters, ...reporter("./tools/skip-reporter.mjs", skipFile)];
 const batches = join(".cache", `batches-${process.pid}`);
 // In the long suite a single file can take minutes.
 const runnerFiles = values.long ? files : batchTests(files, batches);
-const args = ["--test", ...limits, ...reporters, ...names, ...runnerFiles];
 let timer;
 if (values.minutes !== undefined) {
   const minutes = Number(values.minutes);
@@ -153,13 +177,13 @@ if (values.minutes !== undefined) {
     process.kill(process.pid, "SIGTERM");
   }, minutes * 60_000);
 }
-let code = await runInForeground(nodePath(), args, env);
+let code = await runFiles([...limits, ...reporters, ...names], runnerFiles, {}, "");
 // The long suite repeats the differential tests with Debian's etcd 3.4 and `--compat 3.4`.
 const compared = files.filter((path) => COMPARED_WITH_34.test(path));
 if (code === 0 && values.long && env.COMPARE_WITH === undefined && compared.length > 0) {
   say("COMPARE_WITH=3.4");
-  const again = ["--test", ...limits, ...names, ...compared];
-  code = await runInForeground(nodePath(), again, { ...env, COMPARE_WITH: "3.4" });
+  const again = [...limits, ...shownReporters, ...names];
+  code = await runFiles(again, compared, { COMPARE_WITH: "3.4" }, "-3.4");
 }
 clearTimeout(timer);
 rmSync(batches, { recursive: true, force: true });

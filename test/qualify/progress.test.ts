@@ -1,0 +1,22 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { obstacleToResuming, rowOf } from "./progress.ts";
+
+test("qualification: resumes only on the same clean commit, Node.js, hours and seed", () => {
+  const subject = { commit: "abc", node: "v24", hours: 8, seed: 7 };
+  assert.equal(obstacleToResuming(subject, subject), undefined);
+  for (const change of [{ commit: "abd" }, { node: "v26" }, { hours: 1 }, { seed: 8 }]) {
+    const obstacle = obstacleToResuming(subject, { ...subject, ...change });
+    assert.match(obstacle ?? "", new RegExp(`had ${Object.keys(change).join()} `));
+  }
+  const dirty = { ...subject, commit: "abc-dirty" };
+  assert.match(obstacleToResuming(dirty, dirty) ?? "", /uncommitted/);
+});
+
+test("qualification: a resumed stage's row names its earlier attempts", () => {
+  const failed = { result: "FAILED", minutes: 5, details: "" } as const;
+  const passed = { result: "passed", minutes: 2, details: "a|b" } as const;
+  assert.equal(rowOf("x", [failed, passed], false), "| x | passed (before: FAILED) | 7 | a\\|b |");
+  assert.match(rowOf("x", [passed], true), /passed in an earlier run/);
+  assert.match(rowOf("x", [], false), /not run/);
+});

@@ -1,0 +1,54 @@
+/**
+ * A reporter for `node --test` that prints each failure when it happens; Node's own print the
+ * details only at the end. Every line begins with "! ".
+ *
+ * If PASSED_FILE is set, each test file that passes with no unexpected skip is added to that file.
+ */
+import { appendFileSync } from "node:fs";
+import { relative, resolve } from "node:path";
+import { inspect } from "node:util";
+import { summarizeSkips } from "./skips.mjs";
+
+/** These only repeat that another test has failed. */
+const CONSEQUENCES = new Set(["subtestsFailed", "cancelledByParent"]);
+const FAILURE_LINES_MAX = 80;
+
+function failureText({ file, name, details: { error } }) {
+  const text = `${relative(".", file)}: ${name}\n${inspect(error.cause ?? error)}`;
+  const lines = text.split("\n").slice(0, FAILURE_LINES_MAX);
+  return lines.map((line) => `! ${line}\n`).join("");
+}
+
+function isUnexpectedSkip({ file, skip }) {
+  if (skip === undefined || skip === false) return false;
+  return summarizeSkips([{ file, reason: String(skip) }], true).unexpected.length > 0;
+}
+
+async function* report(events) {
+  const { PASSED_FILE } = process.env;
+  const incomplete = new Set();
+  let hasSkipped = false;
+  // A file has passed after both its summary and the exit of its process, in either order.
+  const halfDone = new Set();
+  for await (const { type, data } of events) {
+    if (data?.file === undefined) continue;
+    const isComplete = type === "test:complete";
+    const isFailure = isComplete && !data.details.passed && data.todo === undefined;
+    if (isFailure && !CONSEQUENCES.has(data.details.error.failureType)) yield failureText(data);
+    // A skip may name a helper as its file, but it precedes the summary of the file that ran it.
+    hasSkipped ||= type === "test:pass" && isUnexpectedSkip(data);
+    if (type === "test:summary") {
+      if (hasSkipped) incomplete.add(data.file);
+      hasSkipped = false;
+    }
+    const hasExited = isComplete && data.details.passed && resolve(data.name) === data.file;
+    if (!hasExited && !(type === "test:summary" && data.success)) continue;
+    if (!halfDone.has(data.file)) halfDone.add(data.file);
+    else if (PASSED_FILE !== undefined && !incomplete.has(data.file)) {
+      appendFileSync(PASSED_FILE, `${relative(".", data.file)}\n`);
+    }
+  }
+}
+
+// oxlint-disable-next-line import/no-default-export -- the test runner requires it
+export { report as default };
