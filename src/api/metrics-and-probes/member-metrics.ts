@@ -1,4 +1,5 @@
 /** The member's metrics under etcd's names. */
+import { PRIORITY_DEFAULT } from "#base";
 import { type ErrorId, errors } from "#errors";
 import type { Member, MemberMetrics } from "#member";
 import { alarmName } from "#wire";
@@ -186,7 +187,7 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
     gauge(
       "holdfast_leader_priority",
       "This member's leader priority.",
-      () => cluster?.leaderPriority ?? 1,
+      () => cluster?.leaderPriority ?? PRIORITY_DEFAULT,
     ),
     gauge(
       "holdfast_leader_held",

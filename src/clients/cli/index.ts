@@ -27,5 +27,5 @@ export { warnOfCarriageReturn } from "./password.ts";
 export { processIo, startChild } from "./process-io.ts";
 export type { Command, Entry, Invocation, Program } from "./program.ts";
 export { resolveCommand, runCommand, runProgram, UnknownCommandError } from "./run.ts";
-export { columns, table } from "./table.ts";
+export { columnBlock, columns, table } from "./table.ts";
 export { type Verb, VERBS } from "./verbs.ts";

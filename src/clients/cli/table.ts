@@ -10,6 +10,11 @@ export function columns(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => `${row.map(pad).join("  ").trimEnd()}\n`).join("");
 }
 
+/** The lines of `columns`, and an empty line to end the block. */
+export function columnBlock(rows: readonly (readonly string[])[]): string[] {
+  return [...columns(rows).trimEnd().split("\n"), ""];
+}
+
 /** A framed table. The header is shown in capitals, `_` as a space. Ends with a newline. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const names = header.map((name) => name.replaceAll("_", " ").toUpperCase());

@@ -1,4 +1,5 @@
 /** The round-trip times between members, and whether their timeouts suit them. */
+import { ELECTION_MS_MAX } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import { nameOf, secondsText } from "./member-row.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
@@ -12,8 +13,6 @@ const ELECTION_ROUND_TRIPS = 10;
 /** The advice leaves a margin and is rounded up, so that jitter does not bring the warning back. */
 const MARGIN = 1.2;
 const HEARTBEAT_STEP_MS = 50;
-/** The server refuses a longer --election-timeout. */
-const ELECTION_MS_MAX = 50_000;
 
 /** The round-trip time that the member named `from` has measured to the member named `to`. */
 export interface RoundTrip {

@@ -1,5 +1,5 @@
 /** Whether a cluster survives the loss of each zone, and the findings if it does not. */
-import { type ZonedVoter, type ZoneTolerance, zoneTolerance } from "#base";
+import { fatalZones, type ZonedVoter, type ZoneTolerance, zoneTolerance } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import type { MemberRow, Role } from "./member-row.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
@@ -47,11 +47,11 @@ function zoneFindings(
   const name = "";
   const members = voters.filter((one) => one.isAvailable && one.zone === "").map((one) => one.name);
   if (members.length > 0) return [diagnose("zone-missing", { name, members })];
-  const fatal = (rows: readonly ZoneTolerance[]): string[] =>
-    rows.filter(({ survivesLoss }) => !survivesLoss).map(({ zone }) => zone);
-  const crowded = fatal(zoneTolerance(voters.map((voter) => ({ ...voter, isAvailable: true }))));
+  const crowded = fatalZones(
+    zoneTolerance(voters.map((voter) => ({ ...voter, isAvailable: true }))),
+  );
   if (crowded.length > 0) return [diagnose("zone-holds-quorum", { name, zones: crowded })];
   // With a tolerance of 0, "no-fault-tolerance" already says more than this would.
-  if (failureTolerance === 0 || fatal(zones).length === 0) return [];
-  return [diagnose("no-zone-tolerance", { name, zones: fatal(zones) })];
+  if (failureTolerance === 0 || fatalZones(zones).length === 0) return [];
+  return [diagnose("no-zone-tolerance", { name, zones: fatalZones(zones) })];
 }

@@ -42,7 +42,12 @@ export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
 export { errorText, toError } from "./error-text.ts";
 export { quorumSize } from "./quorum-size.ts";
-export { type ZonedVoter, type ZoneTolerance, zoneTolerance } from "./zone-tolerance.ts";
+export {
+  fatalZones,
+  type ZonedVoter,
+  type ZoneTolerance,
+  zoneTolerance,
+} from "./zone-tolerance.ts";
 export { scaledTimeoutMs } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";

@@ -30,3 +30,8 @@ export function zoneTolerance(voters: readonly ZonedVoter[]): ZoneTolerance[] {
     return { zone, voters: names.sort(), remainingVoters, survivesLoss };
   });
 }
+
+/** The names of the zones whose loss would end the quorum. */
+export function fatalZones(zones: readonly ZoneTolerance[]): string[] {
+  return zones.filter(({ survivesLoss }) => !survivesLoss).map(({ zone }) => zone);
+}

@@ -45,6 +45,7 @@ export {
   isOldRelease,
   PEER_FEATURES,
   parseOrigin,
+  releaseText,
   type PeerFeature,
   RUNS_ELSEWHERE,
 } from "./peers.ts";

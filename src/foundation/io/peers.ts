@@ -62,6 +62,11 @@ export interface PeerRelease {
   readonly zone?: string;
 }
 
+/** For messages: "etcd", or "Holdfast" and its version. */
+export function releaseText({ version }: PeerRelease): string {
+  return version === "" ? "etcd" : `Holdfast ${version}`;
+}
+
 /** Whether the peer runs Holdfast 0.1 or 0.2. */
 export function isOldRelease({ version }: PeerRelease): boolean {
   return /^0\.[12]\./.test(version);

@@ -57,11 +57,10 @@ export class Transport {
 
   /** Resolves when the response's headers have arrived. Rejects with a Failure. */
   async send(request: HttpRequest): Promise<HttpResponse> {
-    const { method, url, path, body, signal } = request;
-    // A server that rejects a request closes the connection. Its response would be lost if a large
-    // body were still being written, so that waits for the server's consent.
-    const isLarge = (body?.length ?? 0) > SLICE_BYTES;
-    const headers = isLarge ? { ...request.headers, expect: "100-continue" } : request.headers;
+    const { method, url, path, signal } = request;
+    const headers = needsConsent(request)
+      ? { ...request.headers, expect: "100-continue" }
+      : request.headers;
     signal.throwIfAborted();
     const agent = this.#agentFor(url, request.isDirect === true || isLoopback(url));
     const { request: open } = url.protocol === "https:" ? https : http;
@@ -89,6 +88,14 @@ export class Transport {
     this.#agents.set(key, agent);
     return agent;
   }
+}
+
+/**
+ * Whether the body waits for "100 Continue". A server that rejects a request closes the connection,
+ * and its response would be lost if a large body were still being written.
+ */
+function needsConsent({ body }: HttpRequest): boolean {
+  return (body?.length ?? 0) > SLICE_BYTES;
 }
 
 /** The proxy for `protocol`, in the form that Node.js takes. As in Go, the scheme is optional. */
@@ -136,7 +143,7 @@ class Exchange {
 
   async #writeBody(): Promise<void> {
     const { body = new Uint8Array() } = this.#request;
-    if (body.length > SLICE_BYTES) await this.#consent();
+    if (needsConsent(this.#request)) await this.#consent();
     let at = 0;
     for (; body.length - at > SLICE_BYTES; at += SLICE_BYTES) {
       if (this.#isOver) return;

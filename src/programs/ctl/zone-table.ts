@@ -1,6 +1,6 @@
 /** The table of zones in `holdfast health` and `fleet status`. */
 import type { ZoneTolerance } from "#base";
-import { columns } from "#cli";
+import { columnBlock } from "#cli";
 
 const HEAD = ["ZONE", "VOTERS", "IF THE ZONE IS LOST"];
 
@@ -11,10 +11,5 @@ export function zoneTable(zones: readonly ZoneTolerance[], voterCount: number): 
     const outcome = survivesLoss ? "the cluster survives" : "the quorum is lost";
     return [zone, voters.join(","), `${outcome}: ${remainingVoters} of ${voterCount} voters left`];
   });
-  return [
-    ...columns([HEAD, ...rows])
-      .trimEnd()
-      .split("\n"),
-    "",
-  ];
+  return columnBlock([HEAD, ...rows]);
 }

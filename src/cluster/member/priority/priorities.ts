@@ -9,7 +9,7 @@ import { priorityRevisionOf } from "#apply";
 import { errorText } from "#base";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
-import { isOldRelease, type Logger, type PeerRelease } from "#io";
+import { isOldRelease, type Logger, type PeerRelease, releaseText } from "#io";
 import type { Features } from "../cluster/features.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { Proposer } from "../replication/proposer.ts";
@@ -122,7 +122,7 @@ export class Priorities implements MemberPriorities {
   #requireSupport({ id, name }: ClusterMember): void {
     const release = this.#options.features.releaseOf(id);
     if (release === undefined || !lacksPriorities(release)) return;
-    const runs = release.version === "" ? "etcd" : `Holdfast ${release.version}`;
+    const runs = releaseText(release);
     throw new EtcdError(
       "PrioritiesNotSupported",
       Code.FAILED_PRECONDITION,

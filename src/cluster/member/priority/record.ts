@@ -2,9 +2,9 @@
  * The replicated record of leader priorities, and the changes to it. Pure. It is stored as JSON;
  * later releases may add fields.
  */
+import { PRIORITY_DEFAULT } from "#base";
 import { array, count, hexId, type Infer, object, parseAs, string } from "#schema";
 
-export const PRIORITY_DEFAULT = 1;
 export const PRIORITY_MAX = 1_000;
 /** Rows of removed members that are kept for their replacements. If exceeded: the oldest go. */
 const FORMER_ROWS_MAX = 16;

@@ -7,7 +7,7 @@ import type { ApplyResponse } from "#apply";
 import type { Caller } from "#auth";
 import { formatId } from "#datadir";
 import { Code, EtcdError, RATE_QUOTA_EXCEEDED } from "#errors";
-import type { Clock, Logger } from "#io";
+import { type Clock, type Logger, releaseText } from "#io";
 import { checkQuota, describeQuota, type Excess, type QuotaReader, quotaNotFound } from "#quotas";
 import { EMPTY_QUOTA, type QuotaAction, type QuotaSpec } from "#wire";
 import type { Features } from "../cluster/features.ts";
@@ -87,8 +87,7 @@ export class QuotaService implements MemberQuotas {
     const problem =
       release === undefined
         ? "has not been reached, so it may lack quotas; start it or remove it first"
-        : `runs ${release.version === "" ? "etcd" : `Holdfast ${release.version}`}, which has no ` +
-          "quotas; upgrade it or remove it first";
+        : `runs ${releaseText(release)}, which has no quotas; upgrade it or remove it first`;
     const member = name === "" ? formatId(id) : `${name} (${formatId(id)})`;
     const message = `holdfast: cannot set a quota: member ${member} ${problem}`;
     return new EtcdError("QuotasNotSupported", Code.FAILED_PRECONDITION, message);

@@ -1,6 +1,7 @@
 /** The cluster view: health, what to do about it, members and charts. */
 import { useState } from "preact/hooks";
 import { humanBytes } from "#base/human-bytes";
+import { PRIORITY_DEFAULT } from "#base/limits";
 import type { ClusterView, MemberView } from "../api.ts";
 import { Chart } from "./chart.tsx";
 import { call, useCall } from "./client.tsx";
@@ -107,7 +108,9 @@ function Members(props: { members: readonly MemberView[]; allowsWrites: boolean 
   const { members, allowsWrites } = props;
   const [target, setTarget] = useState<MemberView>();
   const hasZones = members.some(({ zone }) => zone !== undefined);
-  const hasPriorities = members.some(({ leaderPriority = 1 }) => leaderPriority !== 1);
+  const hasPriorities = members.some(
+    ({ leaderPriority = PRIORITY_DEFAULT }) => leaderPriority !== PRIORITY_DEFAULT,
+  );
   const hasPeers = members.length > 1;
   const place = [...(hasZones ? ["Zone"] : []), ...(hasPeers ? ["Round trip to"] : [])];
   const priority = hasPriorities ? ["Priority"] : [];

@@ -1,4 +1,5 @@
 /** The fleet's status as text. */
+import { fatalZones } from "#base";
 import type { FleetStatus, HostStatus } from "#fleet";
 import { columns } from "#cli";
 import { zoneTable } from "../zone-table.ts";
@@ -32,9 +33,9 @@ export function statusText(status: FleetStatus): string {
     `Size ${size}: ${healthyVoters} of ${plural(voters, "voter")} healthy, ${plural(standbys, "standby")}. ` +
     `The cluster can tolerate ${plural(failureTolerance, "failure")}.\n`;
   const zones = status.zones ?? [];
-  const needed = zones
-    .filter(({ survivesLoss }) => zones.length > 1 && !survivesLoss)
-    .map(({ zone }) => `Warning: the cluster would not survive the loss of zone ${zone}.\n`);
+  const needed = (zones.length > 1 ? fatalZones(zones) : []).map(
+    (zone) => `Warning: the cluster would not survive the loss of zone ${zone}.\n`,
+  );
   return [
     columns([HEADER, ...hosts.map(hostRow)]),
     "\n",

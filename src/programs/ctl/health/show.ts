@@ -1,6 +1,6 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
-import { styled, type TextStyle } from "#base";
-import { columns } from "#cli";
+import { PRIORITY_DEFAULT, styled, type TextStyle } from "#base";
+import { columnBlock, columns } from "#cli";
 import { type Assessment, bytesText, type MemberRow, secondsText } from "#health-report";
 import { zoneTable } from "../zone-table.ts";
 
@@ -42,16 +42,16 @@ function roundTripLines({ rows, roundTrips }: Assessment): string[] {
   const names = rows.map(({ name }) => name);
   const cell = (from: string, to: string): string =>
     secondsText(roundTrips.find((one) => one.from === from && one.to === to)?.seconds);
-  const table = columns([
+  return columnBlock([
     ["ROUND TRIP", ...names.map((to) => `to ${to}`)],
     ...names.map((from) => [`from ${from}`, ...names.map((to) => cell(from, to))]),
   ]);
-  return [...table.trimEnd().split("\n"), ""];
 }
 
 /** Nothing while every member has the default priority. */
 function priorityLines({ rows }: Assessment): string[] {
-  if (rows.every(({ leaderPriority = 1 }) => leaderPriority === 1)) return [];
+  if (rows.every(({ leaderPriority = PRIORITY_DEFAULT }) => leaderPriority === PRIORITY_DEFAULT))
+    return [];
   const priorities = rows.map(({ name, leaderPriority = "-" }) => `${name} ${leaderPriority}`);
   const holds = rows
     .filter(({ isLeaderHeld }) => isLeaderHeld)

@@ -1,4 +1,5 @@
 /** What replacing and restarting members have in common. */
+import { PRIORITY_DEFAULT } from "#base";
 import { object, parseAs, string } from "#schema";
 import { type Client, isRefusal } from "#client";
 import type { Context } from "../context.ts";
@@ -97,7 +98,7 @@ export async function moveLeadership(
     (a, b) =>
       Number(a.priority === 0) - Number(b.priority === 0) ||
       Number(isPreferred(b)) - Number(isPreferred(a)) ||
-      (b.priority ?? 1) - (a.priority ?? 1) ||
+      (b.priority ?? PRIORITY_DEFAULT) - (a.priority ?? PRIORITY_DEFAULT) ||
       lagOf(view, a) - lagOf(view, b),
   )[0];
   if (leader === undefined || target === undefined) {

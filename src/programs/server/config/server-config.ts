@@ -2,6 +2,7 @@
  * Builds the server's configuration: the rules that involve more than one flag. Error messages are
  * etcd's where it has one.
  */
+import { ELECTION_MS_MAX } from "#base";
 import { type BackupSettings, windowMaxMs } from "#backup";
 import type { Retention } from "#member";
 import { isS3Url } from "#s3/location";
@@ -26,7 +27,6 @@ export interface Resolved {
   readonly warnings: readonly string[];
 }
 
-const ELECTION_MS_MAX = 50_000;
 /** The zone travels in a header of each request to a peer. */
 const ZONE_LENGTH_MAX = 255;
 const REQUEST_BYTES_WARNED = 10 * 1024 * 1024;

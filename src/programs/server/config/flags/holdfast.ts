@@ -1,4 +1,5 @@
 /** Flags that etcd does not have, and those that control the program itself. */
+import { PRIORITY_DEFAULT } from "#base";
 import type { FlagSpecs } from "./spec.ts";
 
 export const HOLDFAST_FLAGS = {
@@ -57,7 +58,7 @@ export const HOLDFAST_FLAGS = {
   },
   "leader-priority": {
     kind: "uint",
-    default: "1",
+    default: String(PRIORITY_DEFAULT),
     help: "Leadership moves to the healthy member with the highest priority, from 0 to 1000. A member with 0 leads only while no other can.",
     maximum: 1_000,
     setting: "leaderPriority",
