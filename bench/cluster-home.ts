@@ -5,12 +5,16 @@ import { rmSync } from "node:fs";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { freePort } from "../test/harness/ports.ts";
 import {
   decodeMessage,
   encodeMessage,
   MemberAddRequestSchema,
   MemberAddResponseSchema,
+  MemberListRequestSchema,
+  MemberListResponseSchema,
+  MemberRemoveRequestSchema,
   StatusRequestSchema,
   StatusResponseSchema,
 } from "#wire";
@@ -27,7 +31,10 @@ import {
 
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const MEMBER_ADD = "/etcdserverpb.Cluster/MemberAdd";
-const READY_SECONDS = 120;
+const MEMBER_LIST = "/etcdserverpb.Cluster/MemberList";
+const MEMBER_REMOVE = "/etcdserverpb.Cluster/MemberRemove";
+/** Long enough for a large store on a cold cache. */
+const READY_SECONDS = 600;
 /** The interval of readiness polls: long enough that they add little to a start's CPU time. */
 const READY_RETRY_MS = 50;
 const STATUS_MS = 500;
@@ -41,6 +48,7 @@ export interface MemberStatus {
   readonly term: bigint;
   readonly index: bigint;
   readonly appliedIndex: bigint;
+  readonly storeBytes: number;
 }
 
 export class BenchMember {
@@ -70,6 +78,10 @@ export class BenchMember {
     return urlOf(this.#program, this.peerPort);
   }
 
+  get dataDirectory(): string {
+    return join(this.#directory, "data");
+  }
+
   get running(): RunningServer {
     if (this.#running === undefined) throw new Error(`${this.name} was not started`);
     return this.#running;
@@ -82,7 +94,7 @@ export class BenchMember {
     const args = [
       ...this.#program.args,
       `--name=${this.name}`,
-      `--data-dir=${join(this.#directory, "data")}`,
+      `--data-dir=${this.dataDirectory}`,
       `--listen-client-urls=${client}`,
       `--advertise-client-urls=${client}`,
       `--listen-peer-urls=${this.peerUrl}`,
@@ -121,6 +133,7 @@ export class BenchMember {
       term: status.raftTerm,
       index: status.raftIndex,
       appliedIndex: status.raftAppliedIndex,
+      storeBytes: Number(status.dbSize),
     };
   }
 
@@ -136,11 +149,25 @@ export class BenchMember {
     return members.map((member) => [member.name, member.peerURLs[0] ?? ""] as const);
   }
 
+  /** Removes all learners through this member. */
+  async removeLearners(): Promise<void> {
+    const request = encodeMessage(MemberListRequestSchema, {});
+    const bytes = await this.#ask(MEMBER_LIST, request, LEADER_MS_MAX);
+    if (bytes === undefined) throw new Error(`${this.name} did not list the members`);
+    for (const { ID, isLearner } of decodeMessage(MemberListResponseSchema, bytes).members) {
+      if (!isLearner) continue;
+      const removal = encodeMessage(MemberRemoveRequestSchema, { ID });
+      if ((await this.#ask(MEMBER_REMOVE, removal, LEADER_MS_MAX)) === undefined) {
+        throw new Error(`${this.name} did not remove the learner ${ID.toString(16)}`);
+      }
+    }
+  }
+
   async #ask(path: string, request: Buffer, timeoutMs: number): Promise<Buffer | undefined> {
     const channel = await Http2Channel.connect(this.clientPort).catch(() => undefined);
     if (channel === undefined) return undefined;
     try {
-      const late = pause(timeoutMs).then(() => undefined);
+      const late = sleep(timeoutMs, undefined, { ref: false });
       return await Promise.race([callOnce(channel, path, request).catch(() => undefined), late]);
     } finally {
       channel.close();

@@ -1,15 +1,14 @@
 /**
- * How Holdfast's costs grow with the number of keys and of watchers, on one member:
- *
- *   npm run bench:curves -- [--keys A,B] [--watchers A,B] [--holdfast FILE] [--directory DIR]
- *
- * An empty list leaves its table out. bench/README.md describes the columns.
+ * How the costs of one member grow with the number of keys, the number of watchers and the size of a
+ * store of pods. bench/README.md describes the columns.
  */
-import { loadavg } from "node:os";
+import { loadavg, tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
+import { flagsOf, misused, positive } from "../test/harness/arguments.ts";
 import { PAGE_KEYS } from "./cases.ts";
 import { type KeyCosts, measureKeyCurve } from "./key-curve.ts";
+import { namesOf } from "./name-list.ts";
+import { measurePodCurves, POD_PHASES, POD_TARGETS, podRefusal } from "./pod-curve.ts";
 import { showFigure, table } from "./report.ts";
 import { runCase } from "./runner.ts";
 import { abandonAllOnSignals, holdfastProgram } from "./targets.ts";
@@ -17,17 +16,35 @@ import { abandonAllOnSignals, holdfastProgram } from "./targets.ts";
 const CONNECTIONS_MAX = 100;
 const WATCH_SETTINGS = { warmupSeconds: 5, seconds: 5, rate: 0, seed: 1 };
 
-const { values } = parseArgs({
-  options: {
-    keys: { type: "string", default: "100000,1000000,10000000" },
-    watchers: { type: "string", default: "1,10,100,1000,10000,100000" },
+const USAGE = `npm run bench:curves -- [options]
+  --keys A,B       numbers of keys (default 100000,1000000,10000000; none with --pods)
+  --watchers A,B   numbers of watchers (default 1,10,100,1000,10000,100000; none with --pods)
+  --pods A,B       sizes of a store of pods, in GB of keys and values, such as 0.3,3,30
+  --holdfast FILE  the program to measure (default bin/holdfast)
+  --directory DIR  where the data directories are made (default: the temporary directory)
+With --pods:
+  --targets a,b    ${POD_TARGETS.join(", ")} (default: all)
+  --phases a,b     ${POD_PHASES.join(", ")} (default: all)
+  --learner        also measure a new member, where the disk has space for it
+  --updates N      writes in the phase "updates" (default 20000)`;
+
+const values = flagsOf(
+  {
+    keys: { type: "string" },
+    watchers: { type: "string" },
+    pods: { type: "string", default: "" },
     holdfast: {
       type: "string",
       default: fileURLToPath(new URL("../bin/holdfast", import.meta.url)),
     },
     directory: { type: "string" },
+    targets: { type: "string", default: POD_TARGETS.join(",") },
+    phases: { type: "string", default: POD_PHASES.join(",") },
+    learner: { type: "boolean", default: false },
+    updates: { type: "string", default: "20000" },
   },
-});
+  USAGE,
+);
 const program = holdfastProgram(values.holdfast, undefined);
 
 /** Parses a comma-separated list of counts, and sorts it in ascending order. */
@@ -73,13 +90,33 @@ function print(head: readonly string[], rows: readonly string[][]): void {
 }
 
 abandonAllOnSignals();
-const keyCounts = countsOf("--keys", values.keys, PAGE_KEYS + 1);
-const watcherCounts = countsOf("--watchers", values.watchers, 1);
+const hasPods = values.pods !== "";
+const { keys = hasPods ? "" : "100000,1000000,10000000" } = values;
+const { watchers: watcherList = hasPods ? "" : "1,10,100,1000,10000,100000" } = values;
+const keyCounts = countsOf("--keys", keys, PAGE_KEYS + 1);
+const watcherCounts = countsOf("--watchers", watcherList, 1);
+if (hasPods) {
+  const sizes = values.pods.split(",").map((size) => positive("pods", size, USAGE));
+  const plan = {
+    gigabytes: [...new Set(sizes)].toSorted((a, b) => a - b),
+    targets: namesOf("targets", values.targets, POD_TARGETS, USAGE),
+    phases: namesOf("phases", values.phases, POD_PHASES, USAGE),
+    hasLearner: values.learner,
+    updates: positive("updates", values.updates, USAGE),
+    holdfast: program,
+    directory: values.directory ?? tmpdir(),
+  };
+  const refusal = podRefusal(plan);
+  if (refusal !== undefined) misused(refusal, USAGE);
+  await measurePodCurves(plan);
+}
 print(
   ["keys", "CPU per put", "CPU per page", "RSS", "anonymous"].concat(
     ["SIGTERM", "kill -9"].flatMap((end) => [`start after ${end}, CPU`, "wall"]),
   ),
-  (await measureKeyCurve(program, keyCounts, values.directory)).map(keyRow),
+  keyCounts.length === 0
+    ? []
+    : (await measureKeyCurve(program, keyCounts, values.directory)).map(keyRow),
 );
 const watcherRows: string[][] = [];
 for (const watchers of watcherCounts) watcherRows.push(await watcherRow(watchers));

@@ -2,8 +2,8 @@
  * Any number of Kubernetes pods, as kube-apiserver 1.34 stores them (about 10 KB each), made from
  * the 120 invented ones in data/pods.jsonl.gz.
  *
- * Plain copies would compress far better than a real cluster. So each copy gets its own names, IDs,
- * hashes and ports. They keep their lengths, which keeps the protobuf valid.
+ * Plain copies would compress far better than a real cluster. So each copy gets its own namespace,
+ * names, IDs, hashes and ports. They keep their lengths, which keeps the protobuf valid.
  */
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
@@ -19,52 +19,171 @@ interface Token {
   readonly text: string;
 }
 
+/** A distinct token of a sample. What is equal within a pod stays equal. */
+interface Slot {
+  /** Its position in `Template.fresh`. */
+  readonly at: number;
+  readonly length: number;
+  /** Its possible replacements, one after the other. Undefined for hexadecimal digits. */
+  readonly choices: Buffer | undefined;
+}
+
+/** Byte `to[i]` of a copy of `sample` is replaced with byte `from[i]` of `Template.fresh`. */
+interface Patch {
+  readonly sample: Buffer;
+  readonly from: Uint32Array;
+  readonly to: Uint32Array;
+}
+
+interface Template {
+  readonly key: Patch;
+  readonly value: Patch;
+  readonly keySlots: readonly Slot[];
+  readonly otherSlots: readonly Slot[];
+  /** The replacements for the copy that is being made. */
+  readonly fresh: Buffer;
+}
+
 /** kube-apiserver's prefix of a protobuf value: "k8s\0". */
 const MAGIC_BYTES = 4;
 const TOKEN = /\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b[\da-f]{6,}\b|\b\d{4}\b|[A-Za-z]+/g;
 /** The samples build their names from a list of words, which their variables show. */
 const VARIABLE = /([A-Z]+)_([A-Z]+)_\d/g;
 
+const HEX_DIGITS = Buffer.from("0123456789abcdef");
+const DASH = 0x2d;
+const numbersFrom = (first: number, count: number, prefix = ""): Buffer =>
+  Buffer.from(Array.from({ length: count }, (_, at) => `${prefix}${first + at}`).join(""));
+const PORTS = numbersFrom(1_000, 9_000);
+const SAMPLE_NAMESPACE = "default";
+/** Each is as long as the samples' namespace. */
+const NAMESPACES = numbersFrom(100, 900, "team");
+
+/** Makes any pod from its number, so that a load need not keep keys or values in memory. */
+export class PodMaker {
+  readonly prefix = "/registry/pods/";
+  readonly #templates: readonly Template[];
+  readonly #seed: number;
+
+  /** The same seed gives the same pods. */
+  constructor(seed = 1) {
+    const samples = readSamples();
+    const words = new Set(
+      samples.flatMap(({ value }) =>
+        [...value.latin1Slice().matchAll(VARIABLE)].flatMap((match) => match.slice(1)),
+      ),
+    );
+    const isVaried = ({ text }: Token): boolean =>
+      /\d/.test(text) || (words.has(text.toUpperCase()) && !/[A-Z][a-z]/.test(text));
+    const wordsByLength = Map.groupBy(words, ({ length }) => length);
+    const choicesOf = (text: string): Buffer | undefined => {
+      if (text === SAMPLE_NAMESPACE) return NAMESPACES;
+      if (/\d/.test(text)) return /^\d{4}$/.test(text) ? PORTS : undefined;
+      const all = (wordsByLength.get(text.length) as string[]).join("");
+      return Buffer.from(text === text.toUpperCase() ? all : all.toLowerCase());
+    };
+    this.#templates = samples.map((sample) => makeTemplate(sample, isVaried, choicesOf));
+    this.#seed = new Prng(seed).uint32();
+  }
+
+  /** Consecutive numbers give keys in random order. */
+  keyOf(index: number): string {
+    const { key, keySlots, fresh } = this.#templateOf(index);
+    fill(fresh, keySlots, this.#prng(index, 0));
+    return patched(key, fresh).latin1Slice();
+  }
+
+  /** The versions of a pod, which count from 1, have the same name and size. */
+  valueOf(index: number, version: number): Buffer {
+    const { value, keySlots, otherSlots, fresh } = this.#templateOf(index);
+    fill(fresh, keySlots, this.#prng(index, 0));
+    fill(fresh, otherSlots, this.#prng(index, version));
+    return patched(value, fresh);
+  }
+
+  /** The size of key and value together. */
+  bytesOf(index: number): number {
+    const { key, value } = this.#templateOf(index);
+    return key.sample.length + value.sample.length;
+  }
+
+  #templateOf(index: number): Template {
+    return this.#templates[index % this.#templates.length] as Template;
+  }
+
+  #prng(index: number, version: number): Prng {
+    return new Prng(((index ^ this.#seed) >>> 0) + version * 2 ** 32);
+  }
+}
+
 /** Yields pods without end. The same seed gives the same pods. */
 export function* pods(seed = 1): Generator<Pod, never> {
-  const samples = readSamples();
-  const words = new Set(
-    samples.flatMap(({ value }) =>
-      [...value.latin1Slice().matchAll(VARIABLE)].flatMap((match) => match.slice(1)),
-    ),
-  );
-  const wordsByLength = Map.groupBy(words, ({ length }) => length);
-  const isVaried = ({ text }: Token): boolean =>
-    /\d/.test(text) || (words.has(text.toUpperCase()) && !/[A-Z][a-z]/.test(text));
-  const templates = samples.map(({ key, value }) => {
-    const nameAt = key.lastIndexOf("/");
-    const inKey = tokensIn(key.slice(nameAt), nameAt).filter(isVaried);
-    const inValue = [...tokensInMessage(value, MAGIC_BYTES, value.length)].filter(isVaried);
-    return { key: Buffer.from(key), value, inKey, inValue };
-  });
-  const prng = new Prng(seed);
-  const fresh = (text: string): string => {
-    if (/^\d{4}$/.test(text)) return String(1_000 + prng.below(9_000));
-    if (/\d/.test(text)) return text.replaceAll(/[^-]/g, () => prng.below(16).toString(16));
-    const choices = wordsByLength.get(text.length) as string[];
-    const word = choices[prng.below(choices.length)] as string;
-    return text === text.toUpperCase() ? word : word.toLowerCase();
-  };
-  for (;;) {
-    for (const { key, value, inKey, inValue } of templates) {
-      // What is equal within a pod stays equal.
-      const replacements = new Map<string, string>();
-      const copy = (bytes: Buffer, tokens: readonly Token[]): Buffer => {
-        const result = Buffer.from(bytes);
-        for (const { at, text } of tokens) {
-          if (!replacements.has(text)) replacements.set(text, fresh(text));
-          result.latin1Write(replacements.get(text) as string, at);
-        }
-        return result;
-      };
-      yield { key: copy(key, inKey).toString(), value: copy(value, inValue) };
+  const maker = new PodMaker(seed);
+  for (let index = 0; ; index += 1) {
+    yield { key: maker.keyOf(index), value: maker.valueOf(index, 1) };
+  }
+}
+
+function fill(fresh: Buffer, slots: readonly Slot[], prng: Prng): void {
+  for (const { at, length, choices } of slots) {
+    if (choices === undefined) {
+      let bits = 0;
+      for (let i = 0; i < length; i += 1) {
+        bits = (i & 7) === 0 ? prng.uint32() | 0 : bits >> 4;
+        fresh[at + i] = HEX_DIGITS[bits & 15] as number;
+      }
+    } else {
+      const from = prng.below(choices.length / length) * length;
+      for (let i = 0; i < length; i += 1) fresh[at + i] = choices[from + i] as number;
     }
   }
+}
+
+function patched({ sample, from, to }: Patch, fresh: Buffer): Buffer {
+  const copy = Buffer.allocUnsafe(sample.length);
+  copy.set(sample);
+  for (let i = 0; i < to.length; i += 1) copy[to[i] as number] = fresh[from[i] as number] as number;
+  return copy;
+}
+
+function makeTemplate(
+  { key, value }: Pod,
+  isVaried: (token: Token) => boolean,
+  choicesOf: (text: string) => Buffer | undefined,
+): Template {
+  const slots = new Map<string, Slot>();
+  let freshBytes = 0;
+  const patchOf = (sample: Buffer, tokens: readonly Token[]): Patch => {
+    // The same word later in a pod names its scheduler or its service account.
+    const namespace = tokens.find(({ text }) => text === SAMPLE_NAMESPACE);
+    const [from, to]: [number[], number[]] = [[], []];
+    for (const { at, text } of tokens.filter((each) => each === namespace || isVaried(each))) {
+      let slot = slots.get(text);
+      if (slot === undefined) {
+        slot = { at: freshBytes, length: text.length, choices: choicesOf(text) };
+        slots.set(text, slot);
+        freshBytes += text.length;
+      }
+      for (let i = 0; i < text.length; i += 1) {
+        if (text.charCodeAt(i) === DASH) continue;
+        from.push(slot.at + i);
+        to.push(at + i);
+      }
+    }
+    return { sample, from: Uint32Array.from(from), to: Uint32Array.from(to) };
+  };
+  const namespaceAt = key.indexOf(SAMPLE_NAMESPACE);
+  const keyPatch = patchOf(Buffer.from(key), tokensIn(key.slice(namespaceAt), namespaceAt));
+  const keySlots = [...slots.values()];
+  const valuePatch = patchOf(value, [...tokensInMessage(value, MAGIC_BYTES, value.length)]);
+  const otherSlots = [...slots.values()].slice(keySlots.length);
+  return {
+    key: keyPatch,
+    value: valuePatch,
+    keySlots,
+    otherSlots,
+    fresh: Buffer.alloc(freshBytes),
+  };
 }
 
 function readSamples(): Pod[] {

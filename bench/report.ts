@@ -204,3 +204,17 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   );
   return [line(head), line(rule), ...rows.map(line)].join("\n");
 }
+
+/**
+ * Prints the head of a Markdown table, and returns a function that prints a row. Titles are padded
+ * to the width of their column. An interrupted run thus keeps the rows that it has measured.
+ */
+export function startTable(head: readonly string[]): (cells: readonly string[]) => void {
+  const print = (cells: readonly string[]): void => {
+    const padded = head.map(({ length }, column) => (cells[column] ?? "").padEnd(length));
+    process.stdout.write(`| ${padded.join(" | ")} |\n`);
+  };
+  print(head);
+  print(head.map(({ length }) => "-".repeat(length)));
+  return print;
+}

@@ -202,8 +202,9 @@ function tail(path: string): string {
   return readFileSync(path, "utf8").trimEnd().split("\n").slice(-LOG_LINES_SHOWN).join("\n");
 }
 
-/** Installs signal handlers that kill the servers and remove their directories. */
+/** Installs handlers that kill the servers and remove their directories, also after a crash. */
 export function abandonAllOnSignals(): void {
+  process.on("uncaughtExceptionMonitor", abandonAll);
   for (const [signal, code] of [
     ["SIGINT", 130],
     ["SIGTERM", 143],

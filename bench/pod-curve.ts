@@ -1,0 +1,379 @@
+/** Grows one member's store of Kubernetes pods in steps, and measures each on a cold page cache. */
+import { existsSync, rmSync } from "node:fs";
+import { Prng } from "#base";
+import {
+  decodeRangeResponse,
+  emptyRangeRequest,
+  encodeCompactionRequest,
+  encodeMessage,
+  encodeRangeRequest,
+  HashKVRequestSchema,
+  marshal,
+} from "#wire";
+import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
+import { type Figures, QUOTA_BYTES } from "./cases.ts";
+import { type BenchMember, ClusterHome, type MemberStatus, pause } from "./cluster-home.ts";
+import { evictFromPageCache, freeBytes, usedBytes } from "./disk.ts";
+import { callOnce, type Channel, KV_COMPACT, KV_RANGE } from "./load/channel.ts";
+import { Http2Channel } from "./load/http2-channel.ts";
+import { KubeObjects } from "./load/kube-objects.ts";
+import { KubeUpdates } from "./load/kube-updates.ts";
+import { PauseProbe, type ProbeResult } from "./load/pause-probe.ts";
+import { ownCpuMicros } from "./load/request-run.ts";
+import { PodMaker } from "./pods.ts";
+import { PeakWatch, readCpuMicros, readMemory } from "./process-stats.ts";
+import { startTable } from "./report.ts";
+import { etcdProgram, type ServerProgram } from "./targets.ts";
+
+export const POD_TARGETS = ["etcd", "holdfast", "compressed"] as const;
+export const POD_PHASES = ["restart", "scan", "updates", "compaction", "hash"] as const;
+type Target = (typeof POD_TARGETS)[number];
+
+export interface PodPlan {
+  /** In ascending order. */
+  readonly gigabytes: readonly number[];
+  readonly targets: readonly Target[];
+  readonly phases: readonly (typeof POD_PHASES)[number][];
+  readonly hasLearner: boolean;
+  readonly updates: number;
+  readonly holdfast: ServerProgram;
+  readonly directory: string;
+}
+
+const HASH_KV = "/etcdserverpb.Maintenance/HashKV";
+/** The largest store that etcd's maintainers advise. */
+const ETCD_GIGABYTES_MAX = 8;
+/** Upper estimates of the disk space for each byte of keys and values. */
+const DISK_FACTORS: Record<Target, number> = { etcd: 1.5, holdfast: 1.5, compressed: 0.8 };
+const WAL_BYTES = 2e9;
+/** A run stops when less disk space is left. */
+const RESERVE_BYTES = 1e9;
+const PUTS_PER_TXN = 16;
+/**
+ * The last pods of a step are written one by one. The log that a member keeps and replays, which is
+ * at most this many entries by default, then has entries of the size that a real cluster's has.
+ */
+const SINGLE_PUTS = 15_000;
+const UPDATE_CLIENTS = 32;
+const UPDATES_PER_SECOND_IN_SCAN = 100;
+const POLL_MS = 100;
+const STATUS_ATTEMPTS = 100;
+const CATCH_UP_MS_MAX = 3_600_000;
+
+const HEAD = [
+  "target    ",
+  "GB  ",
+  "phase     ",
+  "wall    ",
+  "CPU     ",
+  "longest pause",
+  "anonymous",
+  "store   ",
+  "on disk ",
+  "details",
+];
+
+const mb = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;
+const gb = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`;
+const ms = (value = Number.NaN): string => `${value.toFixed(0)} ms`;
+const seconds = (value: number): string => `${value.toFixed(2)} s`;
+
+interface Costs {
+  readonly wallSeconds: number;
+  readonly cpuSeconds: number;
+  /** The peak. */
+  readonly anonymousBytes: number;
+  readonly probe?: ProbeResult;
+}
+
+function sizesOf(plan: PodPlan, target: Target): readonly number[] {
+  return plan.gigabytes.filter((size) => target !== "etcd" || size <= ETCD_GIGABYTES_MAX);
+}
+
+/** Why the plan cannot run on this machine, or undefined if it can. */
+export function podRefusal(plan: PodPlan): string | undefined {
+  const { skip } = etcdBinaries("3.7");
+  if (plan.targets.includes("etcd") && skip !== false) return skip;
+  if (!existsSync(plan.directory)) return `--directory: ${plan.directory} does not exist`;
+  const free = freeBytes(plan.directory);
+  for (const target of plan.targets) {
+    const size = sizesOf(plan, target).at(-1) ?? 0;
+    const needed = size * 1e9 * DISK_FACTORS[target] + WAL_BYTES + RESERVE_BYTES;
+    if (needed <= free) continue;
+    return (
+      `${size} GB of pods need about ${gb(needed)} of disk for the target "${target}", but ` +
+      `${plan.directory} has ${gb(free)} free. Choose smaller sizes or another --directory.`
+    );
+  }
+  return undefined;
+}
+
+/** Prints a row for each target, size and phase as soon as it is measured. */
+export async function measurePodCurves(plan: PodPlan): Promise<void> {
+  const programs: Record<Target, ServerProgram> = {
+    etcd: etcdProgram(etcdBinaries("3.7").etcd),
+    holdfast: plan.holdfast,
+    compressed: { ...plan.holdfast, args: [...plan.holdfast.args, "--value-compression"] },
+  };
+  const maker = new PodMaker();
+  const print = startTable(HEAD);
+  for (const target of plan.targets) {
+    const sizes = sizesOf(plan, target);
+    const quota = Math.ceil(Math.max(QUOTA_BYTES, 3e9 * (sizes.at(-1) ?? 0)));
+    const flags = [`--quota-backend-bytes=${quota}`];
+    const home = await ClusterHome.make(programs[target], 1, plan.directory, flags);
+    const probe = new PauseProbe();
+    try {
+      await home.start();
+      const store = new PodStore(plan, home, probe, maker);
+      for (const size of plan.gigabytes) {
+        const printRow = (cells: readonly string[]): void => print([target, `${size}`, ...cells]);
+        if (sizes.includes(size)) await store.measureAt(size * 1e9, printRow);
+        else printRow(skipped("all", `etcd is measured up to ${ETCD_GIGABYTES_MAX} GB`));
+      }
+    } finally {
+      await probe.close();
+      await home.remove();
+    }
+  }
+}
+
+function skipped(phase: string, why: string): string[] {
+  return [phase, ...HEAD.slice(3, -1).fill(""), `skipped: ${why}`];
+}
+
+class PodStore {
+  readonly #plan: PodPlan;
+  readonly #home: ClusterHome;
+  readonly #member: BenchMember;
+  readonly #probe: PauseProbe;
+  readonly #maker: PodMaker;
+  readonly #pods: KubeObjects;
+  readonly #prng = new Prng(1);
+  #dataBytes = 0;
+  #compactedRevision = 0;
+  #print: (cells: readonly string[]) => void = () => {};
+
+  constructor(plan: PodPlan, home: ClusterHome, probe: PauseProbe, maker: PodMaker) {
+    this.#plan = plan;
+    this.#home = home;
+    this.#member = home.members[0] as BenchMember;
+    this.#probe = probe;
+    this.#maker = maker;
+    this.#pods = new KubeObjects(maker);
+  }
+
+  async measureAt(dataBytes: number, print: (cells: readonly string[]) => void): Promise<void> {
+    const { phases, hasLearner } = this.#plan;
+    this.#print = print;
+    await this.#load(dataBytes);
+    if (phases.includes("restart") || phases.includes("scan")) {
+      // Kill the member right after the load, when it has the most to recover.
+      await this.#member.kill();
+      const start = await this.#startCold();
+      if (phases.includes("restart")) await this.#report("restart", start, "after kill -9");
+      if (phases.includes("scan")) await this.#scan(start);
+    }
+    if (phases.includes("updates")) await this.#update();
+    if (phases.includes("compaction")) await this.#compact();
+    if (phases.includes("hash")) await this.#hash();
+    if (hasLearner) await this.#addLearner();
+  }
+
+  async #load(dataBytes: number): Promise<void> {
+    const bytesBefore = this.#dataBytes;
+    let count = this.#pods.count;
+    for (; this.#dataBytes < dataBytes; count += 1) this.#dataBytes += this.#maker.bytesOf(count);
+    const ownBefore = ownCpuMicros();
+    const costs = await this.#measure(async (channel) => {
+      await this.#pods.growTo(channel, count - SINGLE_PUTS, PUTS_PER_TXN);
+      await this.#pods.growTo(channel, count, 1);
+    });
+    const added = this.#dataBytes - bytesBefore;
+    const generatorSpeed = mb((added / (ownCpuMicros() - ownBefore)) * 1e6);
+    const details = `${count} pods, ${mb(added / costs.wallSeconds)}/s`;
+    await this.#report("load", costs, `${details}; generator ${generatorSpeed} per CPU second`);
+  }
+
+  async #scan(start: Costs): Promise<void> {
+    const updates = await this.#connectUpdates();
+    const load = { clients: UPDATE_CLIENTS, rate: UPDATES_PER_SECOND_IN_SCAN };
+    const { pid } = this.#member.running;
+    let middle = { bytes: 0, micros: readCpuMicros(pid) };
+    let end = middle;
+    const onPage = (bytes: number): void => {
+      end = { bytes, micros: readCpuMicros(pid) };
+      if (bytes <= this.#dataBytes / 2) middle = end;
+    };
+    const costs = await this.#measure(async (channel) => {
+      await Promise.all([
+        this.#pods.list(channel, onPage).finally(() => updates.cutShort()),
+        updates.run({ ...load, warmupSeconds: 0, seconds: Infinity }, []),
+      ]);
+    }, true).finally(() => updates.close());
+    if (end.bytes !== this.#dataBytes) {
+      throw new Error(`the scan read ${end.bytes} bytes instead of ${this.#dataBytes}`);
+    }
+    const allNanos = (costs.cpuSeconds * 1e9) / end.bytes;
+    const lateNanos = ((end.micros - middle.micros) * 1e3) / (end.bytes - middle.bytes);
+    const details = [
+      `${allNanos.toFixed(2)} ns of CPU per byte (second half ${lateNanos.toFixed(2)})`,
+      `put p99 ${ms(costs.probe?.putP99Ms)} (${costs.probe?.puts} puts)`,
+      `${seconds(start.wallSeconds + costs.wallSeconds)} with the restart`,
+    ];
+    await this.#report("scan", costs, details.join(", "));
+  }
+
+  async #update(): Promise<void> {
+    await this.#startCold();
+    const updates = await this.#connectUpdates();
+    const half = Math.ceil(this.#plan.updates / 2);
+    const counts = { warmup: half, measured: half };
+    const load = { clients: UPDATE_CLIENTS, rate: 0, warmupSeconds: 0, seconds: 0, counts };
+    let late: Figures = {};
+    const costs = await this.#measure(async () => {
+      late = await updates.run(load, this.#home.pids);
+    }).finally(() => updates.close());
+    const micros = ((costs.cpuSeconds * 1e6) / updates.writes).toFixed(0);
+    const lateDetails = `second half ${late.cpu?.toFixed(0)}, with p99 ${ms(late.p99)}`;
+    await this.#report("updates", costs, `${micros} us of CPU per write (${lateDetails})`);
+  }
+
+  async #compact(): Promise<void> {
+    const { revision } = this.#pods;
+    if (revision === this.#compactedRevision) {
+      return this.#print(skipped("compaction", "nothing was written since the last one"));
+    }
+    await this.#startCold();
+    const request = marshal(encodeCompactionRequest, { revision, physical: true });
+    const costs = await this.#measure((channel) => callOnce(channel, KV_COMPACT, request));
+    this.#compactedRevision = revision;
+    await this.#report("compaction", costs);
+  }
+
+  async #hash(): Promise<void> {
+    await this.#startCold();
+    const request = encodeMessage(HashKVRequestSchema, {});
+    await this.#report(
+      "hash",
+      await this.#measure((channel) => callOnce(channel, HASH_KV, request)),
+    );
+  }
+
+  async #addLearner(): Promise<void> {
+    const needed = usedBytes(this.#member.dataDirectory) + RESERVE_BYTES;
+    const free = freeBytes(this.#plan.directory);
+    if (needed > free) {
+      return this.#print(skipped("learner", `it needs ${gb(needed)}, and ${gb(free)} are free`));
+    }
+    await this.#startCold();
+    const learner = await this.#home.learner();
+    const goal = (await this.#status()).index;
+    const stopped = new AbortController();
+    try {
+      const costs = await this.#measure(() =>
+        Promise.race([learner.launch().ended, this.#caughtUp(learner, goal, stopped.signal)]),
+      );
+      const { pid } = learner.running;
+      const details = [
+        `the learner: ${seconds(readCpuMicros(pid) / 1e6)} of CPU`,
+        `${mb(readMemory(pid).anonymousBytes)} anonymous`,
+        `${mb(usedBytes(learner.dataDirectory))} on disk`,
+      ];
+      await this.#report("learner", costs, details.join(", "));
+    } finally {
+      stopped.abort();
+      await learner.kill();
+      rmSync(learner.dataDirectory, { recursive: true, force: true });
+    }
+    await this.#member.removeLearners();
+  }
+
+  /** Resolves when the learner has applied the index `goal` and has served the newest pod. */
+  async #caughtUp(learner: BenchMember, goal: bigint, signal: AbortSignal): Promise<void> {
+    const deadlineMs = performance.now() + CATCH_UP_MS_MAX;
+    while (((await learner.status())?.appliedIndex ?? 0n) < goal) {
+      signal.throwIfAborted();
+      if (performance.now() > deadlineMs)
+        throw new Error("the learner did not catch up in an hour");
+      await pause(POLL_MS);
+    }
+    const key = this.#maker.keyOf(this.#pods.count - 1);
+    const request = marshal(encodeRangeRequest, {
+      ...emptyRangeRequest(),
+      key,
+      serializable: true,
+    });
+    const channel = await Http2Channel.connect(learner.clientPort);
+    const response = await callOnce(channel, KV_RANGE, request).finally(() => channel.close());
+    if (decodeRangeResponse(response).count !== 1) throw new Error(`the learner lacks ${key}`);
+  }
+
+  #connectUpdates(): Promise<KubeUpdates> {
+    const pick = (): number => this.#prng.below(this.#pods.count);
+    return KubeUpdates.connect(this.#pods, this.#home.ports, 1, pick);
+  }
+
+  /** Stops the member if it runs. The costs are those from its start to a linearizable read. */
+  async #startCold(): Promise<Costs> {
+    await this.#member.stop();
+    evictFromPageCache(this.#member.dataDirectory);
+    const { pid, startedNs } = this.#member.launch();
+    const memory = new PeakWatch(pid, POLL_MS);
+    await this.#member.ready();
+    return {
+      wallSeconds: Number(process.hrtime.bigint() - startedNs) / 1e9,
+      cpuSeconds: readCpuMicros(pid) / 1e6,
+      anonymousBytes: memory.stop(),
+    };
+  }
+
+  /** Rejects if the member ends or the disk is nearly full. */
+  async #measure(work: (channel: Channel) => Promise<unknown>, hasPuts = false): Promise<Costs> {
+    const { pid, port, ended } = this.#member.running;
+    const { directory } = this.#plan;
+    const channel = await Http2Channel.connect(port);
+    await this.#probe.start({ port, hasPuts });
+    const memory = new PeakWatch(pid, POLL_MS);
+    const diskFull = Promise.withResolvers<never>();
+    const diskTimer = setInterval(() => {
+      if (freeBytes(directory) >= RESERVE_BYTES) return;
+      diskFull.reject(new Error(`stopped: ${directory} has less than ${gb(RESERVE_BYTES)} free`));
+    }, POLL_MS);
+    try {
+      const [startMs, startMicros] = [performance.now(), readCpuMicros(pid)];
+      await Promise.race([work(channel), ended, diskFull.promise]);
+      return {
+        wallSeconds: (performance.now() - startMs) / 1000,
+        cpuSeconds: (readCpuMicros(pid) - startMicros) / 1e6,
+        anonymousBytes: memory.stop(),
+        probe: await this.#probe.stop(),
+      };
+    } finally {
+      clearInterval(diskTimer);
+      channel.close();
+    }
+  }
+
+  async #status(): Promise<MemberStatus> {
+    for (let attempt = 0; attempt < STATUS_ATTEMPTS; attempt += 1) {
+      const status = await this.#member.status();
+      if (status !== undefined) return status;
+      await pause(POLL_MS);
+    }
+    throw new Error("the member does not report its status");
+  }
+
+  async #report(phase: string, costs: Costs, details = ""): Promise<void> {
+    this.#print([
+      phase,
+      seconds(costs.wallSeconds),
+      seconds(costs.cpuSeconds),
+      costs.probe === undefined ? "" : ms(costs.probe.pauseMs),
+      mb(costs.anonymousBytes),
+      mb((await this.#status()).storeBytes),
+      mb(usedBytes(this.#member.dataDirectory)),
+      details,
+    ]);
+  }
+}
