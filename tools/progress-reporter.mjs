@@ -4,10 +4,14 @@
  *
  * If PASSED_FILE is set, each test file that passes with no unexpected skip is added to that file.
  */
+import { setMaxListeners } from "node:events";
 import { appendFileSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { inspect } from "node:util";
 import { summarizeSkips } from "./skips.mjs";
+
+// Each reporter adds listeners to the runner's event stream, and a third one exceeds the default.
+setMaxListeners(20);
 
 /** These only repeat that another test has failed. */
 const CONSEQUENCES = new Set(["subtestsFailed", "cancelledByParent"]);
