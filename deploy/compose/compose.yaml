@@ -30,6 +30,8 @@ x-host: &host
       - -e
       - 'fetch("http://127.0.0.1:2381/livez").then((page) => process.exit(page.ok ? 0 : 1))'
     interval: 10s
+    # Restoring or checking a large store takes long. The first success ends this period.
+    start_period: 2h
 
 # For "holdfast ctl" and "holdfast health" in the containers.
 x-tools: &tools

@@ -157,14 +157,14 @@ spec:
               containerPort: 2380
             - name: metrics
               containerPort: 2381
-          # Replaying a long WAL can take minutes. The other probes start after this one succeeds.
+          # Allows 2 hours to restore or check a large store. The other probes start after this one.
           startupProbe:
             httpGet:
               path: /livez
               port: metrics
             periodSeconds: 5
             timeoutSeconds: 6
-            failureThreshold: 360
+            failureThreshold: 1440
           # A local read works. This holds without a leader too. A check gives up after 5 s.
           livenessProbe:
             httpGet:

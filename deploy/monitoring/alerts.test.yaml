@@ -445,6 +445,18 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 65m, exp_samples: [] }
 
+  - name: a large store has a longer backup period
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_backup_last_snapshot_timestamp_seconds{job="a", instance="h1"}', values: 0x200 }
+      - { series: 'holdfast_backup_period_seconds{job="a", instance="h1"}', values: 3600x200 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 190m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 200m
+        exp_samples:
+          - { labels: '{alertname="HoldfastBackupOld"}', value: 1 }
+
   - name: the backup location fails, for long or briefly
     interval: 1m
     input_series:

@@ -237,11 +237,15 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within a week"
           description: Replace the files; no restart is needed.
-      # 900 is --backup-period in seconds. Members up to 0.2.0 have only the "image" metrics.
+      # Members up to 0.3.0 do not report their period: 900 is their --backup-period in seconds.
+      # Those up to 0.2.0 have only the "image" metrics.
       - alert: HoldfastBackupOld
         expr: >-
           time() - max by (job) (holdfast_backup_last_snapshot_timestamp_seconds
-          or holdfast_backup_last_image_timestamp_seconds) > 3 * 900
+          or holdfast_backup_last_image_timestamp_seconds)
+          > (3 * max by (job) (holdfast_backup_period_seconds)
+          or 3 * 900 + 0 * max by (job) (holdfast_backup_last_snapshot_timestamp_seconds
+          or holdfast_backup_last_image_timestamp_seconds))
         for: 15m
         labels:
           severity: warning

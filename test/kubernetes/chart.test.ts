@@ -122,6 +122,11 @@ test("chart: backups, quota, extra flags and no TLS → the server gets them", {
   assert.equal(flags["auto-compaction-retention"], "1h");
 });
 
+test("chart: no backup period → the members choose it by size", { skip }, async () => {
+  const { backup } = await configOf({ tls: { enabled: false }, backup: { claimName: "backups" } });
+  assert.equal(backup?.isPeriodBySize, true);
+});
+
 test("chart: a bucket → the pods get its flags, its credentials and the identity", {
   skip,
 }, async () => {

@@ -60,7 +60,8 @@ backup:
   encryptTo: []
   # For `restore`: a secret whose key.txt is the age identity.
   identitySecret: ""
-  periodSeconds: 900
+  # The time between snapshots. 0 selects 15 minutes for each 2 GiB of the store, up to 6 hours.
+  periodSeconds: 0
   # Empty selects 24h on a claim, and 24h,hourly=7d,daily=30d in a bucket.
   retention: ""
   # When all data volumes are empty, restore the newest backup. Otherwise the pods wait.

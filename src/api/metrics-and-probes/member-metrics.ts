@@ -242,6 +242,24 @@ function integrityMetrics(member: Member, metrics: MemberMetrics): MetricSource[
       "Completed scrubber passes over store and WAL.",
       () => metrics.repair?.verifyPasses ?? 0,
     ),
+    gauge(
+      "holdfast_maintenance_limit_bytes_per_second",
+      "Current rate limit of each backup, repair transfer, scrubber pass and compaction; 0 if none.",
+      () => {
+        const limit = metrics.pacing?.bytesPerSecond ?? Infinity;
+        return limit === Infinity ? 0 : limit;
+      },
+    ),
+    counter(
+      "holdfast_maintenance_slowdowns_total",
+      "Intervals of 100 ms in which maintenance was slowed down because clients were delayed.",
+      () => metrics.pacing?.slowdowns ?? 0,
+    ),
+    counter(
+      "holdfast_maintenance_paused_seconds_total",
+      "Time that maintenance has paused between its steps.",
+      () => (metrics.pacing?.pausedMs ?? 0) / 1000,
+    ),
     events("holdfast_repair_events_total", "Integrity and repair events, by kind.", eventKindName),
     events(
       "holdfast_care_events_total",

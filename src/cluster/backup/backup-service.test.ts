@@ -432,3 +432,22 @@ test("BackupService: a gap found during pruning triggers a snapshot within a min
   await fixture.pass(60_000);
   assert.equal((await fixture.chain()).snapshots.length, 2);
 });
+
+test("BackupService: without a set period, a large store gets fewer snapshots than a small one", async () => {
+  const fixture = await Fixture.open({
+    periodMs: 10_000,
+    logPeriodMs: 2_000,
+    isPeriodBySize: true,
+  });
+  const { member } = fixture;
+  member.storeBytes = 7 * 1024 ** 3;
+  await member.write(5);
+  await fixture.pass(38_000);
+  const { metrics } = fixture.service;
+  assert.deepEqual([metrics.snapshots, metrics.periodMs], [1, 40_000]);
+  await fixture.pass(5_000);
+  assert.equal(metrics.snapshots, 2);
+  member.storeBytes = 1024;
+  await fixture.pass(10_000);
+  assert.deepEqual([metrics.snapshots, metrics.periodMs], [3, 10_000]);
+});

@@ -25,9 +25,9 @@ import {
 import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { ownDirectory } from "./own-directory.ts";
-import { Pace } from "./pace.ts";
 import { Pruner } from "./prune.ts";
 import { SnapshotMismatch } from "./snapshot-file.ts";
+import { snapshotDelayMs, snapshotPeriodMs } from "./snapshot-period.ts";
 import { SnapshotUploader } from "./snapshot-upload.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 import { UploadRole } from "./upload-role.ts";
@@ -42,6 +42,7 @@ export class BackupService {
     gaps: 0,
     bytesWritten: 0,
     lastSnapshot: undefined,
+    periodMs: 0,
     lastSnapshotSeconds: 0,
     lastSnapshotBytes: 0,
     archivedIndex: 0,
@@ -52,8 +53,6 @@ export class BackupService {
   };
   readonly #parts: BackupParts;
   readonly #uploader: SnapshotUploader;
-  /** Apart from the uploader's rate limiter, so that WAL archiving never waits for a snapshot. */
-  readonly #logPace: Pace;
   readonly #pruner: Pruner;
   /** Undefined if this member always uploads. */
   readonly #role: UploadRole | undefined;
@@ -80,11 +79,12 @@ export class BackupService {
   #snapshotting: Promise<void> | undefined;
   #hasWarnedOfPlain = false;
   #isClosed = false;
+  #isAbandoned = false;
 
   constructor(parts: BackupParts) {
     this.#parts = parts;
     this.#uploader = new SnapshotUploader(parts);
-    this.#logPace = new Pace(parts);
+    this.metrics.periodMs = snapshotPeriodMs(parts.settings, this.#storeBytes);
     this.#pruner = new Pruner(parts);
     if (parts.settings.hasOneUploader === true) {
       this.#role = new UploadRole(parts, this.metrics, () => this.#snapshotting !== undefined);
@@ -125,7 +125,7 @@ export class BackupService {
     }
     await Promise.race([this.#snapshotting, timeout.promise]);
     deadline.cancel();
-    this.#logPace.stop();
+    this.#isAbandoned = true;
     await this.#parts.location.close();
     await this.#unlock();
   }
@@ -139,7 +139,13 @@ export class BackupService {
     await this.#archiver?.finish();
   }
 
+  get #storeBytes(): number {
+    return this.#parts.source.status().dbSizeInUseBytes;
+  }
+
   #tick(): void {
+    if (!this.#isClosed)
+      this.metrics.periodMs = snapshotPeriodMs(this.#parts.settings, this.#storeBytes);
     this.#role?.tick();
     const nowMs = this.#parts.clock.monotonicMs();
     const isStalled = this.#collecting !== undefined && nowMs - this.#collectStartedMs > STALLED_MS;
@@ -218,18 +224,18 @@ export class BackupService {
     const archiver = new LogArchiver({
       ...this.#parts,
       directory,
-      pace: this.#logPace,
+      isAbandoned: () => this.#isAbandoned,
       periodMs: settings.logPeriodMs,
       metrics: this.metrics,
       onGap: () => this.#gapFound(directory),
     });
     const newest = chain.snapshots.at(-1);
     if (newest !== undefined) this.metrics.lastSnapshot = newest;
-    const dueMs = newest === undefined ? 0 : newest.timeMs + settings.periodMs - clock.wallMs();
-    this.#scheduleSnapshot(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
+    if (newest === undefined) this.#scheduleSnapshot(directory, 0);
+    else this.#scheduleRegular(directory, Math.max(0, clock.wallMs() - newest.timeMs));
     logger.info("scheduled backups started", {
       directory: location.store.describe(directory),
-      "period-ms": settings.periodMs,
+      "period-ms": this.metrics.periodMs,
       "log-period-ms": settings.logPeriodMs,
       "retention-ms": settings.retentionMs,
       "retention-tiers": settings.retentionTiers?.map(({ every }) => every).join() ?? "none",
@@ -301,6 +307,24 @@ export class BackupService {
 
   /* Snapshots */
 
+  /** Schedules the snapshot that follows one of `ageMs`. The store's size may change meanwhile. */
+  #scheduleRegular(directory: string, ageMs: number): void {
+    if (this.#isClosed) return;
+    const { settings, timers, clock } = this.#parts;
+    const logBytes = this.#archiver?.bytesSinceSnapshot ?? 0;
+    const storeBytes = this.#storeBytes;
+    const delayMs = snapshotDelayMs(settings, { ageMs, logBytes, storeBytes });
+    if (delayMs === 0 || settings.isPeriodBySize !== true) {
+      return this.#scheduleSnapshot(directory, delayMs);
+    }
+    this.#snapshotTimer?.cancel();
+    this.#snapshotDueMs = Infinity;
+    const startMs = clock.monotonicMs();
+    this.#snapshotTimer = timers.after(delayMs, () => {
+      this.#scheduleRegular(directory, ageMs + Math.max(delayMs, clock.monotonicMs() - startMs));
+    });
+  }
+
   #scheduleSnapshot(directory: string, delayMs: number): void {
     if (this.#isClosed) return;
     this.#snapshotTimer?.cancel();
@@ -350,10 +374,9 @@ export class BackupService {
         "next-attempt-ms": nextMs,
       });
     } finally {
-      this.#scheduleSnapshot(
-        directory,
-        this.#isGapOpen ? Math.min(nextMs, GAP_SNAPSHOT_MS) : nextMs,
-      );
+      if (this.#isGapOpen) this.#scheduleSnapshot(directory, Math.min(nextMs, GAP_SNAPSHOT_MS));
+      else if (this.#snapshotError !== undefined) this.#scheduleSnapshot(directory, nextMs);
+      else this.#scheduleRegular(directory, 0);
     }
   }
 
@@ -377,7 +400,7 @@ export class BackupService {
   }
 
   async #prune(directory: string): Promise<void> {
-    const left = await this.#pruner.prune(directory);
+    const left = await this.#pruner.prune(directory, this.metrics.periodMs);
     if (left !== undefined) this.#reportRestorable(left);
   }
 

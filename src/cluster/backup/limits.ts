@@ -1,10 +1,5 @@
 /** Fixed limits of backups. What the operator can configure is in BackupSettings. */
 
-/** Limit on stored (compressed) bytes, which leaves disk and network bandwidth to the member. */
-export const BYTES_PER_SECOND_MAX = 32 * 1024 * 1024;
-/** Hashing the live store pauses for REST_MS after every WORK_MS of work. */
-export const WORK_MS = 2;
-export const REST_MS = 10;
 /** How often to poll for new entries: often enough that a busy log has not released them yet. */
 const COLLECT_MS = 1_000;
 /** The poll interval. A short period needs several polls, to complete its file in time. */

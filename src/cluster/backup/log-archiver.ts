@@ -12,10 +12,10 @@ import type { Clock, Logger, Timers } from "#io";
 import { type LogPoint, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, reachOf } from "./chain.ts";
+import { BackupStopped } from "./errors.ts";
 import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, collectMsFor, SEGMENTS_MAX } from "./limits.ts";
 import { type BackupLocation, pathIn } from "./location.ts";
 import { nameSegmentFile, type SegmentFileName } from "./names.ts";
-import type { Pace } from "./pace.ts";
 import { encodeNote, fingerprintOf } from "./segment-note.ts";
 import type { BackupMetrics, BackupSource } from "./types.ts";
 
@@ -25,7 +25,8 @@ export interface LogArchiverOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly pace: Pick<Pace, "spend">;
+  /** Whether shutdown has stopped waiting for the file that is being written. */
+  readonly isAbandoned: () => boolean;
   readonly directory: string;
   readonly periodMs: number;
   readonly metrics: BackupMetrics;
@@ -54,6 +55,8 @@ interface OpenSegment {
 class EntriesReleased extends Error {}
 
 export class LogArchiver {
+  /** Bytes of entries archived since the last snapshot, before compression. */
+  bytesSinceSnapshot = 0;
   readonly #options: LogArchiverOptions;
   /** The number of completed WAL files after the newest snapshot. */
   #count = 0;
@@ -91,6 +94,7 @@ export class LogArchiver {
   }
 
   snapshotTaken(): void {
+    this.bytesSinceSnapshot = 0;
     this.#count = 0;
   }
 
@@ -114,7 +118,7 @@ export class LogArchiver {
     const open = this.#open;
     if (open === undefined) return;
     this.#open = undefined;
-    const { location, directory, pace, metrics, clock } = this.#options;
+    const { location, directory, isAbandoned, metrics, clock } = this.#options;
     const startMs = clock.monotonicMs();
     const { timeMs, ...last } = open.end;
     const { revision, index } = last;
@@ -124,17 +128,18 @@ export class LogArchiver {
     const { name } = nameSegmentFile({ timeMs, revision, ...range, ...mark }, encoding);
     const chunks = location.encode(this.#chunksOf(open));
     let bytes = 0;
-    async function* paced(): AsyncGenerator<Uint8Array> {
+    async function* counted(): AsyncGenerator<Uint8Array> {
       for await (const chunk of chunks) {
         bytes += chunk.length;
         yield chunk;
-        await pace.spend(chunk.length);
+        if (isAbandoned()) throw new BackupStopped();
       }
     }
-    await location.store.write(pathIn(directory, name), paced());
+    await location.store.write(pathIn(directory, name), counted());
     this.#writeMs = clock.monotonicMs() - startMs;
     this.#completeMs = open.endedMs;
     this.#count += 1;
+    this.bytesSinceSnapshot += open.bufferedBytes;
     metrics.segments += 1;
     metrics.bytesWritten += bytes;
     this.#setArchived(last, timeMs);

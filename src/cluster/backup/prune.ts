@@ -27,8 +27,9 @@ export class Pruner {
    * Resolves with the files that remain in the member's chain, or with undefined while pruning is
    * paused. `directory` is the member's own. Rejects if listing fails, or the location is closed.
    */
-  async prune(directory: string): Promise<Chain | undefined> {
-    const { source, location, clock, settings } = this.#parts;
+  async prune(directory: string, periodMs: number): Promise<Chain | undefined> {
+    const { source, location, clock } = this.#parts;
+    const settings = { ...this.#parts.settings, periodMs };
     if (clock.monotonicMs() < this.#pausedUntilMs) return undefined;
     const isShared = settings.hasOneUploader === true;
     const isWanted = (id: bigint): boolean => isShared || source.isRemovedMember(id);

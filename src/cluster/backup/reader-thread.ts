@@ -1,17 +1,22 @@
-/** The worker thread of thread-reader.ts. Reads a snapshot file at a limited rate. */
+/** The worker thread of thread-reader.ts. Reads a snapshot file at the main thread's pace. */
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { errorText } from "#base";
 import type { OpenFile } from "#io";
 import { FileSnapshotReader, type SnapshotSummary } from "./snapshot-reader.ts";
-import { BYTES_PER_SECOND_MAX } from "./limits.ts";
+
+/** The thread asks for a rest after reading this much. */
+const STEP_BYTES = 1024 * 1024;
 
 export type ReaderRequest =
+  /** The answer to "rest". */
+  | { readonly kind: "resume" }
   | { readonly kind: "facts" }
   | { readonly kind: "hash"; readonly revision: number; readonly compactRevision: number };
 
 export type ReaderReply =
+  | { readonly kind: "rest"; readonly bytes: number }
   | { readonly kind: "facts"; readonly facts: SnapshotSummary }
   | { readonly kind: "hash"; readonly hash: number }
   | { readonly kind: "failed"; readonly message: string };
@@ -19,13 +24,15 @@ export type ReaderReply =
 const port = parentPort as MessagePort;
 const { path } = workerData as { readonly path: string };
 
+/** Reads that wait for "resume", oldest first. */
+const resting: (() => void)[] = [];
+
 class PacedFile implements OpenFile {
   readonly path = path;
   readonly #descriptor = openSync(path, "r");
-  readonly #sleeper = new Int32Array(new SharedArrayBuffer(4));
-  #debtMs = 0;
+  #unpacedBytes = 0;
 
-  read(into: Uint8Array, offset: number): Promise<number> {
+  async read(into: Uint8Array, offset: number): Promise<number> {
     let filled = 0;
     while (filled < into.length) {
       const left = into.length - filled;
@@ -33,12 +40,13 @@ class PacedFile implements OpenFile {
       if (count === 0) break;
       filled += count;
     }
-    this.#debtMs += (filled / BYTES_PER_SECOND_MAX) * 1000;
-    if (this.#debtMs >= 5) {
-      Atomics.wait(this.#sleeper, 0, 0, this.#debtMs);
-      this.#debtMs = 0;
+    this.#unpacedBytes += filled;
+    if (this.#unpacedBytes >= STEP_BYTES) {
+      port.postMessage({ kind: "rest", bytes: this.#unpacedBytes } satisfies ReaderReply);
+      this.#unpacedBytes = 0;
+      await new Promise<void>((resolve) => resting.push(resolve));
     }
-    return Promise.resolve(filled);
+    return filled;
   }
 
   size(): Promise<number> {
@@ -69,7 +77,7 @@ class PacedFile implements OpenFile {
 
 const reader = new FileSnapshotReader(new PacedFile(), createHash("sha256"));
 
-async function answer(request: ReaderRequest): Promise<ReaderReply> {
+async function answer(request: Exclude<ReaderRequest, { kind: "resume" }>): Promise<ReaderReply> {
   try {
     if (request.kind === "facts") return { kind: "facts", facts: await reader.facts() };
     const { revision, compactRevision } = request;
@@ -80,5 +88,6 @@ async function answer(request: ReaderRequest): Promise<ReaderReply> {
 }
 
 port.on("message", (request: ReaderRequest) => {
-  void answer(request).then((reply) => port.postMessage(reply));
+  if (request.kind === "resume") resting.shift()?.();
+  else void answer(request).then((reply) => port.postMessage(reply));
 });

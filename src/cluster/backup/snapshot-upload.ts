@@ -6,13 +6,16 @@
  * their checksums as they are read, and the ObjectStore checks that the bytes arrive.
  */
 import type { SnapshotSource, Timer } from "#io";
+import type { PacedTask } from "#scheduler";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
-import { REST_MS, STALLED_MS, WORK_MS } from "./limits.ts";
+import { STALLED_MS } from "./limits.ts";
 import { pathIn } from "./location.ts";
 import { isPlain, nameSnapshotFile, type SnapshotFileName } from "./names.ts";
-import { Pace } from "./pace.ts";
 import { checkSnapshotFile, type CheckSnapshotOptions, withChecksum } from "./snapshot-file.ts";
 import type { BackupParts } from "./types.ts";
+
+/** What a step of HashKV costs in the pacer. It reads 500 records, or 1 MiB if that is less. */
+const HASH_STEP_BYTES = 256 * 1024;
 
 export interface Uploaded {
   readonly file: SnapshotFileName;
@@ -24,19 +27,15 @@ export interface Uploaded {
 
 export class SnapshotUploader {
   readonly #parts: BackupParts;
-  readonly #pace: Pace;
-  #lastPauseMs = 0;
   #isStopped = false;
 
   constructor(parts: BackupParts) {
     this.#parts = parts;
-    this.#pace = new Pace(parts);
   }
 
   /** Makes the upload in progress, and later ones, reject with BackupStopped. */
   stop(): void {
     this.#isStopped = true;
-    this.#pace.stop();
   }
 
   /** If it rejects, no file has appeared. */
@@ -57,13 +56,16 @@ export class SnapshotUploader {
     const hashing = isVerified ? this.#hash(revisionBefore) : undefined;
     try {
       if (local !== undefined && hashing !== undefined) {
-        const chunks = this.#paced(watchdog.guard(withChecksum(snapshot, digests)), sent);
+        const chunks = this.#counted(
+          this.#paced(watchdog.guard(withChecksum(snapshot, digests))),
+          sent,
+        );
         await local.write(path, chunks, snapshot.sizeBytes, async (written) =>
           this.#verify({ path: written, applied, revision, wanted: await hashing }),
         );
       } else {
-        const encoded = location.encode(watchdog.guard(snapshot.read(0)), true);
-        await store.write(path, this.#paced(encoded, sent), snapshot.sizeBytes);
+        const encoded = location.encode(this.#paced(watchdog.guard(snapshot.read(0))), true);
+        await store.write(path, this.#counted(encoded, sent), snapshot.sizeBytes);
       }
     } catch (error) {
       throw this.#isStopped ? new BackupStopped() : error;
@@ -75,13 +77,19 @@ export class SnapshotUploader {
   }
 
   #hash(revision: number): Promise<CheckSnapshotOptions["wanted"]> {
-    return this.#parts.source.maintenance
-      .hashKv(revision, () => this.#throttleHashing())
-      .catch((error: Error) => error);
+    const { source, pacer, clock } = this.#parts;
+    const task = pacer.begin();
+    let stepStartMs = clock.monotonicMs();
+    const rest = async (): Promise<void> => {
+      await this.#rest(task, HASH_STEP_BYTES, clock.monotonicMs() - stepStartMs);
+      stepStartMs = clock.monotonicMs();
+    };
+    return source.maintenance.hashKv(revision, rest).catch((error: Error) => error);
   }
 
   async #verify(options: Omit<CheckSnapshotOptions, "reader">): Promise<void> {
-    const reader = await this.#parts.openReader(options.path);
+    const task = this.#parts.pacer.begin();
+    const reader = await this.#parts.openReader(options.path, (bytes) => this.#rest(task, bytes));
     try {
       await checkSnapshotFile({ ...options, reader });
     } finally {
@@ -90,16 +98,31 @@ export class SnapshotUploader {
     this.#refuseQuarantined();
   }
 
-  /** Limits the rate of stored bytes. */
-  async *#paced(
+  async *#paced(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    const task = this.#parts.pacer.begin();
+    for await (const chunk of chunks) {
+      // The consumer may move the chunk to another thread, which empties it.
+      const { length } = chunk;
+      yield chunk;
+      await this.#rest(task, length);
+    }
+  }
+
+  async #rest(task: PacedTask, bytes: number, blockedMs = 0): Promise<void> {
+    if (!this.#isStopped) await task.rest({ bytes, blockedMs });
+    if (this.#isStopped) throw new BackupStopped();
+  }
+
+  /** Counts the stored bytes, and keeps the file from being completed if it must not be. */
+  async *#counted(
     chunks: AsyncIterable<Uint8Array>,
     sent: { bytes: number },
   ): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       sent.bytes += chunk.length;
       yield chunk;
-      await this.#pace.spend(chunk.length);
     }
+    if (this.#isStopped) throw new BackupStopped();
     this.#refuseQuarantined();
   }
 
@@ -134,24 +157,5 @@ export class SnapshotUploader {
       end();
     }
     return { guard, end };
-  }
-
-  /**
-   * Keeps HashKV from delaying client requests: yields to the event loop after each step, and
-   * pauses for REST_MS after every WORK_MS of work.
-   */
-  #throttleHashing(): Promise<void> {
-    if (this.#isStopped) return Promise.reject(new BackupStopped());
-    const { clock, timers } = this.#parts;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    if (clock.monotonicMs() - this.#lastPauseMs < WORK_MS) {
-      timers.soon(resolve);
-      return promise;
-    }
-    timers.after(REST_MS, () => {
-      this.#lastPauseMs = clock.monotonicMs();
-      resolve();
-    });
-    return promise;
   }
 }

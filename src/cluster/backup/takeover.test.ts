@@ -1,6 +1,7 @@
 /** Several members' backup services over one log and one simulated location. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MaintenancePacer } from "#scheduler";
 import { ManualTime, SimulatedDisk } from "#fakes";
 import { systemDigests } from "#host";
 import {
@@ -55,6 +56,7 @@ class Host {
     const position = (): BackupSource["position"] => this.frozenAt ?? member.position;
     const source: BackupSource = {
       ...{ id, clusterId, incarnation, published, appliedLog, maintenance },
+      status: () => member.status(),
       members: () => [...member.peers].map((peer) => ({ id: peer })),
       isRemovedMember: (peer) => member.isRemovedMember(peer),
       readIndex: (waiter) => {
@@ -70,6 +72,7 @@ class Host {
     };
     this.service = new BackupService({
       ...{ source, settings, location, digests: systemDigests },
+      pacer: new MaintenancePacer(this.time, this.time),
       ...{ clock: this.time, timers: this.time, logger: recordingLogger(this.lines) },
       openReader: async (path) =>
         new FileSnapshotReader(await disk.open(path, "read"), systemDigests.sha256()),

@@ -24,7 +24,7 @@ test("ThreadSnapshotReader: returns a snapshot's position and HashKV, and reject
   const bytes = await snapshotOf(member);
   const path = join(directory, "snapshot");
   writeFileSync(path, bytes);
-  const reader = new ThreadSnapshotReader(path);
+  const reader = new ThreadSnapshotReader(path, () => Promise.resolve());
   const { applied, revision } = member.position;
   assert.deepEqual(await reader.facts(), { applied, revision });
   const wanted = await member.maintenance.hashKv(revision);
@@ -33,10 +33,30 @@ test("ThreadSnapshotReader: returns a snapshot's position and HashKV, and reject
   await reader.close();
   bytes[bytes.length - 5000] = (bytes[bytes.length - 5000] as number) ^ 1;
   writeFileSync(path, bytes);
-  const refusing = new ThreadSnapshotReader(path);
+  const refusing = new ThreadSnapshotReader(path, () => Promise.resolve());
   await assert.rejects(refusing.facts(), new RegExp(path));
   await refusing.close();
-  const missing = new ThreadSnapshotReader(join(directory, "none"));
+  const missing = new ThreadSnapshotReader(join(directory, "none"), () => Promise.resolve());
   await assert.rejects(missing.facts(), /ENOENT/);
   await missing.close();
+});
+
+test("ThreadSnapshotReader: rests after each MiB, and ends when the rest is refused", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-snapshot-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const member = await FakeMember.open();
+  await member.write(1);
+  const small = await snapshotOf(member);
+  // Free pages at the end make the file large.
+  const padded = Buffer.concat([small.subarray(0, -32), Buffer.alloc(3 * 1024 * 1024)]);
+  const path = join(directory, "snapshot");
+  writeFileSync(path, Buffer.concat([padded, createHash("sha256").update(padded).digest()]));
+  const rests: number[] = [];
+  const reader = new ThreadSnapshotReader(path, async (bytes) => void rests.push(bytes));
+  assert.deepEqual((await reader.facts()).applied, member.position.applied);
+  await reader.close();
+  assert.equal(rests.length, 3);
+  const stopped = new ThreadSnapshotReader(path, () => Promise.reject(new Error("stopped")));
+  await assert.rejects(stopped.facts(), /stopped/);
+  await stopped.close();
 });

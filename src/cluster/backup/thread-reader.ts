@@ -8,14 +8,21 @@ export class ThreadSnapshotReader implements SnapshotReader {
   #waiting: PromiseWithResolvers<ReaderReply> | undefined;
   #failure: Error | undefined;
 
-  constructor(path: string) {
+  /** The thread waits for `rest` as it reads. If that rejects, so does the call in progress. */
+  constructor(path: string, rest: (bytes: number) => Promise<void>) {
     const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
     this.#worker = new Worker(new URL(`./reader-thread.${suffix}`, import.meta.url), {
       workerData: { path },
     });
     // A backup does not keep a process alive.
     this.#worker.unref();
-    this.#worker.on("message", (reply: ReaderReply) => this.#waiting?.resolve(reply));
+    this.#worker.on("message", (reply: ReaderReply) => {
+      if (reply.kind !== "rest") return this.#waiting?.resolve(reply);
+      rest(reply.bytes).then(
+        () => this.#worker.postMessage({ kind: "resume" } satisfies ReaderRequest),
+        (error: Error) => this.#fail(error),
+      );
+    });
     this.#worker.on("error", (error) => this.#fail(error as Error));
     this.#worker.on("exit", () => this.#fail(new Error("the backup reader thread exited")));
   }

@@ -3,6 +3,7 @@ import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
 import type { HashOutcome } from "#mvcc";
 import type { Clock, Digests, Logger, SnapshotSource, Timers } from "#io";
+import type { MaintenancePacer } from "#scheduler";
 import type { Entry } from "#wire";
 import type { BackupLocation } from "./location.ts";
 import type { RetentionPolicy } from "./retention.ts";
@@ -26,6 +27,7 @@ export interface BackupSource {
     term(index: number): number | undefined;
     read(lo: number, hi: number, bytesMax: number): Promise<readonly Entry[] | "released">;
   };
+  status(): { readonly dbSizeInUseBytes: number };
   members(): readonly { readonly id: bigint }[];
   isRemovedMember(id: bigint): boolean;
   /** Calls `done` when the member has applied all that was committed before the call. */
@@ -45,6 +47,8 @@ export interface BackupSettings extends RetentionPolicy {
   readonly location: string;
   /** Of the members that share the location, one uploads and the others stand by. */
   readonly hasOneUploader?: boolean;
+  /** `periodMs` is that of a small store, and grows with the size (snapshot-period.ts). */
+  readonly isPeriodBySize?: boolean;
   /** A WAL file is completed after this long, which bounds the loss if all members are lost. */
   readonly logPeriodMs: number;
 }
@@ -54,14 +58,19 @@ export interface BackupParts {
   readonly settings: BackupSettings;
   /** The opened `settings.location`. The service closes it. */
   readonly location: BackupLocation;
+  /** Paces snapshots. Archiving the WAL must keep up with the writes, so it is not paced. */
+  readonly pacer: MaintenancePacer;
   readonly digests: Digests;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
   /** Locks a backup directory against other processes. Omitted if the disk cannot be shared. */
   readonly lock?: (directory: string) => Promise<{ release(): Promise<void> }>;
-  /** Reads a finished file back from the disk. */
-  readonly openReader: (path: string) => Promise<SnapshotReader>;
+  /** Reads a finished file back from the disk, awaiting `rest` as it goes. */
+  readonly openReader: (
+    path: string,
+    rest: (bytes: number) => Promise<void>,
+  ) => Promise<SnapshotReader>;
 }
 
 /** Counters since the process started. Timestamps are wall-clock times. */
@@ -77,6 +86,8 @@ export interface BackupMetrics {
   bytesWritten: number;
   /** The newest snapshot in the directory, verified when it was taken; undefined = none. */
   lastSnapshot: { readonly timeMs: number; readonly revision: number } | undefined;
+  /** The longest time between two snapshots, at the store's present size. */
+  periodMs: number;
   lastSnapshotSeconds: number;
   lastSnapshotBytes: number;
   /** The index of the last archived entry. */

@@ -21,7 +21,12 @@ export class UploadRole {
     this.#parts = parts;
     this.#metrics = metrics;
     this.#isSnapshotting = isSnapshotting;
-    this.#takeover = new Takeover(parts.source.id, parts.settings);
+    this.#takeover = new Takeover(parts.source.id, {
+      logPeriodMs: parts.settings.logPeriodMs,
+      get periodMs() {
+        return metrics.periodMs;
+      },
+    });
   }
 
   get isUploading(): boolean {

@@ -51,6 +51,7 @@ export class Agent {
   /** Starts as true, so that other hosts do not take this one for empty before its disk is read. */
   #hasData = true;
   #stored: StoredMember | undefined;
+  #isOpening = false;
   #backups: FoundBackups = { backups: "none" };
   #setAside: readonly string[] = [];
   #note: string | undefined;
@@ -123,6 +124,7 @@ export class Agent {
       cluster,
       hasData: this.#hasData,
       stored: local === undefined ? this.#stored : undefined,
+      ...(this.#isOpening && { isOpening: true }),
       member: local?.report(others),
       pledge: this.#state.pledge?.ticket,
       ...this.#backups,
@@ -303,11 +305,14 @@ export class Agent {
     this.#hasData = true;
     this.#ticket = this.#random();
     let hosted: HostedMember;
+    this.#isOpening = true;
     try {
       hosted = await host.startMember(start);
     } catch (error) {
       if (!(error instanceof NothingToResume)) throw error;
       return this.#leave("unfinished");
+    } finally {
+      this.#isOpening = false;
     }
     const local = new LocalMember(hosted.member);
     const view = () => {

@@ -58,6 +58,10 @@ export class LocalMember {
     return this.#member.fleet.logPosition().committed;
   }
 
+  get storeBytes(): number {
+    return this.#member.fleet.storeBytes();
+  }
+
   get isQuarantined(): boolean {
     return this.#member.isQuarantined;
   }

@@ -2,10 +2,11 @@
  * Adds time to the reports: for how long a member has been down, and whether it keeps up. Every
  * member observes, so that a new leader does not start --dead-after from zero.
  */
+import { storePassMsMax } from "#base";
 import type { Clock } from "#io";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetView, type Progress, viewOf } from "./plan/view.ts";
-import { isSameCluster, readRecord } from "./record.ts";
+import { isRunOn, isSameCluster, readRecord } from "./record.ts";
 import { type HostReport, leaderAmong, type MemberReport, sharesUrl } from "./report.ts";
 
 /** After this many election timeouts without a leader, every member's downtime count is reset. */
@@ -39,7 +40,10 @@ export class Observer {
   /** By the agent's boot token: since when its host has been a responding standby. */
   #standbySinceMs = new Map<string, number>();
   #hadLeaderAtMs = Number.NEGATIVE_INFINITY;
-  #restart: { readonly boot: string | undefined; readonly sinceMs: number } | undefined;
+  /** The wait for the host that restarts: when it began, and the time from which it is counted. */
+  #restart:
+    | { readonly boot: string | undefined; readonly beganMs: number; sinceMs: number }
+    | undefined;
 
   constructor(options: ObserverOptions) {
     this.#options = options;
@@ -57,6 +61,9 @@ export class Observer {
     this.#hadLeaderAtMs = nowMs;
     const before = new Map(isFresh ? [] : this.#seen);
     this.#seen.clear();
+    // Opening a large store can outlast --dead-after, but is still faster than replacing it.
+    const openMsMax = storePassMsMax(input.local?.storeBytes ?? 0);
+    const opening = view.hosts.filter(({ isOpening }) => isOpening === true);
     for (const { id, isActive, isLearner, peerUrls } of view.members) {
       const last = (isActive ? undefined : before.get(id)) ?? {
         activeMs: nowMs,
@@ -66,14 +73,20 @@ export class Observer {
         isLearner &&
         nowMs - last.activeMs < LEARNER_START_MS &&
         view.hosts.some((host) => sharesUrl(host.peerUrls, peerUrls));
-      this.#seen.set(id, isStarting ? { ...last, downFromMs: nowMs } : last);
+      const isOpening =
+        nowMs - last.activeMs < openMsMax && opening.some(({ stored }) => stored?.memberId === id);
+      this.#seen.set(id, isStarting || isOpening ? { ...last, downFromMs: nowMs } : last);
     }
     const standing = new Map(isFresh ? [] : this.#standbySinceMs);
     this.#standbySinceMs = new Map(
       view.standbys.map((host) => [host.boot, standing.get(host.boot) ?? nowMs]),
     );
-    const boot = view.record.restart?.current?.boot;
-    if (isFresh || boot !== this.#restart?.boot) this.#restart = { boot, sinceMs: nowMs };
+    const current = view.record.restart?.current;
+    if (isFresh || this.#restart === undefined || current?.boot !== this.#restart.boot) {
+      this.#restart = { boot: current?.boot, beganMs: nowMs, sinceMs: nowMs };
+    }
+    const isBack = current !== undefined && opening.some((host) => isRunOn(current, host));
+    if (isBack && nowMs - this.#restart.beganMs < openMsMax) this.#restart.sinceMs = nowMs;
   }
 
   /** The fleet as this host's member sees it, else the leader, else any member that responds. */

@@ -64,6 +64,8 @@ export const HOST_REPORT = object({
   hasData: boolean,
   /** The member whose data is on the host's disk. Set only while that member is not running. */
   stored: STORED_MEMBER.optional(),
+  /** The member in `stored` is being started. Absent up to 0.3.0. */
+  isOpening: boolean.optional(),
   /** The state of the host's member. Undefined unless that member is running. */
   member: MEMBER_REPORT.optional(),
   /** The host's --bootstrap-expect; 0 if it takes no part in a bootstrap. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MaintenancePacer } from "#scheduler";
 import { type Backend, CorruptRecord, type VerifiedSlice } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { ManualTime, SimulatedDisk } from "#fakes";
@@ -28,6 +29,7 @@ async function setUp(rows: number, firstPassMs?: number) {
   const scrubber = new Scrubber({
     backend: () => state.backend,
     log,
+    pacer: new MaintenancePacer(time, time),
     disk,
     clock: time,
     timers: time,
@@ -46,18 +48,44 @@ async function setUp(rows: number, firstPassMs?: number) {
   return { scrubber, log, state, run, disk, time };
 }
 
-test("Scrubber: reads the whole store and WAL once an hour, at no more than 2 MiB/s", async () => {
+test("Scrubber: reads the whole store and WAL once an hour", async () => {
   const { scrubber, log, state, run } = await setUp(2_000);
   await run(5_000, 1_000);
-  await run(640, 64);
-  assert.ok(scrubber.bytes > 500_000 && scrubber.bytes <= 10 * 140_000, `${scrubber.bytes} bytes`);
-  await run(1_000, 64);
+  await run(20, 1);
+  assert.ok(scrubber.bytes > 600_000, `${scrubber.bytes} bytes`);
   assert.equal(scrubber.passes, 1);
   await run(HOUR_MS - 60_000, HOUR_MS / 20);
   assert.equal(scrubber.passes, 1);
   await run(120_000, 1_000);
   assert.equal(scrubber.passes, 2);
   assert.deepEqual(state.found, []);
+  await scrubber.close();
+  await log.close();
+});
+
+test("Scrubber: a store of 30 GB is read every four hours", async () => {
+  const { scrubber, log, state, run } = await setUp(0);
+  const verify = async () => ({ bytes: 30e9, next: undefined });
+  state.backend = Object.create(state.backend, { verify: { value: verify } });
+  await run(10_000, 1_000);
+  await run(3.8 * HOUR_MS, HOUR_MS / 5);
+  assert.equal(scrubber.passes, 1);
+  await run(HOUR_MS, HOUR_MS / 10);
+  assert.equal(scrubber.passes, 2);
+  await scrubber.close();
+  await log.close();
+});
+
+test("Scrubber: polls four times a second while the store cannot be read", async () => {
+  const { scrubber, log, state, run } = await setUp(0, 0);
+  let calls = 0;
+  const verify = async (lo: Buffer) => {
+    calls += 1;
+    return { bytes: 0, next: lo };
+  };
+  state.backend = Object.create(state.backend, { verify: { value: verify } });
+  await run(1_000, 50);
+  assert.equal(calls, 4);
   await scrubber.close();
   await log.close();
 });

@@ -1,21 +1,26 @@
 /**
- * Periodically reads the store and the WAL at a low rate and verifies their checksums, so that
- * corruption is found while peers still have good copies.
+ * Periodically reads the store and the WAL and verifies their checksums, so that corruption is
+ * found while peers still have good copies.
  *
- * The first pass starts shortly after startup, and later ones hourly. A small store takes seconds.
+ * The first pass starts shortly after startup, and later ones hourly, or less often if the store
+ * is large.
  */
 import type { Backend } from "#backend";
 import { errorText, toError } from "#base";
 import type { Clock, Disk, Logger, Timer, Timers } from "#io";
+import type { MaintenancePacer, PacedTask } from "#scheduler";
 import { type GrowingLog, verifyLog } from "#wal";
 import { isDamage } from "./damage.ts";
 
-/** Bytes verified per read. A pause follows each read, so scrubbing uses at most 1.5% of a core. */
-const SLICE_BYTES = 128 * 1024;
-const PAUSE_MS = 64;
-const PAUSE_FACTOR = 64;
-/** Caps the pause between reads, so that a scrub still finishes on a busy CPU. */
-const PAUSE_MS_MAX = 256;
+/** Bytes verified per step: the store's on the writer thread, and the WAL's on the main thread. */
+const STORE_SLICE_BYTES = 512 * 1024;
+const WAL_SLICE_BYTES = 128 * 1024;
+/** Scrubbing is the least urgent maintenance, so it gets a quarter of the pacer's rate. */
+const COST_PER_BYTE = 4;
+/** The pause while the store cannot be read, as during defragmentation. */
+const WAIT_MS = 250;
+/** Passes are spaced so that they read no more than this on average: 30 GB every four hours. */
+const AVERAGE_BYTES_PER_MS = (2 * 1024 * 1024) / 1000;
 const FIRST_PASS_MS = 5_000;
 const PERIOD_MS = 3_600_000;
 /** Delay after a pass that failed or found corruption. */
@@ -27,6 +32,7 @@ export interface ScrubberOptions {
   /** The current backend, which may be replaced during a pass. */
   readonly backend: () => Backend;
   readonly log: GrowingLog;
+  readonly pacer: MaintenancePacer;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -44,7 +50,6 @@ export class Scrubber {
   readonly #options: ScrubberOptions;
   #timer: Timer | undefined;
   #cancelPause: (() => void) | undefined;
-  #sliceBeganMs = 0;
   #pass: Promise<void> = Promise.resolve();
   #isClosed = false;
 
@@ -69,23 +74,25 @@ export class Scrubber {
 
   /** Never rejects. */
   async #run(): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, pacer } = this.#options;
     const beganMs = clock.monotonicMs();
-    this.#sliceBeganMs = beganMs;
-    const isIntact = (await this.#verifyStore()) && (await this.#verifyWal());
+    const bytesBefore = this.bytes;
+    const task = pacer.begin();
+    const isIntact = (await this.#verifyStore(task)) && (await this.#verifyWal(task));
     if (isIntact && !this.#isClosed) this.passes += 1;
     const tookMs = clock.monotonicMs() - beganMs;
-    this.#schedule(isIntact ? Math.max(RETRY_MS, PERIOD_MS - tookMs) : RETRY_MS);
+    const periodMs = Math.max(PERIOD_MS, (this.bytes - bytesBefore) / AVERAGE_BYTES_PER_MS);
+    this.#schedule(isIntact ? Math.max(RETRY_MS, periodMs - tookMs) : RETRY_MS);
   }
 
-  async #verifyStore(): Promise<boolean> {
+  async #verifyStore(task: PacedTask): Promise<boolean> {
     const { backend, onStoreDamage } = this.#options;
     let lo: Buffer = Buffer.alloc(0);
     for (;;) {
       const scanned = backend();
       try {
-        const { bytes, next } = await scanned.verify(lo, SLICE_BYTES);
-        if (bytes > 0 || next !== undefined) await this.#pause(bytes);
+        const { bytes, next } = await scanned.verify(lo, STORE_SLICE_BYTES);
+        if (bytes > 0 || next !== undefined) await this.#pause(task, bytes);
         if (next === undefined) return true;
         lo = next;
       } catch (error) {
@@ -98,12 +105,12 @@ export class Scrubber {
     }
   }
 
-  async #verifyWal(): Promise<boolean> {
+  async #verifyWal(task: PacedTask): Promise<boolean> {
     const { disk, log, onLogDamage } = this.#options;
     if (this.#isClosed) return true;
     try {
-      const rest = (bytes: number) => this.#pause(bytes);
-      await verifyLog({ disk, log, windowBytes: SLICE_BYTES, rest });
+      const rest = (bytes: number) => this.#pause(task, bytes);
+      await verifyLog({ disk, log, windowBytes: WAL_SLICE_BYTES, rest });
       return true;
     } catch (error) {
       if (error instanceof Stopped) return true;
@@ -118,21 +125,18 @@ export class Scrubber {
     this.#options.logger.warn(message, { error: errorText(error) });
   }
 
-  async #pause(bytes: number): Promise<void> {
+  async #pause(task: PacedTask, bytes: number): Promise<void> {
     if (this.#isClosed) throw new Stopped();
-    const { clock, timers } = this.#options;
     this.bytes += bytes;
-    const tookMs = clock.monotonicMs() - this.#sliceBeganMs;
-    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS, tookMs * PAUSE_FACTOR));
+    const step = { bytes: bytes * COST_PER_BYTE, pauseMsMin: bytes === 0 ? WAIT_MS : 0 };
     await new Promise<void>((resolve) => {
-      const timer = timers.after(pauseMs, resolve);
+      const timer = task.after(step, resolve);
       this.#cancelPause = () => {
         timer.cancel();
         resolve();
       };
     });
     this.#cancelPause = undefined;
-    this.#sliceBeganMs = clock.monotonicMs();
     if (this.#isClosed) throw new Stopped();
   }
 }

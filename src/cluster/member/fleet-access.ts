@@ -15,6 +15,8 @@ export interface FleetAccess {
   logPosition(): LogPosition;
   /** The fleet agents' replicated state, as stored; undefined if there is none. */
   record(): string | undefined;
+  /** The size of the store's file. */
+  storeBytes(): number;
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
   redirect(id: bigint, peerUrls: readonly string[]): void;
@@ -47,6 +49,7 @@ export function fleetAccessOf(parts: MemberParts): FleetAccess {
       return { committed, applied, lastTerm, lastIndex };
     },
     record: () => state.current.machine.fleetRecord,
+    storeBytes: () => state.current.backend.sizeBytes().total,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
     leaderPriority: (id) => parts.priorities.of(id),

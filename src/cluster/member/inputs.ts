@@ -14,6 +14,7 @@ import type {
   PeerNetwork,
   Timers,
 } from "#io";
+import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
 import type { AuthSettings } from "./auth/auth-service.ts";
 import type { StoredLog } from "./log/raft-storage.ts";
@@ -42,6 +43,8 @@ export interface MemberEnvironment {
 export interface RecoveredMember {
   readonly paths: DataDirectory;
   readonly local: LocalStore;
+  /** Already in use by `local`, which resumes an interrupted compaction. */
+  readonly maintenancePacer: MaintenancePacer;
   /** Set when `local` is empty because the store was lost, and a peer must send its own. */
   readonly storeLoss: Error | undefined;
   readonly wal: Wal;

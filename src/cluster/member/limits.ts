@@ -83,8 +83,6 @@ export const READY_RUNS_MAX = 4;
 export const ENTRY_WITH_DIGEST_BYTES_MAX = 64 * 1024;
 /** A quarantined member raises its CORRUPT alarm again this often, to be sent a peer's store. */
 export const QUARANTINE_REPEAT_MS = 10_000;
-/** Rate limit for a snapshot that repairs a member's store. */
-export const RESYNC_BYTES_PER_SECOND = 24 * 1024 * 1024;
 /** A repair snapshot waits this long for the local log to reach its index. */
 export const RESYNC_WAIT_MS = 10_000;
 /** The leader waits for its followers' digests at least this long, and for this many heartbeats. */

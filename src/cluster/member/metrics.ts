@@ -21,6 +21,7 @@ export function collectMetrics(parts: MemberParts): MemberMetrics {
       window: driver.window.size,
     },
     repair: parts.repair.metrics,
+    pacing: parts.recovered.maintenancePacer.metrics,
     keys: store.keyCount,
     compactRevision: store.compactRevision,
     store: store.stats,

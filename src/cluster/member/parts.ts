@@ -144,6 +144,7 @@ export class MemberParts {
 
     this.watch = this.#newWatchPump();
     this.reads = new LocalReads({ state, integrity: this.repair, watch: this.watch });
+    this.#observeClients();
     this.auth = this.#newAuth();
     this.quotas = this.#newQuotas();
     this.applier = this.#newApplier();
@@ -289,6 +290,10 @@ export class MemberParts {
       logger,
       snapshotIndex,
       confState: () => cluster.changes.confState,
+      matchOf: (id) =>
+        this.driver.isLeader && this.network.connectedSinceMs(id) !== undefined
+          ? this.driver.progressOf(id)?.match
+          : undefined,
       onFatal: (error) => this.#repairOrFail(error),
     });
   }
@@ -453,6 +458,7 @@ export class MemberParts {
       proposer,
       alarms,
       releaser,
+      pacer: this.recovered.maintenancePacer,
       stateRepair: this.stateRepair,
       rollback: this.rollback,
       wal,
@@ -482,12 +488,21 @@ export class MemberParts {
       storage,
       changes: this.cluster.changes,
       logHold: this.releaser,
+      pacer: this.recovered.maintenancePacer,
       integrity: this.stateRepair,
       paths,
       wal,
       inbox,
       openBackend,
       openStore,
+    });
+  }
+
+  #observeClients(): void {
+    const { maintenancePacer, wal } = this.recovered;
+    maintenancePacer.observe(() => {
+      const { count, sum } = wal.metrics.fsyncSeconds;
+      return { syncs: count, syncMs: sum * 1_000, reads: this.reads.ranges };
     });
   }
 

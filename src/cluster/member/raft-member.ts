@@ -6,7 +6,7 @@ import type { ApplyResponse, DowngradeInfo } from "#apply";
 import type { Caller } from "#auth";
 import type { AppliedPoint } from "#backend";
 import { type EtcdError, errors } from "#errors";
-import type { Requester, Scheduler } from "#scheduler";
+import type { MaintenancePacer, Requester, Scheduler } from "#scheduler";
 import type { RepairEventRow } from "#integrity";
 import type { LogProgress, Timer } from "#io";
 import { NONE } from "#raft";
@@ -193,6 +193,10 @@ export class RaftMember implements Member {
   }
 
   /* Requests */
+
+  get maintenancePacer(): MaintenancePacer {
+    return this.parts.recovered.maintenancePacer;
+  }
 
   get scheduler(): Scheduler {
     return this.parts.scheduler;

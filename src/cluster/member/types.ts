@@ -24,7 +24,7 @@ import type {
 } from "#wire";
 import type { Finding } from "#runbook";
 import type { Role } from "#raft";
-import type { Requester, Scheduler } from "#scheduler";
+import type { PacerMetrics, Requester, Scheduler } from "#scheduler";
 
 /** Receives a request's result: either `done` or `refused` is called, exactly once. */
 export interface Waiter<T> {
@@ -101,6 +101,7 @@ export interface MemberMetrics {
   readonly snapshotSaveSeconds: Histogram;
   readonly authRevision: number;
   readonly repair?: RepairMetrics;
+  readonly pacing?: PacerMetrics;
   /** Raft and membership counters. */
   readonly cluster?: ClusterMetrics;
 }

@@ -50,12 +50,12 @@ export const ROUND_TRIP_PROBES = 15;
 /** Clocks further apart than this are worth a warning (PE-05). */
 export const CLOCK_DIFFERENCE_SECONDS_MAX = 1;
 
-/** Attempts per snapshot. Each resumes where the previous one was interrupted. */
+/** Attempts in a row that get no further. Each resumes where the last one was interrupted. */
 export const SNAPSHOT_ATTEMPTS_MAX = 5;
 export const SNAPSHOT_RETRY_MS = 250;
 /** Idle timeout of a snapshot transfer, at both sender and receiver. */
 export const SNAPSHOT_SILENCE_MS = 30_000;
-/** Wait for the response after the last byte, while the receiver syncs and installs the file. */
+/** Wait for the response while the receiver installs the file; longer for a large one. */
 export const SNAPSHOT_KEEP_MS = 5 * 60_000;
 
 /** Remotes: senders that are not in the local membership but have advertised their peer URLs. */

@@ -1,13 +1,20 @@
 /** Receives snapshots, one at a time per member. A new transfer aborts the previous one (PE-04). */
-import { MalformedError } from "#base";
+import { MalformedError, storePassMsMax } from "#base";
 import { formatId } from "#datadir";
-import type { HttpBody, HttpStreamRequest, HttpStreamResponse, SnapshotFormat } from "#io";
+import type {
+  Compressor,
+  HttpBody,
+  HttpStreamRequest,
+  HttpStreamResponse,
+  SnapshotFormat,
+} from "#io";
 import { decodeRaftMessage, type Message, MessageType } from "#wire";
 import { BodyStream } from "./body-stream.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import { SNAPSHOT_MESSAGE_BYTES_MAX, SNAPSHOT_SILENCE_MS } from "./limits.ts";
 import type { TransportMetrics } from "./metrics.ts";
-import { HEADER, parseId, STORE_FORMAT } from "./versions.ts";
+import { decodeBlocks } from "./snapshot-blocks.ts";
+import { BLOCK_ENCODING, HEADER, parseId, STORE_FORMAT } from "./versions.ts";
 
 interface IncomingSnapshot {
   readonly body: HttpBody;
@@ -58,7 +65,12 @@ export class SnapshotReceiver {
     if (offset === undefined) return refuse(400, "the offset is not a number");
     const format = parseFormat(request.headers[HEADER.snapshotFormat]);
     if (format === undefined) return refuse(400, "unsupported snapshot format");
-    const stream = new BodyStream(request.body, SNAPSHOT_SILENCE_MS);
+    const encoding = request.headers[HEADER.snapshotEncoding];
+    const compressor = encoding === BLOCK_ENCODING ? this.#context.compressor : undefined;
+    if (encoding !== undefined && !compressor) return refuse(400, "unsupported snapshot encoding");
+    // To resume a bbolt file, the sender first generates it again up to the offset.
+    const resumeMs = format === "bbolt" ? storePassMsMax(offset) : 0;
+    const stream = new BodyStream(request.body, SNAPSHOT_SILENCE_MS + resumeMs);
     let message: Message;
     try {
       message = await readMessage(stream);
@@ -71,7 +83,8 @@ export class SnapshotReceiver {
     if (handler.isRemoved(message.from)) return refuse(403, "the sender was removed");
     if (message.to !== handler.id) return refuse(403, "the snapshot is for another member");
     const isCold = request.headers[HEADER.snapshotCold] === "1";
-    await this.#keep({ message, format, isCold, offset, stream }, from, { response, refuse });
+    const arrival = { message, format, isCold, offset, stream, compressor };
+    await this.#keep(arrival, from, { response, refuse });
   }
 
   async #keep(
@@ -81,6 +94,8 @@ export class SnapshotReceiver {
       isCold: boolean;
       offset: number;
       stream: BodyStream;
+      /** Set if the file comes in blocks. */
+      compressor: Compressor | undefined;
     },
     from: bigint,
     answer: {
@@ -89,8 +104,9 @@ export class SnapshotReceiver {
     },
   ): Promise<void> {
     const { clock, handler, logger } = this.#context;
-    const { message, format, isCold, offset, stream } = arrival;
+    const { message, format, isCold, offset, stream, compressor } = arrival;
     const metrics = this.#metricsOf(from);
+    const chunks = countedChunks(stream, metrics);
     const fields = {
       "remote-peer-id": formatId(from),
       "snapshot-index": message.snapshot?.metadata.index,
@@ -106,7 +122,7 @@ export class SnapshotReceiver {
         format,
         isCold,
         offset,
-        chunks: countedChunks(stream, metrics),
+        chunks: compressor ? decodeBlocks(chunks, compressor) : chunks,
         checksum: () => parseChecksum(stream.trailers?.[HEADER.snapshotChecksum]),
       });
       metrics?.snapshotsReceived.add();
@@ -138,7 +154,8 @@ export class SnapshotReceiver {
     }
     await this.#endOlder(from);
     const offset = await this.#context.handler.snapshotOffset(from, index, term, format);
-    response.send(200, answerHeaders(this.#context), String(offset));
+    const offer = this.#context.compressor && { [HEADER.snapshotEncoding]: BLOCK_ENCODING };
+    response.send(200, { ...answerHeaders(this.#context), ...offer }, String(offset));
   }
 }
 

@@ -3,9 +3,9 @@
  * streamed with backpressure, so memory stays bounded.
  *
  * Transfers to Holdfast peers resume after an interruption. A trailer carries the checksum of the
- * whole file; etcd ignores it.
+ * whole file; etcd ignores it. The file is compressed if the receiver offers that.
  */
-import { type Counter, TransferChecksum } from "#base";
+import { type Counter, storePassMsMax, TransferChecksum } from "#base";
 import { formatId } from "#datadir";
 import type { HttpClientResponse, HttpHeaders, SnapshotSource, Timer } from "#io";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
@@ -20,8 +20,9 @@ import {
 } from "./limits.ts";
 import type { TransportMetrics } from "./metrics.ts";
 import { isRemoval } from "./pipeline.ts";
+import { encodeBlocks } from "./snapshot-blocks.ts";
 import type { UrlPicker } from "./url-picker.ts";
-import { HEADER, STORE_FORMAT } from "./versions.ts";
+import { BLOCK_ENCODING, HEADER, STORE_FORMAT } from "./versions.ts";
 
 export interface SnapshotSenderOptions {
   readonly id: bigint;
@@ -39,7 +40,18 @@ class SnapshotRejected extends Error {}
 interface Transfer {
   readonly source: SnapshotSource;
   checksum: TransferChecksum;
+  /** The most bytes that the receiver has reported to have. */
+  keptBytes: number;
 }
+
+/** What a receiver says before a transfer. */
+interface Offer {
+  /** The bytes that it has kept from an interrupted attempt. */
+  readonly offset: number;
+  readonly takesBlocks: boolean;
+}
+
+const ETCD_OFFER: Offer = { offset: 0, takesBlocks: false };
 
 export class SnapshotSender {
   readonly #context: Context;
@@ -104,14 +116,17 @@ export class SnapshotSender {
   }
 
   async #attempts(message: Message, source: SnapshotSource): Promise<void> {
-    const transfer = { source, checksum: new TransferChecksum(this.#context.digests) };
+    const checksum = new TransferChecksum(this.#context.digests);
+    const transfer = { source, checksum, keptBytes: 0 };
     for (let attempt = 1; ; attempt += 1) {
+      const { keptBytes } = transfer;
       const url = this.#options.picker.pick();
       if (url === undefined) throw new Error("the member has no peer URL");
       try {
         return await this.#post(url, message, transfer);
       } catch (error) {
         this.#options.picker.unreachable(url);
+        if (transfer.keptBytes > keptBytes) attempt = 1;
         const isLast = attempt === SNAPSHOT_ATTEMPTS_MAX || !this.#options.isHoldfast();
         if (isLast || error instanceof SnapshotRejected || this.#stop.signal.aborted) throw error;
         this.#context.logger.warn("snapshot transfer interrupted; retrying", {
@@ -130,11 +145,13 @@ export class SnapshotSender {
   }
 
   async #post(url: string, message: Message, transfer: Transfer): Promise<void> {
-    const { dialTimeoutMs, http, readTimeoutMs } = this.#context;
+    const { clock, dialTimeoutMs, http, readTimeoutMs } = this.#context;
     const { isHoldfast, metrics, onRemoved } = this.#options;
     const { source } = transfer;
-    const asked = isHoldfast() ? await this.#offset(url, message, source) : 0;
-    const kept = asked <= source.sizeBytes ? asked : 0;
+    const offer = isHoldfast() ? await this.#askForOffer(url, message, source) : ETCD_OFFER;
+    const compressor = offer.takesBlocks ? this.#context.compressor : undefined;
+    const kept = offer.offset <= source.sizeBytes ? offer.offset : 0;
+    transfer.keptBytes = Math.max(transfer.keptBytes, kept);
     const checksum = transfer.checksum.rewound(kept);
     transfer.checksum = checksum;
     // A Holdfast store file may change between reads, so resume where the running checksum ends,
@@ -147,8 +164,11 @@ export class SnapshotSender {
       ...(source.format === "store" ? { [HEADER.snapshotFormat]: STORE_FORMAT } : {}),
       ...(source.isCold === true ? { [HEADER.snapshotCold]: "1" } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),
+      ...(compressor && { [HEADER.snapshotEncoding]: BLOCK_ENCODING }),
     };
-    const reading = new SnapshotRead(bodyOf(message, transfer, offset), metrics.sentBytes);
+    const file = fileFrom(transfer, offset);
+    const body = bodyOf(message, compressor ? encodeBlocks(file, compressor, clock) : file);
+    const reading = new SnapshotRead(body, metrics.sentBytes);
     let answer: HttpClientResponse;
     try {
       answer = await http.request({
@@ -159,7 +179,7 @@ export class SnapshotSender {
         body: reading.chunks(),
         trailers: () => ({ [HEADER.snapshotChecksum]: checksum.end().toString("hex") }),
         connectTimeoutMs: dialTimeoutMs,
-        answerTimeoutMs: SNAPSHOT_KEEP_MS,
+        answerTimeoutMs: SNAPSHOT_KEEP_MS + storePassMsMax(source.sizeBytes),
         writeTimeoutMs: SNAPSHOT_SILENCE_MS,
         signal: this.#stop.signal,
       });
@@ -181,12 +201,11 @@ export class SnapshotSender {
     limit.cancel();
   }
 
-  /** Asks the peer how many bytes it has kept from an interrupted attempt. */
-  async #offset(
+  async #askForOffer(
     url: string,
     { from, snapshot }: Message,
     { format }: SnapshotSource,
-  ): Promise<number> {
+  ): Promise<Offer> {
     const { dialTimeoutMs, http, forwardTimeoutMs } = this.#context;
     const { index = 0, term = 0 } = snapshot?.metadata ?? {};
     const what = format === "store" ? `&format=${STORE_FORMAT}` : "";
@@ -203,20 +222,23 @@ export class SnapshotSender {
     const body = await readAll(answer.body, FORWARDED_BYTES_MAX, forwardTimeoutMs);
     const text = body.toString("latin1").trim();
     if (answer.status !== 200) throw new Error(`status ${answer.status}: ${text.slice(0, 200)}`);
-    return /^\d{1,15}$/.test(text) ? Number(text) : 0;
+    return {
+      offset: /^\d{1,15}$/.test(text) ? Number(text) : 0,
+      takesBlocks: answer.headers[HEADER.snapshotEncoding] === BLOCK_ENCODING,
+    };
   }
 }
 
-/** The body, with the file from `offset` on. Earlier bytes are read only if not yet hashed. */
-async function* bodyOf(
-  message: Message,
-  { source, checksum }: Transfer,
-  offset: number,
-): AsyncGenerator<Buffer> {
+async function* bodyOf(message: Message, file: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const bytes = marshal(encodeRaftMessage, message);
   const length = Buffer.alloc(8);
   length.writeUInt32BE(bytes.length, 4);
   yield Buffer.concat([length, bytes]);
+  yield* file;
+}
+
+/** The file from `offset` on. Earlier bytes are read only if not yet hashed. */
+async function* fileFrom({ source, checksum }: Transfer, offset: number): AsyncGenerator<Buffer> {
   for await (const chunk of source.read(checksum.offset)) {
     const keptBytes = Math.max(0, offset - checksum.offset);
     checksum.update(chunk);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng, TransferChecksum } from "#base";
 import { openHttpClient, systemDigests as digests } from "#host";
-import type { SnapshotArrival, SnapshotFormat, SnapshotSource } from "#io";
+import type { HttpClient, SnapshotArrival, SnapshotFormat, SnapshotSource } from "#io";
 import { emptyConfState, encodeRaftMessage, marshal, MessageType } from "#wire";
 import {
   CLUSTER_ID,
@@ -286,4 +286,63 @@ test("SnapshotReceiver: a bad length, wrong message type or truncated body gets 
   const snapshot = { ...snapshotMessage(b, b), from: 0xcn };
   const taken = framed(marshal(encodeRaftMessage, snapshot));
   assert.equal(await post(taken, { "x-holdfast-format": "store-0" }), 400);
+  assert.equal(await post(taken, { "x-holdfast-encoding": "gzip" }), 400);
+});
+
+test("SnapshotSender: compresses the file only if both members can", async (t) => {
+  const without = { compressor: undefined };
+  for (const [sender, receiver, isCompressed] of [
+    [{}, {}, true],
+    [without, {}, false],
+    [{}, without, false],
+  ] as const) {
+    const a = await startTestMember(t, 0xan, sender);
+    const b = await startTestMember(t, 0xbn, receiver);
+    a.peers.network.add(b.id, [b.url]);
+    b.peers.network.add(a.id, [a.url]);
+    await a.log.line("peer became active");
+    const source = new TestSnapshot(200_000, "store");
+    source.bytes.fill("a pod");
+    b.handler.onSnapshot = async (arrival) => {
+      assert.ok((await collect(arrival)).equals(source.bytes));
+      assert.equal(arrival.checksum()?.toString("hex"), source.checksum());
+    };
+    a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
+    assert.equal((await a.handler.sent.next()).isFailure, false);
+    const sentBytes = a.peers.metrics()[0]?.sentBytes.value ?? 0;
+    assert.equal(sentBytes < source.sizeBytes, isCompressed, `${sentBytes} bytes were sent`);
+  }
+});
+
+test("SnapshotSender: any number of interruptions is survived while the transfer gets further", async (t) => {
+  const [a, b] = await startConnectedPair(t);
+  const source = new TestSnapshot(700_000);
+  let keptBytes = 0;
+  b.handler.offset = () => Promise.resolve(keptBytes);
+  b.handler.onSnapshot = async (arrival) => {
+    await collect(arrival);
+    keptBytes += 100_000;
+    if (keptBytes < source.sizeBytes) throw new Error("broken off");
+  };
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
+  assert.equal((await a.handler.sent.next()).isFailure, false);
+  assert.equal(source.reads.length, 7);
+});
+
+test("SnapshotSender: waits longer for the installation of a larger snapshot", async (t) => {
+  const client = openHttpClient();
+  const waits = Promise.withResolvers<number>();
+  const http: HttpClient = {
+    request: (request) => {
+      if (request.target === "/raft/snapshot") waits.resolve(request.answerTimeoutMs);
+      return client.request(request);
+    },
+    close: () => client.close(),
+  };
+  const a = await startTestMember(t, 0xan, { http });
+  const b = await startTestMember(t, 0xbn);
+  a.peers.network.add(b.id, [b.url]);
+  const source = { sizeBytes: 30e9, read: () => new TestSnapshot(8).read(0), close: () => {} };
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
+  assert.equal(await waits.promise, 55 * 60_000);
 });

@@ -1,6 +1,7 @@
 /** Options and public interface of the peer transport. */
 import type {
   Clock,
+  Compressor,
   Digests,
   Entropy,
   HttpClient,
@@ -19,6 +20,8 @@ export interface PeerOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly digests: Digests;
+  /** Without one, snapshots are sent and received uncompressed. */
+  readonly compressor?: Compressor | undefined;
   readonly entropy: Entropy;
   readonly logger: Logger;
   /** The etcd version announced to peers, such as "3.7.1". */

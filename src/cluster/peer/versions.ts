@@ -48,7 +48,12 @@ export const HEADER = {
   /** The snapshot format that a member accepts besides bbolt, and the format of a transfer. */
   snapshotsTaken: "x-holdfast-snapshots",
   snapshotFormat: "x-holdfast-format",
+  /** The encoding that the response with a snapshot's offset offers, or that a transfer uses. */
+  snapshotEncoding: "x-holdfast-encoding",
 } as const;
+
+/** The encoding of snapshot-blocks.ts. */
+export const BLOCK_ENCODING = "zstd-blocks-1";
 
 /** The native format (datadir/native-snapshot.ts). Bump when the file or record format changes. */
 export const STORE_FORMAT = "store-1";

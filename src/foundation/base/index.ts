@@ -48,6 +48,6 @@ export {
   type ZoneTolerance,
   zoneTolerance,
 } from "./zone-tolerance.ts";
-export { scaledTimeoutMs } from "./scaled-timeout.ts";
+export { scaledTimeoutMs, storePassMsMax } from "./scaled-timeout.ts";
 export { LogBudget } from "./log-budget.ts";
 export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";

@@ -8,3 +8,11 @@ const ELECTION_TIMEOUT_MS_DEFAULT = 1_000;
 export function scaledTimeoutMs(baseMs: number, electionTimeoutMs: number): number {
   return Math.ceil(baseMs * Math.max(1, electionTimeoutMs / ELECTION_TIMEOUT_MS_DEFAULT));
 }
+
+/** The slowest speed at which a working member is expected to read or write its store: 10 MB/s. */
+const STORE_BYTES_PER_MS_MIN = 10_000;
+
+/** What to add to a timeout for work that passes over `bytes` of a store and shows no progress. */
+export function storePassMsMax(bytes: number): number {
+  return Math.ceil(bytes / STORE_BYTES_PER_MS_MIN);
+}

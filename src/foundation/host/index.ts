@@ -6,6 +6,7 @@ export {
   LOCK_DIRECTORY,
   lockDirectory,
 } from "./directory-lock.ts";
+export { systemCompressor } from "./compressor.ts";
 export { systemDigests } from "./digests.ts";
 export { hostDisk, withoutSync } from "./disk.ts";
 export { lockEtcdWal } from "./etcd-lock.ts";

@@ -1,3 +1,4 @@
+export type { Compressor } from "./compressor.ts";
 export type { Digest, Digests } from "./digest.ts";
 export type { Disk, DiskSpaceFound, OpenFile } from "./disk.ts";
 export type { Entropy } from "./entropy.ts";

@@ -1,4 +1,5 @@
 export { FairQueue } from "./fair-queue.ts";
+export { MaintenancePacer, type PacedTask, type PacerMetrics } from "./maintenance-pacer.ts";
 export {
   internalRequester,
   isInternal,

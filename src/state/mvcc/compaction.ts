@@ -28,7 +28,7 @@ export class Compaction {
   /** The open readers, each at one revision. Compaction waits a limited time for them. */
   readonly readers = new Set<{ readonly revision: number }>();
   /** Counters since the store was opened. */
-  readonly work = { indexSteps: 0, droppedRecords: 0 };
+  readonly work = { indexSteps: 0, droppedRecords: 0, waitSteps: 0 };
   /** Compaction steps spent waiting for readers of old revisions. */
   #waited = 0;
   /** Called before the record of a tombstone is deleted. */
@@ -106,7 +106,10 @@ export class Compaction {
   step(recordsMax: number): boolean {
     if (!this.isRunning) return false;
     if (this.hashes.step(recordsMax * STEPS_PER_RECORD)) return true;
-    if (this.#holds > 0 || this.#waitsForReaders()) return true;
+    if (this.#holds > 0 || this.#waitsForReaders()) {
+      this.work.waitSteps += 1;
+      return true;
+    }
     this.scrubbedRevision = this.revision;
     this.#waited = 0;
     if (this.#isIndexDone) this.#index.dropped.release(recordsMax, this.#drop);

@@ -140,6 +140,8 @@ export interface StoreStats {
   /** Compaction steps that worked on the index. */
   readonly indexSteps: number;
   readonly droppedRecords: number;
+  /** Compaction steps that only waited for a reader, a hash or a checkpoint. */
+  readonly waitSteps: number;
 }
 
 export type CompactOutcome = "ok" | "compacted" | "future";

@@ -27,7 +27,9 @@
 {{- with .Values.backup.encryptTo }}
 - --backup-encrypt-to={{ join "," . }}
 {{- end }}
-- --backup-period={{ int64 .Values.backup.periodSeconds }}s
+{{- with int64 .Values.backup.periodSeconds }}
+- --backup-period={{ . }}s
+{{- end }}
 {{- with .Values.backup.retention }}
 - --backup-retention={{ . }}
 {{- end }}

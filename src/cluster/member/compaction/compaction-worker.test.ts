@@ -1,18 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Store } from "#mvcc";
+import { MaintenancePacer } from "#scheduler";
 import { ManualTime } from "../../../../test/fakes/manual-time.ts";
 import { CompactionWorker } from "./compaction-worker.ts";
 
 /** A fake store whose compaction takes `steps` steps. `seen` records the worker's calls. */
-function setUp(steps: number) {
+function setUp(steps: number, restMs = 10) {
   const time = new ManualTime();
+  const pacer = new MaintenancePacer(time, time);
   const seen = { left: steps, asked: [] as number[], finished: 0, fatal: [] as Error[] };
   const store = {
     get isCompacting() {
       return seen.left > 0;
     },
-    stats: { indexSteps: 0, droppedRecords: 0 },
+    isWaiting: false,
+    get stats() {
+      return {
+        indexSteps: 0,
+        droppedRecords: 0,
+        waitSteps: this.isWaiting ? seen.asked.length : 0,
+      };
+    },
     compactStep: (records: number) => {
       seen.asked.push(records);
       seen.left -= 1;
@@ -26,13 +35,13 @@ function setUp(steps: number) {
     backend,
     flush: () => new Promise((resolve) => commits.push(resolve)),
     clock: time,
-    timers: time,
+    pacer,
     stepRecords: 1000,
-    restMs: 10,
+    restMs,
     onFatal: (error) => seen.fatal.push(error),
     onFinished: () => (seen.finished += 1),
   });
-  return { time, seen, compactionWorker, store, backend, commits };
+  return { time, seen, compactionWorker, store, backend, commits, pacer };
 }
 
 test("CompactionWorker: works in small steps with pauses between them (CP-04)", () => {
@@ -101,4 +110,28 @@ test("CompactionWorker: commits before the next step once enough deletes are pen
   await Promise.resolve();
   time.advance(1_000);
   assert.equal(seen.finished, 1);
+});
+
+test("CompactionWorker: slows down for clients, but not once the next compaction has arrived", () => {
+  const { time, seen, compactionWorker, pacer } = setUp(1e6, 1);
+  const stepsInASecond = (): number => {
+    const before = seen.asked.length;
+    time.advance(1_000);
+    return seen.asked.length - before;
+  };
+  assert.equal(stepsInASecond(), 1_000);
+  // Each sync takes twice as long as the one before.
+  let syncs = 0;
+  pacer.observe(() => ({ syncs: ++syncs, syncMs: 2 ** (syncs + 1), reads: 0 }));
+  stepsInASecond();
+  assert.equal(stepsInASecond(), 64);
+  compactionWorker.wake();
+  assert.ok(stepsInASecond() > 950);
+});
+
+test("CompactionWorker: polls every 10 ms while it waits for a reader", () => {
+  const { time, seen, store } = setUp(1e6, 1);
+  store.isWaiting = true;
+  time.advance(1_000);
+  assert.equal(seen.asked.length, 100);
 });

@@ -5,7 +5,8 @@
 import { type Backend, PAGE_BYTES } from "#backend";
 import { exponentialBounds, Histogram, toError } from "#base";
 import type { Store } from "#mvcc";
-import type { Clock, Timer, Timers } from "#io";
+import type { Clock, Timer } from "#io";
+import type { MaintenancePacer, PacedTask } from "#scheduler";
 
 /**
  * A commit copies each page that it changes, and the old pages can be reused two commits later. At
@@ -14,6 +15,10 @@ import type { Clock, Timer, Timers } from "#io";
  */
 const PAGES_SHARE = 1 / 40;
 const COMMIT_RECORDS = { min: 1_000, max: 10_000 };
+/** What a step costs in the pacer. At its lowest rate, that gives 64 steps a second. */
+const STEP_BYTES = 256 * 1024;
+/** The pause after a step that only waited. READERS_STEPS_MAX in mvcc/ counts these. */
+const WAIT_MS = 10;
 
 export interface CompactionWorkerOptions {
   readonly store: Store;
@@ -21,8 +26,9 @@ export interface CompactionWorkerOptions {
   /** Commits the backend. Never rejects. */
   readonly flush: () => Promise<void>;
   readonly clock: Clock;
-  readonly timers: Timers;
+  readonly pacer: MaintenancePacer;
   readonly stepRecords: number;
+  /** The shortest pause between two steps. */
   readonly restMs: number;
   /** A step failed, for instance on a record with a bad checksum. */
   readonly onFatal: (error: Error) => void;
@@ -35,9 +41,12 @@ export class CompactionWorker {
   readonly indexPauseMs = new Histogram(exponentialBounds(0.5, 2, 14));
   readonly deletePauseMs = new Histogram(exponentialBounds(1, 2, 13));
   readonly #options: CompactionWorkerOptions;
+  /** Set while a compaction runs. */
+  #task: PacedTask | undefined;
+  /** A compaction arrived before the previous one had finished, so the rate limit is ignored. */
+  #isBehind = false;
   #timer: Timer | undefined;
   #waiters: (() => void)[] = [];
-  #isFlushing = false;
   #isClosed = false;
 
   constructor(options: CompactionWorkerOptions) {
@@ -47,9 +56,18 @@ export class CompactionWorker {
 
   /** Called after a compaction was applied. */
   wake(): void {
-    if (this.#timer !== undefined || this.#isFlushing || this.#isClosed) return;
-    if (!this.#options.store.isCompacting) return this.#finish();
-    this.#timer = this.#options.timers.after(this.#options.restMs, () => this.#step());
+    if (this.#task !== undefined) this.#isBehind = true;
+    else this.#continue({ blockedMs: 0, hasWaited: false });
+  }
+
+  #continue({ blockedMs, hasWaited }: { blockedMs: number; hasWaited: boolean }): void {
+    if (this.#isClosed) return;
+    const { store, pacer, restMs } = this.#options;
+    if (!store.isCompacting) return this.#finish();
+    this.#task ??= pacer.begin();
+    const bytes = this.#isBehind || hasWaited ? 0 : STEP_BYTES;
+    const pauseMsMin = Math.max(restMs, hasWaited ? WAIT_MS : 0);
+    this.#timer = this.#task.after({ bytes, blockedMs, pauseMsMin }, () => this.#step());
   }
 
   /** Resolves when nothing is left to delete, or when the worker is closed. */
@@ -77,12 +95,14 @@ export class CompactionWorker {
       return;
     }
     const pauseMs = clock.monotonicMs() - startMs;
-    const { indexSteps, droppedRecords } = store.stats;
+    const { indexSteps, droppedRecords, waitSteps } = store.stats;
     if (indexSteps > before.indexSteps) this.indexPauseMs.observe(pauseMs);
     if (droppedRecords > before.droppedRecords) this.deletePauseMs.observe(pauseMs);
     if (!store.isCompacting) this.#options.onFinished();
-    else if (this.#isCommitDue()) void this.#flush();
-    this.wake();
+    const step = { blockedMs: pauseMs, hasWaited: waitSteps > before.waitSteps };
+    if (!store.isCompacting || !this.#isCommitDue()) return this.#continue(step);
+    // The next step waits for the commit, so that deletes never pile up behind a slow disk.
+    void this.#options.flush().then(() => this.#continue(step));
   }
 
   #isCommitDue(): boolean {
@@ -93,15 +113,9 @@ export class CompactionWorker {
     return backend.pendingOperations >= Math.min(max, pages * PAGES_SHARE);
   }
 
-  /** The next step waits for the commit, so that deletes never pile up behind a slow disk. */
-  async #flush(): Promise<void> {
-    this.#isFlushing = true;
-    await this.#options.flush();
-    this.#isFlushing = false;
-    this.wake();
-  }
-
   #finish(): void {
+    this.#task = undefined;
+    this.#isBehind = false;
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const resolve of waiters) resolve();

@@ -14,13 +14,17 @@ interface World {
   readonly failures: Error[];
   /** If set, `saveSnapshot` throws it. */
   fault: Error | undefined;
+  /** The last index of the follower; undefined while it is not connected. */
+  match?: number | undefined;
 }
+
+const SENT = { to: 2n, index: 100, sizeBytes: 1_000 };
 
 function newWorld(settings: Partial<LogReleaserOptions["settings"]> = {}, from = 0): World {
   const calls: string[] = [];
   const failures: Error[] = [];
   const time = new ManualTime();
-  const world: { fault: Error | undefined } = { fault: undefined };
+  const world: Pick<World, "fault" | "match"> = { fault: undefined };
   const releaser = new LogReleaser({
     wal: {
       cut: async () => {
@@ -44,6 +48,7 @@ function newWorld(settings: Partial<LogReleaserOptions["settings"]> = {}, from =
     storage: { release: (index) => calls.push(`raft ${index}`) },
     confState: () => CONF_STATE,
     settings: { snapshotCount: 100, snapshotCatchUpEntries: 30, walsMax: 5, ...settings },
+    matchOf: () => world.match,
     timers: time,
     snapshotIndex: from,
     onFatal: (error) => failures.push(error),
@@ -105,10 +110,10 @@ test("LogReleaser: keeps the log while a snapshot is sent, and for 30 s after (R
   releaser.durable({ index: 200, term: 2 });
   await releaser.idle();
   assert.deepEqual(calls, ["record 200 of term 2"], "the record costs no follower anything");
-  releaser.unhold(false);
+  releaser.unhold(SENT);
   time.advance(40_000);
   assert.ok(releaser.isHeld, "one of two is still on its way");
-  releaser.unhold(false);
+  releaser.unhold(SENT);
   time.advance(29_999);
   releaser.durable({ index: 310, term: 2 });
   await releaser.idle();
@@ -134,11 +139,11 @@ test("LogReleaser: another snapshot within the 30 s restarts the wait (RA-05)", 
   releaser.hold();
   releaser.durable({ index: 200, term: 2 });
   await releaser.idle();
-  releaser.unhold(false);
+  releaser.unhold(SENT);
   time.advance(20_000);
   releaser.hold();
   time.advance(20_000);
-  releaser.unhold(false);
+  releaser.unhold(SENT);
   await releasesIn30s(world);
 });
 
@@ -151,7 +156,7 @@ test("LogReleaser: repeatedly failing snapshots do not hold the log (RA-05)", as
     time.advance(1_000);
     releaser.durable({ index, term: 2 });
     await releaser.idle();
-    releaser.unhold(true);
+    releaser.unhold(undefined);
     await releaser.idle();
   }
   assert.deepEqual(
@@ -166,9 +171,9 @@ test("LogReleaser: a failed snapshot does not shorten the 30 s for which the log
   releaser.hold();
   releaser.durable({ index: 200, term: 2 });
   await releaser.idle();
-  releaser.unhold(false);
+  releaser.unhold(SENT);
   releaser.hold();
-  releaser.unhold(true);
+  releaser.unhold(undefined);
   await releasesIn30s(world);
 });
 
@@ -185,9 +190,46 @@ test("LogReleaser: close finishes the work in progress and starts no more", asyn
   releaser.hold();
   releaser.durable({ index: 200, term: 2 });
   await releaser.close();
-  releaser.unhold(false);
+  releaser.unhold(SENT);
   time.advance(60_000);
   releaser.durable({ index: 400, term: 2 });
   await releaser.idle();
   assert.deepEqual(calls, ["record 200 of term 2"]);
+});
+
+/** A snapshot of 30 GB at index 100 has been delivered, and the log has grown meanwhile. */
+async function afterLargeSnapshot() {
+  const world = newWorld();
+  world.match = 0;
+  world.releaser.hold();
+  world.releaser.durable({ index: 100_000, term: 2 });
+  await world.releaser.idle();
+  world.releaser.unhold({ ...SENT, sizeBytes: 30e9 });
+  return world;
+}
+
+test("LogReleaser: keeps the log while a large snapshot is installed and its receiver catches up", async () => {
+  const world = await afterLargeSnapshot();
+  const { releaser, time, calls } = world;
+  time.advance(600_000);
+  for (world.match = 1_000; world.match < 100_000; world.match += 1_000) time.advance(30_000);
+  assert.ok(releaser.isHeld);
+  time.advance(30_000);
+  await releaser.idle();
+  assert.deepEqual(calls.slice(1), ["raft 99970", "wal 99970", "purge 5"]);
+});
+
+test("LogReleaser: a receiver that is gone, gains no ground or never installs stops holding the log", async () => {
+  for (const [match, heldMs] of [
+    [undefined, 30_000],
+    [500, 150_000],
+    [0, 3_120_000],
+  ] as const) {
+    const world = await afterLargeSnapshot();
+    world.match = match;
+    world.time.advance(heldMs - 1);
+    assert.ok(world.releaser.isHeld, `at index ${match}`);
+    world.time.advance(1);
+    assert.ok(!world.releaser.isHeld, `at index ${match}`);
+  }
 });

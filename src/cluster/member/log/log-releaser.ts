@@ -3,11 +3,11 @@
  * writes a snapshot record, compacts the log to `snapshotCatchUpEntries` before it, and purges
  * released segments beyond the newest `walsMax` (RA-05, WL-09, WL-10).
  *
- * Nothing is released while a snapshot is being sent, or shortly after: the follower needs the
- * entries that follow it, or it would need another snapshot at once.
+ * Nothing is released while a snapshot is being sent, or while its receiver catches up: that member
+ * needs the entries that follow the snapshot, or it would need another one at once.
  */
 import type { AppliedPoint } from "#backend";
-import { toError } from "#base";
+import { storePassMsMax, toError } from "#base";
 import type { Logger, Timer, Timers } from "#io";
 import type { WalSnapshot } from "#wal";
 import type { ConfState } from "#wire";
@@ -26,6 +26,8 @@ export interface LogReleaserOptions {
   readonly storage?: { release(index: number): void };
   /** The configuration of the applied state. */
   readonly confState: () => ConfState;
+  /** The last index that a connected follower has; undefined if there is no such follower. */
+  readonly matchOf: (id: bigint) => number | undefined;
   readonly settings: {
     readonly snapshotCount: number;
     readonly snapshotCatchUpEntries: number;
@@ -38,8 +40,16 @@ export interface LogReleaserOptions {
   readonly onFatal: (error: Error) => void;
 }
 
-/** How long the log is kept after a snapshot was sent (RA-05). */
+export interface SentSnapshot {
+  readonly to: bigint;
+  readonly index: number;
+  readonly sizeBytes: number;
+}
+
+/** The log is kept this long after a snapshot was sent (RA-05); then its receiver is checked. */
 const HOLD_AFTER_SNAPSHOT_MS = 30_000;
+/** A receiver whose lag has not shrunk in this many checks no longer holds the log. */
+const STALLED_CHECKS_MAX = 4;
 
 export class LogReleaser {
   readonly #options: LogReleaserOptions;
@@ -51,8 +61,9 @@ export class LogReleaser {
   #released = 0;
   /** The number of snapshots being sent. */
   #holds = 0;
-  /** Runs while the log is still kept after the last successful snapshot transfer. */
-  #afterHold: Timer | undefined;
+  /** By member: the next check of a receiver for which the log is still kept. */
+  readonly #receivers = new Map<bigint, Timer>();
+  #durableIndex = 0;
   #running: Promise<void> | undefined;
   #isClosed = false;
 
@@ -72,6 +83,7 @@ export class LogReleaser {
 
   /** The store holds everything up to `point`. */
   durable(point: AppliedPoint): void {
+    this.#durableIndex = point.index;
     if (this.#running !== undefined || this.#isClosed) return;
     if (this.#unreadableBefore !== undefined && point.index >= this.#unreadableBefore) {
       return this.#run(this.#dropUnreadable(point));
@@ -87,18 +99,42 @@ export class LogReleaser {
   }
 
   /**
-   * Ends a `hold`. The log is kept a while longer only if the snapshot was sent: a failed one is
-   * retried at once, so repeated failures would grow the log until this member's disk is full.
+   * Ends a `hold`. The log is kept a while longer only for a `delivered` snapshot: a failed one
+   * is retried at once, so repeated failures would grow the log until the disk is full.
    */
-  unhold(isFailure: boolean): void {
+  unhold(delivered: SentSnapshot | undefined): void {
     this.#holds -= 1;
     if (this.#isClosed) return;
-    if (isFailure) return this.#releaseDue();
-    this.#afterHold?.cancel();
-    this.#afterHold = this.#options.timers.after(HOLD_AFTER_SNAPSHOT_MS, () => {
-      this.#afterHold = undefined;
-      this.#releaseDue();
-    });
+    if (delivered === undefined) this.#releaseDue();
+    else this.#holdFor(delivered);
+  }
+
+  /** Keeps the log while the receiver installs the snapshot, and then while it gains ground. */
+  #holdFor({ to, index, sizeBytes }: SentSnapshot): void {
+    const { timers, matchOf, settings } = this.#options;
+    let installChecks = storePassMsMax(sizeBytes) / HOLD_AFTER_SNAPSHOT_MS;
+    let leastLag = Infinity;
+    let stalledChecks = 0;
+    const isNeeded = (): boolean => {
+      const match = matchOf(to);
+      if (match === undefined) return false;
+      installChecks -= 1;
+      if (match <= index && installChecks > 0) return true;
+      const lag = this.#durableIndex - match;
+      stalledChecks = lag < leastLag ? 0 : stalledChecks + 1;
+      leastLag = Math.min(leastLag, lag);
+      return lag > settings.snapshotCatchUpEntries && stalledChecks < STALLED_CHECKS_MAX;
+    };
+    const wait = (): void => {
+      const timer = timers.after(HOLD_AFTER_SNAPSHOT_MS, () => {
+        if (isNeeded()) return wait();
+        this.#receivers.delete(to);
+        this.#releaseDue();
+      });
+      this.#receivers.set(to, timer);
+    };
+    this.#receivers.get(to)?.cancel();
+    wait();
   }
 
   #releaseDue(): void {
@@ -106,7 +142,7 @@ export class LogReleaser {
   }
 
   get isHeld(): boolean {
-    return this.#holds > 0 || this.#afterHold !== undefined;
+    return this.#holds > 0 || this.#receivers.size > 0;
   }
 
   /** Settles when no snapshot record is being written and no WAL segment is being purged. */
@@ -117,8 +153,8 @@ export class LogReleaser {
   /** Waits for the work in progress. No more is started. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#afterHold?.cancel();
-    this.#afterHold = undefined;
+    for (const timer of this.#receivers.values()) timer.cancel();
+    this.#receivers.clear();
     await this.#running;
   }
 

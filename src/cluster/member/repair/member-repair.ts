@@ -6,6 +6,7 @@
 import { errorText, quorumSize, toError } from "#base";
 import { type EventLog, isDamage, Scrubber } from "#integrity";
 import type { Clock, Disk, Logger, PeerMember, PeerNetwork, Timers } from "#io";
+import type { MaintenancePacer } from "#scheduler";
 import type { GrowingLog } from "#wal";
 import { AlarmType } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
@@ -32,6 +33,7 @@ export interface MemberRepairOptions {
   readonly proposer: Pick<Proposer, "propose">;
   readonly alarms: AlarmRaiser;
   readonly releaser: Pick<LogReleaser, "discardUnreadable">;
+  readonly pacer: MaintenancePacer;
   readonly stateRepair: StateRepair;
   readonly rollback: { readonly quarantine: string | undefined };
   readonly wal: GrowingLog;
@@ -66,6 +68,7 @@ export class MemberRepair {
       timers,
       backend: () => state.current.backend,
       log: options.wal,
+      pacer: options.pacer,
       logger: options.logger,
       firstPassMs: settings.verifyAfterMs,
       onStoreDamage: (error) => this.report(error),

@@ -31,6 +31,7 @@ import type {
   Timers,
 } from "#io";
 import { deleteQuotas } from "#quotas";
+import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
 import {
   type ConfState,
@@ -41,11 +42,11 @@ import {
   type Snapshot,
   type SnapshotMetadata,
 } from "#wire";
-import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "../limits.ts";
+import { OLD_STORE_KEPT_MS } from "../limits.ts";
 import type { LocalStore } from "../store/local-store.ts";
-import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";
+import { pacedSnapshot } from "./paced-snapshot.ts";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
-import type { LogReleaser } from "../log/log-releaser.ts";
+import type { LogReleaser, SentSnapshot } from "../log/log-releaser.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { StateRef } from "../store/state-ref.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
@@ -81,6 +82,7 @@ export interface SnapshotsOptions {
   readonly changes: Pick<ClusterChanges, "confState" | "confStateAt">;
   /** Keeps the log from being released while a snapshot is in flight. */
   readonly logHold: Pick<LogReleaser, "hold" | "unhold">;
+  readonly pacer: MaintenancePacer;
   readonly integrity: IntegrityGate;
   readonly inbox: SnapshotInbox;
   readonly disk: Disk;
@@ -102,8 +104,8 @@ export class Snapshots {
   /** Time from receiving the first byte of a snapshot until its file is complete. */
   readonly saveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
   readonly #options: SnapshotsOptions;
-  /** Members with a snapshot in flight. */
-  readonly #sending = new Set<bigint>();
+  /** Members with a snapshot in flight. It is undefined while it is being opened. */
+  readonly #sending = new Map<bigint, SentSnapshot | undefined>();
   #arrivingCount = 0;
   /** A received snapshot is being imported, or waits for Raft to install it. */
   #isTaken = false;
@@ -163,9 +165,9 @@ export class Snapshots {
   /** The snapshot may be newer than the one Raft asked for; the message is updated to match. */
   async #send(message: Message): Promise<void> {
     const { state, driver, network, changes, logHold, integrity } = this.#options;
-    const { logger, clock, timers } = this.#options;
+    const { logger, pacer } = this.#options;
     const { to, context } = message;
-    this.#sending.add(to);
+    this.#sending.set(to, undefined);
     logHold.hold();
     try {
       // etcd up to 3.6 reads the membership from here, so it must match the snapshot.
@@ -187,8 +189,8 @@ export class Snapshots {
       const digest = state.current.chain.at(applied.index);
       const named = digest === undefined ? message : { ...message, digest };
       const isResync = context.equals(RESYNC);
-      const limit = { clock, timers, bytesPerSecond: RESYNC_BYTES_PER_SECOND };
-      const sent = isResync ? rateLimitedSnapshot(source, limit) : source;
+      const sent = isResync ? pacedSnapshot(source, pacer.begin()) : source;
+      this.#sending.set(to, { to, index: applied.index, sizeBytes: source.sizeBytes });
       network.sendSnapshot({ ...named, snapshot }, sent);
     } catch (error) {
       logger.error("failed to create a snapshot of the store", {
@@ -215,7 +217,8 @@ export class Snapshots {
   sent(to: bigint, isFailure: boolean): void {
     if (isFailure && !this.#bboltNext.has(to)) this.#bboltNext.add(to);
     else this.#bboltNext.delete(to);
-    if (this.#sending.delete(to)) this.#options.logHold.unhold(isFailure);
+    const delivered = isFailure ? undefined : this.#sending.get(to);
+    if (this.#sending.delete(to)) this.#options.logHold.unhold(delivered);
   }
 
   /* Receiving */

@@ -41,6 +41,7 @@ import type {
   PeerNetwork,
   Timers,
 } from "#io";
+import { MaintenancePacer } from "#scheduler";
 import { type WalOptions, walExists } from "#wal";
 import { type ConfState, emptyConfState } from "#wire";
 import type { StartMode } from "./start-mode.ts";
@@ -52,6 +53,7 @@ import { LocalStore } from "../store/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { RaftMember } from "../raft-member.ts";
+import type { RecoveredMember } from "../inputs.ts";
 import { MemberParts } from "../parts.ts";
 import type { MemberSettings } from "../settings.ts";
 import type { SnapshotsOptions } from "../snapshot/snapshots.ts";
@@ -166,12 +168,13 @@ async function open(
   await checkLost(disk, paths);
   await finishInstall({ ...options, disk, paths });
   const inbox = await SnapshotInbox.open(options, paths.snapshots);
+  const maintenancePacer = new MaintenancePacer(options.clock, options.timers);
   // Open the store before the WAL, so that a disk too small for both gives an error, not a crash.
   const opened = await openStore({
     ...options,
     paths,
     eventLog,
-    openStore: (backend) => openLocalStore(options, paths, backend),
+    openStore: (backend) => openLocalStore(options, { paths, maintenancePacer }, backend),
   });
   let parts: MemberParts;
   try {
@@ -180,7 +183,7 @@ async function open(
     const boot = await beginBootEpoch(options, { paths, rejoin }, mode);
     const knownPeers = await createWalIfMissing(options, opened, paths, mode);
     const place = { ...opened, paths, knownPeers, incarnation, inbox, eventLog, boot };
-    parts = await recover(options, place);
+    parts = await recover(options, { ...place, maintenancePacer });
   } catch (error) {
     await opened.local.close(true);
     throw error;
@@ -296,6 +299,7 @@ interface MemberPlace extends OpenedStore {
   readonly knownPeers: readonly PeerMember[];
   readonly incarnation: string | undefined;
   readonly inbox: SnapshotInbox;
+  readonly maintenancePacer: MaintenancePacer;
   readonly boot: BootState;
 }
 
@@ -382,6 +386,7 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
     {
       paths,
       local,
+      maintenancePacer: place.maintenancePacer,
       storeLoss: loss?.base === undefined ? undefined : loss.cause,
       wal,
       log: { ...log, confState, applied },
@@ -393,7 +398,7 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
       incarnation: place.incarnation,
       origin: log.entries[0]?.index === 1 ? "empty" : (await readPeers(disk, paths))?.origin,
     },
-    { ...options, openStore: (backend) => openLocalStore(options, paths, backend) },
+    { ...options, openStore: (backend) => openLocalStore(options, place, backend) },
   );
   logger.info("recovered", {
     "local-member-id": formatId(id),
@@ -407,11 +412,11 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
 
 async function openLocalStore(
   options: OpenMemberOptions,
-  paths: DataDirectory,
+  { paths, maintenancePacer }: Pick<RecoveredMember, "paths" | "maintenancePacer">,
   backend: Backend,
 ): Promise<LocalStore> {
   migrateAuthMode(backend);
-  return LocalStore.open(backend, { ...options, directory: paths.store });
+  return LocalStore.open(backend, { ...options, maintenancePacer, directory: paths.store });
 }
 
 /**

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MaintenancePacer } from "#scheduler";
 import { setImmediate } from "node:timers/promises";
 import { MemoryBackend } from "#fakes/memory-backend";
 import type { Logger } from "#io";
@@ -37,6 +38,7 @@ test("LocalStore: continuous hash requests do not starve a compaction (CP-04)", 
       compactRestMs: 10,
       keysOnlyWithLease: false,
     },
+    maintenancePacer: new MaintenancePacer(time, time),
     disk,
     clock: time,
     timers: time,

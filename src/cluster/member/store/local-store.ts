@@ -26,6 +26,7 @@ import {
   type RangeQuery,
 } from "#mvcc";
 import type { Clock, Disk, Logger, Timers } from "#io";
+import type { MaintenancePacer } from "#scheduler";
 import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 import { CommitPacer } from "./commit-pacer.ts";
@@ -51,6 +52,7 @@ export interface LocalStoreOptions {
     readonly heapLimitBytes?: number;
     readonly applySliceUnits?: number;
   };
+  readonly maintenancePacer: MaintenancePacer;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -153,7 +155,7 @@ export class LocalStore {
       backend,
       flush: () => this.pacer.flush(),
       clock: options.clock,
-      timers,
+      pacer: options.maintenancePacer,
       stepRecords: settings.compactStepRecords,
       restMs: settings.compactRestMs,
       onFatal,

@@ -1,4 +1,5 @@
 /** `endpoint health`, `status` and `hashkv` (CT-14 to CT-16). Each queries in parallel. */
+import { storePassMsMax } from "#base";
 import { type AlarmKind, type Client, isRefusal } from "#client";
 import { CliError, CliExit, countFlag, Exit, formatDuration } from "#cli";
 import type { Command } from "../command.ts";
@@ -99,7 +100,8 @@ export const endpointHashKv: Command = {
   usage: "[options]",
   description:
     "Prints a hash of all keys and their history. Members with the same data print the same hash.\n" +
-    "Use --rev to compare members while the cluster is taking writes.",
+    "Use --rev to compare members while the cluster is taking writes. Unless\n" +
+    "--command-timeout is given, the timeout grows by 1 s for each 10 MB of the store.",
   examples: [
     { line: "etcdctl endpoint hashkv --cluster", says: "compare the data of all members" },
     { line: "etcdctl endpoint hashkv --cluster --rev=4711", says: "compare at a fixed revision" },
@@ -109,7 +111,14 @@ export const endpointHashKv: Command = {
     const revision = flags.count("rev");
     const { found, failure } = await queryAll(context, await endpointsOf(context, flags), {
       what: "hash",
-      ask: (client, endpoint, options) => client.at(endpoint).hashKv(revision, options),
+      ask: async (client, endpoint, options) => {
+        const member = client.at(endpoint);
+        if (context.flags.isGiven("command-timeout")) return member.hashKv(revision, options);
+        const { dbSizeBytes } = await member.status(options);
+        return member.hashKv(revision, {
+          timeoutMs: options.timeoutMs + storePassMsMax(dbSizeBytes),
+        });
+      },
     });
     context.print(printHashKv(found, context));
     if (failure !== undefined) throw new CliError(failure.message);

@@ -21,6 +21,7 @@ export type Found<T> =
 export interface WaitOptions {
   /** The progress text shown on a terminal during the wait, such as `waiting for m2`. */
   readonly what: string;
+  /** Starts again whenever `done` rises. */
   readonly timeoutMs: number;
   /** Advice that ends the timeout error. */
   readonly hint: string;
@@ -36,14 +37,18 @@ export async function waitFor<T>(
   check: () => Promise<Found<T>>,
 ): Promise<T> {
   const now = (): number => performance.now();
-  const endMs = now() + options.timeoutMs;
+  let endMs = now() + options.timeoutMs;
+  let mostDone = 0;
   const progress = new Progress(io, { what: options.what, total: 0, unit: "things", now });
   try {
     for (;;) {
       const found: Found<T> = await check().catch(asWaiting);
       if (found.is === "done") return found.value;
       progress.show(found.done ?? 0, found.total ?? 0);
-      if (now() >= endMs) {
+      if ((found.done ?? 0) > mostDone) {
+        mostDone = found.done ?? 0;
+        endMs = now() + options.timeoutMs;
+      } else if (now() >= endMs) {
         const seconds = options.timeoutMs / 1000;
         throw new CliError(`${found.why}, after ${seconds} s; ${options.hint}`);
       }

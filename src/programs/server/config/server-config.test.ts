@@ -222,6 +222,7 @@ test("config: --backup-location enables backups, and their periods have defaults
   assert.deepEqual(resolve({ "backup-location": "/b" }).backup, {
     location: "/b",
     periodMs: 900_000,
+    isPeriodBySize: true,
     retentionMs: 86_400_000,
     logPeriodMs: 10_000,
   });
@@ -300,7 +301,7 @@ test("config: zero and small values are adjusted as in etcd", () => {
     ["snapshot-catchup-entries", "0", 5000],
     ["max-concurrent-streams", "0", 4_294_967_295],
     ["compaction-batch-limit", "0", 1000],
-    ["compaction-sleep-interval", "0", 10],
+    ["compaction-sleep-interval", "0", 1],
     ["watch-progress-notify-interval", "0", 600_000],
     ["watch-progress-notify-interval", "-1s", 600_000],
     ["watch-progress-notify-interval", "1ms", 100],

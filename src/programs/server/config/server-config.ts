@@ -206,6 +206,7 @@ function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSett
     return {
       location: flags["backup-location"],
       periodMs: flags["backup-period"],
+      ...(!isSet("backup-period") && { isPeriodBySize: true }),
       ...retention,
       ...(isBucket && { hasOneUploader: true }),
       logPeriodMs: flags["backup-log-period"],

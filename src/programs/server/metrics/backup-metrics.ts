@@ -26,6 +26,11 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
       () => (metrics.lastSnapshot?.timeMs ?? 0) / 1000,
     ),
     now(
+      "period_seconds",
+      "Longest time between two backup snapshots, at the store's present size.",
+      () => metrics.periodMs / 1000,
+    ),
+    now(
       "last_snapshot_revision",
       "Revision of the latest backup snapshot.",
       () => metrics.lastSnapshot?.revision ?? 0,
@@ -63,9 +68,11 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
       () => (metrics.restorable?.continuousSinceMs ?? 0) / 1000,
     ),
   ];
-  return sources.flatMap((source) => {
-    // Up to 0.2.0, the names had "image" for a snapshot and "piece" for a segment.
-    const formerName = source.name.replace("snapshot", "image").replace("segment", "piece");
-    return formerName === source.name ? source : withAlias(formerName, source);
-  });
+  return sources.flatMap(withFormerName);
+}
+
+function withFormerName(source: ReturnType<typeof gauge>): MetricSource | readonly MetricSource[] {
+  // Up to 0.2.0, the names had "image" for a snapshot and "piece" for a segment.
+  const formerName = source.name.replace("snapshot", "image").replace("segment", "piece");
+  return formerName === source.name ? source : withAlias(formerName, source);
 }

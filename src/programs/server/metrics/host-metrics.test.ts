@@ -57,7 +57,7 @@ function memberAtRest(): Member {
       batching: { waiting: 0, shed: 0, window: 0 },
       keys: 0,
       compactRevision: -1,
-      store: { putBytes: 0, pinnedReads: 0, indexSteps: 0, droppedRecords: 0 },
+      store: { putBytes: 0, pinnedReads: 0, indexSteps: 0, droppedRecords: 0, waitSteps: 0 },
       compactionPauseMs: { index: histogram, delete: histogram },
       isDefragmenting: false,
       leaseTtlSeconds: histogram,

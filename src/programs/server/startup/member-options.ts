@@ -5,6 +5,7 @@ import { deriveTokenId } from "#datadir";
 import {
   hostDisk,
   systemClock,
+  systemCompressor,
   systemDigests,
   systemEntropy,
   systemTimers,
@@ -21,6 +22,13 @@ import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { systemResolve } from "./same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
+
+const SYSTEM = {
+  clock: systemClock,
+  timers: systemTimers,
+  entropy: systemEntropy,
+  digests: systemDigests,
+};
 
 export interface MemberEnds {
   readonly onFatal: (error: Error) => void;
@@ -68,10 +76,7 @@ export function memberOptions(
     progressIntervalMs: flags["watch-progress-notify-interval"],
     settings: settingsOf(config),
     disk: flags["unsafe-no-fsync"] ? withoutSync(hostDisk) : hostDisk,
-    clock: systemClock,
-    timers: systemTimers,
-    entropy: systemEntropy,
-    digests: systemDigests,
+    ...SYSTEM,
     logger: logger.child("member"),
     openBackend: (directory, how) => openLmdbBackend({ directory, ...how }),
     openReadOnly: openStoreReadOnly,
@@ -79,10 +84,8 @@ export function memberOptions(
       const peers = openPeers({
         handler,
         http: ports.peers.http,
-        clock: systemClock,
-        timers: systemTimers,
-        digests: systemDigests,
-        entropy: systemEntropy,
+        ...SYSTEM,
+        compressor: systemCompressor,
         logger: logger.child("peer"),
         serverVersion,
         holdfastVersion: HOLDFAST_VERSION,

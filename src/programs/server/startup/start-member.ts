@@ -233,11 +233,12 @@ function startBackups(
     source: member,
     settings: config.backup,
     location,
+    pacer: member.maintenancePacer,
     digests: systemDigests,
     clock: systemClock,
     timers: systemTimers,
     logger: logger.child("backup"),
     lock: (directory) => lockDirectory(directory, { kind: "backup" }),
-    openReader: (path) => Promise.resolve(new ThreadSnapshotReader(path)),
+    openReader: (path, rest) => Promise.resolve(new ThreadSnapshotReader(path, rest)),
   });
 }

@@ -30,7 +30,7 @@ export const HOLDFAST_FLAGS = {
   "backup-period": {
     kind: "duration",
     default: "15m",
-    help: "Interval between backup snapshots of the store.",
+    help: "Interval between backup snapshots of the store. If it is not set, the default applies for each 2 GiB of the store, up to 6h.",
     positive: true,
   },
   "backup-log-period": {

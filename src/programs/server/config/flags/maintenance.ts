@@ -23,8 +23,8 @@ export const MAINTENANCE_FLAGS = {
   },
   "compaction-sleep-interval": {
     kind: "duration",
-    default: "10ms",
-    help: "Pause between two compaction batches.",
+    default: "1ms",
+    help: "Shortest pause between two compaction batches. It grows while compaction delays clients.",
     zeroIsDefault: true,
     setting: "compactRestMs",
   },

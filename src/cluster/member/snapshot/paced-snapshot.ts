@@ -1,0 +1,23 @@
+/**
+ * A snapshot that is read as maintenance, for a member that repairs its store. That member still
+ * votes, so the leader's clients come first. A joining member gets its snapshot at full speed.
+ */
+import type { SnapshotSource } from "#io";
+import type { PacedTask } from "#scheduler";
+
+/** Takes ownership of `source`. */
+export function pacedSnapshot(source: SnapshotSource, task: PacedTask): SnapshotSource {
+  return {
+    ...(source.format === undefined ? {} : { format: source.format }),
+    isCold: source.isCold === true,
+    sizeBytes: source.sizeBytes,
+    async *read(offset) {
+      for await (const chunk of source.read(offset)) {
+        const bytes = chunk.length;
+        yield chunk;
+        await task.rest({ bytes });
+      }
+    },
+    close: () => source.close(),
+  };
+}

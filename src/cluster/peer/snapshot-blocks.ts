@@ -1,0 +1,115 @@
+/**
+ * The compressed form of a snapshot's file between Holdfast members: a series of blocks. Each has
+ * its length as sent and its plain length (4 bytes big-endian each), then a zstd frame, or the
+ * plain bytes if the two lengths are equal. Offsets and the checksum refer to the plain file.
+ */
+import { MalformedError } from "#base";
+import type { Clock, Compressor } from "#io";
+
+const HEAD_BYTES = 8;
+/** The most plain bytes in a block, which bounds the receiver's memory. If exceeded: 500. */
+const BLOCK_BYTES_MAX = 1024 * 1024;
+/** A link that takes this many bytes a millisecond is faster than compression. */
+const FAST_BYTES_PER_MS = 512 * 1024;
+/** The most that compression may run ahead of, or behind, the time spent waiting for the link. */
+const CREDIT_MS_MAX = 100;
+/** After a block that shrank by less than a quarter, this many are sent plain. */
+const SKIPPED_BLOCKS = 32;
+const USEFUL_RATIO = 0.75;
+/** A decompressed block of this size has a buffer to itself. */
+const UNPOOLED_BYTES = 128 * 1024;
+
+/**
+ * Compresses for as much time as it has waited for the link. So a slow link gets every block
+ * compressed, and a fast one is not held up. Chunks, given and yielded, are valid only until the
+ * next is requested.
+ */
+export async function* encodeBlocks(
+  chunks: AsyncIterable<Buffer>,
+  compressor: Compressor,
+  clock: Clock,
+): AsyncGenerator<Buffer> {
+  let creditMs = CREDIT_MS_MAX;
+  let skipped = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += BLOCK_BYTES_MAX) {
+      const plain = chunk.subarray(at, at + BLOCK_BYTES_MAX);
+      let sent = plain;
+      const startMs = clock.monotonicMs();
+      if (skipped > 0) {
+        skipped -= 1;
+      } else if (creditMs > 0) {
+        const frame = await compressor.compress(plain);
+        if (frame.length < plain.length) sent = frame;
+        if (frame.length > plain.length * USEFUL_RATIO) skipped = SKIPPED_BLOCKS;
+      }
+      const readyMs = clock.monotonicMs();
+      const head = Buffer.allocUnsafe(HEAD_BYTES);
+      head.writeUInt32BE(sent.length, 0);
+      head.writeUInt32BE(plain.length, 4);
+      yield head;
+      yield sent;
+      const waitedMs = clock.monotonicMs() - readyMs - sent.length / FAST_BYTES_PER_MS;
+      creditMs += waitedMs - (readyMs - startMs);
+      creditMs = Math.max(-CREDIT_MS_MAX, Math.min(CREDIT_MS_MAX, creditMs));
+    }
+  }
+}
+
+/**
+ * Yields the plain bytes. Chunks, given and yielded, are valid only until the next is requested.
+ * Throws MalformedError, or the compressor's error for a bad frame.
+ */
+export async function* decodeBlocks(
+  chunks: AsyncIterable<Buffer>,
+  compressor: Compressor,
+): AsyncGenerator<Buffer> {
+  const gathered = Buffer.allocUnsafeSlow(BLOCK_BYTES_MAX);
+  /** Undefined while a head is read. */
+  let block: Block | undefined;
+  let filled = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; ) {
+      const wanted = block?.sentBytes ?? HEAD_BYTES;
+      const part = chunk.subarray(at, at + wanted - filled);
+      if (block?.isPlain === true) yield part;
+      else part.copy(gathered, filled);
+      at += part.length;
+      filled += part.length;
+      if (filled < wanted) continue;
+      filled = 0;
+      if (block?.isPlain === false) yield* expand(gathered, block, compressor);
+      block = block === undefined ? readHead(gathered) : undefined;
+    }
+  }
+  if (block !== undefined || filled > 0) throw new MalformedError("the last block is cut off", 0);
+}
+
+interface Block {
+  readonly sentBytes: number;
+  readonly plainBytes: number;
+  readonly isPlain: boolean;
+}
+
+function readHead(head: Buffer): Block {
+  const sentBytes = head.readUInt32BE(0);
+  const plainBytes = head.readUInt32BE(4);
+  if (sentBytes === 0 || sentBytes > plainBytes || plainBytes > BLOCK_BYTES_MAX) {
+    throw new MalformedError(`invalid block of ${sentBytes} bytes that holds ${plainBytes}`, 0);
+  }
+  return { sentBytes, plainBytes, isPlain: sentBytes === plainBytes };
+}
+
+async function* expand(
+  frame: Buffer,
+  { sentBytes, plainBytes }: Block,
+  compressor: Compressor,
+): AsyncGenerator<Buffer> {
+  const plain = await compressor.decompress(frame.subarray(0, sentBytes), plainBytes);
+  if (plain.length !== plainBytes) {
+    throw new MalformedError(`a block holds ${plain.length} bytes instead of ${plainBytes}`, 0);
+  }
+  yield plain;
+  // Free it now: left to the garbage collector, blocks would cause frequent major collections.
+  if (plainBytes >= UNPOOLED_BYTES) (plain.buffer as ArrayBuffer).transfer(0);
+}

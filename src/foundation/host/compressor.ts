@@ -1,0 +1,27 @@
+/** Implements `Compressor` with node:zlib, which works in the thread pool. */
+import { promisify } from "node:util";
+import zlib from "node:zlib";
+import type { Compressor } from "#io";
+
+/** A frame that asks for a larger window is refused. Level 1 uses 512 KiB. */
+const WINDOW_LOG_MAX = 21;
+const OUTPUT_BYTES = 64 * 1024;
+
+function zstd(): Compressor {
+  const compress = promisify(zlib.zstdCompress);
+  const decompress = promisify(zlib.zstdDecompress);
+  const { ZSTD_c_compressionLevel: level, ZSTD_d_windowLogMax: windowLog } = zlib.constants;
+  return {
+    compress: (bytes) => compress(bytes, { chunkSize: OUTPUT_BYTES, params: { [level]: 1 } }),
+    decompress: (frame, bytesMax) =>
+      decompress(frame, {
+        // With a byte to spare, the result needs one buffer and one trip to the thread pool.
+        chunkSize: Math.max(OUTPUT_BYTES, bytesMax + 1),
+        maxOutputLength: bytesMax,
+        params: { [windowLog]: WINDOW_LOG_MAX },
+      }),
+  };
+}
+
+/** Undefined on Node.js 20, which can embed a member but has no zstd. */
+export const systemCompressor: Compressor | undefined = "zstdCompress" in zlib ? zstd() : undefined;

@@ -1,0 +1,164 @@
+/**
+ * Paces backups, repair transfers, the scrubber and compaction by their effect on clients.
+ *
+ * There is no limit until WAL syncs take clearly longer than without maintenance, or the event loop
+ * runs late. Then the rate is halved, and it grows again in small steps, as TCP's window does. The
+ * pacer acts only when a task reports a step, so it needs no timer of its own.
+ *
+ * See docs/design/scheduling.md.
+ */
+import type { Clock, Timer, Timers } from "#io";
+
+const MIB = 1024 * 1024;
+/** Every task gets at least this many bytes a second, so that it ends. */
+const RATE_MIN = 16 * MIB;
+/** Above this rate the limit is lifted. */
+const RATE_MAX = 1024 * MIB;
+/** Added for each window in which clients were not affected. */
+const RATE_STEP = 4 * MIB;
+const WINDOW_MS = 100;
+/** After this long without a step, or without a client, the limit is lifted. */
+const IDLE_MS = 2_000;
+/** Clients are affected if the mean WAL sync exceeds its quiet value by this factor and margin. */
+const SYNC_FACTOR = 1.5;
+const SYNC_MARGIN_MS = 1;
+/** They are also affected if the event loop runs this late on average. */
+const LOOP_DELAY_MS_MAX = 5;
+/** The weight of one window in the quiet value. */
+const QUIET_WEIGHT = 1 / 16;
+/** A task that fell behind the rate may catch up by at most this long. */
+const LATE_MS_MAX = 20;
+
+/** Totals since the member started. */
+export interface ClientActivity {
+  readonly syncs: number;
+  readonly syncMs: number;
+  readonly reads: number;
+}
+
+export interface PacerMetrics {
+  /** Infinity if there is no limit. */
+  readonly bytesPerSecond: number;
+  readonly slowdowns: number;
+  readonly pausedMs: number;
+}
+
+export interface Step {
+  /** The bytes processed, or an equivalent for other work. */
+  readonly bytes: number;
+  /** How long the step blocked the main thread. If there are clients, they get as long. */
+  readonly blockedMs?: number;
+  readonly pauseMsMin?: number;
+}
+
+/** One run of maintenance. After each step, call one of the two methods. */
+export interface PacedTask {
+  /** Calls `next` when the next step is due, and never in this iteration of the event loop. */
+  after(step: Step, next: () => void): Timer;
+  rest(step: Step): Promise<void>;
+}
+
+const NO_ACTIVITY: ClientActivity = { syncs: 0, syncMs: 0, reads: 0 };
+
+export class MaintenancePacer {
+  readonly #clock: Clock;
+  readonly #timers: Timers;
+  #activity = (): ClientActivity => NO_ACTIVITY;
+  #rate = Infinity;
+  /** The mean WAL sync without maintenance; undefined before the first sync. */
+  #quietSyncMs: number | undefined;
+  #window = { startMs: -Infinity, before: NO_ACTIVITY, bytes: 0, wakeUps: 0, lateMs: 0 };
+  #lastStepMs = -Infinity;
+  #lastClientMs = -Infinity;
+  #slowdowns = 0;
+  #pausedMs = 0;
+
+  constructor(clock: Clock, timers: Timers) {
+    this.#clock = clock;
+    this.#timers = timers;
+  }
+
+  /** The store is opened before the member that serves clients, so this comes later. */
+  observe(activity: () => ClientActivity): void {
+    this.#activity = activity;
+  }
+
+  get metrics(): PacerMetrics {
+    const isIdle = this.#clock.monotonicMs() - this.#lastStepMs > IDLE_MS;
+    const bytesPerSecond = isIdle ? Infinity : this.#rate;
+    return { bytesPerSecond, slowdowns: this.#slowdowns, pausedMs: this.#pausedMs };
+  }
+
+  /** The limit applies to each task by itself. One that is slower anyway never waits. */
+  begin(): PacedTask {
+    let dueMs = this.#clock.monotonicMs();
+    const after = ({ bytes, blockedMs = 0, pauseMsMin = 0 }: Step, next: () => void): Timer => {
+      const nowMs = this.#clock.monotonicMs();
+      this.#count(bytes, nowMs);
+      dueMs = Math.max(dueMs + (1_000 * bytes) / this.#rate, nowMs - LATE_MS_MAX);
+      const hasClients = nowMs - this.#lastClientMs <= IDLE_MS;
+      const pauseMs = Math.max(dueMs - nowMs, hasClients ? blockedMs : 0, pauseMsMin);
+      return this.#wait(pauseMs < 1 ? 0 : pauseMs, nowMs, next);
+    };
+    return { after, rest: (step) => new Promise((resolve) => void after(step, resolve)) };
+  }
+
+  /** How late the wait ends is the sample of the event loop's delay. */
+  #wait(pauseMs: number, nowMs: number, next: () => void): Timer {
+    let isCancelled = false;
+    const wake = (): void => {
+      if (isCancelled) return;
+      this.#window.wakeUps += 1;
+      this.#window.lateMs += this.#clock.monotonicMs() - nowMs - pauseMs;
+      next();
+    };
+    this.#pausedMs += pauseMs;
+    if (pauseMs > 0) return this.#timers.after(pauseMs, wake);
+    this.#timers.soon(wake);
+    return { cancel: () => void (isCancelled = true) };
+  }
+
+  #count(bytes: number, nowMs: number): void {
+    const wasIdle = nowMs - this.#lastStepMs > IDLE_MS;
+    this.#lastStepMs = nowMs;
+    this.#window.bytes += bytes;
+    if (!wasIdle && nowMs - this.#window.startMs < WINDOW_MS) return;
+    const { before } = this.#window;
+    const now = this.#activity();
+    const syncs = now.syncs - before.syncs;
+    const syncMs = syncs > 0 ? (now.syncMs - before.syncMs) / syncs : undefined;
+    const hadClients = syncs > 0 || now.reads > before.reads;
+    if (hadClients) this.#lastClientMs = nowMs;
+    if (wasIdle) this.#quietSyncMs = syncMs ?? this.#quietSyncMs;
+    if (wasIdle || nowMs - this.#lastClientMs > IDLE_MS) this.#rate = Infinity;
+    else this.#adjust(hadClients && this.#areClientsAffected(syncMs), nowMs);
+    if (syncMs !== undefined) this.#learn(syncMs);
+    this.#window = { startMs: nowMs, before: now, bytes: 0, wakeUps: 0, lateMs: 0 };
+  }
+
+  #areClientsAffected(syncMs: number | undefined): boolean {
+    const { wakeUps, lateMs } = this.#window;
+    if (lateMs > wakeUps * LOOP_DELAY_MS_MAX) return true;
+    if (syncMs === undefined || this.#quietSyncMs === undefined) return false;
+    return syncMs > this.#quietSyncMs * SYNC_FACTOR + SYNC_MARGIN_MS;
+  }
+
+  #adjust(isAffected: boolean, nowMs: number): void {
+    const { bytes, startMs } = this.#window;
+    if (isAffected) {
+      // Start from the rate that was reached: halving a higher limit would change nothing.
+      const reached = (1_000 * bytes) / (nowMs - startMs);
+      this.#rate = Math.max(RATE_MIN, Math.min(this.#rate, reached) / 2);
+      this.#slowdowns += 1;
+    } else {
+      this.#rate = this.#rate >= RATE_MAX ? Infinity : this.#rate + RATE_STEP;
+    }
+  }
+
+  /** Syncs that stay slow at the lowest rate have another cause, such as more writes. */
+  #learn(syncMs: number): void {
+    const quietMs = this.#quietSyncMs ?? syncMs;
+    const isQuiet = syncMs < quietMs || this.#rate === RATE_MIN;
+    this.#quietSyncMs = isQuiet ? quietMs + (syncMs - quietMs) * QUIET_WEIGHT : quietMs;
+  }
+}

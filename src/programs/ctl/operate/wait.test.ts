@@ -1,0 +1,15 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { CliIo } from "#cli";
+import { waitFor } from "./wait.ts";
+
+test("waitFor: the timeout counts from the last progress", async () => {
+  const io = { isTerminal: false, stderr: () => {} } as unknown as CliIo;
+  let polls = 0;
+  const waiting = waitFor(io, { what: "waiting", timeoutMs: 1, hint: "look" }, async () => {
+    polls += 1;
+    return { is: "waiting", why: "m2 lags", done: Math.min(polls, 3), total: 9 };
+  });
+  await assert.rejects(waiting, /m2 lags/);
+  assert.equal(polls, 4);
+});
