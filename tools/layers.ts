@@ -76,6 +76,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   rpc: { uses: ["audit"], never: API },
   gateway: { only: ["base", "errors", "io", "scheduler", "grpc"] },
   load: { only: ["base", "errors", "io", "grpc"] },
+  profiling: { only: ["base", "io"], ...PROCESS },
+  tracing: { only: ["base", "errors", "io", "grpc"], touchesWorld: true },
   v2http: { uses: ["audit", "load"], never: API },
   "metrics-and-probes": { uses: ["load"], never: API },
 
@@ -147,6 +149,9 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
   "src/api/load/metered-methods.ts": "test/e2e/top.test.ts counts calls of every kind",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
+  "src/programs/server/startup/diagnostics.ts":
+    "test/e2e/pprof.test.ts and tracing.test.ts give its flags",
+  "src/api/tracing/tracing.ts": "test/e2e/tracing.test.ts runs it against a collector",
   "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
   "src/programs/server/startup/early-callers.ts":
     "test/e2e/incarnations.test.ts wipes a first member",

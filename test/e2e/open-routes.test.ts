@@ -95,6 +95,7 @@ async function checkMethods(host: Host, client: AuthClient, paths: Set<string>):
 
 test("open routes with authentication enabled", async (t) => {
   const flags = ["--bootstrap-expect=1", "--size=1", "--bcrypt-cost=4", "--enable-v2"];
+  flags.push("--enable-pprof");
   const fleet = await Fleet.create(t, 1, [...flags, `--initial-cluster-token=${SECRET}`]);
   const host = fleet.host(1).start();
   await fleet.settled(1);

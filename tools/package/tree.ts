@@ -49,6 +49,8 @@ export function finishTree(tree: string, arch: Architecture): void {
     "tools",
     "bin/install-runtime.mjs",
     ...foreignAddons(tree, arch),
+    // Copies for bundlers, which are over half of these packages. Node.js loads build/src.
+    ...globSync("node_modules/@opentelemetry/*/build/{esm,esnext}", { cwd: tree }),
   ];
   for (const path of unused) rmSync(join(tree, path), { recursive: true });
 }

@@ -1,7 +1,7 @@
 /** Identifies the caller of an endpoint whose content depends on the caller's privileges. */
 import { type Caller, parseBasicAuth } from "#auth";
 import { errors } from "#errors";
-import type { HttpRequest } from "#io";
+import { type HttpRequest, type HttpResponse, plainResponse } from "#io";
 import type { MemberAuth } from "#member";
 import { requesterOf } from "#scheduler";
 
@@ -23,6 +23,14 @@ export async function audienceOf(
   const name = header === undefined ? certified : (await callerOf(auth, request, header)).username;
   if (name === undefined) return "stranger";
   return auth.store.isRoot(name) ? "root" : "user";
+}
+
+/** The response of a page that only root may see, or undefined for root. */
+export function refusalUnlessRoot(audience: Audience): HttpResponse | undefined {
+  if (audience === "root") return undefined;
+  const status = audience === "stranger" ? 401 : 403;
+  const refused = plainResponse(status, "permission denied: this page needs the role root\n");
+  return { ...refused, headers: { ...refused.headers, "www-authenticate": "Bearer" } };
 }
 
 async function callerOf(auth: MemberAuth, request: HttpRequest, header: string): Promise<Caller> {

@@ -1,18 +1,8 @@
 /** GET /health/load: this member's load by client or by prefix. It names users and keys. */
 import { type ClientLoad, HISTORY_SECONDS } from "#load";
 import { type HttpResponse, plainResponse } from "#io";
-import type { Audience } from "./audience.ts";
 
-export function loadPage(
-  load: ClientLoad,
-  audience: Audience,
-  query: URLSearchParams,
-): HttpResponse {
-  if (audience !== "root") {
-    const status = audience === "stranger" ? 401 : 403;
-    const refused = plainResponse(status, "permission denied: this page needs the role root\n");
-    return { ...refused, headers: { ...refused.headers, "www-authenticate": "Bearer" } };
-  }
+export function loadPage(load: ClientLoad, query: URLSearchParams): HttpResponse {
   const by = query.get("by") ?? "client";
   if (by !== "client" && by !== "prefix") return plainResponse(400, "by: use client or prefix\n");
   const seconds = secondsOf(query.get("seconds") ?? "5");

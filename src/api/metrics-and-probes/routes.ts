@@ -13,7 +13,7 @@ import {
   plainResponse,
   type Timers,
 } from "#io";
-import { type Audience, audienceOf } from "./audience.ts";
+import { type Audience, audienceOf, refusalUnlessRoot } from "./audience.ts";
 import { detailsOf } from "./details-page.ts";
 import {
   CHECK_ALIASES,
@@ -47,6 +47,8 @@ export interface MonitoringOptions {
   readonly warnings?: (isRoot: boolean) => readonly Finding[];
   /** Served on /health/load. */
   readonly load?: ClientLoad;
+  /** Serves /debug/pprof and all below it. It gets only the requests of root. */
+  readonly profiles?: HttpHandler | undefined;
 }
 
 const WRONG_CREDENTIALS: ReadonlySet<EtcdError> = new Set([
@@ -54,6 +56,9 @@ const WRONG_CREDENTIALS: ReadonlySet<EtcdError> = new Set([
   errors.NoPasswordUser,
   errors.InvalidAuthToken,
 ]);
+
+/** The one route that also has the paths below it. */
+const PPROF = "/debug/pprof";
 
 const CHECK_PAGES: readonly (readonly [string, Checks])[] = [
   ["livez", LIVE_CHECKS],
@@ -111,11 +116,17 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
     ["/health/details", details],
     ["/care", details],
   ]);
-  const { load } = options;
+  const { load, profiles } = options;
   if (load !== undefined) {
     all.set(
       "/health/load",
-      byAudience(options, (who, { query }) => loadPage(load, who, query)),
+      byAudience(options, (who, { query }) => refusalUnlessRoot(who) ?? loadPage(load, query)),
+    );
+  }
+  if (profiles !== undefined) {
+    all.set(
+      PPROF,
+      byAudience(options, (who, request) => refusalUnlessRoot(who) ?? profiles(request)),
     );
   }
   return { handler: router(all), metricsHandler: router(probes) };
@@ -123,7 +134,7 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
 
 function router(routes: ReadonlyMap<string, Route>): HttpHandler {
   return (request) => {
-    const route = routes.get(request.path);
+    const route = routes.get(request.path.startsWith(`${PPROF}/`) ? PPROF : request.path);
     if (route === undefined) return Promise.resolve(plainResponse(404, "404 page not found\n"));
     if (request.method === "GET" || request.method === "HEAD") return route(request);
     const refused = plainResponse(405, "Method Not Allowed\n");
@@ -142,12 +153,12 @@ function json(body: unknown): HttpResponse {
 /** A page whose content depends on who asks. Wrong credentials get 401. */
 function byAudience(
   options: MonitoringOptions,
-  page: (audience: Audience, request: HttpRequest) => HttpResponse,
+  page: (audience: Audience, request: HttpRequest) => HttpResponse | Promise<HttpResponse>,
 ): Route {
   const { member, trustsCertificates = false } = options;
   return async (request) => {
     try {
-      return page(await audienceOf(member.auth, request, trustsCertificates), request);
+      return await page(await audienceOf(member.auth, request, trustsCertificates), request);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       if (!WRONG_CREDENTIALS.has(error)) return plainResponse(503, `${error.message}\n`);

@@ -2,6 +2,7 @@ import type { BackupSettings } from "#backup";
 import type { LogOptions, TlsOptions } from "#host";
 import type { BootstrapMember, Retention } from "#member";
 import type { AuditSettings } from "./audit-config.ts";
+import type { TracingSettings } from "#tracing";
 import type { Flags } from "./flag-table.ts";
 
 /** The TLS settings of the client listeners, or of the peer listeners and connections. */
@@ -61,6 +62,8 @@ export interface ServerConfig {
   readonly log: LogOptions;
   /** Undefined if the audit log is off. */
   readonly audit: AuditSettings | undefined;
+  /** Undefined while tracing is off. */
+  readonly tracing: TracingSettings | undefined;
   /** The etcd minor version to behave as: 4 to 7. */
   readonly minorVersion: number;
   /** The etcd minor version stored in the data directory, if any. Read after locking it. */

@@ -18,6 +18,7 @@ import { auditOf } from "./audit-config.ts";
 import { logOf } from "./log-config.ts";
 import { type ParsedFlags, parseFlags } from "./parse-flags.ts";
 import { checkTls, tlsOf, withSecretDefaults } from "./tls-config.ts";
+import { tracingOf } from "./tracing-config.ts";
 import { advertiseUrlsOf, listenUrlsOf } from "./url-flags.ts";
 import { minorVersionOf } from "./versions.ts";
 
@@ -55,6 +56,7 @@ export function resolveConfig(given: Settings): Resolved {
     backup: backupOf(parsed, warnings),
     log: logOf(flags, warnings),
     audit: auditOf(parsed, warnings),
+    tracing: tracingOf(flags, warnings),
     minorVersion: minorVersionOf(flags.compat),
   };
   checkLimits(flags, warnings);

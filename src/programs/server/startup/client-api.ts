@@ -32,6 +32,7 @@ import {
 } from "../metrics/host-metrics.ts";
 import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
+import type { Diagnostics } from "./diagnostics.ts";
 import type { MetricSource } from "#prometheus";
 
 /** Open calls get this long at a stop (FR-13), so that the whole stop stays under 5 s. */
@@ -51,7 +52,7 @@ export interface ClientApi {
   close(): Promise<void>;
 }
 
-interface ServedParts {
+interface ServedParts extends Diagnostics {
   readonly peers: Peers | undefined;
   readonly warnings: () => Finding[];
   readonly backups: BackupService | undefined;
@@ -68,7 +69,7 @@ export function serveClientApi(
   parts: ServedParts,
 ): ClientApi {
   const { clientListener, metricsListener } = ports;
-  const { warnings, audit, extension } = parts;
+  const { warnings, audit, extension, profiles, tracing } = parts;
   const { minorVersion, flags } = config;
   const rpc = startRpc(config, logger, member, parts);
   const http = config.listenClientHttpUrls.length > 0 ? undefined : clientListener.http;
@@ -79,7 +80,8 @@ export function serveClientApi(
     logger: logger.child("rpc"),
     slowMs: flags["warning-unary-request-duration"],
   });
-  const methods = meteredMethods(rpc.methods, load);
+  const methods = meteredMethods(tracing?.traced(rpc.methods) ?? rpc.methods, load);
+  if (tracing !== undefined) member.observeLog(tracing.timeline);
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.timeApplies(applies);
   const grpc = serveGrpc(config, logger, methods, calls, http);
@@ -107,6 +109,7 @@ export function serveClientApi(
       ...loadWarnings(member.name, load, isRoot),
     ],
     load,
+    profiles: profiles?.answer,
   });
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
@@ -124,7 +127,7 @@ export function serveClientApi(
   member.onBatchApplied(() => grpc.flush());
   return {
     open: () => clientListener.open((connection) => grpc.serve(connection)),
-    close: () => closeCalls(rpc, v2, grpc).finally(() => load.close()),
+    close: () => closeCalls(rpc, v2, grpc, parts).finally(() => load.close()),
   };
 }
 
@@ -202,7 +205,13 @@ function startV2Api(
   return openV2Api(options, flags["enable-v2"]);
 }
 
-async function closeCalls(rpc: Rpc, v2: V2Api, grpc: GrpcServer): Promise<void> {
+async function closeCalls(
+  rpc: Rpc,
+  v2: V2Api,
+  grpc: GrpcServer,
+  { profiles, tracing }: ServedParts,
+): Promise<void> {
+  profiles?.close();
   // Watches and other streams would otherwise last until their clients end them.
   rpc.drain();
   v2.close();
@@ -214,6 +223,7 @@ async function closeCalls(rpc: Rpc, v2: V2Api, grpc: GrpcServer): Promise<void> 
     });
   });
   grpc.close();
+  await tracing?.close();
 }
 
 function serveGrpc(

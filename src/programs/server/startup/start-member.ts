@@ -37,6 +37,7 @@ import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { refuseSecondCopy } from "./duplicate-member.ts";
 import { systemResolve } from "./same-urls.ts";
 import { openAuthSettings } from "./auth-settings.ts";
+import { openDiagnostics } from "./diagnostics.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { type ApiExtension, serveClientApi } from "./client-api.ts";
 
@@ -115,6 +116,7 @@ async function start(
   const lock = await prepareDirectories(given, logger, undo, supervisor);
   const auditOutput = await openAuditOutput(given, logger);
   undo.push(async () => auditOutput?.abandon());
+  const diagnostics = await openDiagnostics(given, logger, undo);
   const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
   undo.push(() => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
@@ -139,7 +141,7 @@ async function start(
   const backups = startBackups(config, logger, member, location);
   const warnings = checkSettings({ config, logger, member, ports, peerPorts, isAgent });
   const parts = { peers: network.peers, warnings, backups, audit, extension: supervisor };
-  const api = serveClientApi(config, logger, member, ports, parts);
+  const api = serveClientApi(config, logger, member, ports, { ...parts, ...diagnostics });
   const version = announceVersion(member, systemTimers, logger);
   // In a fleet, the leader's agent updates the peer URLs.
   const scheme =

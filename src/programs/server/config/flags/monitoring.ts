@@ -1,8 +1,6 @@
 /** Flags for metrics, tracing and logging. */
 import type { FlagSpecs } from "./spec.ts";
 
-const NO_TRACING = "distributed tracing is not implemented";
-
 export const MONITORING_FLAGS = {
   "listen-metrics-urls": {
     kind: "urls",
@@ -16,8 +14,7 @@ export const MONITORING_FLAGS = {
   "enable-pprof": {
     kind: "bool",
     default: "false",
-    help: "Serve Go runtime profiles under /debug/pprof.",
-    ignored: "Holdfast does not run on Go",
+    help: "Serve CPU and heap profiles for go tool pprof under /debug/pprof/ on the client URLs. With authentication on, they need root.",
   },
   "warning-unary-request-duration": {
     kind: "duration",
@@ -33,31 +30,26 @@ export const MONITORING_FLAGS = {
   "enable-distributed-tracing": {
     kind: "bool",
     default: "false",
-    help: "Export OpenTelemetry traces.",
-    ignored: NO_TRACING,
+    help: "Send OpenTelemetry traces of gRPC calls to a collector.",
   },
   "distributed-tracing-address": {
     kind: "string",
     default: "localhost:4317",
-    help: "Address of the OpenTelemetry collector.",
-    ignored: NO_TRACING,
+    help: "The collector, as host:port or unix:///path. It gets OTLP over gRPC, without TLS.",
   },
   "distributed-tracing-service-name": {
     kind: "string",
     default: "etcd",
     help: "Service name in exported traces.",
-    ignored: NO_TRACING,
   },
   "distributed-tracing-instance-id": {
     kind: "string",
     help: "Service instance ID in exported traces.",
-    ignored: NO_TRACING,
   },
   "distributed-tracing-sampling-rate": {
     kind: "int",
     default: "0",
-    help: "Number of spans to sample per million.",
-    ignored: NO_TRACING,
+    help: "Calls to trace per million, among those that bring no trace context. The others are traced if their caller samples them.",
   },
 } as const satisfies FlagSpecs;
 

@@ -1,0 +1,92 @@
+/**
+ * Samples allocations on the main thread's V8 heap. V8 has one such sampler for a thread, so the
+ * members of a process share this one.
+ */
+import type { HeapProfiler } from "node:inspector";
+import { Session } from "node:inspector/promises";
+import type { Sample, SampledProfile, Stack } from "./pprof.ts";
+
+/** One allocation is sampled for this many bytes on average, as in Go. */
+const PERIOD_BYTES = 512 * 1024;
+
+class HeapSampler {
+  #session: Session | undefined = undefined;
+  #users = 0;
+  #startMs = 0;
+
+  /** Starts to sample live objects, until as many calls of `release`. */
+  async acquire(): Promise<void> {
+    this.#users += 1;
+    if (this.#users === 1) await this.#restart(false);
+  }
+
+  release(): void {
+    this.#users -= 1;
+    if (this.#users === 0) this.#stop();
+  }
+
+  /** The sampled objects that are still alive. V8 runs a full garbage collection for it. */
+  inUse(): Promise<SampledProfile> {
+    return this.#read("inuse_space");
+  }
+
+  /**
+   * All that is allocated until `wait` settles. Sampling cannot always work like this, because the
+   * samples of dead objects would pile up. `inUse` forgets the objects from before.
+   */
+  async allocations(wait: () => Promise<void>): Promise<SampledProfile> {
+    try {
+      await this.#restart(true);
+      await wait();
+      return await this.#read("alloc_space");
+    } finally {
+      if (this.#users > 0) await this.#restart(false);
+      else this.#stop();
+    }
+  }
+
+  async #restart(keepsDead: boolean): Promise<void> {
+    this.#stop();
+    this.#session = new Session();
+    this.#session.connect();
+    this.#startMs = Date.now();
+    const options = {
+      samplingInterval: PERIOD_BYTES,
+      includeObjectsCollectedByMajorGC: keepsDead,
+      includeObjectsCollectedByMinorGC: keepsDead,
+    };
+    await this.#session.post("HeapProfiler.startSampling", options);
+  }
+
+  /** V8 stops the sampler, and frees its samples, when the session ends. */
+  #stop(): void {
+    this.#session?.disconnect();
+    this.#session = undefined;
+  }
+
+  async #read(type: string): Promise<SampledProfile> {
+    if (this.#session === undefined) throw new Error("the heap sampler is not running");
+    const { profile } = await this.#session.post("HeapProfiler.getSamplingProfile");
+    return {
+      types: [[type, "bytes"]],
+      periodType: ["space", "bytes"],
+      period: PERIOD_BYTES,
+      startMs: this.#startMs,
+      durationMs: Date.now() - this.#startMs,
+      samples: heapSamplesOf(profile),
+    };
+  }
+}
+
+export const heapSampler = new HeapSampler();
+
+/** V8 has already scaled each node's size from the samples to an estimate of all objects. */
+function* heapSamplesOf({ head }: HeapProfiler.SamplingHeapProfile): Generator<Sample> {
+  const open = head.children.map((node) => ({ node, caller: undefined as Stack | undefined }));
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    const { callFrame: frame, selfSize, children } = next.node;
+    const stack = { frame, caller: next.caller };
+    for (const node of children) open.push({ node, caller: stack });
+    if (selfSize > 0) yield { stack, values: [selfSize] };
+  }
+}

@@ -1,0 +1,126 @@
+/** Writes V8's call trees in pprof's format: a gzipped profile.proto. */
+import type { Runtime } from "node:inspector";
+import { basename } from "node:path";
+import { setImmediate as nextIteration } from "node:timers/promises";
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import { emptyTableToken, Profile, type ProfileInput, StringTable } from "pprof-format";
+
+/** The number of samples that are encoded in one iteration of the event loop. */
+const SLICE_SAMPLES = 200;
+
+/** A function and, through `caller`, the stack that led to it. */
+export interface Stack {
+  readonly frame: Runtime.CallFrame;
+  readonly caller: Stack | undefined;
+}
+
+export interface Sample {
+  readonly stack: Stack;
+  /** One number for each of the profile's `types`. They are rounded. */
+  readonly values: readonly number[];
+}
+
+type ValueType = readonly [type: string, unit: string];
+
+export interface SampledProfile {
+  /** pprof shows the last one by default. */
+  readonly types: readonly ValueType[];
+  readonly periodType: ValueType;
+  readonly period: number;
+  /** The wall time at which sampling began. */
+  readonly startMs: number;
+  readonly durationMs: number;
+  readonly samples: Iterable<Sample>;
+}
+
+/**
+ * Protobuf messages that are joined decode as one, with their lists appended. So each slice of the
+ * samples is encoded as a profile of its own, and the event loop runs in between.
+ */
+export async function encodePprof(profile: SampledProfile): Promise<Buffer> {
+  const encoder = new SliceEncoder();
+  const slices = [encoder.header(profile)];
+  let samples: Sample[] = [];
+  await nextIteration();
+  for (const sample of profile.samples) {
+    if (samples.push(sample) < SLICE_SAMPLES) continue;
+    slices.push(encoder.slice(samples));
+    samples = [];
+    await nextIteration();
+  }
+  slices.push(encoder.slice(samples), encoder.strings.encode());
+  return promisify(gzip)(Buffer.concat(slices));
+}
+
+class SliceEncoder {
+  readonly strings = new StringTable();
+  /** Each function has one location, with the same ID. */
+  readonly #ids = new Map<string, number>();
+  readonly #stackIds = new Map<Stack, number>();
+  /** The functions that no earlier slice has described. */
+  #added: { readonly id: number; readonly frame: Runtime.CallFrame }[] = [];
+
+  header({ types, periodType, period, startMs, durationMs }: SampledProfile): Uint8Array {
+    const valueType = ([type, unit]: ValueType) => ({
+      type: this.strings.dedup(type),
+      unit: this.strings.dedup(unit),
+    });
+    const filename = this.strings.dedup("holdfast");
+    return encode({
+      sampleType: types.map(valueType),
+      periodType: valueType(periodType),
+      period,
+      timeNanos: BigInt(Math.round(startMs)) * 1_000_000n,
+      durationNanos: BigInt(Math.round(durationMs)) * 1_000_000n,
+      // These tell pprof not to look for a binary with symbols.
+      mapping: [{ id: 1, filename, hasFunctions: true, hasFilenames: true, hasLineNumbers: true }],
+    });
+  }
+
+  slice(samples: readonly Sample[]): Uint8Array {
+    this.#added = [];
+    const sample = samples.map(({ stack, values }) => {
+      const locationId: number[] = [];
+      for (let at: Stack | undefined = stack; at !== undefined; at = at.caller) {
+        locationId.push(this.#stackIds.get(at) ?? this.#identify(at));
+      }
+      return { locationId, value: values.map(Math.round) };
+    });
+    return encode({
+      sample,
+      location: this.#added.map(({ id, frame }) => {
+        return { id, mappingId: 1, line: [{ functionId: id, line: frame.lineNumber + 1 }] };
+      }),
+      function: this.#added.map(({ id, frame }) => ({
+        id,
+        name: this.strings.dedup(nameOf(frame)),
+        filename: this.strings.dedup(frame.url.replace(/^file:\/\//, "")),
+        startLine: frame.lineNumber + 1,
+      })),
+    });
+  }
+
+  #identify(stack: Stack): number {
+    const { frame } = stack;
+    const key = `${frame.scriptId} ${frame.lineNumber} ${frame.functionName}`;
+    let id = this.#ids.get(key);
+    if (id === undefined) {
+      id = this.#ids.size + 1;
+      this.#ids.set(key, id);
+      this.#added.push({ id, frame });
+    }
+    this.#stackIds.set(stack, id);
+    return id;
+  }
+}
+
+function encode(fields: ProfileInput): Uint8Array {
+  return new Profile({ ...fields, stringTable: new StringTable(emptyTableToken) }).encode();
+}
+
+/** pprof merges functions of the same name, and V8 names a method without its class. */
+function nameOf({ functionName, url, lineNumber }: Runtime.CallFrame): string {
+  const name = functionName || "(anonymous)";
+  return url === "" ? name : `${name} ${basename(url)}:${lineNumber + 1}`;
+}

@@ -1,0 +1,98 @@
+/** Notes the times of one sampled call. Its spans are built from them when it ends. */
+import type { CallStage, CallTrace, Clock } from "#io";
+import type { LogTimeline } from "./log-timeline.ts";
+
+/** A call that passes through more stages is recorded without the rest. */
+export const STAGES_MAX = 16;
+
+/** Times are monotonic milliseconds. */
+export interface Stage {
+  readonly name: CallStage | "disk" | "apply_wait" | "apply";
+  readonly startMs: number;
+  endMs: number;
+  attributes?: Readonly<Record<string, number | boolean>>;
+  child?: Stage;
+}
+
+export interface RecordedCall {
+  /** The gRPC status. */
+  readonly code: number;
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly stages: readonly Stage[];
+}
+
+export interface RecorderOptions {
+  readonly clock: Clock;
+  readonly timeline: LogTimeline;
+  readonly startMs: number;
+  /** False for a stream, whose requests overlap and are not told apart. */
+  readonly hasStages: boolean;
+  readonly onEnded: (call: RecordedCall) => void;
+}
+
+export class CallRecorder implements CallTrace {
+  readonly #options: RecorderOptions;
+  readonly #stages: Stage[] = [];
+  #current: Stage | undefined = undefined;
+  #isEnded = false;
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+  }
+
+  enter(name: CallStage): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#close(nowMs);
+    const last = this.#stages.at(-1);
+    // A write waits for the main thread and then for a Raft batch, which is shown as one wait.
+    if (last?.name === name && !this.#isEnded) this.#current = last;
+    // The first wait includes that behind the other requests of the same socket read.
+    else if (last === undefined && name === "queue") this.#open(name, this.#options.startMs);
+    else this.#open(name, nowMs);
+  }
+
+  leave(): void {
+    this.#close(this.#options.clock.monotonicMs());
+  }
+
+  applying(index: number): void {
+    const raft = this.#current;
+    if (raft?.name !== "raft") return;
+    const { clock, timeline } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const committedMs = timeline.committedAtMs(index) ?? nowMs;
+    raft.attributes = { "raft.index": index };
+    const write = timeline.writeOf(index);
+    if (write !== undefined) {
+      const { first, last, startMs, endMs } = write;
+      // A majority can commit an entry before this member's own write of it has finished.
+      const attributes = { "wal.entries": last - first + 1, "wal.synced": endMs !== undefined };
+      raft.child = { name: "disk", startMs, endMs: endMs ?? nowMs, attributes };
+    }
+    this.#close(committedMs);
+    this.#open("apply_wait", committedMs);
+    this.#close(nowMs);
+    this.#open("apply", nowMs);
+  }
+
+  ended(code: number): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    const { clock, startMs, onEnded } = this.#options;
+    const endMs = clock.monotonicMs();
+    this.#close(endMs);
+    onEnded({ code, startMs, endMs, stages: this.#stages });
+  }
+
+  #open(name: Stage["name"], startMs: number): void {
+    if (this.#isEnded || !this.#options.hasStages || this.#stages.length >= STAGES_MAX) return;
+    this.#current = { name, startMs, endMs: startMs };
+    this.#stages.push(this.#current);
+  }
+
+  #close(endMs: number): void {
+    if (this.#current !== undefined) this.#current.endMs = endMs;
+    this.#current = undefined;
+  }
+}

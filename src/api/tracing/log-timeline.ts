@@ -1,0 +1,56 @@
+/**
+ * When recent log entries were written and committed. A follower learns the index of its client's
+ * entry only when it applies it, so a trace looks these times up afterwards.
+ */
+import type { Clock, LogProgress } from "#io";
+
+/** The number of writes, and of commits, that are kept. An older entry gets no `disk` span. */
+export const BATCHES_MAX = 1_024;
+
+export interface LogWrite {
+  readonly first: number;
+  readonly last: number;
+  readonly startMs: number;
+  /** Undefined until the write is durable. */
+  endMs: number | undefined;
+}
+
+export class LogTimeline implements LogProgress {
+  readonly #clock: Clock;
+  readonly #writes: LogWrite[] = [];
+  readonly #commits: { readonly index: number; readonly atMs: number }[] = [];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  writing(first: number, last: number): void {
+    append(this.#writes, { first, last, startMs: this.#clock.monotonicMs(), endMs: undefined });
+  }
+
+  durable(index: number): void {
+    for (let at = this.#writes.length - 1; at >= 0; at -= 1) {
+      const write = this.#writes[at] as LogWrite;
+      if (write.endMs !== undefined) return;
+      if (write.last <= index) write.endMs = this.#clock.monotonicMs();
+    }
+  }
+
+  committed(index: number): void {
+    append(this.#commits, { index, atMs: this.#clock.monotonicMs() });
+  }
+
+  /** The newest write of entry `index`: an earlier one held an entry that was replaced. */
+  writeOf(index: number): Readonly<LogWrite> | undefined {
+    return this.#writes.findLast(({ first, last }) => first <= index && index <= last);
+  }
+
+  /** When entry `index` was committed. For an entry older than all kept commits, a later time. */
+  committedAtMs(index: number): number | undefined {
+    return this.#commits[this.#commits.findLastIndex((commit) => commit.index < index) + 1]?.atMs;
+  }
+}
+
+function append<T>(list: T[], item: T): void {
+  if (list.push(item) > BATCHES_MAX) list.shift();
+}

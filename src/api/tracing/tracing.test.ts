@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { LogFields, Logger } from "#io";
+import { ROOT_CONTEXT, trace } from "@opentelemetry/api";
+import { hrTimeToMilliseconds } from "@opentelemetry/core";
+import { type ReadableSpan, type SpanExporter, TracerProvider } from "@opentelemetry/sdk-trace";
+import { CallRecorder, type RecordedCall, STAGES_MAX, type Stage } from "./call-recorder.ts";
+import { CallSpans } from "./call-spans.ts";
+import { BATCHES_MAX, LogTimeline } from "./log-timeline.ts";
+import { sampledParentOf } from "./sampling.ts";
+import { QUEUED_SPANS_MAX, SpanQueue } from "./span-queue.ts";
+
+function setUp() {
+  const time = { nowMs: 0, originMs: 1_000_000 };
+  const clock = { monotonicMs: () => time.nowMs, wallMs: () => time.originMs + time.nowMs };
+  const timeline = new LogTimeline(clock);
+  const calls: RecordedCall[] = [];
+  const onEnded = (call: RecordedCall): void => void calls.push(call);
+  const recorder = new CallRecorder({ clock, timeline, startMs: 0, hasStages: true, onEnded });
+  /** Runs the steps at 1 ms, 2 ms and so on, and describes the stages of the call. */
+  const play = (...steps: (() => void)[]): string[] => {
+    for (const step of steps) {
+      time.nowMs += 1;
+      step();
+    }
+    return calls.flatMap(({ stages }) => stages.map(describe));
+  };
+  return { time, clock, timeline, recorder, calls, play };
+}
+
+function describe({ name, startMs, endMs, child }: Stage): string {
+  return `${name} ${startMs}-${endMs}${child === undefined ? "" : ` (${describe(child)})`}`;
+}
+
+test("CallRecorder: a write → the times of its own WAL write and commit", () => {
+  const { timeline, recorder, play } = setUp();
+  const stages = play(
+    () => recorder.enter("queue"),
+    () => recorder.leave(),
+    () => recorder.enter("queue"),
+    () => recorder.enter("raft"),
+    () => timeline.writing(6, 9),
+    () => timeline.writing(7, 8),
+    () => timeline.writing(9, 9),
+    () => timeline.durable(8),
+    () => timeline.durable(9),
+    () => timeline.committed(6),
+    () => timeline.committed(7),
+    () => timeline.committed(9),
+    () => recorder.applying(7),
+    () => recorder.ended(0),
+  );
+  assert.deepEqual(stages, [
+    "queue 0-4",
+    "raft 4-11 (disk 6-8)",
+    "apply_wait 11-13",
+    "apply 13-14",
+  ]);
+});
+
+test("CallRecorder: applied before its own write is durable → the disk span says so", () => {
+  const { timeline, recorder, calls, play } = setUp();
+  const stages = play(
+    () => recorder.enter("raft"),
+    () => timeline.writing(1, 2),
+    () => recorder.applying(1),
+    () => recorder.ended(0),
+  );
+  assert.equal(stages[0], "raft 1-3 (disk 2-3)");
+  assert.deepEqual(calls[0]?.stages[0]?.child?.attributes, {
+    "wal.entries": 2,
+    "wal.synced": false,
+  });
+});
+
+test("CallRecorder: a call that ends in a stage → reported once, and never changed", () => {
+  const { recorder, play } = setUp();
+  const stages = play(
+    () => recorder.enter("raft"),
+    () => recorder.ended(4),
+    () => recorder.enter("raft"),
+    () => recorder.applying(1),
+    () => recorder.ended(0),
+  );
+  assert.deepEqual(stages, ["raft 1-2"]);
+});
+
+test("CallRecorder and LogTimeline: what they keep is bounded", () => {
+  const { timeline, recorder, play } = setUp();
+  for (let index = 0; index <= BATCHES_MAX; index += 1) {
+    recorder.enter(index % 2 === 0 ? "read" : "queue");
+    timeline.writing(index, index);
+  }
+  assert.equal(play(() => recorder.ended(0)).length, STAGES_MAX);
+  assert.deepEqual([timeline.writeOf(0), timeline.writeOf(1)?.first], [undefined, 1]);
+});
+
+test("sampledParentOf: a valid traceparent decides, and otherwise the rate", () => {
+  const id = "4bf92f3577b34da6a3ce929d0e0e4736";
+  const sample = (header: string | undefined, perMillion: number, random = 0.25) => {
+    const metadata = (name: string) => (name === "traceparent" ? header : undefined);
+    const parent = sampledParentOf({ metadata }, perMillion, () => random);
+    return parent && (trace.getSpanContext(parent)?.traceId ?? "new");
+  };
+  assert.equal(sample(`00-${id}-00f067aa0ba902b7-01`, 0), id);
+  assert.equal(sample(`00-${id}-00f067aa0ba902b7-03`, 0), id);
+  assert.equal(sample(`00-${id}-00f067aa0ba902b7-00`, 1_000_000), undefined);
+  for (const header of [undefined, "", "nonsense", `00-${"0".repeat(32)}-00f067aa0ba902b7-01`]) {
+    assert.equal(sample(header, 250_001), "new");
+    assert.equal(sample(header, 250_000), undefined);
+    assert.equal(sample(header, 0, 0), undefined);
+  }
+});
+
+function exportTo(exporter: SpanExporter["export"]) {
+  const { time, clock } = setUp();
+  const warnings: unknown[] = [];
+  const logger = { warn: (_: string, fields: LogFields) => warnings.push(fields["dropped-total"]) };
+  const shutdown = (): Promise<void> => Promise.resolve();
+  const queue = new SpanQueue({ export: exporter, shutdown }, clock, logger as unknown as Logger);
+  const tracer = new TracerProvider({ spanProcessors: [queue.processor] }).getTracer("test");
+  const spans = new CallSpans(tracer, clock);
+  const emit = (): boolean => {
+    if (!queue.reserve(1)) return false;
+    spans.emit("/S/M", ROOT_CONTEXT, { code: 0, startMs: 5, endMs: 7, stages: [] });
+    return true;
+  };
+  return { time, queue, warnings, emit };
+}
+
+test("SpanQueue: a stalled collector → a full queue and a warning a minute, until it is back", async () => {
+  const stalled: Parameters<SpanExporter["export"]>[1][] = [];
+  let sent = 0;
+  const { time, queue, warnings, emit } = exportTo((spans, done) => {
+    if (sent === 0) stalled.push(done);
+    else done({ code: 0 });
+    sent += spans.length;
+  });
+  let admitted = 0;
+  while (emit()) admitted += 1;
+  assert.equal(admitted - sent, QUEUED_SPANS_MAX);
+  emit();
+  time.nowMs += 60_000;
+  emit();
+  assert.deepEqual(warnings, [1, 3]);
+  for (const done of stalled) done({ code: 0 });
+  await queue.processor.forceFlush();
+  assert.equal(sent, admitted);
+  assert.ok(emit());
+  await queue.processor.shutdown();
+});
+
+test("CallSpans: the wall clock is set → later spans follow it", async () => {
+  const spans: ReadableSpan[] = [];
+  const { time, queue, emit } = exportTo((batch, done) => {
+    spans.push(...batch);
+    done({ code: 0 });
+  });
+  for (const stepMs of [0, 1, 5_000]) {
+    time.originMs += stepMs;
+    emit();
+  }
+  await queue.processor.shutdown();
+  const starts = spans.map(({ startTime }) => hrTimeToMilliseconds(startTime));
+  assert.deepEqual(starts, [1_000_005, 1_000_005, 1_005_006]);
+});
