@@ -27,6 +27,7 @@ export { bytesFromLatin1, latin1FromBytes, latin1FromText, type Key } from "./la
 export * from "./limits.ts";
 export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { NumberList } from "./number-list.ts";
+export { parseSize } from "./parse-size.ts";
 export { parentOf } from "./path.ts";
 export { Prng } from "./prng.ts";
 export { type Sliced, SlicedTask, WorkBudget } from "./slices.ts";

@@ -1,5 +1,6 @@
 /** `quota set`, `quota list` and `quota delete`. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseSize } from "#base";
 import { badArgs, CliError, countFlag, type Flags, switchFlag, textFlag } from "#cli";
 import type { UnaryMethod } from "#client";
 import { AUTH } from "../auth/methods.ts";
@@ -9,7 +10,6 @@ import type { Context } from "../context.ts";
 import { callExtension } from "../extension-call.ts";
 import { QUOTA_DELETE, QUOTA_LIST, QUOTA_SET, type QuotaRow, type Subject } from "./methods.ts";
 import { limitsText, printQuotas, stateOf, subjectText } from "./print.ts";
-import { parseSize } from "./size.ts";
 
 const COUNT_POLL_MS = 200;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseSize } from "./size.ts";
+import { parseSize } from "./parse-size.ts";
 
 test("parseSize: decimal and binary units, in any case → bytes", () => {
   const sizes = {
