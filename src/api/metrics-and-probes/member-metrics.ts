@@ -1,6 +1,7 @@
 /** The member's metrics under etcd's names. */
 import { PRIORITY_DEFAULT } from "#base";
 import { type ErrorId, errors } from "#errors";
+import { diskReserveOf } from "#integrity";
 import type { Member, MemberMetrics } from "#member";
 import { alarmName } from "#wire";
 import type { CheckCounts } from "./checks.ts";
@@ -25,6 +26,7 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
     ...storeMetrics(member, metrics),
     ...compactionMetrics(metrics),
     ...diskMetrics(metrics),
+    ...capacityMetrics(metrics),
     ...watchMetrics(metrics),
     ...leaseMetrics(metrics),
     ...integrityMetrics(member, metrics),
@@ -368,6 +370,24 @@ function diskMetrics(metrics: MemberMetrics): MetricSource[] {
       "etcd_disk_wal_write_bytes_total",
       "Bytes written to the WAL.",
       () => metrics.walWriteBytes.value,
+    ),
+  ];
+}
+
+function capacityMetrics({ stateBytes, diskSpace }: MemberMetrics): MetricSource[] {
+  const state = gauge(
+    "holdfast_memory_state_bytes",
+    "Memory of the key index, leases and v2 keys.",
+    () => stateBytes,
+  );
+  if (diskSpace === undefined) return [state];
+  const { freeBytes, totalBytes } = diskSpace;
+  return [
+    state,
+    gauge("holdfast_disk_free_bytes", "Free space on the store's disk.", () => freeBytes),
+    gauge("holdfast_disk_size_bytes", "Size of the store's disk.", () => totalBytes),
+    gauge("holdfast_disk_reserve_bytes", "Free space below which NOSPACE is raised.", () =>
+      diskReserveOf(totalBytes),
     ),
   ];
 }

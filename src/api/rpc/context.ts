@@ -89,6 +89,16 @@ export function refuseCall({ member }: RpcContext, call: ServerCall, error: Etcd
   failCall(call, error === errors.Corrupt ? (quarantineErrorOf(member) ?? error) : error);
 }
 
+/** About what one slice of a large read allocates. */
+const SLICE_BYTES = 256 * 1024;
+
+/** Fails a read that is built in memory, and returns true, if the member is short of memory. */
+export function refuseIfShort({ member }: RpcContext, call: ServerCall): boolean {
+  const refusal = member.memory?.refusalOf(SLICE_BYTES);
+  if (refusal !== undefined) failCall(call, refusal);
+  return refusal !== undefined;
+}
+
 /**
  * Runs one step of a call, so that an exception fails only that call. Every step must be guarded
  * like this: handlers by services.ts, and later steps by the code that schedules them.
@@ -115,6 +125,7 @@ export function attemptNext(context: RpcContext, call: ServerCall, step: () => v
 
 /** Runs `step`, guarded like `attemptNext`, when the client's next share of the thread comes. */
 export function attemptLater(context: RpcContext, call: ServerCall, step: () => void): void {
+  context.member.memory?.allocates(SLICE_BYTES);
   context.member.scheduler.later(call, () => attemptNext(context, call, step));
 }
 

@@ -14,7 +14,7 @@ import {
   SortOrder,
   SortTarget,
 } from "#wire";
-import { attemptLater, failCall, refuseCall, type RpcContext } from "./context.ts";
+import { attemptLater, failCall, refuseCall, refuseIfShort, type RpcContext } from "./context.ts";
 
 /** Records read before yielding: about 0.5 ms, so that such ranges do not starve other calls. */
 const SLICE_RECORDS = 128;
@@ -36,6 +36,7 @@ export function gatherRange(
     if (state === "compacted") return failCall(call, errors.Compacted);
     if (!call.canSend(gathering.keptBytes)) return;
     if (state === "done") return done(gathering.response);
+    if (gathering.keptBytes > SLICE_BYTES && refuseIfShort(context, call)) return;
     attemptLater(context, call, step);
   };
   step();

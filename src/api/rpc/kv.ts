@@ -37,6 +37,7 @@ import {
   proposerOf,
   readInTurn,
   refuseCall,
+  refuseIfShort,
   type RpcContext,
 } from "./context.ts";
 import { gatherRange } from "./gather-range.ts";
@@ -193,7 +194,7 @@ function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnReque
   if (!(started instanceof SlicedTask)) return answer(started);
   call.atEnd(() => started.cancel());
   const step = (): void => {
-    if (call.isOver) return;
+    if (call.isOver || refuseIfShort(context, call)) return;
     const outcome = started.step();
     if (outcome === undefined) attemptLater(context, call, step);
     else answer(outcome);

@@ -226,6 +226,7 @@ export class BackupService {
       directory,
       isAbandoned: () => this.#isAbandoned,
       periodMs: settings.logPeriodMs,
+      budgetBytes: settings.budgetBytes,
       metrics: this.metrics,
       onGap: () => this.#gapFound(directory),
     });

@@ -29,6 +29,7 @@ export interface LogArchiverOptions {
   readonly isAbandoned: () => boolean;
   readonly directory: string;
   readonly periodMs: number;
+  readonly budgetBytes?: number | undefined;
   readonly metrics: BackupMetrics;
   /** Called when entries were released before they were archived, so a snapshot is needed. */
   readonly onGap: () => void;
@@ -58,6 +59,7 @@ export class LogArchiver {
   /** Bytes of entries archived since the last snapshot, before compression. */
   bytesSinceSnapshot = 0;
   readonly #options: LogArchiverOptions;
+  readonly #bufferBytesMax: number;
   /** The number of completed WAL files after the newest snapshot. */
   #count = 0;
   /** Every entry that was applied before this monotonic time is archived. */
@@ -69,6 +71,10 @@ export class LogArchiver {
 
   constructor(options: LogArchiverOptions) {
     this.#options = options;
+    this.#bufferBytesMax = Math.min(
+      options.budgetBytes ?? ARCHIVE_BUFFER_BYTES,
+      ARCHIVE_BUFFER_BYTES,
+    );
   }
 
   /**
@@ -159,7 +165,7 @@ export class LogArchiver {
     const open = this.#open;
     open.end = end;
     open.endedMs = clock.monotonicMs();
-    while (open.writer.last.index < end.index && open.bufferedBytes < ARCHIVE_BUFFER_BYTES) {
+    while (open.writer.last.index < end.index && open.bufferedBytes < this.#bufferBytesMax) {
       const chunk = await this.#encodeNext(open);
       open.chunks.push(chunk);
       open.bufferedBytes += chunk.length;
@@ -240,7 +246,7 @@ export class LogArchiver {
     if (open === undefined) return false;
     const { clock, periodMs } = this.#options;
     const storedMs = clock.monotonicMs() + collectMsFor(periodMs) + this.#writeMs;
-    return open.bufferedBytes >= ARCHIVE_BUFFER_BYTES || storedMs - this.#completeMs >= periodMs;
+    return open.bufferedBytes >= this.#bufferBytesMax || storedMs - this.#completeMs >= periodMs;
   }
 
   #setArchived(archived: Archived, timeMs: number): void {

@@ -51,6 +51,8 @@ export interface BackupSettings extends RetentionPolicy {
   readonly isPeriodBySize?: boolean;
   /** A WAL file is completed after this long, which bounds the loss if all members are lost. */
   readonly logPeriodMs: number;
+  /** Lowers the size at which a WAL file is completed, under a memory limit. */
+  readonly budgetBytes?: number;
 }
 
 export interface BackupParts {

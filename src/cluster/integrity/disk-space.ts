@@ -3,7 +3,7 @@
  * changes. Below the reserve the owner raises NOSPACE, which rejects writes that need space before
  * a WAL or store write can fail. The alarm is cleared when space is available again (QU-02).
  */
-import type { Disk, Timer, Timers } from "#io";
+import type { Disk, DiskSpaceFound, Timer, Timers } from "#io";
 
 const CHECK_INTERVAL_MS = 1_000;
 const RESERVE_BYTES_MIN = 32 * 1024 * 1024;
@@ -26,6 +26,8 @@ export interface DiskSpaceOptions {
 }
 
 export class DiskSpace {
+  /** The result of the last check of each path. */
+  readonly found = new Map<string, DiskSpaceFound | undefined>();
   readonly #options: DiskSpaceOptions;
   #timer: Timer | undefined;
   #isLow: boolean;
@@ -53,11 +55,12 @@ export class DiskSpace {
     let hasRecovered = true;
     for (const path of paths) {
       const found = await disk.space(path).catch(() => undefined);
+      this.found.set(path, found);
       if (found === undefined) {
         hasRecovered = false;
         continue;
       }
-      const reserve = reserveOf(found.totalBytes);
+      const reserve = diskReserveOf(found.totalBytes);
       if (found.freeBytes < RECOVERY_FACTOR * reserve) hasRecovered = false;
       if (found.freeBytes >= reserve || this.#isClosed) continue;
       this.#isLow = true;
@@ -72,7 +75,7 @@ export class DiskSpace {
 }
 
 /** 5% of the disk, clamped to between 32 MiB and 1 GiB, but at most a quarter of the disk. */
-function reserveOf(totalBytes: number): number {
+export function diskReserveOf(totalBytes: number): number {
   const share = Math.min(RESERVE_BYTES_MAX, RESERVE_SHARE * totalBytes);
   return Math.min(totalBytes / 4, Math.max(RESERVE_BYTES_MIN, share));
 }

@@ -4,6 +4,7 @@ export { openMember, type OpenMemberOptions } from "./startup/open-member.ts";
 export type { AppliedEntry, ChangeObserver } from "./change-observer.ts";
 export type { MembershipEffect } from "./cluster/membership.ts";
 export { checkPeerUrls } from "./cluster/peer-urls.ts";
+export { MEMORY_LIMIT_BYTES_MIN, type MemoryBudgets, memoryBudgetsOf } from "./memory/budgets.ts";
 export type { RaftMember } from "./raft-member.ts";
 export type { MemberSettings, Retention } from "./settings.ts";
 export type * from "./types.ts";

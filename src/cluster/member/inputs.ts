@@ -12,6 +12,7 @@ import type {
   PeerHandler,
   PeerMember,
   PeerNetwork,
+  ProcessMemory,
   Timers,
 } from "#io";
 import type { MaintenancePacer } from "#scheduler";
@@ -70,6 +71,8 @@ export interface MemberOwner {
   readonly keptMinorVersion?: number | undefined;
   readonly auth: AuthSettings;
   readonly progressIntervalMs: number;
+  /** Needed to keep to the limit in `settings.memory`. */
+  readonly processMemory?: ProcessMemory | undefined;
   readonly openBackend: SnapshotsOptions["openBackend"];
   readonly openStore: (backend: Backend) => Promise<LocalStore>;
   readonly openNetwork: (handler: PeerHandler) => PeerNetwork;

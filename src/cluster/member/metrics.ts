@@ -23,6 +23,8 @@ export function collectMetrics(parts: MemberParts): MemberMetrics {
     repair: parts.repair.metrics,
     pacing: parts.recovered.maintenancePacer.metrics,
     keys: store.keyCount,
+    stateBytes: parts.state.current.stateBytes,
+    diskSpace: parts.repair.storeDiskSpace,
     compactRevision: store.compactRevision,
     store: store.stats,
     compactionPauseMs: {

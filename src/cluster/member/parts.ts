@@ -5,7 +5,7 @@
  * other direction are events: the callbacks below, and `attach` on the driver and the peer handler,
  * which are built first because everything else sends through them.
  */
-import { GRPC_OVERHEAD_BYTES, parentOf } from "#base";
+import { GRPC_OVERHEAD_BYTES, parentOf, withinBudget } from "#base";
 import { formatId, writePeers } from "#datadir";
 import { IncarnationFilter } from "#integrity";
 import type { ClusterOrigin, PeerNetwork } from "#io";
@@ -24,6 +24,7 @@ import { OVERLAY_BYTES_MAX } from "./limits.ts";
 import { AppliedLog } from "./log/applied-log.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
 import { RaftStorage } from "./log/raft-storage.ts";
+import { MemoryGuard } from "./memory/memory-guard.ts";
 import { PeerSide } from "./peer-side.ts";
 import { Priorities } from "./priority/priorities.ts";
 import { PriorityTransfers } from "./priority/priority-transfers.ts";
@@ -58,6 +59,7 @@ export class MemberParts {
   readonly network: PeerNetwork;
   readonly driver: Driver;
   readonly scheduler: Scheduler;
+  readonly memory: MemoryGuard | undefined;
   readonly proposer: Proposer;
   readonly features: Features;
   readonly alarms: AlarmRaiser;
@@ -104,21 +106,21 @@ export class MemberParts {
       },
       failed: (error) => this.#repairOrFail(error),
     });
-    const { state } = this;
+    const { state, incarnation } = this;
 
     this.storage = this.#newStorage();
     this.appliedLog = new AppliedLog(
       this.storage,
       new RangeReader(environment.disk, recovered.wal),
     );
-    const { incarnation } = this;
     const filter = new IncarnationFilter({ own: incarnation, unapplied: recovered.log.entries });
     this.#filter = filter;
     const { tokenId, keptMinorVersion } = owner;
     const reported = { origin: this.#origin, tokenId, keptMinorVersion };
     const peerSide = new PeerSide({ ...environment, ...reported, incarnation, filter, state });
     this.network = owner.openNetwork(peerSide);
-    this.scheduler = new Scheduler(environment.clock, environment.timers);
+    this.scheduler = this.#newScheduler();
+    this.memory = this.#newMemoryGuard();
     this.driver = this.#newDriver();
     this.proposer = this.#newProposer();
     const { driver, proposer, lifecycle } = this;
@@ -170,12 +172,13 @@ export class MemberParts {
 
   #newStorage(): RaftStorage {
     const { disk, logger, settings } = this.environment;
-    const { logCacheBytes, logMemoryBytes } = settings;
+    const { logCacheBytes, logMemoryBytes, memory } = settings;
     const reader = new RangeReader(disk, this.recovered.wal);
     return new RaftStorage({
       log: this.recovered.log,
       ...(logCacheBytes === undefined ? {} : { cacheBytesMax: logCacheBytes }),
       ...(logMemoryBytes === undefined ? {} : { memoryBytesMax: logMemoryBytes }),
+      memory,
       load: (lo, hi, bytesMax, termOf) => reader.read(lo, hi, bytesMax, termOf),
       snapshotMetadata: () => this.#snapshotMetadata(),
       onLoaded: () => this.driver.entriesLoaded(),
@@ -208,6 +211,7 @@ export class MemberParts {
       scheduler: this.scheduler,
       electionTicks: electionTicksOf(settings),
       preVote: settings.preVote,
+      memory: settings.memory,
     });
   }
 
@@ -216,9 +220,11 @@ export class MemberParts {
     const { detector } = this.rollback;
     const { features, storage, driver } = this;
     const fence = new QuotaFence({ ...this.environment, state, features, storage, driver });
+    const budgetBytes = this.environment.settings.memory?.overlay;
+    const overlayBytesMax = withinBudget(OVERLAY_BYTES_MAX, budgetBytes);
     driver.attach({
       applier: this.applier,
-      isHeldBack: () => state.current.backend.overlayBytes > OVERLAY_BYTES_MAX,
+      isHeldBack: () => state.current.backend.overlayBytes > overlayBytesMax,
       isApplyHeld: () => stateRepair.isApplyHeld,
       isRead: () => watch.hub.hasWatchers || reads.isRecent,
       digests: stateRepair.consistency,
@@ -249,6 +255,28 @@ export class MemberParts {
     });
   }
 
+  #newScheduler(): Scheduler {
+    const { clock, timers, settings } = this.environment;
+    return new Scheduler(clock, timers, settings.memory?.queue);
+  }
+
+  #newMemoryGuard(): MemoryGuard | undefined {
+    const { id, settings } = this.environment;
+    const { memory: budgets } = settings;
+    const { processMemory } = this.#owner;
+    if (budgets === undefined || processMemory === undefined) return undefined;
+    return new MemoryGuard({
+      ...this.environment,
+      budgets,
+      processMemory,
+      stateBytes: () => this.state.current.stateBytes,
+      onStateFull: (stateBytes) => {
+        // The cluster does not depend on a learner, so one that is too small must not stop it.
+        if (this.cluster.voters.includes(id)) this.alarms.noMemory(budgets.state, stateBytes);
+      },
+    });
+  }
+
   #newProposer(): Proposer {
     const { id, clock, timers, settings } = this.environment;
     return new Proposer({
@@ -258,6 +286,7 @@ export class MemberParts {
       state: this.state,
       driver: this.driver,
       lifecycle: this.lifecycle,
+      memory: this.memory,
       clock,
       timers,
       hasClusterVersion: () => this.state.current.machine.clusterVersion !== undefined,
@@ -461,6 +490,7 @@ export class MemberParts {
       pacer: this.recovered.maintenancePacer,
       stateRepair: this.stateRepair,
       rollback: this.rollback,
+      memory: this.memory,
       wal,
       eventLog,
       diskPaths: [paths.wal, paths.store],
@@ -549,6 +579,7 @@ export class MemberParts {
       entropy,
       progressIntervalMs: this.#owner.progressIntervalMs,
       fragmentBytesMax: settings.requestBytesMax + GRPC_OVERHEAD_BYTES,
+      budgetBytes: settings.memory?.cache,
       isPaused: () => this.repair.isQuarantined,
       onBroken: (error) => this.#repairOrFail(error),
     });

@@ -31,6 +31,7 @@ import type {
   MemberFeatures,
   MemberKv,
   MemberLeases,
+  MemberMemory,
   MemberMetrics,
   MemberPriorities,
   MemberQuotas,
@@ -198,6 +199,10 @@ export class RaftMember implements Member {
     return this.parts.recovered.maintenancePacer;
   }
 
+  get memory(): MemberMemory | undefined {
+    return this.parts.memory;
+  }
+
   get scheduler(): Scheduler {
     return this.parts.scheduler;
   }
@@ -268,6 +273,7 @@ export class RaftMember implements Member {
     driver.expireChanges(deadlineMs);
     driver.reads.tick(nowMs, deadlineMs, (atMs) => cluster.leadership.timeoutError(atMs));
     cluster.tick(nowMs, deadlineMs);
+    this.parts.memory?.tick();
     repair.tick(nowMs);
     rollback.tick(nowMs);
     this.parts.incarnations.tick(nowMs);

@@ -1,5 +1,6 @@
 import type { CommitInterval } from "#backend";
 import type { RollbackProtection } from "#integrity";
+import type { MemoryBudgets } from "./memory/budgets.ts";
 
 /** How much history automatic compaction keeps. */
 export type Retention =
@@ -27,6 +28,8 @@ export interface MemberSettings {
   readonly verifyAfterMs?: number;
   /** V8's heap limit. It bounds leases, and keys per response; no limit when missing. */
   readonly heapLimitBytes?: number;
+  /** Lowers the limits of queues and buffers; missing without a memory limit. */
+  readonly memory?: MemoryBudgets | undefined;
   /** Keys that a large request deletes or reads per event-loop iteration; has a default. */
   readonly applySliceUnits?: number;
   readonly electionTimeoutMs: number;

@@ -8,7 +8,7 @@ import type { Counter, Histogram, SlicedTask } from "#base";
 import type { RepairEventKind, RepairEventRow } from "#integrity";
 import type { EtcdError } from "#errors";
 import type { HashOutcome, RangeCursor, RangeQuery, Store } from "#mvcc";
-import type { LeaseAnswer, PeerFeature, PeerRelease } from "#io";
+import type { DiskSpaceFound, LeaseAnswer, PeerFeature, PeerRelease } from "#io";
 import type { LimitKind, Usage } from "#quotas";
 import type { V2Reader } from "#v2store";
 import type { WatchSink, WatchStats, WatchStream } from "#watch";
@@ -22,6 +22,7 @@ import type {
   StateDigest,
   TxnRequest,
 } from "#wire";
+import type { MemoryBudgets } from "./memory/budgets.ts";
 import type { Finding } from "#runbook";
 import type { Role } from "#raft";
 import type { PacerMetrics, Requester, Scheduler } from "#scheduler";
@@ -93,6 +94,10 @@ export interface MemberMetrics {
   /** Proposals that wait for a batch, those shed from a full queue, and the window's bytes. */
   readonly batching: { readonly waiting: number; readonly shed: number; readonly window: number };
   readonly keys: number;
+  /** The memory that the key index, leases and v2 keys take. */
+  readonly stateBytes: number;
+  /** As last checked, the free and total bytes of the disk that holds the store. */
+  readonly diskSpace: DiskSpaceFound | undefined;
   readonly compactRevision: number;
   readonly store: Store["stats"];
   readonly compactionPauseMs: { readonly index: Histogram; readonly delete: Histogram };
@@ -335,7 +340,25 @@ export interface MemberFeatures {
   obstacles(feature: PeerFeature): FeatureObstacle[];
 }
 
+/** A member's memory under a limit. */
+export interface MemberMemory {
+  readonly budgets: MemoryBudgets;
+  /** As last measured. */
+  readonly usedBytes: number;
+  /** Requests refused, and garbage collections forced, because the use was high. */
+  readonly refused: number;
+  readonly reclaims: number;
+  /** Asked to free memory when a reclaim was not enough. Returns whether it has freed any. */
+  onShort: ((wantedBytes: number) => boolean) | undefined;
+  /** Announces work that takes about `bytes`, so that a flood is noticed before the next tick. */
+  allocates(bytes: number): void;
+  /** Like `allocates`, for work that can be refused. Undefined if there is enough memory. */
+  refusalOf(bytes: number): EtcdError | undefined;
+}
+
 export interface Member extends MemberInfo, MemberDiagnostics {
+  /** Undefined without a memory limit. */
+  readonly memory?: MemberMemory | undefined;
   readonly scheduler: Scheduler;
   readonly features: MemberFeatures;
   readonly auth: MemberAuth;

@@ -19,3 +19,8 @@ export const QUOTA_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024;
 export const ELECTION_MS_MAX = 50_000;
 /** The leader priority of a member that has none set. */
 export const PRIORITY_DEFAULT = 1;
+
+/** A fixed limit, lowered to its budget if the member has a memory limit. */
+export function withinBudget(bytesMax: number, budgetBytes: number | undefined): number {
+  return Math.min(bytesMax, budgetBytes ?? bytesMax);
+}

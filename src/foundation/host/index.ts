@@ -1,4 +1,5 @@
 export * from "./outbound.ts";
+export { cgroupMemoryLimit } from "./cgroup-memory.ts";
 export { ConnectionGate, connectionsMaxOf, descriptorLimit } from "./connection-gate.ts";
 export {
   DirectoryInUse,
@@ -26,6 +27,7 @@ export {
 export { isMountPoint } from "./mounts.ts";
 export { giveOwner } from "./owner.ts";
 export { IS_LINUX } from "./platform.ts";
+export { openProcessMemory } from "./process-memory.ts";
 export { openDescriptors, virtualMemoryBytes } from "./process-stats.ts";
 export { type LogRotation, RotatingFile } from "./rotating-file.ts";
 export { withSocketPath } from "./socket-path.ts";

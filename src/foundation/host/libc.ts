@@ -30,6 +30,7 @@ const SIGNATURES = {
   _exit: "void _exit(int)",
   strdup: "uintptr_t strdup(const void *)",
   free: "void free(uintptr_t)",
+  malloc_trim: "int malloc_trim(size_t)",
   calloc: "uintptr_t calloc(size_t, size_t)",
   uv_handle_size: "size_t uv_handle_size(int)",
   uv_default_loop: "uintptr_t uv_default_loop()",

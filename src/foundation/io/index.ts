@@ -17,6 +17,7 @@ export type {
   HttpStreamResponse,
 } from "./http-stream.ts";
 export type { LineSink, LogFields, Logger, LogLevel } from "./log.ts";
+export type { ProcessMemory } from "./memory.ts";
 export type { Connection, ConnectionEvents, Listener, PeerInfo } from "./net.ts";
 export { identityOfPeer } from "./net.ts";
 export type { ObjectListing, ObjectStore } from "./object-store.ts";

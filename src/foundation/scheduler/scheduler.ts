@@ -56,6 +56,7 @@ export class Scheduler {
   refused = 0;
   readonly #clock: Clock;
   readonly #timers: Pick<Timers, "soon">;
+  readonly #waitingBytesMax: number;
   readonly #queue = new FairQueue<Waiting>(QUANTUM_MS, ({ weight }) => weight);
   readonly #contention = new Contention();
   /** Slices for the next turn. Sockets are flushed between turns, so also between slices. */
@@ -67,7 +68,8 @@ export class Scheduler {
   #isScheduled = false;
   #isInJob = false;
 
-  constructor(clock: Clock, timers: Pick<Timers, "soon">) {
+  constructor(clock: Clock, timers: Pick<Timers, "soon">, budgetBytes = WAITING_BYTES_MAX) {
+    this.#waitingBytesMax = Math.min(budgetBytes, WAITING_BYTES_MAX);
     this.#clock = clock;
     this.#timers = timers;
   }
@@ -99,7 +101,7 @@ export class Scheduler {
     }
     this.#queue.push(requester, lane, { requester, lane, job, weight, sinceMs: nowMs });
     this.#schedule();
-    while (this.#queue.weight > WAITING_BYTES_MAX) {
+    while (this.#queue.weight > this.#waitingBytesMax) {
       this.refused += 1;
       this.#queue.popHeaviest()?.job.refuse();
     }

@@ -51,7 +51,8 @@ export async function startEmbedded(options: StartMemberOptions): Promise<Runnin
 }
 
 function settingsOf(options: StartMemberOptions): Settings {
-  const settings: Settings = new Map();
+  // The container's memory is the embedding program's to divide.
+  const settings: Settings = new Map([["memory-limit", "off"]]);
   for (const [name, value] of Object.entries(options.flags ?? {})) {
     const flag = FLAG_BY_NAME.get(name);
     if (flag === undefined) throw new ConfigError(`flags: --${name} is not a known flag`);

@@ -94,6 +94,7 @@ function logStart(config: ServerConfig, logger: Logger): void {
     name: config.name,
     "data-dir": config.dataDirectory,
     "listen-client-urls": config.listenClientUrls,
+    ...(config.memory && { "memory-limit-bytes": config.memory.limit }),
   });
 }
 

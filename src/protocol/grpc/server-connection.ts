@@ -36,6 +36,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly #logger: Logger;
   readonly #keepalive: Keepalive;
   readonly #driver: Driver;
+  readonly #connection: Connection;
   /** A lower bound on the deadlines of all calls. */
   #deadlineNextMs = Number.POSITIVE_INFINITY;
 
@@ -46,6 +47,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     shared: ServerShared,
     onGone: (connection: GrpcServerConnection) => void,
   ) {
+    this.#connection = connection;
     this.peer = connection.peer;
     this.limits = shared.limits;
     this.budget = new BufferBudget(shared.limits.bufferedBytesMax);
@@ -68,6 +70,12 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
       onGone: () => onGone(this),
     });
     this.http2.start(this.#driver.nowMs);
+  }
+
+  /** The memory of unread responses and partly received requests. */
+  get heldBytes(): number {
+    const { queuedBytes, output } = this.http2;
+    return queuedBytes + output.pendingBytes + this.#connection.bufferedBytes + this.budget.bytes;
   }
 
   onHeaders(stream: Stream<Exchange>, block: HeaderBlock, endStream: boolean): void {

@@ -73,6 +73,28 @@ export class GrpcServer {
     for (const connection of this.#connections) connection.tick(nowMs);
   }
 
+  /**
+   * Closes the connections that hold the most memory, until `wantedBytes` are freed or the rest
+   * hold at most `keptBytes`. Returns those that it closed.
+   */
+  shed(
+    wantedBytes: number,
+    keptBytes: number,
+  ): { readonly address: string; readonly bytes: number }[] {
+    const held = [...this.#connections].map((one) => ({ one, bytes: one.heldBytes }));
+    let total = held.reduce((sum, { bytes }) => sum + bytes, 0);
+    const bytesMax = Math.max(keptBytes, total - wantedBytes);
+    const closed = [];
+    for (const { one, bytes } of held.sort((a, b) => b.bytes - a.bytes)) {
+      if (total <= bytesMax) break;
+      total -= bytes;
+      // A GOAWAY would wait behind the unread bytes, and keep them in memory.
+      one.destroy();
+      closed.push({ address: one.peer.address, bytes });
+    }
+    return closed;
+  }
+
   /** Refuses new calls and closes each connection after its last call. Then calls `onIdle`. */
   drain(onIdle: () => void): void {
     this.#isDraining = true;

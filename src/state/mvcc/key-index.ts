@@ -16,6 +16,9 @@ import { type Cut, RevisionHistory } from "./revision-history.ts";
 /** Newer than every revision: reads see what is current, inside a transaction too. */
 export const LATEST = Number.MAX_SAFE_INTEGER;
 
+/** A key's share of the tree: a leaf of 64 has a page of 512 bytes, an object and a separator. */
+const TREE_BYTES_PER_KEY = 16;
+
 export class KeyIndex {
   /** Newest and superseded revisions. Public for the codec and the lease code. */
   readonly slots = new KeySlots();
@@ -47,6 +50,11 @@ export class KeyIndex {
   /** The number of superseded revisions held. */
   get oldRevisions(): number {
     return this.history.count;
+  }
+
+  /** The memory that keys and revisions take. A compaction lowers it. */
+  get usedBytes(): number {
+    return this.slots.usedBytes + this.history.usedBytes + this.keys * TREE_BYTES_PER_KEY;
   }
 
   /** Adds a revision of `key`, and sets `create` and `version` for its record. */

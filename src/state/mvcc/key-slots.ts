@@ -58,6 +58,12 @@ export class KeySlots {
   /** Free lists of released memory, indexed by size in 8-byte units. */
   readonly #free: (NumberList | undefined)[] = [];
   readonly #long = new LongKeys();
+  #usedUnits = 0;
+
+  /** The memory of the keys held, without released runs that await reuse. */
+  get usedBytes(): number {
+    return 8 * this.#usedUnits + this.#long.usedBytes + this.leases.usedBytes;
+  }
 
   allocate(key: Key): number {
     const isLong = key.length > INLINE_BYTES_MAX;
@@ -268,6 +274,7 @@ export class KeySlots {
   }
 
   #freeRun(run: number, units: number): void {
+    this.#usedUnits -= units;
     const free = this.#free[units] ?? new NumberList();
     free.push(run);
     this.#free[units] = free;
@@ -294,6 +301,7 @@ export class KeySlots {
   }
 
   #takeRun(units: number): number {
+    this.#usedUnits += units;
     const free = this.#free[units]?.pop();
     if (free !== undefined) return free;
     if (this.#unused + units > CHUNK_UNITS) {

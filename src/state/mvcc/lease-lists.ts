@@ -19,10 +19,16 @@ export class LeaseLists {
   readonly #heads = new Map<bigint, number>();
   #unused = 1;
   #free = 0;
+  #count = 0;
+
+  get usedBytes(): number {
+    return this.#count * (8 + 4 * NODE_WORDS);
+  }
 
   /** Attaches the key in `slot` to `lease`, and returns its node. */
   add(lease: bigint, slot: number): number {
     const node = this.#allocate();
+    this.#count += 1;
     (this.#leases[node >>> CHUNK_BITS] as BigInt64Array)[node & CHUNK_MASK] = lease;
     this.#set(node, SLOT, slot);
     const head = this.#heads.get(lease);
@@ -37,6 +43,7 @@ export class LeaseLists {
   }
 
   remove(node: number): void {
+    this.#count -= 1;
     const lease = this.leaseOf(node);
     const next = this.#get(node, NEXT);
     if (next === node) this.#heads.delete(lease);

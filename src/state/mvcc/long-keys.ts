@@ -11,6 +11,8 @@ const LENGTH_BYTES = 4;
 const RELEASED = Buffer.alloc(0);
 
 export class LongKeys {
+  /** The size of the cells in use. */
+  usedBytes = 0;
   readonly #blocks: Buffer[] = [];
   readonly #releasedBlocks: number[] = [];
   /** Handles of released cells in shared blocks, by their size. */
@@ -22,6 +24,7 @@ export class LongKeys {
   /** Returns the handle of a cell for a key of `length` bytes, to be written through `bytes`. */
   allocate(length: number): number {
     const size = cellBytes(length);
+    this.usedBytes += size;
     const handle = size > SHARED_CELL_BYTES_MAX ? this.#addBlock(size) : this.#takeCell(size);
     this.#block(handle).writeUInt32LE(length, handle % BLOCK_BYTES);
     return handle;
@@ -36,6 +39,7 @@ export class LongKeys {
 
   release(handle: number): void {
     const size = cellBytes(this.bytes(handle).length);
+    this.usedBytes -= size;
     if (size > SHARED_CELL_BYTES_MAX) {
       this.#blocks[handle / BLOCK_BYTES] = RELEASED;
       this.#releasedBlocks.push(handle / BLOCK_BYTES);

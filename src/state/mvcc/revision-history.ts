@@ -44,6 +44,10 @@ export class RevisionHistory {
     (this.#floats[0] as Float64Array)[0] = -1;
   }
 
+  get usedBytes(): number {
+    return this.count * NODE_FLOATS * 8;
+  }
+
   main(node: number): number {
     const floats = this.#floats[node >>> CHUNK_BITS] as Float64Array;
     return floats[(node & CHUNK_MASK) * NODE_FLOATS] as number;

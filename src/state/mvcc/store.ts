@@ -84,7 +84,8 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
 
   get stats(): StoreStats {
     const { work, readers } = this.compaction;
-    return { ...work, putBytes: this.putBytes, pinnedReads: readers.size };
+    const indexBytes = this.index.usedBytes;
+    return { ...work, putBytes: this.putBytes, pinnedReads: readers.size, indexBytes };
   }
 
   get isCompacting(): boolean {

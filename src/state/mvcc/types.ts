@@ -137,6 +137,8 @@ export interface StoreStats {
   readonly putBytes: number;
   /** Open readers that delay compaction of the revision they read. */
   readonly pinnedReads: number;
+  /** The memory that the key index takes. */
+  readonly indexBytes: number;
   /** Compaction steps that worked on the index. */
   readonly indexSteps: number;
   readonly droppedRecords: number;

@@ -20,11 +20,13 @@ export class History implements WatchedStore {
   readonly #kept = new Map<number, RevisionChanges>();
   /** Cursors on cached revisions whose changes are only in the store. They delay compaction. */
   readonly #cursors = new Map<number, ChangeCursor>();
+  readonly #bytesMax: number;
   #bytes = 0;
   /** Number of watches that are behind, plus unfinished fragmented responses. */
   #readers = 0;
 
-  constructor(store: WatchedStore) {
+  constructor(store: WatchedStore, budgetBytes = KEPT_BYTES_MAX) {
+    this.#bytesMax = Math.min(budgetBytes, KEPT_BYTES_MAX);
     this.#store = store;
   }
 
@@ -110,7 +112,7 @@ export class History implements WatchedStore {
     if (changes.unlisted !== undefined)
       this.#cursors.set(changes.revision, changes.unlisted.open());
     for (const oldest of this.#kept.values()) {
-      if (this.#bytes <= KEPT_BYTES_MAX && this.#kept.size <= KEPT_REVISIONS_MAX) return;
+      if (this.#bytes <= this.#bytesMax && this.#kept.size <= KEPT_REVISIONS_MAX) return;
       this.#drop(oldest);
     }
   }

@@ -51,10 +51,15 @@ class Hub implements WatchHub, StreamHost {
   constructor(store: WatchedStore, options: WatchHubOptions) {
     this.#store = store;
     this.#progressIntervalMs = options.progressIntervalMs;
-    this.#history = new History(store);
+    const { budgetBytes } = options;
+    this.#history = new History(store, budgetBytes);
     this.#delivery = new Delivery(store, options.fragmentBytesMax);
-    this.#live = new LiveQueue(store, this.#index, this.#delivery, (watch) =>
-      watch.stream.fallBehind(watch),
+    this.#live = new LiveQueue(
+      store,
+      this.#index,
+      this.#delivery,
+      (watch) => watch.stream.fallBehind(watch),
+      budgetBytes,
     );
     this.#laggards = new Laggards({
       history: this.#history,
@@ -62,6 +67,7 @@ class Hub implements WatchHub, StreamHost {
       delivery: this.#delivery,
       fragments: new Fragments(this.#history, options.fragmentBytesMax),
       handedRevision: () => this.#live.handedRevision,
+      budgetBytes,
     });
   }
 

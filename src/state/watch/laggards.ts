@@ -48,6 +48,7 @@ export interface LaggardsOptions {
   readonly fragments: Fragments;
   /** The last revision that live delivery has begun on. A watch past it can get live events. */
   readonly handedRevision: () => number;
+  readonly budgetBytes?: number | undefined;
 }
 
 export class Laggards {
@@ -56,6 +57,7 @@ export class Laggards {
   readonly #delivery: Delivery;
   readonly #fragments: Fragments;
   readonly #handedRevision: () => number;
+  readonly #budgetBytes: number | undefined;
   /** Writable streams with watches behind or fragments to send. */
   readonly #queue = new Set<HubStream>();
   /** The same streams, in the order in which they start rounds. Clients share the work equally. */
@@ -69,6 +71,7 @@ export class Laggards {
     this.#delivery = options.delivery;
     this.#fragments = options.fragments;
     this.#handedRevision = options.handedRevision;
+    this.#budgetBytes = options.budgetBytes;
   }
 
   get isEmpty(): boolean {
@@ -172,6 +175,7 @@ export class Laggards {
       revision,
       watches,
       fragmentedBytes: this.#delivery.fragmentedBytes,
+      budgetBytes: this.#budgetBytes,
     });
     this.#round = this.#newRound(lo, revision, [], large);
     return 1 + watches.length / 16;

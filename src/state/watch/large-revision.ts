@@ -35,17 +35,21 @@ export interface LargeRevisionOptions {
   readonly watches: readonly Watch[];
   /** From this size on, a watch that accepts fragments gets them. */
   readonly fragmentedBytes: number;
+  /** Lowers COLLECTED_BYTES_MAX. */
+  readonly budgetBytes?: number | undefined;
 }
 
 export class LargeRevision {
   isRead = false;
   readonly #options: LargeRevisionOptions;
   readonly #collectors = new Map<WatchGroup, Collector>();
+  readonly #bytesMax: number;
   #sub = 0;
   #bytes = 0;
 
   constructor(options: LargeRevisionOptions) {
     this.#options = options;
+    this.#bytesMax = Math.min(options.budgetBytes ?? COLLECTED_BYTES_MAX, COLLECTED_BYTES_MAX);
     for (const { group, isFragmenting } of options.watches) {
       const collector = this.#collectors.get(group) ?? newCollector();
       collector.needsWhole ||= !isFragmenting;
@@ -73,7 +77,7 @@ export class LargeRevision {
       this.#sub = change.sub + 1;
     }
     for (const collector of touched) this.#endSlice(collector);
-    while (this.#bytes > COLLECTED_BYTES_MAX && this.#postponeLargest());
+    while (this.#bytes > this.#bytesMax && this.#postponeLargest());
     this.isRead = changes.length === 0;
     return work;
   }
@@ -139,7 +143,7 @@ export class LargeRevision {
   }
 
   #fairShareBytes(): number {
-    return COLLECTED_BYTES_MAX / this.#collectors.size;
+    return this.#bytesMax / this.#collectors.size;
   }
 }
 

@@ -34,6 +34,7 @@ export class LiveQueue {
   readonly #index: GroupIndex;
   readonly #delivery: Delivery;
   readonly #fallBehind: (watch: Watch) => void;
+  readonly #bytesMax: number;
   #pending: RevisionChanges[] = [];
   #pendingBytes = 0;
   pendingChanges = 0;
@@ -48,7 +49,9 @@ export class LiveQueue {
     index: GroupIndex,
     delivery: Delivery,
     fallBehind: (watch: Watch) => void,
+    budgetBytes = PENDING_BYTES_MAX,
   ) {
+    this.#bytesMax = Math.min(budgetBytes, PENDING_BYTES_MAX);
     this.#store = store;
     this.#index = index;
     this.#delivery = delivery;
@@ -72,7 +75,7 @@ export class LiveQueue {
     if (changes.unlisted !== undefined) return false;
     this.pendingChanges += changes.changes.length;
     for (const change of changes.changes) this.#pendingBytes += change.record.length;
-    return this.pendingChanges <= PENDING_CHANGES_MAX && this.#pendingBytes <= PENDING_BYTES_MAX;
+    return this.pendingChanges <= PENDING_CHANGES_MAX && this.#pendingBytes <= this.#bytesMax;
   }
 
   /** The changes that some synced watch may not have been sent yet. */

@@ -72,6 +72,8 @@ export interface WatchHubOptions {
   readonly progressIntervalMs: number;
   /** Responses of watches with fragment=true stay below this (WA-14). */
   readonly fragmentBytesMax: number;
+  /** Lowers the limit of each buffer of events: history, live queue and large revision. */
+  readonly budgetBytes?: number | undefined;
 }
 
 export interface WatchStats {

@@ -1,5 +1,5 @@
 /** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
-import type { Logger } from "#io";
+import type { LogFields, Logger } from "#io";
 import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -25,12 +25,24 @@ export class AlarmRaiser {
   }
 
   noSpace(quotaBytes: number, inUseBytes: number): void {
-    const { id, state } = this.#options;
-    if (this.#isRaising(AlarmType.NOSPACE, id) || state.current.alarmSet.isCapped) return;
-    this.#options.logger.warn("the space quota is used up; raising the NOSPACE alarm", {
+    this.#usedUp("the space quota is used up", {
       "quota-size-bytes": quotaBytes,
       "in-use-bytes": inUseBytes,
     });
+  }
+
+  /** The key index, leases and v2 keys have reached their share of the memory limit. */
+  noMemory(budgetBytes: number, stateBytes: number): void {
+    this.#usedUp("keys, revisions and leases have used up their share of the memory limit", {
+      "state-limit-bytes": budgetBytes,
+      "state-bytes": stateBytes,
+    });
+  }
+
+  #usedUp(cause: string, fields: LogFields): void {
+    const { id, state, logger } = this.#options;
+    if (this.#isRaising(AlarmType.NOSPACE, id) || state.current.alarmSet.isCapped) return;
+    logger.warn(`${cause}; raising the NOSPACE alarm`, fields);
     this.#needsOperator = true;
     this.#raise({ memberId: id, alarm: AlarmType.NOSPACE });
   }

@@ -10,7 +10,7 @@
  * Applied entries may be evicted: they are committed and durable, so the WAL has them and nothing
  * will overwrite them. Unapplied entries are never evicted and never `pending`.
  */
-import { assert, toError } from "#base";
+import { assert, toError, withinBudget } from "#base";
 import type { Storage } from "#raft";
 import type { LogPoint, TermRuns } from "#wal";
 import {
@@ -21,6 +21,7 @@ import {
   sizeEntry,
   type Snapshot,
 } from "#wire";
+import type { MemoryBudgets } from "../memory/budgets.ts";
 
 /** The log as recovered at startup. */
 export interface StoredLog {
@@ -62,6 +63,8 @@ export interface RaftStorageOptions {
   readonly cacheBytesMax?: number;
   /** Limit on the bytes in memory, which unapplied entries can reach. See `isFull`. */
   readonly memoryBytesMax?: number;
+  /** Lowers both limits. */
+  readonly memory?: Pick<MemoryBudgets, "cache" | "log"> | undefined;
   /** Entries kept in memory, applied ones included. */
   readonly cacheEntriesMax?: number;
   /** Bytes of entries read from the log at once. */
@@ -124,12 +127,12 @@ export class RaftStorage implements Storage {
   #generation = 0;
 
   constructor(options: RaftStorageOptions) {
-    const { log } = options;
+    const { log, memory } = options;
     this.#options = options;
     this.#terms = log.terms;
     this.#baseIndex = log.terms.baseIndex;
-    this.#cacheBytesMax = options.cacheBytesMax ?? CACHE_BYTES_MAX;
-    this.#memoryBytesMax = options.memoryBytesMax ?? MEMORY_BYTES_MAX;
+    this.#cacheBytesMax = withinBudget(options.cacheBytesMax ?? CACHE_BYTES_MAX, memory?.cache);
+    this.#memoryBytesMax = withinBudget(options.memoryBytesMax ?? MEMORY_BYTES_MAX, memory?.log);
     this.#cacheEntriesMax = options.cacheEntriesMax ?? CACHE_ENTRIES_MAX;
     this.#pageBytesMax = options.pageBytesMax ?? PAGE_BYTES_MAX;
     this.#applied = log.applied;

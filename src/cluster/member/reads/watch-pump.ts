@@ -12,6 +12,7 @@ export interface WatchPumpOptions {
   readonly isPaused: () => boolean;
   readonly progressIntervalMs: number;
   readonly fragmentBytesMax: number;
+  readonly budgetBytes?: number | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly entropy: Entropy;
@@ -30,7 +31,7 @@ export class WatchPump {
 
   constructor(options: WatchPumpOptions) {
     this.#options = options;
-    const { state, progressIntervalMs, fragmentBytesMax } = options;
+    const { state, progressIntervalMs, fragmentBytesMax, budgetBytes } = options;
     const watched = {
       get currentRevision() {
         return state.current.store.currentRevision;
@@ -46,7 +47,7 @@ export class WatchPump {
       changesWithin: (main: number, sub: number, maxChanges: number) =>
         state.current.store.changesWithin(main, sub, maxChanges),
     };
-    this.hub = createWatchHub(watched, { progressIntervalMs, fragmentBytesMax });
+    this.hub = createWatchHub(watched, { progressIntervalMs, fragmentBytesMax, budgetBytes });
     this.hub.onWork = () => this.#schedule();
   }
 

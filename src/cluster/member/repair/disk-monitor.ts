@@ -4,7 +4,7 @@
  */
 import { DiskSpace, type EventLog } from "#integrity";
 import { NONE } from "#raft";
-import type { Disk, Timers } from "#io";
+import type { Disk, DiskSpaceFound, Timers } from "#io";
 import type { AlarmRaiser } from "../alarms/alarm-raiser.ts";
 import type { Driver } from "../replication/driver.ts";
 
@@ -21,7 +21,7 @@ export interface DiskMonitorOptions {
   readonly timers: Timers;
   readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
   readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "diskLow" | "diskRecovered">;
-  /** Whether the store is within its quota. If not, this monitor must not clear NOSPACE. */
+  /** Whether the store is within its quota and memory. If not, NOSPACE must not be cleared. */
   readonly hasQuota: () => boolean;
   /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
@@ -122,6 +122,11 @@ export class DiskMonitor {
   #blockingSinceMs(nowMs: number): number {
     const { isLeader, heldSinceMs } = this.#options.driver;
     return isLeader && heldSinceMs !== undefined ? heldSinceMs : nowMs;
+  }
+
+  /** The result of the last check; undefined before the first, or if it failed. */
+  spaceAt(path: string): DiskSpaceFound | undefined {
+    return this.#space.found.get(path);
   }
 
   close(): void {

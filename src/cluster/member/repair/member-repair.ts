@@ -5,7 +5,7 @@
  */
 import { errorText, quorumSize, toError } from "#base";
 import { type EventLog, isDamage, Scrubber } from "#integrity";
-import type { Clock, Disk, Logger, PeerMember, PeerNetwork, Timers } from "#io";
+import type { Clock, Disk, DiskSpaceFound, Logger, PeerMember, PeerNetwork, Timers } from "#io";
 import type { MaintenancePacer } from "#scheduler";
 import type { GrowingLog } from "#wal";
 import { AlarmType } from "#wire";
@@ -36,10 +36,11 @@ export interface MemberRepairOptions {
   readonly pacer: MaintenancePacer;
   readonly stateRepair: StateRepair;
   readonly rollback: { readonly quarantine: string | undefined };
+  readonly memory: { readonly isStateFull: boolean } | undefined;
   readonly wal: GrowingLog;
   readonly eventLog: EventLog;
   /** The WAL and store directories, which may be on different disks. */
-  readonly diskPaths: readonly string[];
+  readonly diskPaths: readonly [wal: string, store: string];
   /** Writes the member list to the file that is read when the store is lost. */
   readonly savePeers: (members: readonly PeerMember[]) => Promise<void>;
   readonly onFatal: (error: Error) => void;
@@ -81,7 +82,8 @@ export class MemberRepair {
       driver,
       alarms,
       paths: options.diskPaths,
-      hasQuota: () => state.current.quota.admits(1, clock.monotonicMs()),
+      hasQuota: () =>
+        state.current.quota.admits(1, clock.monotonicMs()) && options.memory?.isStateFull !== true,
       isDispensable: () => this.#isDispensable(),
       tryTransferLeadership: () => cluster.tryTransferLeadership(),
       isAlone: () => this.#isAlone(),
@@ -178,6 +180,10 @@ export class MemberRepair {
         error: errorText(error),
       });
     });
+  }
+
+  get storeDiskSpace(): DiskSpaceFound | undefined {
+    return this.#disk.spaceAt(this.#options.diskPaths[1]);
   }
 
   get metrics(): RepairMetrics {

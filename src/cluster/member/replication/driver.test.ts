@@ -234,3 +234,19 @@ test("Driver: a single append is written at once, and several are batched until 
   assert.equal(writes, 2, "both together");
   driver.stop();
 });
+
+test("Driver: a follower whose log memory is full of uncommitted entries takes the append that commits them", async () => {
+  const { driver, receive, run } = setUp();
+  receive({ type: MessageType.HEARTBEAT, commit: COUNT });
+  await run(50);
+  const put = { ...emptyPutRequest(), key: "k", value: Buffer.alloc(2 * MEMORY_BYTES) };
+  const header = { memberPrefix: 9, sequence: 1, username: "", authRevision: 0 };
+  const data = marshalRaftRequest({ header, operation: { kind: "put", put } });
+  for (const index of [COUNT + 1, COUNT + 2]) {
+    const entries = [{ type: EntryType.NORMAL, term: 1, index, data }];
+    receive({ type: MessageType.APP, index: index - 1, logTerm: 1, commit: COUNT, entries });
+    await run(5);
+    assert.equal(driver.lastIndex, index);
+  }
+  driver.stop();
+});

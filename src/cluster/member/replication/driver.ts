@@ -12,7 +12,7 @@
  * This is the only component that touches the Raft node.
  */
 import { deletesMany } from "#apply";
-import { assert, Prng, toError } from "#base";
+import { assert, Prng, toError, withinBudget } from "#base";
 import {
   ETCD_RAFT_OPTIONS,
   type Evidence,
@@ -55,6 +55,7 @@ import {
 import { ProposalWindow } from "./proposal-window.ts";
 import { type ProposalBatch, Proposals } from "./proposals.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
+import type { MemoryBudgets } from "../memory/budgets.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { LOCAL_ROUND_TRIPS, type RoundTrips, roundTripsOf } from "./round-trips.ts";
 import { LazyFollowers } from "./lazy-followers.ts";
@@ -90,6 +91,7 @@ export interface DriverOptions {
   readonly scheduler: Pick<Scheduler, "isContended" | "observe">;
   readonly electionTicks: number;
   readonly preVote: boolean;
+  readonly memory?: Pick<MemoryBudgets, "queue" | "writes"> | undefined;
 }
 
 /** What the driver calls; built after it, and connected with `attach`. */
@@ -153,7 +155,7 @@ export class Driver {
 
   constructor(options: DriverOptions) {
     this.#options = options;
-    const { id, storage, entropy, timers } = options;
+    const { id, storage, entropy, timers, memory } = options;
     this.nowMs = options.clock.monotonicMs();
     const epoch = entropy.bytes(8).readBigUInt64BE(0);
     this.#node = new RawNode({
@@ -165,8 +167,8 @@ export class Driver {
       preVote: options.preVote,
       appliedIndex: storage.applied,
       applyingBytesMax: APPLYING_BYTES_MAX,
-      uncommittedBytesMax: UNCOMMITTED_BYTES_MAX,
-      inflightBytesMax: INFLIGHT_BYTES_MAX,
+      uncommittedBytesMax: withinBudget(UNCOMMITTED_BYTES_MAX, memory?.writes),
+      inflightBytesMax: withinBudget(INFLIGHT_BYTES_MAX, memory?.queue),
       readEpoch: epoch,
       asyncStorageWrites: true,
       gatherCommits: true,
@@ -185,10 +187,11 @@ export class Driver {
       isDistant: (other) => this.roundTrips.distant.includes(other),
     });
     this.#changes = new PendingConfChanges(this.#node);
-    this.proposals = new Proposals(Number(id & 0xffffn));
+    this.proposals = new Proposals(Number(id & 0xffffn), memory?.writes);
     const isAlone = (): boolean => this.#node.raft.tracker.ids.length === 1;
     const roundTripMs = (): number => this.roundTrips.requestMs;
-    this.window = new ProposalWindow(options.clock, options.scheduler, { isAlone, roundTripMs });
+    const peers = { isAlone, roundTripMs };
+    this.window = new ProposalWindow(options.clock, options.scheduler, peers, memory?.queue);
     this.reads = new ReadRounds({
       id,
       epoch,
@@ -404,8 +407,11 @@ export class Driver {
   }
 
   #isLogFull(): boolean {
-    const { log, storage } = this.#options;
-    return storage.isFull || log.waitingBytes > LOG_WAITING_BYTES_MAX;
+    const { log, storage, memory } = this.#options;
+    // A leader with more memory can fill this log with uncommitted entries. Only further appends
+    // may be able to commit or replace them, so those are taken while there is nothing to apply.
+    const isBacklogged = storage.isFull && storage.applied < this.committed;
+    return isBacklogged || log.waitingBytes > withinBudget(LOG_WAITING_BYTES_MAX, memory?.writes);
   }
 
   /** Normal entries join the next batch; a configuration change has a queue of its own. */

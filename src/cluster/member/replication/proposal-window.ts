@@ -37,6 +37,7 @@ export class ProposalWindow {
   readonly #clock: Clock;
   readonly #load: { readonly isContended: boolean };
   readonly #peers: WindowPeers;
+  readonly #sizeMax: number;
   /** Oldest first. */
   readonly #batches: Batch[] = [];
   #inFlight = 0;
@@ -45,14 +46,20 @@ export class ProposalWindow {
   #fastestMs = Number.POSITIVE_INFINITY;
   #probeAtMs = 0;
 
-  constructor(clock: Clock, load: { readonly isContended: boolean }, peers: WindowPeers) {
+  constructor(
+    clock: Clock,
+    load: { readonly isContended: boolean },
+    peers: WindowPeers,
+    budgetBytes = WINDOW_MAX,
+  ) {
+    this.#sizeMax = Math.min(budgetBytes, WINDOW_MAX);
     this.#peers = peers;
     this.#clock = clock;
     this.#load = load;
   }
 
   get size(): number {
-    if (!this.#load.isContended) return WINDOW_MAX;
+    if (!this.#load.isContended) return this.#sizeMax;
     return (this.#peers.isAlone() ? WINDOW_MIN / 2 : WINDOW_MIN) + this.#growth;
   }
 
@@ -95,7 +102,7 @@ export class ProposalWindow {
     if (tookMs > this.#fastestMs + Math.max(this.#fastestMs, QUEUEING_MS)) {
       this.#growth = Math.max(0, this.#growth - cost / 4);
     } else if (this.#load.isContended && this.#inFlight >= this.size / 2) {
-      this.#growth = Math.min(WINDOW_MAX - WINDOW_MIN, this.#growth + cost / 4);
+      this.#growth = Math.min(this.#sizeMax - WINDOW_MIN, this.#growth + cost / 4);
     }
   }
 }

@@ -7,7 +7,7 @@
  * queued go to the next leader.
  */
 import type { ApplyResponse } from "#apply";
-import { IdTable } from "#base";
+import { IdTable, withinBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { Requester } from "#scheduler";
 import {
@@ -56,6 +56,8 @@ export class Proposals {
   /** Proposals that were refused or dropped because too many were waiting. */
   shed = 0;
   readonly #memberPrefix: number;
+  readonly #queuedBytesMax: number;
+  readonly #forwardedBytesMax: number;
   readonly #queue = new ProposalQueue<Proposal | Forwarded>();
   /** Proposals that are held back until `release` is called. They can still time out. */
   #held: Proposal[] = [];
@@ -71,7 +73,9 @@ export class Proposals {
     authRevision: 0,
   };
 
-  constructor(memberPrefix: number) {
+  constructor(memberPrefix: number, budgetBytes?: number) {
+    this.#queuedBytesMax = withinBudget(QUEUED_BYTES_MAX, budgetBytes);
+    this.#forwardedBytesMax = withinBudget(FORWARDED_BYTES_MAX, budgetBytes);
     this.#memberPrefix = memberPrefix;
   }
 
@@ -87,7 +91,7 @@ export class Proposals {
 
   /** Another local proposal has to displace one. */
   get isFull(): boolean {
-    return this.#open.size >= PROPOSALS_MAX || this.#queue.cost >= QUEUED_BYTES_MAX;
+    return this.#open.size >= PROPOSALS_MAX || this.#queue.cost >= this.#queuedBytesMax;
   }
 
   get isWaiting(): boolean {
@@ -114,7 +118,7 @@ export class Proposals {
   addForwarded(data: Buffer, nowMs: number, requester: Requester): void {
     this.#forwardedBytes += data.length;
     this.#queue.push({ data, atMs: nowMs, requester });
-    while (this.#forwardedBytes > FORWARDED_BYTES_MAX) {
+    while (this.#forwardedBytes > this.#forwardedBytesMax) {
       if (!this.shedHeaviest("followers")) return;
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Turns an operation into a proposal for the next batch: gives it a request id, and rejects it
- * early when the quota, the queue or the size limit is exceeded, or the member is stopping.
+ * early when the quota, memory, the queue or the size limit forbids it, or the member is stopping.
  *
  * Writes are held until a new or restored cluster has set its first version, because that entry
  * carries the incarnation. Data without one could not be told from another cluster's.
@@ -23,7 +23,7 @@ import type { ChangeObserver } from "../change-observer.ts";
 import type { Lifecycle } from "../lifecycle.ts";
 import type { Driver } from "./driver.ts";
 import type { CurrentState } from "../store/state-ref.ts";
-import type { Waiter } from "../types.ts";
+import type { MemberMemory, Waiter } from "../types.ts";
 
 export interface ProposerOptions {
   readonly id: bigint;
@@ -36,6 +36,7 @@ export interface ProposerOptions {
   readonly hasOldRelease: () => boolean;
   readonly driver: Pick<Driver, "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
+  readonly memory?: Pick<MemberMemory, "refusalOf"> | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly onQuotaExceeded: (quotaBytes: number, inUseBytes: number) => void;
@@ -45,7 +46,7 @@ const TOO_MANY_LEASES = new EtcdError(
   "TooManyLeases",
   Code.RESOURCE_EXHAUSTED,
   "holdfast: too many leases for this member's heap; share leases between keys, or raise " +
-    "--max-old-space-size in NODE_OPTIONS on every member",
+    "the memory limit and --max-old-space-size in NODE_OPTIONS on every member",
 );
 
 export class Proposer {
@@ -104,6 +105,8 @@ export class Proposer {
         this.#options.onQuotaExceeded(quota.limitBytes, backend.sizeBytes().inUse);
         return this.#refuse(waiter, errors.NoSpace);
       }
+      const refusal = this.#options.memory?.refusalOf(cost);
+      if (refusal !== undefined) return this.#refuse(waiter, refusal);
     }
     if (operation.kind === "leaseGrant" && !state.current.hasLeaseCapacity) {
       return this.#refuse(waiter, TOO_MANY_LEASES);

@@ -39,6 +39,7 @@ import type {
   PeerHandler,
   PeerMember,
   PeerNetwork,
+  ProcessMemory,
   Timers,
 } from "#io";
 import { MaintenancePacer } from "#scheduler";
@@ -84,6 +85,8 @@ export interface OpenMemberOptions {
   readonly serverVersion: string;
   readonly progressIntervalMs: number;
   readonly settings: MemberSettings;
+  /** Needed to keep to the limit in `settings.memory`. */
+  readonly processMemory?: ProcessMemory | undefined;
   readonly auth: AuthSettings;
   readonly disk: Disk;
   readonly clock: Clock;

@@ -14,7 +14,7 @@ import {
   startReadTxn,
 } from "#apply";
 import type { AppliedPoint, Backend, CommitInterval } from "#backend";
-import type { Key, Sliced, SlicedTask } from "#base";
+import { type Key, type Sliced, type SlicedTask, withinBudget } from "#base";
 import { UnresolvedMismatches, type EffectLog, type StateChain } from "#integrity";
 import { type EtcdError, errors } from "#errors";
 import { type Lessor, openLessor } from "#lease";
@@ -33,6 +33,7 @@ import { CommitPacer } from "./commit-pacer.ts";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
 import { BackendQuota } from "../alarms/backend-quota.ts";
 import { CompactionWorker } from "../compaction/compaction-worker.ts";
+import type { MemoryBudgets } from "../memory/budgets.ts";
 import { hashStore } from "../maintenance/store-snapshot.ts";
 
 /** A key in the `local` table, which snapshots do not carry to other members. */
@@ -50,6 +51,7 @@ export interface LocalStoreOptions {
     readonly compactRestMs: number;
     readonly keysOnlyWithLease: boolean;
     readonly heapLimitBytes?: number;
+    readonly memory?: Pick<MemoryBudgets, "heap" | "response"> | undefined;
     readonly applySliceUnits?: number;
   };
   readonly maintenancePacer: MaintenancePacer;
@@ -119,11 +121,14 @@ export class LocalStore {
     this.#options = options;
     this.backend = backend;
     this.#atomic = backend;
-    const { heapLimitBytes = Number.POSITIVE_INFINITY } = settings;
-    this.#objectsMax = Math.floor(heapLimitBytes / HEAP_BYTES_PER_OBJECT);
+    const { heapLimitBytes = Number.POSITIVE_INFINITY, memory } = settings;
+    this.#objectsMax = Math.floor(
+      withinBudget(heapLimitBytes, memory?.heap) / HEAP_BYTES_PER_OBJECT,
+    );
     this.#applySettings = {
       ...DEFAULT_APPLY_SETTINGS,
       sliceUnits: settings.applySliceUnits ?? DEFAULT_APPLY_SETTINGS.sliceUnits,
+      bytesMax: withinBudget(DEFAULT_APPLY_SETTINGS.bytesMax, memory?.response),
       recordsMax: this.#objectsMax,
       keysOnlyWithLease: settings.keysOnlyWithLease,
     };
@@ -218,6 +223,12 @@ export class LocalStore {
       if (outcome === undefined) this.abandon();
       else this.#atomic.releaseCommits();
     }
+  }
+
+  /** The memory that cannot be shed: that of the key index, leases and v2 keys. */
+  get stateBytes(): number {
+    const { store, lessor, machine } = this;
+    return store.stats.indexBytes + lessor.size * HEAP_BYTES_PER_OBJECT + machine.v2.sizeBytes;
   }
 
   get hasLeaseCapacity(): boolean {

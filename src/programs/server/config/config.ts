@@ -1,6 +1,6 @@
 import type { BackupSettings } from "#backup";
 import type { LogOptions, TlsOptions } from "#host";
-import type { BootstrapMember, Retention } from "#member";
+import type { BootstrapMember, MemoryBudgets, Retention } from "#member";
 import type { AuditSettings } from "./audit-config.ts";
 import type { TracingSettings } from "#tracing";
 import type { Flags } from "./flag-table.ts";
@@ -59,6 +59,8 @@ export interface ServerConfig {
   readonly retention: Retention;
   /** Undefined if scheduled backups are disabled. */
   readonly backup: BackupSettings | undefined;
+  /** Undefined without a memory limit. */
+  readonly memory: MemoryBudgets | undefined;
   readonly log: LogOptions;
   /** Undefined if the audit log is off. */
   readonly audit: AuditSettings | undefined;

@@ -16,6 +16,7 @@ import { CLUSTERING_FLAGS } from "./flags/clustering.ts";
 import { readInitialCluster } from "./initial-cluster.ts";
 import { auditOf } from "./audit-config.ts";
 import { logOf } from "./log-config.ts";
+import { memoryOf } from "./memory-config.ts";
 import { type ParsedFlags, parseFlags } from "./parse-flags.ts";
 import { checkTls, tlsOf, withSecretDefaults } from "./tls-config.ts";
 import { tracingOf } from "./tracing-config.ts";
@@ -43,6 +44,7 @@ export function resolveConfig(given: Settings): Resolved {
   const warnings: string[] = [];
   const parsed = withSecretDefaults(parseFlags(given, warnings));
   const { flags, isSet } = parsed;
+  const memory = memoryOf(flags, warnings);
   const config: ServerConfig = {
     flags,
     name: flags.name,
@@ -54,6 +56,7 @@ export function resolveConfig(given: Settings): Resolved {
     keepalive: keepaliveOf(flags),
     retention: retentionOf(flags, warnings),
     backup: backupOf(parsed, warnings),
+    memory,
     log: logOf(flags, warnings),
     audit: auditOf(parsed, warnings),
     tracing: tracingOf(flags, warnings),

@@ -19,6 +19,7 @@ import {
   tlsMetrics,
   transportMetrics,
 } from "./host-metrics.ts";
+import { memoryMetrics } from "./memory-metrics.ts";
 import { v2Metrics } from "./v2-metrics.ts";
 
 const stats = new ServerStats(
@@ -56,6 +57,8 @@ function memberAtRest(): Member {
       proposalsFailed: 0,
       batching: { waiting: 0, shed: 0, window: 0 },
       keys: 0,
+      stateBytes: 0,
+      diskSpace: { freeBytes: 1, totalBytes: 2 },
       compactRevision: -1,
       store: { putBytes: 0, pinnedReads: 0, indexSteps: 0, droppedRecords: 0, waitSteps: 0 },
       compactionPauseMs: { index: histogram, delete: histogram },
@@ -146,6 +149,10 @@ async function metricsPage(): Promise<string> {
     ...connectionMetrics({ refused: 3 }),
     ...peerMetrics(1n, () => [peerAtRest()]),
     ...timingMetrics(1_000),
+    ...memoryMetrics(
+      { memory: { budgets: { limit: 2, state: 1 }, usedBytes: 1, refused: 0, reclaims: 0 } },
+      () => 0,
+    ),
     ...tlsMetrics({ expiresAtMs: 1_800_000_000_000 }),
     ...backupMetrics(backupsAtRest()),
     ...v2Metrics({

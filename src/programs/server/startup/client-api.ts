@@ -1,11 +1,9 @@
 /** Connects a member's client ports to gRPC, the gateway, the v2 API, health and metrics. */
 import type { Audit } from "#audit";
 import type { BackupService } from "#backup";
-import { GRPC_OVERHEAD_BYTES } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import { openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { type MethodTable, GrpcServer } from "#grpc";
-import { HTTP2_LIMITS_DEFAULT } from "#http2";
 import { systemClock, systemTimers } from "#host";
 import { ClientLoad, dominantClientOf, meteredMethods } from "#load";
 import type { RaftMember } from "#member";
@@ -16,6 +14,7 @@ import { openV2Api, type V2Api } from "#v2http";
 import { gunzip } from "../listeners/gunzip.ts";
 import { ApplyObserver } from "../metrics/apply-observer.ts";
 import { CallObserver } from "../metrics/call-observer.ts";
+import { memoryMetrics } from "../metrics/memory-metrics.ts";
 import { v2Metrics } from "../metrics/v2-metrics.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
@@ -30,7 +29,8 @@ import {
   tlsMetrics,
   transportMetrics,
 } from "../metrics/host-metrics.ts";
-import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
+import { grpcLimitsOf, shedWhenShort } from "../listeners/grpc-limits.ts";
+import { clientHttpHandler } from "../listeners/http-routes.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { MetricSource } from "#prometheus";
@@ -97,6 +97,7 @@ export function serveClientApi(
       ...requestMetrics(rpc),
       ...calls.metrics(),
       ...applies.metrics(),
+      ...memoryMetrics(member, shedWhenShort(grpc, member.memory, logger)),
       ...v2Metrics(v2),
       ...timingMetrics(flags["election-timeout"]),
       ...processMetrics(member, ports, parts),
@@ -239,17 +240,7 @@ function serveGrpc(
     timers: systemTimers,
     logger: logger.child("grpc"),
     ...(http === undefined ? {} : { onHttpRequest: http }),
-    limits: {
-      receiveMessageBytesMax: config.flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
-      httpBodyBytesMax: httpBodyBytesMax(config),
-      http2: {
-        ...HTTP2_LIMITS_DEFAULT,
-        concurrentStreamsMax: Math.min(
-          config.flags["max-concurrent-streams"],
-          HTTP2_LIMITS_DEFAULT.concurrentStreamsMax,
-        ),
-      },
-    },
+    limits: grpcLimitsOf(config),
     keepalive: config.keepalive,
     gunzip,
     onCallEnded,

@@ -4,6 +4,7 @@ import { openLmdbBackend, openStoreReadOnly } from "#backend";
 import { deriveTokenId } from "#datadir";
 import {
   hostDisk,
+  openProcessMemory,
   systemClock,
   systemCompressor,
   systemDigests,
@@ -75,6 +76,7 @@ export function memberOptions(
     serverVersion,
     progressIntervalMs: flags["watch-progress-notify-interval"],
     settings: settingsOf(config),
+    processMemory: config.memory && openProcessMemory(logger),
     disk: flags["unsafe-no-fsync"] ? withoutSync(hostDisk) : hostDisk,
     ...SYSTEM,
     logger: logger.child("member"),
@@ -116,6 +118,7 @@ function settingsOf(config: ServerConfig): MemberSettings {
   return {
     ...declaredSettings(flags),
     heapLimitBytes: getHeapStatistics().heap_size_limit,
+    memory: config.memory,
     commitInterval: {
       intervalMs: flags["backend-batch-interval"],
       operations: flags["backend-batch-limit"],

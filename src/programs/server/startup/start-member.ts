@@ -233,7 +233,7 @@ function startBackups(
   if (config.backup === undefined || location === undefined) return undefined;
   return new BackupService({
     source: member,
-    settings: config.backup,
+    settings: { ...config.backup, ...(config.memory && { budgetBytes: config.memory.cache }) },
     location,
     pacer: member.maintenancePacer,
     digests: systemDigests,

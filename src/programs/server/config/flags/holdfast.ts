@@ -63,6 +63,11 @@ export const HOLDFAST_FLAGS = {
     maximum: 1_000,
     setting: "leaderPriority",
   },
+  "memory-limit": {
+    kind: "string",
+    default: "auto",
+    help: "Memory to stay below, such as 512MiB or 4GiB, not counting the page cache. auto is the limit of the container or systemd unit, if it has one. off ignores that limit.",
+  },
   "rollback-protection": {
     kind: "string",
     default: "detect",

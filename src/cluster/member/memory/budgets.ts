@@ -1,0 +1,67 @@
+/** Divides a memory limit among a member's state, queues and buffers. */
+
+const MIB = 1024 * 1024;
+/** The smallest limit that leaves space for the runtime and for every buffer's minimum. */
+export const MEMORY_LIMIT_BYTES_MIN = 256 * MIB;
+/** Set aside for the runtime, its threads and an ordinary load, before the state gets its share. */
+const RUNTIME_BYTES = 192 * MIB;
+
+/**
+ * All in bytes. A component uses its budget or its own fixed limit, whichever is less. The buffers
+ * are seldom full together, so their sum may exceed the limit: memory-guard.ts covers that case.
+ */
+export interface MemoryBudgets {
+  readonly limit: number;
+  /** Measured use at which the member reclaims memory, and then refuses requests. */
+  readonly high: number;
+  /**
+   * The key index, leases and v2 keys, which cannot be shed. As much again stays free, for the
+   * tombstones of a large delete, or for the index of a snapshot that replaces the store.
+   */
+  readonly state: number;
+  /** What leases and the pairs of one response may take of the V8 heap. */
+  readonly heap: number;
+  /** A transaction's or a delete's response, which is built in memory and then copied twice. */
+  readonly response: number;
+  /** Each of: waiting requests, proposals in Raft, and appends in flight to one follower. */
+  readonly queue: number;
+  /** Each of: pending writes, forwarded writes, uncommitted entries, and entries for the WAL. */
+  readonly writes: number;
+  /** Applied changes that are not committed to the store. A commit copies them once more. */
+  readonly overlay: number;
+  /** Entries that wait to be applied. */
+  readonly log: number;
+  /** Each of: applied entries, the three buffers of watch events, and the open WAL backup. */
+  readonly cache: number;
+  /** One connection's unread responses. */
+  readonly unread: number;
+  /** One connection's partly received requests. */
+  readonly receiving: number;
+  /** What a client may send of one request before the member asks for more. */
+  readonly streamWindow: number;
+  /** While all connections together hold less than this, none is closed to free memory. */
+  readonly connectionsKept: number;
+}
+
+/** `requestBytesMax` is the largest request, which must fit into every queue. */
+export function memoryBudgetsOf(limitBytes: number, requestBytesMax: number): MemoryBudgets {
+  const base = Math.max(limitBytes, MEMORY_LIMIT_BYTES_MIN);
+  const share = (divisor: number): number => Math.floor(base / divisor);
+  const forRequests = (divisor: number): number => Math.max(share(divisor), 2 * requestBytesMax);
+  return {
+    limit: limitBytes,
+    high: Math.floor(limitBytes * 0.75),
+    state: Math.floor(Math.max(limitBytes / 8, (limitBytes - RUNTIME_BYTES) / 2)),
+    heap: share(2),
+    response: forRequests(16),
+    queue: forRequests(32),
+    writes: forRequests(16),
+    overlay: share(16),
+    log: forRequests(8),
+    cache: share(64),
+    unread: forRequests(4),
+    receiving: forRequests(8),
+    streamWindow: share(4_096),
+    connectionsKept: forRequests(32),
+  };
+}

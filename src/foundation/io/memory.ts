@@ -1,0 +1,7 @@
+/** The memory of this process, as a control group's limit counts it. */
+export interface ProcessMemory {
+  /** Bytes that the kernel cannot reclaim: without the page cache and mapped files. */
+  usedBytes(): number;
+  /** Collects garbage and returns free memory to the system. Blocks until that is done. */
+  reclaim(): void;
+}
