@@ -531,3 +531,67 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastBackupMismatch", instance="h1"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupMismatch", instance="h3"}', value: 1 }
+
+  - name: the disk has no space for a copy of the store
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_disk_free_bytes{job="a", instance="h1"}', values: 119x40 }
+      - { series: 'etcd_mvcc_db_total_size_in_bytes{job="a", instance="h1"}', values: 100x40 }
+      - { series: 'holdfast_disk_reserve_bytes{job="a", instance="h1"}', values: 10x40 }
+      - { series: 'holdfast_disk_free_bytes{job="a", instance="h2"}', values: 121x40 }
+      - { series: 'etcd_mvcc_db_total_size_in_bytes{job="a", instance="h2"}', values: 100x40 }
+      - { series: 'holdfast_disk_reserve_bytes{job="a", instance="h2"}', values: 10x40 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 29m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 31m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDiskNearlyFull", instance="h1"}', value: 1 }
+
+  - name: the quota is larger than the disk
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_disk_size_bytes{job="a", instance="h1"}', values: 99x20 }
+      - { series: 'etcd_server_quota_backend_bytes{job="a", instance="h1"}', values: 100x20 }
+      - { series: 'holdfast_disk_size_bytes{job="a", instance="h2"}', values: 101x20 }
+      - { series: 'etcd_server_quota_backend_bytes{job="a", instance="h2"}', values: 100x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="HoldfastQuotaExceedsDisk", instance="h1"}', value: 1 }
+
+  - name: memory is near the limit, or was short
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_memory_used_bytes{job="a", instance="h1"}', values: 71x20 }
+      - { series: 'holdfast_memory_limit_bytes{job="a", instance="h1"}', values: 100x20 }
+      - { series: 'holdfast_memory_used_bytes{job="a", instance="h2"}', values: 69x20 }
+      - { series: 'holdfast_memory_limit_bytes{job="a", instance="h2"}', values: 100x20 }
+      - { series: 'holdfast_memory_refused_total{job="a", instance="h2"}', values: 5x20 }
+      - { series: 'holdfast_memory_refused_total{job="a", instance="h3"}', values: 0 5x20 }
+      - { series: 'holdfast_memory_closed_connections_total{job="a", instance="h4"}', values: 0 1x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="HoldfastMemoryNear", instance="h1"}', value: 1 }
+          - { labels: '{alertname="HoldfastMemoryNear", instance="h3"}', value: 1 }
+          - { labels: '{alertname="HoldfastMemoryNear", instance="h4"}', value: 1 }
+
+  - name: the key index nears its share of the memory limit
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_memory_state_bytes{job="a", instance="h1"}', values: 81x20 }
+      - { series: 'holdfast_memory_state_limit_bytes{job="a", instance="h1"}', values: 100x20 }
+      - { series: 'holdfast_memory_state_bytes{job="a", instance="h2"}', values: 79x20 }
+      - { series: 'holdfast_memory_state_limit_bytes{job="a", instance="h2"}', values: 100x20 }
+      - { series: 'holdfast_memory_state_bytes{job="a", instance="h3"}', values: 500x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="HoldfastKeyIndexNear", instance="h1"}', value: 1 }

@@ -1,5 +1,6 @@
 /** Diagnoses a cluster from its polled status, as findings that the runbook module defines. */
 import { diagnose, type Finding, type StateName } from "#runbook";
+import { capacityFindings, STATE_SHARE_MAX, stateShareOf } from "./capacity.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
@@ -130,7 +131,7 @@ export function memberFindings(
   return [
     ...own,
     ...presenceFindings(poll, row),
-    ...row.alarms.flatMap((alarm) => alarmFindings(alarm, row, own)),
+    ...row.alarms.flatMap((alarm) => alarmFindings(alarm, poll, row, own)),
     ...details.map((detail) => diagnose("check-failed", { name, detail })),
     ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
     ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
@@ -162,8 +163,16 @@ function presenceFindings(poll: MemberPoll, { id, name, role }: MemberRow): Find
   return role === "no leader" && !isExplained ? [diagnose("isolated", { name })] : [];
 }
 
-function alarmFindings(alarm: string, row: MemberRow, own: readonly Finding[]): Finding[] {
+function alarmFindings(
+  alarm: string,
+  poll: MemberPoll,
+  row: MemberRow,
+  own: readonly Finding[],
+): Finding[] {
   const { name, quotaShare = 1 } = row;
+  if (alarm === "NOSPACE" && stateShareOf(poll.metrics) > STATE_SHARE_MAX) {
+    return [diagnose("key-index-full", { name })];
+  }
   // NOSPACE well below the quota means that the disk is full, and compaction would not help.
   if (alarm === "NOSPACE") {
     return [diagnose(quotaShare < SHARE_MAX ? "disk-full" : "quota-exceeded", { name })];
@@ -183,7 +192,7 @@ function resourceFindings(
   if (metrics === undefined) return [];
   const { name, fsyncSeconds = 0, clockSeconds = 0 } = row;
   const { names, present, before } = context;
-  const found: Finding[] = [];
+  const found = capacityFindings(name, metrics, row.alarms.includes("NOSPACE"));
   if (fsyncSeconds > FSYNC_SECONDS_MAX) {
     found.push(diagnose("slow-disk", { name, p99: secondsText(fsyncSeconds) }));
   }

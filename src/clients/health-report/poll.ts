@@ -132,6 +132,10 @@ function isOfWrongCredentials(error: unknown): boolean {
   return isRefusal(error, "AuthFailed") || isRefusal(error, "InvalidAuthToken");
 }
 
+function isOfCredentials(error: unknown): boolean {
+  return isOfWrongCredentials(error) || isRefusal(error, "UserEmpty");
+}
+
 async function pollMember(
   reader: ClusterReader,
   member: ClusterMember,
@@ -216,7 +220,10 @@ export async function listByFirst(client: Client, timeoutMs: number): Promise<Me
   );
   return await Promise.any(asked).catch(({ errors }: AggregateError) => {
     const reasons = new Set((errors as Error[]).map(({ message }) => message));
-    throw new AggregateError(errors, `no endpoint responds: ${[...reasons].join("; ")}`);
+    // An endpoint that refuses the credentials has responded.
+    const refusal = (errors as Error[]).find(isOfCredentials);
+    const message = refusal?.message ?? `no endpoint responds: ${[...reasons].join("; ")}`;
+    throw new AggregateError(errors, message);
   });
 }
 

@@ -58,6 +58,8 @@ const REDUNDANCY = "the cluster tolerates one failure fewer";
 const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
 const TRANSITION_PAGE = "docs/operating/tls-transition.md";
 const TRANSITION_RISK = "the cluster secret keeps nobody out until the transition is finished";
+const SIZING_PAGE = "docs/operating/large-stores.md";
+const RAISE_MEMORY = "raise its memory limit and restart it";
 const DISARM = "`holdfast ctl alarm disarm`";
 
 /** Problems that a member detects in itself. */
@@ -230,6 +232,12 @@ const ALARM_STATES = {
       "writes are rejected",
       `delete keys and run \`holdfast ctl compaction\`, or raise --quota-backend-bytes; then ${DISARM}`,
     ),
+  "key-index-full": (_: Facts) =>
+    error(
+      "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit",
+      "writes are rejected",
+      `delete keys, run \`holdfast ctl compaction\` and then ${DISARM}; or ${RAISE_MEMORY}`,
+    ),
   "disk-full": (_: Facts) =>
     error(
       "alarm NOSPACE although the quota is not used up: its disk may be nearly full",
@@ -254,7 +262,8 @@ const CLUSTER_STATES = {
     error(
       `no quorum: ${missing} more of the ${voters} voters must take part`,
       "nothing can be written",
-      "start the stopped members; if they are lost for good, see `holdfast disaster --help`",
+      "check the network between the members, and start any that are stopped; if they are lost " +
+        "for good, see `holdfast disaster --help`",
     ),
   "no-leader": (_: Facts) =>
     warning(
@@ -266,7 +275,8 @@ const CLUSTER_STATES = {
     warning(
       "no further voter may fail",
       "the next failure stops all writes",
-      "start the missing member, or run `holdfast ctl member replace` for it",
+      "a voter cannot be reached or has no leader: check the network and its process; if it is " +
+        "lost, run `holdfast ctl member replace` for it",
     ),
   "zone-holds-quorum": ({ zones }: Facts<{ zones: readonly string[] }>) =>
     warning(
@@ -279,7 +289,8 @@ const CLUSTER_STATES = {
     warning(
       `while voters are missing, the quorum depends on zone ${zones.join(" and on zone ")}`,
       "the loss of that zone stops all writes",
-      "start the missing members, or run `holdfast ctl member replace` for them",
+      "some voters cannot be reached or have no leader: check the network and their processes; " +
+        "if they are lost, run `holdfast ctl member replace` for them",
     ),
   "zone-missing": ({ members }: Facts<{ members: readonly string[] }>) =>
     warning(
@@ -334,6 +345,30 @@ const RESOURCE_STATES = {
       `${percent} % of the storage quota is in use`,
       "writes are rejected at 100 %",
       "run `holdfast ctl compaction`, or raise --quota-backend-bytes",
+    ),
+  "memory-nearly-used": ({ percent, limit }: Facts<{ percent: number; limit: string }>) =>
+    warning(
+      `${percent} % of its memory limit of ${limit} is in use`,
+      "from 75 % it refuses writes and disconnects slow clients",
+      `find heavy clients with \`holdfast ctl top --by client\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
+    ),
+  "key-index-nearly-full": ({ percent }: Facts<{ percent: number }>) =>
+    warning(
+      `keys, revisions and leases use ${percent} % of their share of its memory limit`,
+      "writes are rejected at 100 %",
+      `delete keys and run \`holdfast ctl compaction\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
+    ),
+  "disk-nearly-full": ({ free, needed }: Facts<{ free: string; needed: string }>) =>
+    warning(
+      `${free} are free on its disk, but a copy of its store and the reserve need ${needed}`,
+      "a defragmentation or a snapshot from the leader may fill the disk",
+      "free space or enlarge the disk (docs/operating/disk-space.md)",
+    ),
+  "quota-exceeds-disk": ({ quota, disk }: Facts<{ quota: string; disk: string }>) =>
+    warning(
+      `its storage quota of ${quota} is larger than its disk of ${disk}`,
+      "the disk fills up before the quota stops writes",
+      `enlarge the disk, or lower --quota-backend-bytes to 40 % of it (${SIZING_PAGE})`,
     ),
   "slow-disk": ({ p99 }: Facts<{ p99: string }>) =>
     warning(

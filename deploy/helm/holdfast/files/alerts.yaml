@@ -164,6 +164,41 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses over 80% of its quota"
           description: Compact, or raise --quota-backend-bytes.
+      - alert: HoldfastDiskNearlyFull
+        expr: holdfast_disk_free_bytes < etcd_mvcc_db_total_size_in_bytes + 2 * holdfast_disk_reserve_bytes
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has too little free disk for a defragmentation or a snapshot from the leader"
+          description: Free space or enlarge the disk.
+      - alert: HoldfastQuotaExceedsDisk
+        expr: etcd_server_quota_backend_bytes > holdfast_disk_size_bytes
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The quota of {{ $labels.instance }} is larger than its disk"
+          description: Enlarge the disk, or lower --quota-backend-bytes to 40% of it.
+      - alert: HoldfastMemoryNear
+        expr: >-
+          holdfast_memory_used_bytes / holdfast_memory_limit_bytes > 0.7
+          or increase(holdfast_memory_refused_total[15m]) > 0
+          or increase(holdfast_memory_closed_connections_total[15m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is near its memory limit"
+          description: Find heavy clients with holdfast ctl top --by client, or raise the memory limit.
+      - alert: HoldfastKeyIndexNear
+        expr: holdfast_memory_state_bytes / holdfast_memory_state_limit_bytes > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Keys, revisions and leases use over 80% of their memory on {{ $labels.instance }}"
+          description: Delete keys and compact, or raise the memory limit. Writes are rejected at 100%.
       - alert: HoldfastQuarantined
         expr: holdfast_quarantined == 1
         for: 10m

@@ -1,8 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberAlarm, StatusResponse } from "#client";
+import { ClientError, type MemberAlarm, type StatusResponse } from "#client";
+import { errors } from "#errors";
 import { diagnose } from "#runbook";
-import { type ClusterReader, assess, pollCluster, tlsHintOf, waitingMembers } from "#health-report";
+import {
+  type ClusterReader,
+  assess,
+  listByFirst,
+  pollCluster,
+  tlsHintOf,
+  waitingMembers,
+} from "#health-report";
 import { changes, reportText, healthJson } from "./show.ts";
 
 interface Fake {
@@ -561,4 +569,50 @@ test("health: endpoints of different clusters → not healthy, and each cluster 
   assert.match(String(problem), /\(cluster 9\); http:..d:2379 \(cluster 7\)$/);
   // A server that is down, or has no incarnation ID (a proxy, etcd), is not another cluster.
   assert.deepEqual(await check([twin, { id: 5n, name: "e", state: "down" }], { a: "aa" }), [true]);
+});
+
+test("health: memory or disk run short → a warning for each, and none just before", async () => {
+  const statesOf = async (values: Record<string, number>, alarms: MemberAlarm[] = []) => {
+    const metrics = Object.entries({
+      holdfast_memory_limit_bytes: 1_000,
+      holdfast_memory_used_bytes: 700,
+      holdfast_memory_state_limit_bytes: 100,
+      holdfast_memory_state_bytes: 80,
+      holdfast_disk_size_bytes: 5_000,
+      holdfast_disk_free_bytes: 1_200,
+      holdfast_disk_reserve_bytes: 100,
+      etcd_mvcc_db_total_size_in_bytes: 1_000,
+      etcd_server_quota_backend_bytes: 5_000,
+      ...values,
+    }).map((sample) => `${sample.join(" ")}\n`);
+    const { findings } = await found(but("b", { metrics: metrics.join("") }), alarms);
+    return findings.filter(({ member }) => member === "b").map(({ state }) => state);
+  };
+  assert.deepEqual(await statesOf({}), []);
+  assert.deepEqual(await statesOf({ holdfast_memory_used_bytes: 701 }), ["memory-nearly-used"]);
+  assert.deepEqual(await statesOf({ holdfast_memory_state_bytes: 81 }), ["key-index-nearly-full"]);
+  assert.deepEqual(await statesOf({ holdfast_disk_free_bytes: 1_199 }), ["disk-nearly-full"]);
+  assert.deepEqual(await statesOf({ holdfast_disk_size_bytes: 4_999 }), ["quota-exceeds-disk"]);
+  const alarms = [{ memberId: 2n, alarm: "nospace" }];
+  assert.deepEqual(await statesOf({ holdfast_memory_state_bytes: 100 }, alarms), [
+    "key-index-full",
+  ]);
+  assert.deepEqual(await statesOf({ holdfast_disk_free_bytes: 1 }, alarms), ["disk-full"]);
+});
+
+test("health: a voter is cut off → the advice is to check the network, not to start it", async () => {
+  for (const state of ["down", "alone"] as const) {
+    const [first] = (await found(but("b", { state }))).findings;
+    assert.match(first.action, /cannot be reached.*check the network and its process/);
+  }
+});
+
+test("listByFirst: an endpoint refuses the password → that error, not that none responds", async () => {
+  const memberList = async ({ endpoint }) => {
+    throw endpoint === "down"
+      ? new Error("refused")
+      : new ClientError(3, errors.AuthFailed.message);
+  };
+  const client = { endpoints: ["down", "up"], cluster: { memberList } };
+  await assert.rejects(listByFirst(client, 1_000), { message: errors.AuthFailed.message });
 });

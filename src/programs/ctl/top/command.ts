@@ -1,5 +1,5 @@
 /** `top`: a live view of the cluster's activity. */
-import { CLEAR_SCREEN } from "#base";
+import { CLEAR_SCREEN, errorText } from "#base";
 import { badArgs, CliError, durationFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -69,7 +69,7 @@ async function show(context: Context, flags: Flags, reader: ClusterReader): Prom
       if (!(await isPausedFor(flags.durationMs("interval"), stop.signal))) return;
       const now = await takeSample(reader).catch((error: unknown) => {
         if (!isLive) throw error;
-        context.out(`${CLEAR_SCREEN}no endpoint responds\n`);
+        context.out(`${CLEAR_SCREEN}${errorText(error)}\n`);
       });
       if (now === undefined) continue;
       const page = topPage({

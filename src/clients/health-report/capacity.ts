@@ -1,0 +1,53 @@
+/** Warns before a member runs short of memory or disk. etcd and older releases report neither. */
+import { humanBytes } from "#base";
+import { diagnose, type Finding } from "#runbook";
+import type { MetricsPage } from "./metrics-page.ts";
+
+/** The thresholds of deploy/monitoring/alerts.yaml. */
+const USED_SHARE_MAX = 0.7;
+export const STATE_SHARE_MAX = 0.8;
+/** One reserve is where NOSPACE begins. The second gives the operator time. */
+const DISK_RESERVES = 2;
+
+/** The share of their memory that keys, revisions and leases use; 0 without a memory limit. */
+export function stateShareOf(metrics: MetricsPage | undefined): number {
+  return shareOf(metrics, "holdfast_memory_state_bytes", "holdfast_memory_state_limit_bytes");
+}
+
+function shareOf(metrics: MetricsPage | undefined, part: string, whole: string): number {
+  return (metrics?.value(part) ?? 0) / (metrics?.value(whole) ?? Number.POSITIVE_INFINITY);
+}
+
+/** With `hasNoSpace`, leaves out the warnings that the alarm's finding replaces. */
+export function capacityFindings(
+  name: string,
+  metrics: MetricsPage,
+  hasNoSpace: boolean,
+): Finding[] {
+  const bytesOf = (metric: string): number => metrics.value(metric) ?? Number.NaN;
+  const found: Finding[] = [];
+  const used = shareOf(metrics, "holdfast_memory_used_bytes", "holdfast_memory_limit_bytes");
+  if (used > USED_SHARE_MAX) {
+    const limit = humanBytes(bytesOf("holdfast_memory_limit_bytes"));
+    found.push(diagnose("memory-nearly-used", { name, percent: Math.round(used * 100), limit }));
+  }
+  const state = stateShareOf(metrics);
+  if (state > STATE_SHARE_MAX && !hasNoSpace) {
+    found.push(diagnose("key-index-nearly-full", { name, percent: Math.round(state * 100) }));
+  }
+  const freeBytes = bytesOf("holdfast_disk_free_bytes");
+  const neededBytes =
+    bytesOf("etcd_mvcc_db_total_size_in_bytes") +
+    DISK_RESERVES * bytesOf("holdfast_disk_reserve_bytes");
+  if (freeBytes < neededBytes && !hasNoSpace) {
+    const sizes = { free: humanBytes(freeBytes), needed: humanBytes(neededBytes) };
+    found.push(diagnose("disk-nearly-full", { name, ...sizes }));
+  }
+  const diskBytes = bytesOf("holdfast_disk_size_bytes");
+  const quotaBytes = bytesOf("etcd_server_quota_backend_bytes");
+  if (quotaBytes > diskBytes) {
+    const sizes = { quota: humanBytes(quotaBytes), disk: humanBytes(diskBytes) };
+    found.push(diagnose("quota-exceeds-disk", { name, ...sizes }));
+  }
+  return found;
+}
