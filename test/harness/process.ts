@@ -39,6 +39,8 @@ export interface StartOptions {
   /** Extra flags, appended to the harness's own. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** A command that runs the server, given its command line as further arguments. */
+  readonly prefix?: readonly string[];
   /** The ports of an earlier start, so that clients can reconnect to the restarted server. */
   readonly ports?: Ports;
   /** If false, do not wait for /health: the caller expects a failure or waits by itself. */
@@ -348,7 +350,8 @@ export async function start(kind: Kind, options: StartOptions = {}): Promise<Ser
   const ports = options.ports ?? { client: await freePort(), peer: await freePort() };
   const command = serverCommand(kind, options);
   const args = [...command.args, ...flagsFor(kind, path, ports), ...(options.flags ?? [])];
-  const child = spawn(command.program, args, {
+  const [program = "", ...words] = [...(options.prefix ?? []), command.program, ...args];
+  const child = spawn(program, words, {
     env: cleanEnv(options.env),
     stdio: ["ignore", "pipe", "pipe"],
   });
