@@ -89,6 +89,8 @@ resources:
   requests:
     cpu: "1"
     memory: 1Gi
+  # The member sizes its buffers from this limit, which also holds the page cache. At least 256Mi;
+  # see docs/operating/large-stores.md.
   limits:
     memory: 4Gi
 
