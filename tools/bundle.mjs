@@ -5,9 +5,23 @@
  * Rollup keeps top-level constants as `const`. esbuild turns them into `var`, which V8 does not
  * fold into optimized code (docs/design/runtime.md).
  */
-import { isAbsolute, join } from "node:path";
+import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { transform } from "esbuild";
 import { rollup } from "rollup";
+import { withoutPrivateNames } from "./private-names.mjs";
+
+const directory = resolve(process.argv[2]);
+
+/**
+ * The server shares no file with the other programs. It would be cut into some sixty, and V8 does
+ * not fold constants and functions that are imported from another file.
+ */
+const SERVER = "programs/server/run.js";
+/** The modules that run for each request or heartbeat. */
+const PER_REQUEST = new RegExp(
+  "^(foundation/(base|scheduler|wire|host(?!/pki))|protocol|storage|state(?!/auth)|" +
+    "cluster/(member(?!/auth)|peer|integrity)|api/(rpc|load))/",
+);
 
 /** The bundle's entry points: the program, and the worker threads that it starts by file name. */
 const ENTRIES = [
@@ -24,23 +38,43 @@ const withoutComments = {
   renderChunk: (code) => transform(code, { sourcemap: true, target: "node24" }),
 };
 
-const directory = process.argv[2];
-const bundle = await rollup({
-  input: ENTRIES.map((path) => join(directory, path)),
-  external: (id) => !id.startsWith(".") && !isAbsolute(id),
-  // An unresolved import or a cycle between files would fail only when the code is loaded.
-  onwarn: (warning) => {
-    throw new Error(warning.message);
-  },
-});
-await bundle.write({
-  dir: join(directory, "program"),
-  format: "es",
-  plugins: [withoutComments],
-  generatedCode: "es2015",
-  minifyInternalExports: false,
-  // Source maps attribute the functions in a CPU profile to their original modules.
-  sourcemap: true,
-  sourcemapExcludeSources: true,
-});
-await bundle.close();
+const ordinaryProperties = {
+  name: "ordinary-properties",
+  transform: (code, id) =>
+    PER_REQUEST.test(relative(directory, id)) && code.includes("#")
+      ? { code: withoutPrivateNames(code), map: null }
+      : null,
+};
+
+for (const entry of [SERVER, ...ENTRIES]) {
+  const server = entry === SERVER ? undefined : join(directory, SERVER);
+  const serverApart = {
+    name: "server-apart",
+    resolveDynamicImport: (id, importer) =>
+      typeof id === "string" && join(dirname(importer), id) === server
+        ? { id: "./server.js", external: true }
+        : null,
+  };
+  const bundle = await rollup({
+    input: { [entry === SERVER ? "server" : basename(entry, ".js")]: join(directory, entry) },
+    external: (id) => !id.startsWith(".") && !isAbsolute(id),
+    makeAbsoluteExternalsRelative: false,
+    treeshake: { moduleSideEffects: "no-external" },
+    plugins: [serverApart, ordinaryProperties],
+    // An unresolved import or a cycle between files would fail only when the code is loaded.
+    onwarn: (warning) => {
+      if (warning.code !== "UNUSED_EXTERNAL_IMPORT") throw new Error(warning.message);
+    },
+  });
+  await bundle.write({
+    dir: join(directory, "program"),
+    format: "es",
+    plugins: [withoutComments],
+    generatedCode: "es2015",
+    minifyInternalExports: false,
+    // Source maps attribute the functions in a CPU profile to their original modules.
+    sourcemap: true,
+    sourcemapExcludeSources: true,
+  });
+  await bundle.close();
+}

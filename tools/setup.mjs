@@ -102,7 +102,8 @@ function buildStamp() {
   const sources = filesBelow("src").filter((path) =>
     /(?<!\.(test|bench|child))\.(tsx?|css|html|svg)$/.test(path),
   );
-  const makers = ["tools/setup.mjs", "tools/bundle.mjs", "tsconfig.json", "tsconfig.build.json"];
+  const tools = ["tools/setup.mjs", "tools/bundle.mjs", "tools/private-names.mjs"];
+  const makers = [...tools, "tsconfig.json", "tsconfig.build.json"];
   for (const path of [...sources, ...makers, "package.json", "package-lock.json"]) {
     const stat = statSync(join(ROOT, path));
     hash.update(`${path} ${stat.size} ${stat.mtimeMs}\n`);
