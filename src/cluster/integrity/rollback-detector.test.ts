@@ -123,3 +123,18 @@ test("RollbackDetector: with strict protection, a restarted member may campaign 
   views.set(1n, { ...(views.get(1n) as RollbackDetectorView), lastIndex: 5 });
   assert.equal(one.isSuspect, false);
 });
+
+test("RollbackDetector: an acknowledged index that commits later is stable from the next heartbeat", async () => {
+  const { members, views, deliver } = pair();
+  for (const detector of members.values()) detector.tick(0);
+  await new Promise(setImmediate);
+  const stable = () => members.get(1n)?.watermarks.of(2n).stable;
+  const leads = { ...(views.get(1n) as RollbackDetectorView), isLeader: true };
+  const message = { ...emptyRaftMessage(), term: 6 };
+  views.set(1n, { ...leads, committed: 2 });
+  deliver({ ...message, type: MessageType.APP_RESP, from: 2n, to: 1n, index: 3 });
+  assert.equal(stable(), 2);
+  views.set(1n, { ...leads, committed: 4 });
+  deliver({ ...message, type: MessageType.HEARTBEAT, from: 1n, to: 2n });
+  assert.equal(stable(), 3);
+});

@@ -102,8 +102,8 @@ const WITH_WATERMARKS: ReadonlySet<number> = new Set([
   HELLO_RESP,
 ]);
 /** Ticks between handshake retries, after the first HANDSHAKES_EAGER ticks, which all retry. */
-const HANDSHAKE_TICKS = 20;
-const HANDSHAKES_EAGER = 20;
+const HANDSHAKE_TICKS = 10;
+const HANDSHAKES_EAGER = 10;
 
 interface Heard {
   readonly note: Buffer;
@@ -294,10 +294,11 @@ export class RollbackDetector {
 
   #fullNote({ to, type }: Message): Buffer {
     const { id, bootEpoch, view } = this.#options;
+    const { isLeader, isLeaderOnDisk, term, committed, applied } = view();
+    if (isLeader) this.watermarks.committed(term, committed);
     const watermarks = this.watermarks
       .all()
       .filter((watermark) => watermark.id !== to && watermark.id !== id);
-    const { isLeaderOnDisk, term, applied } = view();
     const own = { ...this.watermarks.of(id), ...bootEpoch };
     // A leader reports its own durable term, vote and applied index, for peers to remember.
     watermarks.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);

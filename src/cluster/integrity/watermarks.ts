@@ -123,6 +123,14 @@ export class Watermarks {
     });
   }
 
+  /** The leader of `term` has committed `index`. Followers do not acknowledge a commit. */
+  committed(term: number, index: number): void {
+    for (const { id, ackTerm, match, stable } of this.#rows.values()) {
+      if (ackTerm !== term || stable >= match) continue;
+      this.promised(id, { term, stable: Math.min(match, index) });
+    }
+  }
+
   /** Merges a peer's watermark of a third member. Returns whether the boot epoch rose. */
   merge(other: Watermark): boolean {
     const row = this.of(other.id);

@@ -46,3 +46,26 @@ test("Raft: gatherCommits sends the commit index with the next entries, saving e
   assert.ok(gathered.empty < one.empty, `${gathered.empty} < ${one.empty}`);
   assert.ok(gathered.empty <= 2, "each follower is told the end once");
 });
+
+test("Raft: gatherCommits → no response to a commit, and a heartbeat recovers a lost acknowledgement", () => {
+  const cluster = new SmallCluster([1n, 2n, 3n], { gatherCommits: true });
+  const leader = cluster.node(1n);
+  leader.campaign();
+  cluster.settle();
+  cluster.holds = ({ from }) => from === 3n;
+  leader.propose(Buffer.from("a"));
+  cluster.settle();
+  cluster.held = [];
+  cluster.holds = () => false;
+  const last = leader.raft.log.lastIndex();
+  const before = cluster.sent.length;
+  leader.shareCommit();
+  cluster.settle();
+  const types = cluster.sent.slice(before).map(({ type }) => type);
+  assert.deepEqual(types, [MessageType.APP, MessageType.APP]);
+  assert.equal(cluster.node(3n).raft.log.committed, last);
+  assert.equal(leader.raft.tracker.progress(3n)?.match, last - 1);
+  leader.tick();
+  cluster.settle();
+  assert.equal(leader.raft.tracker.progress(3n)?.match, last);
+});

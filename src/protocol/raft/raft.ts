@@ -958,8 +958,13 @@ export class Raft {
       this.#send(response);
       return "ok";
     }
+    const { committed } = log;
     const lastNew = log.tryAppend(message.index, message.logTerm, message.entries, message.commit);
     if (lastNew !== undefined) {
+      // The entries were acknowledged when they came. If that was lost, the leader asks again after
+      // the next heartbeat, with an append that commits nothing new.
+      const isCommitOnly = message.entries.length === 0 && log.committed > committed;
+      if (isCommitOnly && this.#options.gatherCommits === true) return "ok";
       response.index = lastNew;
     } else {
       const hint = log.findConflict(Math.min(message.index, log.lastIndex()), message.logTerm);

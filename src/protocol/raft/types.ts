@@ -124,7 +124,8 @@ export interface RaftOptions {
   readonly asyncStorageWrites?: boolean;
   /**
    * Send a new commit index with the next entries or heartbeat, and on its own only on
-   * `shareCommit`. This halves the messages under load.
+   * `shareCommit`. This halves the messages under load. A follower does not respond to an append
+   * that only raises its commit index.
    */
   readonly gatherCommits?: boolean;
   /**
