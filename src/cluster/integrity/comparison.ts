@@ -77,6 +77,12 @@ export class Comparison {
     return { after: compared.agreedAt, upTo: compared.differedAt };
   }
 
+  /** Whether any member's digest is known to differ. */
+  get hasMismatch(): boolean {
+    for (const { differedAt } of this.#members.values()) if (differedAt !== undefined) return true;
+    return false;
+  }
+
   /** Compares each member's last report again: it may have been ahead of the applied index. */
   review(): void {
     for (const compared of this.#members.values()) {

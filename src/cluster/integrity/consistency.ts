@@ -195,9 +195,10 @@ export class Consistency {
 
   #updateMismatches(): void {
     this.#comparison.review();
+    const unresolvedMismatches = this.#options.unresolvedMismatches();
+    if (!this.#comparison.hasMismatch && unresolvedMismatches.ids.length === 0) return;
     const { others } = this.#agreements();
     const quarantined = this.#options.quarantined();
-    const unresolvedMismatches = this.#options.unresolvedMismatches();
     for (const { id, agrees } of others) {
       const range = this.#comparison.range(id);
       if (range === undefined) {
@@ -307,6 +308,7 @@ export class Consistency {
   }
 
   #verdict(): Verdict {
+    if (!this.#comparison.hasMismatch) return { kind: "alike" };
     const { others, isVoter } = this.#agreements();
     return verdictOf(others, isVoter);
   }

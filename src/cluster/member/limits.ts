@@ -24,8 +24,13 @@ export const LEASE_CHECKPOINTS_MAX = 1_000;
 export const WATCH_STEP_WORK = 125;
 /** Steps after which delivery yields to the event loop, even if its time is not used up. */
 export const WATCH_STEPS_MAX = 16;
-/** Interval of the coarse timer that drives timeouts and progress notifications. */
-export const TICK_INTERVAL_MS = 50;
+/**
+ * Interval of the coarse timer that drives timeouts and progress notifications. It shares its
+ * wake-up with the default heartbeat. With a shorter heartbeat it is halved.
+ */
+export const TICK_INTERVAL_MS = 100;
+/** The round trips to the peers are summarized this often, and when leader or members change. */
+export const ROUND_TRIPS_UPDATE_MS = 1_000;
 /** How often to check whether a key index checkpoint is due. */
 export const CHECKPOINT_CHECK_MS = 5_000;
 /** Bytes applied but not yet committed to the store. If exceeded: proposing and applying pause. */

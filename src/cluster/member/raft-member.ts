@@ -83,9 +83,10 @@ export class RaftMember implements Member {
     this.appliedLog = parts.appliedLog;
     this.fleet = fleetAccessOf(parts);
     cluster.connect(parts.recovered.knownPeers);
+    const tickMs = TICK_INTERVAL_MS / (settings.heartbeatMs < TICK_INTERVAL_MS ? 2 : 1);
     this.#timers = [
       timers.every(settings.heartbeatMs, () => this.#onHeartbeat()),
-      timers.every(TICK_INTERVAL_MS, () => this.#onTick()),
+      timers.every(tickMs, () => this.#onTick()),
     ];
     parts.features.reloadRecord();
     parts.rollback.start();

@@ -41,7 +41,7 @@ test("PeriodicTimers: timers started at different times share wake-ups and never
   passTo(400);
   assert.deepEqual(slow.calls, [200, 400]);
   assert.deepEqual(fast.calls, [100, 150, 200, 250, 300, 350, 400]);
-  assert.deepEqual(medium.calls, [150, 250, 350]);
+  assert.deepEqual(medium.calls, [200, 300, 400]);
   assert.equal(time.wakeUps, 7);
 });
 

@@ -6,9 +6,12 @@ import type { Timer } from "#io";
 
 /** Timers fire only at multiples of this interval, so that they share wake-ups. */
 export const GRID_MS = 50;
+/** Timers whose period allows it use every second point, as all of a member's do by default. */
+const COARSE_GRID_MS = 2 * GRID_MS;
 
 interface Periodic {
   readonly periodMs: number;
+  readonly gridMs: number;
   readonly run: () => void;
   dueMs: number;
 }
@@ -25,10 +28,11 @@ export class PeriodicTimers {
     this.#after = after;
   }
 
-  /** `periodMs` is a multiple of `GRID_MS`. The first call is up to `GRID_MS` late, never early. */
+  /** `periodMs` is a multiple of `GRID_MS`. The first call is up to 100 ms late, never early. */
   every(periodMs: number, run: () => void): Timer {
-    const dueMs = Math.ceil(this.#nowMs() / GRID_MS) * GRID_MS + periodMs;
-    const periodic = { periodMs, run, dueMs };
+    const gridMs = periodMs % COARSE_GRID_MS === 0 ? COARSE_GRID_MS : GRID_MS;
+    const dueMs = Math.ceil(this.#nowMs() / gridMs) * gridMs + periodMs;
+    const periodic = { periodMs, gridMs, run, dueMs };
     this.#periodics.add(periodic);
     this.#wakeAt(dueMs);
     return { cancel: () => void this.#periodics.delete(periodic) };
@@ -44,7 +48,6 @@ export class PeriodicTimers {
   readonly #fire = (): void => {
     // Node's timers count whole milliseconds, and can fire one millisecond early.
     const nowMs = Math.max(this.#nowMs(), this.#alarmMs);
-    const slotMs = Math.floor(nowMs / GRID_MS) * GRID_MS;
     this.#alarm = undefined;
     this.#alarmMs = Number.POSITIVE_INFINITY;
     const due: Periodic[] = [];
@@ -52,7 +55,7 @@ export class PeriodicTimers {
     for (const periodic of this.#periodics) {
       if (periodic.dueMs <= nowMs) {
         // Calls missed during a stall are skipped.
-        periodic.dueMs = slotMs + periodic.periodMs;
+        periodic.dueMs = nowMs - (nowMs % periodic.gridMs) + periodic.periodMs;
         due.push(periodic);
       }
       nextMs = Math.min(nextMs, periodic.dueMs);

@@ -58,6 +58,11 @@ export class Keepalive {
     return this.#strikes <= PING_STRIKES_MAX;
   }
 
+  /** `tick` has nothing to do before this time. */
+  dueMs(receivedMs: number): number {
+    return this.#pingSentMs >= 0 ? this.#pingSentMs : receivedMs + this.#options.timeMs;
+  }
+
   /** Returns the action that is due. `receivedMs` is when bytes last arrived. */
   tick(nowMs: number, receivedMs: number): "nothing" | "ping" | "dead" {
     if (this.#pingSentMs >= 0) {

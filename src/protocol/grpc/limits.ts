@@ -46,6 +46,10 @@ export const TURN_READ_BYTES = 128 * 1024;
 export const TURN_WRITE_BYTES = 512 * 1024;
 /** How often deadlines, keepalive and flood counters are looked at. */
 export const TICK_MS = 50;
+/** The same on a server, where it shares the heartbeat's wake-up. Clients keep deadlines too. */
+export const SERVER_TICK_MS = 100;
+/** A server's connection that sends nothing is checked this often. A kube-apiserver has dozens. */
+export const IDLE_TICK_MS = 500;
 /** Time that the peer gets to read the last bytes of a closing connection. */
 export const CLOSE_GRACE_MS = 5_000;
 /** Calls of a client that wait for the server's stream limit. If exceeded: RESOURCE_EXHAUSTED. */

@@ -13,7 +13,7 @@ import type { Exchange } from "./exchange.ts";
 import { HttpExchange } from "./http-exchange.ts";
 import { HeldStreams } from "./held-streams.ts";
 import { Keepalive } from "./keepalive.ts";
-import type { GrpcLimits } from "./limits.ts";
+import { type GrpcLimits, IDLE_TICK_MS } from "./limits.ts";
 import { BufferBudget, type Gunzip } from "./message-reader.ts";
 import { type Registry, RequestHead } from "./request-head.ts";
 import { Call, type CallHost, newResponseHeaders } from "./server-call.ts";
@@ -39,6 +39,8 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly #connection: Connection;
   /** A lower bound on the deadlines of all calls. */
   #deadlineNextMs = Number.POSITIVE_INFINITY;
+  /** Until then, ticks are skipped unless a deadline is due. Output resets it. */
+  #idleUntilMs = 0;
 
   /** `onGone` is called once, when the byte stream is closed. */
   constructor(
@@ -164,6 +166,7 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   onSettings(): void {}
 
   onOutput(): void {
+    this.#idleUntilMs = 0;
     this.#driver.requestFlush();
   }
 
@@ -179,7 +182,9 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   }
 
   tick(nowMs: number): void {
+    if (nowMs < this.#idleUntilMs && nowMs < this.#deadlineNextMs) return;
     const { http2 } = this;
+    this.#idleUntilMs = Math.min(nowMs + IDLE_TICK_MS, this.#keepalive.dueMs(http2.receivedMs));
     http2.tick(nowMs);
     this.#driver.tick(nowMs);
     if (http2.isClosed) return;

@@ -2,7 +2,7 @@
 import type { Connection, Timer } from "#io";
 import { FlushQueue } from "./flush-queue.ts";
 import { KEEPALIVE_DEFAULT } from "./keepalive.ts";
-import { GRPC_LIMITS_DEFAULT, TICK_MS } from "./limits.ts";
+import { GRPC_LIMITS_DEFAULT, SERVER_TICK_MS } from "./limits.ts";
 import { MethodStats, ServerStats } from "./method-stats.ts";
 import type { MethodEntry } from "./request-head.ts";
 import { GrpcServerConnection } from "./server-connection.ts";
@@ -37,7 +37,8 @@ export class GrpcServer {
       flushQueue: options.flushQueue ?? new FlushQueue(),
       stats: this.stats,
     };
-    this.#ticker = options.timers.every(TICK_MS, () => this.tick(options.clock.monotonicMs()));
+    const { clock, timers } = options;
+    this.#ticker = timers.every(SERVER_TICK_MS, () => this.tick(clock.monotonicMs()));
   }
 
   get connectionCount(): number {

@@ -149,7 +149,7 @@ test("ClusterVersionMonitor: proposes a version once, as soon as all members res
   await settled();
   assert.deepEqual(cluster.proposed, [{ kind: "clusterVersionSet", version: "3.7.0" }]);
   await cluster.pass(4_000);
-  assert.equal(cluster.asked, 4);
+  assert.equal(cluster.asked, 2, "no poll once the cluster has the leader's version");
   assert.equal(cluster.proposed.length, 1);
 });
 
@@ -223,7 +223,8 @@ test("ClusterVersionMonitor: a peer that never responds does not block later pol
 
 test("ClusterVersionMonitor: wake() during a poll causes another poll (PV-01)", async () => {
   const cluster = new Cluster();
-  cluster.clusterVersion = "3.7.0";
+  cluster.clusterVersion = "3.6.0";
+  cluster.versions.set(2n, "3.6.0");
   cluster.monitor.wake();
   cluster.monitor.wake();
   await settled();

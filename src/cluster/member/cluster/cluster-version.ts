@@ -149,7 +149,7 @@ export class ClusterVersionMonitor {
 
   /** Polls now. Called on becoming leader, and when the membership or downgrade state changes. */
   wake(): void {
-    if (this.#isClosed || !this.#options.isLeader()) return;
+    if (this.#isClosed || !this.#options.isLeader() || this.#isSettled) return;
     if (this.#isPolling) {
       this.#wasWoken = true;
       return;
@@ -162,6 +162,14 @@ export class ClusterVersionMonitor {
     this.#isClosed = true;
     this.#timer.cancel();
     this.#retry?.cancel();
+  }
+
+  /** No peer's answer could change anything: the cluster version cannot exceed this member's. */
+  get #isSettled(): boolean {
+    const { clusterVersion, downgrade, incarnation, serverVersion } = this.#options;
+    if (incarnation() === undefined || downgrade().enabled) return false;
+    const own = { clusterVersion: clusterVersion(), downgrade: downgrade() };
+    return decideClusterVersion({ ...own, versions: [serverVersion] }) === undefined;
   }
 
   async #poll(): Promise<void> {

@@ -50,6 +50,7 @@ import {
   INFLIGHT_BYTES_MAX,
   LOG_WAITING_BYTES_MAX,
   ENTRY_WITH_DIGEST_BYTES_MAX,
+  ROUND_TRIPS_UPDATE_MS,
   UNCOMMITTED_BYTES_MAX,
 } from "../limits.ts";
 import { ProposalWindow } from "./proposal-window.ts";
@@ -130,8 +131,9 @@ export class Driver {
   readonly reads: ReadRounds;
   /** The monotonic time as of the member's last tick, which is precise enough for timeouts. */
   nowMs: number;
-  /** As of the last Raft tick. */
+  /** As of a recent Raft tick. */
   roundTrips = LOCAL_ROUND_TRIPS;
+  #roundTripsDueMs = 0;
   readonly #node: RawNode;
   readonly #options: DriverOptions;
   #host!: DriverHost;
@@ -304,6 +306,7 @@ export class Driver {
 
   /** Gives Raft a committed configuration change, and returns the resulting configuration. */
   applyConfChange(change: ConfChange | ConfChangeV2): ConfState {
+    this.#roundTripsDueMs = 0;
     return this.#node.applyConfChange(change).confState;
   }
 
@@ -317,6 +320,7 @@ export class Driver {
     const { raft } = this.#node;
     const { network } = this.#options;
     this.roundTrips = roundTripsOf(raft, network);
+    this.#roundTripsDueMs = this.nowMs + ROUND_TRIPS_UPDATE_MS;
     for (const id of raft.tracker.ids) {
       const wanted = Math.ceil(INFLIGHT_APPENDS_PER_MS * (network.roundTripMs?.(id) ?? 0));
       const appends = Math.max(wanted, ETCD_RAFT_OPTIONS.inflightMessagesMax);
@@ -326,13 +330,13 @@ export class Driver {
   }
 
   tick(): void {
-    this.updateRoundTrips();
+    if (this.nowMs >= this.#roundTripsDueMs) this.updateRoundTrips();
     // A member that may not campaign must still notice that its leader is gone, or it would
     // refuse the vote that another candidate needs.
     const { mayCampaign } = this.#host.filter;
     if (this.#isStopped || (!mayCampaign && this.leader === NONE)) return;
     this.#node.tick(mayCampaign);
-    this.wake();
+    this.#scheduler.wakeNow();
   }
 
   /** Schedules the Ready loop, after a change to `proposals`, `reads` or what they wait for. */
@@ -395,13 +399,14 @@ export class Driver {
       this.#takeForwarded(message);
       return "taken";
     }
+    const isHurried = startsNoBatch(message, this.committed);
     if (message.type === MessageType.READ_INDEX && this.isLeader && message.entries.length === 1) {
       this.#lazy.asks(message.from);
       this.reads.addForwarded(message);
     } else {
       this.#node.step(message);
     }
-    if (isOfSingleWrite(message)) this.#scheduler.wakeNow();
+    if (isHurried) this.#scheduler.wakeNow();
     else this.wake();
     return "taken";
   }
@@ -557,6 +562,7 @@ export class Driver {
   #process(ready: Ready): void {
     for (const evidence of ready.evidence) this.#host.events.evidence(evidence);
     if (ready.softState !== undefined) {
+      this.#roundTripsDueMs = 0;
       this.reads.leaderChanged();
       this.#host.events.leadershipChanged();
     }
@@ -680,7 +686,12 @@ function isAnswerToLeader(type: number): boolean {
   return type === MessageType.APP_RESP || type === MessageType.HEARTBEAT_RESP;
 }
 
-/** Guesses whether a message concerns only one write. An acknowledgement may in fact cover many. */
-function isOfSingleWrite({ type, entries }: Message): boolean {
+/**
+ * Guesses whether a message concerns at most one write and no read, so that waiting for others
+ * would gain nothing. An acknowledgement may in fact cover many writes.
+ */
+function startsNoBatch({ type, entries, context, commit }: Message, committed: number): boolean {
+  const isHeartbeat = type === MessageType.HEARTBEAT || type === MessageType.HEARTBEAT_RESP;
+  if (isHeartbeat) return context.length === 0 && commit <= committed;
   return type === MessageType.APP_RESP || (type === MessageType.APP && entries.length <= 1);
 }
