@@ -1,6 +1,6 @@
 /**
- * How the costs of one member grow with the number of keys, the number of watchers and the size of a
- * store of pods. bench/README.md describes the columns.
+ * How the costs of one member grow with the number of keys, the number of watchers and the size of
+ * a store of pods. bench/README.md describes the columns.
  */
 import { loadavg, tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";

@@ -271,11 +271,14 @@ class PodStore {
     const goal = (await this.#status()).index;
     const stopped = new AbortController();
     try {
-      const costs = await this.#measure(() =>
-        Promise.race([learner.launch().ended, this.#caughtUp(learner, goal, stopped.signal)]),
+      // The puts are needed: after a snapshot, etcd's learner may not serve before the next write.
+      const costs = await this.#measure(
+        () => Promise.race([learner.launch().ended, this.#caughtUp(learner, goal, stopped.signal)]),
+        true,
       );
       const { pid } = learner.running;
       const details = [
+        `put p99 ${ms(costs.probe?.putP99Ms)}`,
         `the learner: ${seconds(readCpuMicros(pid) / 1e6)} of CPU`,
         `${mb(readMemory(pid).anonymousBytes)} anonymous`,
         `${mb(usedBytes(learner.dataDirectory))} on disk`,

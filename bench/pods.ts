@@ -7,7 +7,7 @@
  */
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
-import { ByteReader, Prng } from "#base";
+import { ByteReader } from "#base";
 
 export interface Pod {
   readonly key: string;
@@ -28,11 +28,11 @@ interface Slot {
   readonly choices: Buffer | undefined;
 }
 
-/** Byte `to[i]` of a copy of `sample` is replaced with byte `from[i]` of `Template.fresh`. */
+/** Pairs of positions, from `Template.fresh` to a copy of `sample`, for 4 bytes and for 1. */
 interface Patch {
   readonly sample: Buffer;
-  readonly from: Uint32Array;
-  readonly to: Uint32Array;
+  readonly words: Int32Array;
+  readonly bytes: Int32Array;
 }
 
 interface Template {
@@ -41,7 +41,7 @@ interface Template {
   readonly keySlots: readonly Slot[];
   readonly otherSlots: readonly Slot[];
   /** The replacements for the copy that is being made. */
-  readonly fresh: Buffer;
+  readonly fresh: DataView;
 }
 
 /** kube-apiserver's prefix of a protobuf value: "k8s\0". */
@@ -50,8 +50,15 @@ const TOKEN = /\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b[\da-f]{6,}\b|\b\d
 /** The samples build their names from a list of words, which their variables show. */
 const VARIABLE = /([A-Z]+)_([A-Z]+)_\d/g;
 
-const HEX_DIGITS = Buffer.from("0123456789abcdef");
-const DASH = 0x2d;
+/** Every sequence of four hexadecimal digits. */
+const HEX_WORDS = new Int32Array(1 << 16).map((_, bits) =>
+  [0, 4, 8, 12].reduce(
+    (word, by) => (word << 8) | "0123456789abcdef".charCodeAt((bits >> by) & 15),
+    0,
+  ),
+);
+/** The random numbers are `mix` of a counter with this odd step. */
+const STEP = 0x9e3779b9 | 0;
 const numbersFrom = (first: number, count: number, prefix = ""): Buffer =>
   Buffer.from(Array.from({ length: count }, (_, at) => `${prefix}${first + at}`).join(""));
 const PORTS = numbersFrom(1_000, 9_000);
@@ -83,22 +90,25 @@ export class PodMaker {
       return Buffer.from(text === text.toUpperCase() ? all : all.toLowerCase());
     };
     this.#templates = samples.map((sample) => makeTemplate(sample, isVaried, choicesOf));
-    this.#seed = new Prng(seed).uint32();
+    this.#seed = mix(seed);
   }
 
   /** Consecutive numbers give keys in random order. */
   keyOf(index: number): string {
     const { key, keySlots, fresh } = this.#templateOf(index);
-    fill(fresh, keySlots, this.#prng(index, 0));
+    fill(fresh, keySlots, this.#seedOf(index, 0));
     return patched(key, fresh).latin1Slice();
   }
 
-  /** The versions of a pod, which count from 1, have the same name and size. */
-  valueOf(index: number, version: number): Buffer {
+  /**
+   * The versions of a pod, which count from 1, have the same name and size. The result is a view of
+   * `into` if it fits there.
+   */
+  valueOf(index: number, version: number, into?: Buffer): Buffer {
     const { value, keySlots, otherSlots, fresh } = this.#templateOf(index);
-    fill(fresh, keySlots, this.#prng(index, 0));
-    fill(fresh, otherSlots, this.#prng(index, version));
-    return patched(value, fresh);
+    fill(fresh, keySlots, this.#seedOf(index, 0));
+    fill(fresh, otherSlots, this.#seedOf(index, version));
+    return patched(value, fresh, into);
   }
 
   /** The size of key and value together. */
@@ -111,8 +121,9 @@ export class PodMaker {
     return this.#templates[index % this.#templates.length] as Template;
   }
 
-  #prng(index: number, version: number): Prng {
-    return new Prng(((index ^ this.#seed) >>> 0) + version * 2 ** 32);
+  /** For one version, no two pods have the same seed, so their names differ. */
+  #seedOf(index: number, version: number): number {
+    return mix(mix(index ^ this.#seed) + version);
   }
 }
 
@@ -124,25 +135,44 @@ export function* pods(seed = 1): Generator<Pod, never> {
   }
 }
 
-function fill(fresh: Buffer, slots: readonly Slot[], prng: Prng): void {
+/** A slot may be overrun by up to 7 bytes, which the next slot or the padding takes. */
+function fill(fresh: DataView, slots: readonly Slot[], seed: number): void {
+  let state = seed;
   for (const { at, length, choices } of slots) {
     if (choices === undefined) {
-      let bits = 0;
-      for (let i = 0; i < length; i += 1) {
-        bits = (i & 7) === 0 ? prng.uint32() | 0 : bits >> 4;
-        fresh[at + i] = HEX_DIGITS[bits & 15] as number;
+      for (let i = at; i < at + length; i += 8) {
+        const bits = mix((state = (state + STEP) | 0));
+        fresh.setInt32(i, HEX_WORDS[bits & 0xffff] as number, true);
+        fresh.setInt32(i + 4, HEX_WORDS[bits >>> 16] as number, true);
       }
     } else {
-      const from = prng.below(choices.length / length) * length;
-      for (let i = 0; i < length; i += 1) fresh[at + i] = choices[from + i] as number;
+      const from = ((mix((state = (state + STEP) | 0)) >>> 2) % (choices.length / length)) * length;
+      for (let i = 0; i < length; i += 1) fresh.setUint8(at + i, choices[from + i] as number);
     }
   }
 }
 
-function patched({ sample, from, to }: Patch, fresh: Buffer): Buffer {
-  const copy = Buffer.allocUnsafe(sample.length);
+/** MurmurHash3's finalizer, a permutation of the 32-bit integers. */
+function mix(value: number): number {
+  const a = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+  const b = Math.imul(a ^ (a >>> 13), 0xc2b2ae35);
+  return b ^ (b >>> 16);
+}
+
+function patched({ sample, words, bytes }: Patch, fresh: DataView, into?: Buffer): Buffer {
+  const { length } = sample;
+  const copy =
+    into !== undefined && into.length >= length
+      ? into.subarray(0, length)
+      : Buffer.allocUnsafe(length);
   copy.set(sample);
-  for (let i = 0; i < to.length; i += 1) copy[to[i] as number] = fresh[from[i] as number] as number;
+  const view = new DataView(copy.buffer, copy.byteOffset, length);
+  for (let i = 0; i < words.length; i += 2) {
+    view.setInt32(words[i + 1] as number, fresh.getInt32(words[i] as number, true), true);
+  }
+  for (let i = 0; i < bytes.length; i += 2) {
+    copy[bytes[i + 1] as number] = fresh.getUint8(bytes[i] as number);
+  }
   return copy;
 }
 
@@ -156,7 +186,7 @@ function makeTemplate(
   const patchOf = (sample: Buffer, tokens: readonly Token[]): Patch => {
     // The same word later in a pod names its scheduler or its service account.
     const namespace = tokens.find(({ text }) => text === SAMPLE_NAMESPACE);
-    const [from, to]: [number[], number[]] = [[], []];
+    const [words, bytes]: [number[], number[]] = [[], []];
     for (const { at, text } of tokens.filter((each) => each === namespace || isVaried(each))) {
       let slot = slots.get(text);
       if (slot === undefined) {
@@ -164,13 +194,15 @@ function makeTemplate(
         slots.set(text, slot);
         freshBytes += text.length;
       }
-      for (let i = 0; i < text.length; i += 1) {
-        if (text.charCodeAt(i) === DASH) continue;
-        from.push(slot.at + i);
-        to.push(at + i);
+      for (const { 0: part, index } of text.matchAll(/[^-]+/g)) {
+        const [list, width] = part.length < 4 ? [bytes, 1] : [words, 4];
+        for (let i = 0; i < part.length; i += width) {
+          const offset = index + Math.min(i, part.length - width);
+          list.push(slot.at + offset, at + offset);
+        }
       }
     }
-    return { sample, from: Uint32Array.from(from), to: Uint32Array.from(to) };
+    return { sample, words: Int32Array.from(words), bytes: Int32Array.from(bytes) };
   };
   const namespaceAt = key.indexOf(SAMPLE_NAMESPACE);
   const keyPatch = patchOf(Buffer.from(key), tokensIn(key.slice(namespaceAt), namespaceAt));
@@ -182,7 +214,7 @@ function makeTemplate(
     value: valuePatch,
     keySlots,
     otherSlots,
-    fresh: Buffer.alloc(freshBytes),
+    fresh: new DataView(new ArrayBuffer(freshBytes + 7)),
   };
 }
 

@@ -25,8 +25,8 @@ export interface ObjectSource {
   /** The prefix of all keys. It ends with a slash. */
   readonly prefix: string;
   keyOf(index: number): string;
-  /** Versions count from 1, as in etcd. */
-  valueOf(index: number, version: number): Buffer;
+  /** Versions count from 1, as in etcd. The result may be a view of `into`. */
+  valueOf(index: number, version: number, into?: Buffer): Buffer;
 }
 
 export class KubeObjects {
@@ -50,12 +50,14 @@ export class KubeObjects {
   /** Creates objects until there are `count`. */
   async growTo(channel: Channel, count: number, putsPerTxn: number): Promise<void> {
     const writer = new ByteWriter(256 * 1024);
+    const buffers = Array.from({ length: putsPerTxn }, () => Buffer.allocUnsafeSlow(32 * 1024));
     const create = async (): Promise<void> => {
       while (this.count < count) {
         const first = this.count;
         const success: RequestOp[] = [];
         while (this.count < count && success.length < putsPerTxn) {
-          const [key, value] = [this.source.keyOf(this.count), this.source.valueOf(this.count, 1)];
+          const key = this.source.keyOf(this.count);
+          const value = this.source.valueOf(this.count, 1, buffers[success.length]);
           success.push({ kind: "put", put: { ...emptyPutRequest(), key, value } });
           this.revisions.push(0);
           this.versions.push(1);
@@ -71,7 +73,7 @@ export class KubeObjects {
   }
 
   /**
-   * Reads all objects in pages at the revision of the first page, as kube-apiserver does, and checks
+   * Reads all objects in pages at the revision of the first page, as kube-apiserver does. Checks
    * their order and each page's count. `onPage` gets the size of the keys and values so far.
    */
   async list(channel: Channel, onPage: (listedBytes: number) => void): Promise<void> {
