@@ -12,8 +12,11 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { table } from "./report.ts";
 
+const CHECKOUT_URL = new URL("..", import.meta.url).href;
+
 interface ProfileNode {
   readonly id: number;
+  readonly children?: readonly number[];
   readonly callFrame: {
     readonly functionName: string;
     readonly url: string;
@@ -104,7 +107,7 @@ export function unbundled(profile: CpuProfile): CpuProfile {
       lineNumber: origin.originalLine,
       columnNumber: origin.originalColumn,
     };
-    return { id: node.id, callFrame };
+    return { ...node, callFrame };
   });
   return { ...profile, nodes };
 }
@@ -117,6 +120,8 @@ function mapOf(url: string): SourceMap | undefined {
 
 /** Shortens a URL in a checkout or package to a path like "src/main.ts". Node's are unchanged. */
 export function fileOf(url: string): string {
+  // The path of this checkout may itself have a part like "src".
+  if (url.startsWith(CHECKOUT_URL)) return url.slice(CHECKOUT_URL.length);
   const found = /(?:^|\/)((?:src|dist|bench|node_modules)\/.+)$/.exec(url);
   return found?.[1] ?? url;
 }
