@@ -212,11 +212,18 @@ test("LogReleaser: keeps the log while a large snapshot is installed and its rec
   const world = await afterLargeSnapshot();
   const { releaser, time, calls } = world;
   time.advance(600_000);
-  for (world.match = 1_000; world.match < 100_000; world.match += 1_000) time.advance(30_000);
+  await releaser.idle();
+  assert.deepEqual(calls.splice(0), ["record 100000 of term 2"]);
+  // A receiver that gains ground slowly holds only the entries that it lacks.
+  for (world.match = 1_000; world.match < 100_000; world.match += 1_000) {
+    time.advance(30_000);
+    await releaser.idle();
+    assert.deepEqual(calls.splice(0), [`raft ${world.match}`, `wal ${world.match}`, "purge 5"]);
+  }
   assert.ok(releaser.isHeld);
   time.advance(30_000);
   await releaser.idle();
-  assert.deepEqual(calls.slice(1), ["raft 99970", "wal 99970", "purge 5"]);
+  assert.deepEqual([calls, releaser.isHeld], [["raft 99970", "wal 99970", "purge 5"], false]);
 });
 
 test("LogReleaser: a receiver that is gone, gains no ground or never installs stops holding the log", async () => {

@@ -3,8 +3,8 @@
  * writes a snapshot record, compacts the log to `snapshotCatchUpEntries` before it, and purges
  * released segments beyond the newest `walsMax` (RA-05, WL-09, WL-10).
  *
- * Nothing is released while a snapshot is being sent, or while its receiver catches up: that member
- * needs the entries that follow the snapshot, or it would need another one at once.
+ * Nothing is released while a snapshot is being sent, and then only what its receiver has: that
+ * member needs the entries that follow the snapshot, or it would need another one at once.
  */
 import type { AppliedPoint } from "#backend";
 import { storePassMsMax, toError } from "#base";
@@ -51,6 +51,13 @@ const HOLD_AFTER_SNAPSHOT_MS = 30_000;
 /** A receiver whose lag has not shrunk in this many checks no longer holds the log. */
 const STALLED_CHECKS_MAX = 4;
 
+/** A snapshot's receiver for which the log is still kept. */
+interface Receiver {
+  readonly nextCheck: Timer;
+  /** The last index that it had at the previous check; 0 until it is past the snapshot. */
+  readonly match: number;
+}
+
 export class LogReleaser {
   readonly #options: LogReleaserOptions;
   #snapshotIndex: number;
@@ -61,8 +68,7 @@ export class LogReleaser {
   #released = 0;
   /** The number of snapshots being sent. */
   #holds = 0;
-  /** By member: the next check of a receiver for which the log is still kept. */
-  readonly #receivers = new Map<bigint, Timer>();
+  readonly #receivers = new Map<bigint, Receiver>();
   #durableIndex = 0;
   #running: Promise<void> | undefined;
   #isClosed = false;
@@ -115,9 +121,7 @@ export class LogReleaser {
     let installChecks = storePassMsMax(sizeBytes) / HOLD_AFTER_SNAPSHOT_MS;
     let leastLag = Infinity;
     let stalledChecks = 0;
-    const isNeeded = (): boolean => {
-      const match = matchOf(to);
-      if (match === undefined) return false;
+    const isNeeded = (match: number): boolean => {
       installChecks -= 1;
       if (match <= index && installChecks > 0) return true;
       const lag = this.#durableIndex - match;
@@ -125,16 +129,17 @@ export class LogReleaser {
       leastLag = Math.min(leastLag, lag);
       return lag > settings.snapshotCatchUpEntries && stalledChecks < STALLED_CHECKS_MAX;
     };
-    const wait = (): void => {
-      const timer = timers.after(HOLD_AFTER_SNAPSHOT_MS, () => {
-        if (isNeeded()) return wait();
-        this.#receivers.delete(to);
-        this.#releaseDue();
-      });
-      this.#receivers.set(to, timer);
+    const check = (): void => {
+      const match = matchOf(to);
+      if (match !== undefined && isNeeded(match)) wait(match > index ? match : 0);
+      else this.#receivers.delete(to);
+      this.#releaseDue();
     };
-    this.#receivers.get(to)?.cancel();
-    wait();
+    const wait = (match: number): void => {
+      this.#receivers.set(to, { nextCheck: timers.after(HOLD_AFTER_SNAPSHOT_MS, check), match });
+    };
+    this.#receivers.get(to)?.nextCheck.cancel();
+    wait(0);
   }
 
   #releaseDue(): void {
@@ -153,13 +158,20 @@ export class LogReleaser {
   /** Waits for the work in progress. No more is started. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const timer of this.#receivers.values()) timer.cancel();
+    for (const { nextCheck } of this.#receivers.values()) nextCheck.cancel();
     this.#receivers.clear();
     await this.#running;
   }
 
   #isDue(): boolean {
-    return !this.isHeld && this.#releasable > this.#released;
+    return this.#unneededIndex() > this.#released;
+  }
+
+  /** The index up to which the log may be released now. */
+  #unneededIndex(): number {
+    let index = this.#holds > 0 ? 0 : this.#releasable;
+    for (const { match } of this.#receivers.values()) index = Math.min(index, match);
+    return index;
   }
 
   #run(work: Promise<void>): void {
@@ -199,7 +211,7 @@ export class LogReleaser {
 
   async #release(): Promise<void> {
     const { wal, storage, settings } = this.#options;
-    this.#released = this.#releasable;
+    this.#released = this.#unneededIndex();
     storage?.release(this.#released);
     wal.release(this.#released);
     await wal.purge(settings.walsMax);
