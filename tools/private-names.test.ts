@@ -17,3 +17,19 @@ test("withoutPrivateNames: a brand check or a member that could collide → an e
   assert.throws(() => withoutPrivateNames("class A { #x; a(o) { return #x in o; } }"), /#x in/);
   assert.throws(() => withoutPrivateNames("class A { #x; $x; }"), /rename \$x/);
 });
+
+test("withoutPrivateNames: a method that would expose the members of `this` → an error", () => {
+  const method = (body: string) => () => withoutPrivateNames(`class A { #x; a(o) { ${body}; } }`);
+  for (const body of [
+    "return { ...this }",
+    "for (const name in this) o(name)",
+    "JSON.stringify(this)",
+    "Object.assign(o, this)",
+    "o.port.postMessage(this)",
+    "structuredClone(this)",
+  ]) {
+    assert.throws(method(body), /would include its private members/, body);
+  }
+  assert.throws(method("this.$x = 1"), /rename \$x/);
+  assert.doesNotThrow(method("Object.assign(this, o); o.keys(this); return [...this]"));
+});

@@ -15,6 +15,10 @@ export class AssertionError extends Error {
   }
 }
 
-export function assert(condition: boolean, message: string, context?: unknown): asserts condition {
+/** No class instances: the bundled program would print their private members. */
+type Context = string | number | boolean | undefined | null | readonly Context[] | ContextFields;
+type ContextFields = { readonly [name: string]: Context };
+
+export function assert(condition: boolean, message: string, context?: Context): asserts condition {
   if (!condition) throw new AssertionError(message, context);
 }
