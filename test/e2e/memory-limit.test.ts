@@ -112,7 +112,34 @@ async function overload(t: TestContext, server: Server, client: TestClient, scal
   assert.deepEqual(await server.stop(), { code: 0, signal: null });
 }
 
-test("--memory-limit: floods of puts, lists and slow watchers → memory stays below it, and the member recovers", async (t) => {
+test("--memory-limit: live memory above 75 % → puts are refused, gets and deletes work, and it recovers", async (t) => {
+  const preload = `--import=${new URL("../harness/memory-ballast.mjs", import.meta.url).href}`;
+  const { server, client } = await started(t, {
+    flags: [LIMIT_FLAG],
+    env: { ...env, NODE_OPTIONS: `${env.NODE_OPTIONS} ${preload}` },
+  });
+  assert.equal(await metric(server, "limit_bytes"), LIMIT_BYTES);
+  const key = Buffer.from("k");
+  await client.must(METHODS.put, { key });
+
+  process.kill(server.pid, "SIGUSR2");
+  await server.says(/memory is near the limit; refusing writes/);
+  const answer = await client.call(METHODS.put, { key });
+  assert.ok(!answer.ok);
+  assert.match(`${answer.refusal.code} ${answer.refusal.message}`, /^8 .* near its memory limit/);
+  assert.equal(await metric(server, "refused_total"), 1);
+  assert.equal((await client.must(METHODS.range, { key })).kvs.length, 1);
+  assert.equal(Number((await client.must(METHODS.deleteRange, { key })).deleted), 1);
+
+  process.kill(server.pid, "SIGUSR2");
+  await putWhenAdmitted(client, "after");
+  assert.deepEqual(await server.stop(), { code: 0, signal: null });
+});
+
+// The peaks, and which connections are closed, depend on how the processes are scheduled.
+test("--memory-limit: floods of puts, lists and slow watchers → memory stays below it, and the member recovers", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
   const { server, client } = await started(t, { flags: [LIMIT_FLAG] });
   assert.equal(await metric(server, "limit_bytes"), LIMIT_BYTES);
   await overload(t, server, client, 1);
