@@ -28,6 +28,7 @@ const ENTRIES = [
   "main.js",
   "storage/backend/lmdb-writer.js",
   "storage/backend/lmdb-snapshot-thread.js",
+  "storage/backend/prefetch-thread.js",
   "cluster/backup/reader-thread.js",
   "cluster/backup/codec-thread.js",
 ];

@@ -45,8 +45,9 @@ export const MODULES: Readonly<Record<string, Module>> = {
   grpc: { uses: ["http2"] },
 
   wal: { never: ["protocol"] },
-  // The backend writes snapshots as bbolt files, on a thread of its own.
-  backend: { uses: ["snapshot"], never: ["protocol"], usesNode: true },
+  // The backend writes snapshots as bbolt files, on a thread of its own. Like host, it is replaced
+  // as a whole in the simulator, so it may time its reads and watch its page faults.
+  backend: { uses: ["snapshot"], never: ["protocol"], ...PROCESS },
   snapshot: { never: ["protocol"] },
 
   mvcc: { never: DATA_MODEL },
@@ -110,6 +111,7 @@ export const HOST_USERS: readonly string[] = ["clients", "programs"];
 
 /** npm packages that more than one module may import. */
 export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
+  koffi: ["backend", "host"],
   yaml: ["console", "server"],
 };
 

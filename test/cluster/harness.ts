@@ -36,6 +36,7 @@ export interface ClusterOptions {
   /** Spreads the hosts over three sites that are this far apart. */
   readonly siteRoundTripsMs?: SiteRoundTrips | undefined;
   readonly diskDelayMaxMs?: number;
+  readonly hasColdStores?: boolean;
   /** A directory on each host that is not rolled back with the rest of its disk. */
   readonly witnessDirectory?: string;
   /** A file that also receives every line of the trace. */
@@ -156,6 +157,7 @@ export class Cluster {
       invariants: this.invariants,
       settings: this.settings,
       diskDelayMaxMs: this.diskDelayMaxMs,
+      hasColdStores: this.#options.hasColdStores ?? false,
       isAnyWrong: () =>
         [...this.nodes, ...this.forgotten].some((node) => node.mayBeDamaged || node.hasMisled),
       areGone: (ids: unknown) =>

@@ -35,6 +35,8 @@ export interface NodeContext {
   readonly settings: MemberSettings;
   /** Maximum latency of a disk operation; 0 = none. */
   readonly diskDelayMaxMs: number;
+  /** Stored records must be prefetched, and that takes time. */
+  readonly hasColdStores: boolean;
   /** Whether any member has or had an injected fault that integrity checks may report. */
   readonly isAnyWrong: () => boolean;
   /** Whether all of the cluster's hosts are running, and none of them has one of these IDs. */
@@ -409,6 +411,13 @@ export class ClusterNode {
     const strike = this.#strikes.get(storage);
     // The misapplied entry was not persisted, so it will be replayed correctly.
     if (strike !== undefined && storage.applied.index < strike.index) this.#strikes.delete(storage);
+    if (this.#context.hasColdStores) {
+      storage.readDisk = () =>
+        new Promise((resolve) => {
+          if (this.prng.below(4) === 0) storage.cached.clear();
+          process.after(this.prng.below(5), resolve);
+        });
+    }
     return new WatchedBackend({
       name: this.host,
       invariants: this.#context.invariants,

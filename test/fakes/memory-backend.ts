@@ -4,7 +4,7 @@
  * A `StableStorage` stands for the disk and outlives the backend, as a file outlives a process.
  * Writes reach it one batch at a time, when the batch becomes durable.
  */
-import { assert } from "#base";
+import { assert, type Wait } from "#base";
 import { BackendFailed, CorruptRecord } from "../../src/storage/backend/errors.ts";
 import { TABLE_NAMES, compareKeys } from "../../src/storage/backend/overlay.ts";
 import { recordChecksum } from "../../src/storage/backend/record-checksum.ts";
@@ -91,6 +91,13 @@ export class StableStorage {
   /** Records that a test has damaged, as table and key. */
   readonly damaged = new Set<string>();
 
+  /** If set, the store is cold: each prefetch of stored records takes as long as this does. */
+  readDisk: (() => Promise<void>) | undefined;
+  /** Rows of table `key` that were prefetched while cold. A test empties it to evict them. */
+  readonly cached = new Set<string>();
+  /** Stored records that were read while cold, without a prefetch. */
+  blockingReads = 0;
+
   /** A bit flip in the stored value: reads of it throw CorruptRecord until it is written again. */
   damage(table: Table, key: Buffer): void {
     this.damaged.add(damageName(table, key.latin1Slice()));
@@ -128,6 +135,7 @@ export interface MemoryBackendOptions {
 }
 
 export class MemoryBackend implements Backend {
+  readonly compression = "none";
   applied: AppliedPoint;
   failure: BackendFailed | undefined;
   #isAbandoned = false;
@@ -162,8 +170,32 @@ export class MemoryBackend implements Backend {
     return this.#sealed.reduce((sum, batch) => sum + batch.bytes, this.#operationBytes);
   }
 
+  get isCold(): boolean {
+    return this.storage.readDisk !== undefined;
+  }
+
+  prefetch(keys: readonly Buffer[]): Wait {
+    return this.#fetch(keys.map((key) => key.latin1Slice()));
+  }
+
+  prefetchScan(lo: Buffer, limit: number): Wait {
+    if (!this.isCold) return undefined;
+    const table = tableOf(this.storage.tables, "key");
+    const first = table.lowerBound(lo.latin1Slice());
+    return this.#fetch(table.keys.slice(first, first + limit + 1));
+  }
+
+  #fetch(keys: readonly string[]): Wait {
+    const { storage } = this;
+    if (!keys.some((key) => isUncached(storage, "key", key))) return undefined;
+    return storage.readDisk?.().then(() => {
+      for (const key of keys) storage.cached.add(key);
+    });
+  }
+
   sizeOf(table: Table, key: Buffer): number | undefined {
     this.#assertOpen();
+    if (isUncached(this.storage, table, key.latin1Slice())) this.storage.blockingReads += 1;
     return tableOf(this.#visible, table).values.get(key.latin1Slice())?.length;
   }
 
@@ -311,6 +343,11 @@ function damageName(table: Table, key: string): string {
   return `${table}/${key}`;
 }
 
+function isUncached(storage: StableStorage, table: Table, key: string): boolean {
+  if (storage.readDisk === undefined || table !== "key" || storage.cached.has(key)) return false;
+  return tableOf(storage.tables, table).values.has(key);
+}
+
 function readTable(
   tables: Tables,
   storage: StableStorage,
@@ -319,6 +356,7 @@ function readTable(
 ): Buffer | undefined {
   const value = tableOf(tables, table).values.get(key);
   if (value === undefined) return undefined;
+  if (isUncached(storage, table, key)) storage.blockingReads += 1;
   const isDurable = tableOf(storage.tables, table).values.get(key) === value;
   if (isDurable && storage.damaged.has(damageName(table, key))) {
     throw new CorruptRecord(table, Buffer.from(key, "latin1"), 0, 1);

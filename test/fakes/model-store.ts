@@ -45,12 +45,17 @@ export class ModelStore {
   currentRevision = 1;
   compactRevision = -1;
   isCompacting = false;
+  isCold = false;
   keyCount = 0;
   /** The live pairs at each revision, newest last. */
   readonly #states: { revision: number; pairs: ReadonlyMap<Key, Pair> }[] = [
     { revision: 1, pairs: new Map() },
   ];
   readonly #history: ModelRevision[] = [];
+
+  prefetchKeys(): undefined {}
+
+  prefetchChanges(): undefined {}
 
   range(query: ModelQuery) {
     return this.rangeIn(this.#stateAt(query.revision), query, this.currentRevision);

@@ -1,4 +1,7 @@
-/** Preloaded into a member. SIGUSR2 makes it hold 256 MiB, and the next one turns that into garbage. */
+/**
+ * Preloaded into a member. SIGUSR2 makes it hold 256 MiB, and the next one turns that into
+ * garbage.
+ */
 const ballast = [];
 
 process.on("SIGUSR2", () => {

@@ -95,7 +95,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "defragBeforeCopy",
     file: WRITER,
-    before: "await (environment as Environment).root.backup(draft, true);",
+    before: "const source = environment as Environment;",
     way: "defragment",
   },
   {

@@ -29,6 +29,8 @@ export interface Plan {
   readonly simulatedMs: number;
   readonly settings: Partial<MemberSettings>;
   readonly diskDelayMaxMs: number;
+  /** Reads of stored records wait for a prefetch. */
+  readonly hasColdStores: boolean;
   /** Rate error of a drifting clock, as a fraction. */
   readonly drift: number;
   /** Members keep a witness file on a separate volume. */
@@ -124,6 +126,7 @@ function planOneSite(options: PlanOptions): Plan {
       applySliceUnits: store.pick([1, 1_024]),
     },
     diskDelayMaxMs: shape.pick([0, 0.5, 5]),
+    hasColdStores: isFree && store.chance(1 / 3),
     drift: shape.pick([0.01, 0.1, 2, 15]),
     hasWitness: shape.chance(0.5),
     hasLocks,

@@ -33,6 +33,7 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
     settings: plan.settings,
     siteRoundTripsMs: plan.siteRoundTripsMs,
     diskDelayMaxMs: plan.diskDelayMaxMs,
+    hasColdStores: plan.hasColdStores,
     ...(plan.hasWitness === true ? { witnessDirectory: WITNESS } : {}),
     ...(options.traceFile === undefined ? {} : { traceFile: options.traceFile }),
   });

@@ -4,7 +4,7 @@
  */
 import type { Audit } from "#audit";
 import type { Caller } from "#auth";
-import { type ByteWriter, MalformedError, toError } from "#base";
+import { type ByteWriter, MalformedError, toError, type Wait } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { MethodTable, ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
@@ -127,6 +127,19 @@ export function attemptNext(context: RpcContext, call: ServerCall, step: () => v
 export function attemptLater(context: RpcContext, call: ServerCall, step: () => void): void {
   context.member.memory?.allocates(SLICE_BYTES);
   context.member.scheduler.later(call, () => attemptNext(context, call, step));
+}
+
+/** Runs `step` like `attemptLater` after `wait`. Returns false, and does nothing, without one. */
+export function attemptAfter(
+  context: RpcContext,
+  call: ServerCall,
+  wait: Wait,
+  step: () => void,
+): boolean {
+  void wait?.then(() => {
+    if (!call.isOver) attemptLater(context, call, step);
+  });
+  return wait !== undefined;
 }
 
 /** Runs `step` like `attemptNext`: at once, or in the client's turn if the member is busy. */

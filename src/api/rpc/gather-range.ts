@@ -4,6 +4,7 @@
  * that the response will hold. The results equal those of apply's `executeRange`.
  */
 import { hasRevisionFilter, isWanted, Ranking, withoutValue } from "#apply";
+import type { Wait } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import type { RangeCursor } from "#mvcc";
@@ -14,7 +15,14 @@ import {
   SortOrder,
   SortTarget,
 } from "#wire";
-import { attemptLater, failCall, refuseCall, refuseIfShort, type RpcContext } from "./context.ts";
+import {
+  attemptAfter,
+  attemptLater,
+  failCall,
+  refuseCall,
+  refuseIfShort,
+  type RpcContext,
+} from "./context.ts";
 
 /** Records read before yielding: about 0.5 ms, so that such ranges do not starve other calls. */
 const SLICE_RECORDS = 128;
@@ -32,6 +40,7 @@ export function gatherRange(
   call.atEnd(() => gathering.close());
   const step = (): void => {
     if (call.isOver) return;
+    if (attemptAfter(context, call, gathering.prepare(), step)) return;
     const state = gathering.step();
     if (state === "compacted") return failCall(call, errors.Compacted);
     if (!call.canSend(gathering.keptBytes)) return;
@@ -91,6 +100,10 @@ class Gathering {
     this.#ranking = new Ranking(sortTarget, sortOrder === SortOrder.DESCEND, this.#limit);
   }
 
+  prepare(): Wait {
+    return this.#isRead ? undefined : this.#cursor.prepare();
+  }
+
   /** Does the next bounded step of counting, reading or sorting the range. */
   step(): "more" | "done" | "compacted" {
     if (this.#isRead) return this.#sort();
@@ -100,18 +113,10 @@ class Gathering {
       this.response.count = count;
       this.#isCounted = true;
     }
-    let records = 0;
-    let bytes = 0;
-    while (records < SLICE_RECORDS && bytes < SLICE_BYTES && !this.#isRead) {
-      const kvs = this.#cursor.next(SLICE_RECORDS - records, SLICE_BYTES - bytes);
-      if (kvs === "compacted") return "compacted";
-      for (const kv of kvs) {
-        bytes += kv.length;
-        this.#add(kv);
-      }
-      records += kvs.length;
-      this.#isRead = kvs.length === 0 || (this.#ranking === undefined && this.response.more);
-    }
+    const kvs = this.#cursor.next(SLICE_RECORDS, SLICE_BYTES);
+    if (kvs === "compacted") return "compacted";
+    for (const kv of kvs) this.#add(kv);
+    this.#isRead = this.#cursor.isAtEnd || (this.#ranking === undefined && this.response.more);
     return this.#isRead ? this.#sort() : "more";
   }
 

@@ -30,6 +30,7 @@ import {
   afterReadIndex,
   answering,
   attempt,
+  attemptAfter,
   attemptLater,
   failCall,
   failThrown,
@@ -142,8 +143,13 @@ function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   readInTurn(context, call, () => serveRange(context, call, request));
 }
 
-function serveRange(context: RpcContext, call: ServerStream, request: RangeRequest): void {
-  call.trace?.enter("read");
+function serveRange(
+  context: RpcContext,
+  call: ServerStream,
+  request: RangeRequest,
+  isPrepared = false,
+): void {
+  if (!isPrepared) call.trace?.enter("read");
   context.access.requireRange(call, request);
   const isOfMany = request.rangeEnd.length > 0 && !request.countOnly;
   if (isOfMany && isStreamable(request)) return serveLargeRange(context, call, request);
@@ -153,6 +159,11 @@ function serveRange(context: RpcContext, call: ServerStream, request: RangeReque
     );
   }
   const { member, writer } = context;
+  const wait = isPrepared ? undefined : member.kv.prepareRange(request);
+  if (wait !== undefined) {
+    // Start again, because the caller may lose its permission meanwhile.
+    return void attemptAfter(context, call, wait, () => serveRange(context, call, request, true));
+  }
   const response = member.kv.range(request);
   if ("code" in response) return refuseCall(context, call, response);
   if (!call.canSend(sizeFramedPairs(response.kvs))) return;
@@ -196,10 +207,13 @@ function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnReque
   const step = (): void => {
     if (call.isOver || refuseIfShort(context, call)) return;
     const outcome = started.step();
-    if (outcome === undefined) attemptLater(context, call, step);
+    if (outcome === undefined) stepLater();
     else answer(outcome);
   };
-  attemptLater(context, call, step);
+  const stepLater = (): void => {
+    if (!attemptAfter(context, call, started.wait, step)) attemptLater(context, call, step);
+  };
+  stepLater();
 }
 
 function respondTxn(context: RpcContext, call: ServerStream, response: TxnResponse): void {

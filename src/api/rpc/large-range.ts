@@ -19,7 +19,14 @@ import {
   SortTarget,
   sizeFramedPair,
 } from "#wire";
-import { attemptLater, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
+import {
+  attemptAfter,
+  attemptLater,
+  failCall,
+  headerOf,
+  refuseCall,
+  type RpcContext,
+} from "./context.ts";
 import { ListCursor } from "./list-cursor.ts";
 import { RANGE_BUFFER_BYTES } from "./range-buffers.ts";
 
@@ -109,6 +116,11 @@ class LargeRange {
     attemptLater(this.#context, this.#call, step);
   }
 
+  /** Whether the cursor's next batch is not ready. If so, `step` runs once it is. */
+  #mustWait(cursor: RangeCursor, step: () => void): boolean {
+    return attemptAfter(this.#context, this.#call, cursor.prepare(), step);
+  }
+
   /** Fails the call and returns true if the revision was compacted. */
   #failIfCompacted(items: unknown): items is "compacted" {
     if (items !== "compacted") return false;
@@ -120,7 +132,7 @@ class LargeRange {
   /** Encodes the next batch of records. If the first batch is the whole response, sends it. */
   #encodeSlice(): void {
     const cursor = this.#cursor;
-    if (cursor === undefined) return;
+    if (cursor === undefined || this.#mustWait(cursor, () => this.#encodeSlice())) return;
     const { member, rangeBuffers } = this.#context;
     const isFirst = this.#bytes === 0;
     const buffer = this.#openBuffer();
@@ -131,8 +143,7 @@ class LargeRange {
     if (this.#failIfCompacted(records)) return;
     this.#records += records;
     this.#bytes += buffer.length - start;
-    const isFull = records === SLICE_RECORDS || buffer.length >= RANGE_BUFFER_BYTES;
-    const isLast = !isFull || this.#records >= this.#limit;
+    const isLast = cursor.isAtEnd || this.#records >= this.#limit;
     if (isLast && isFirst) {
       if (this.#encodeTail(buffer, cursor)) this.#call.respond(buffer.view());
       return;
@@ -160,7 +171,7 @@ class LargeRange {
 
   #measureSlice(): void {
     const cursor = this.#cursor;
-    if (cursor === undefined) return;
+    if (cursor === undefined || this.#mustWait(cursor, () => this.#measureSlice())) return;
     const sizes = cursor.sizes(this.#wanted);
     if (this.#failIfCompacted(sizes)) return;
     if (sizes.length === 0) {
@@ -212,6 +223,7 @@ class LargeRange {
       this.#call.sendChunk(tail);
       return;
     }
+    if (this.#mustWait(this.#cursor, () => this.#send(tail))) return;
     writer.reset();
     const wanted = Math.min(SLICE_RECORDS, this.#recordsUnsent);
     const records = this.#cursor.encode(writer, wanted, RANGE_BUFFER_BYTES);

@@ -16,6 +16,12 @@ export class ListCursor implements RangeCursor {
     this.#count = count;
   }
 
+  get isAtEnd(): boolean {
+    return this.#at === this.#kvs.length;
+  }
+
+  prepare(): undefined {}
+
   next(maxRecords: number, maxBytes: number): EncodedKeyValue[] {
     const lo = this.#at;
     const end = Math.min(lo + maxRecords, this.#kvs.length);

@@ -17,6 +17,7 @@ import {
   sizeFramedPair,
 } from "#wire";
 import {
+  attemptAfter,
   attemptLater,
   failCall,
   headerOf,
@@ -86,21 +87,12 @@ class RangeStream {
   readonly #stepLater = (): void => attemptLater(this.#context, this.#call, () => this.#step());
 
   start(): void {
-    const counted = this.#context.member.kv.range({
-      ...this.#request,
-      revision: this.#revision,
-      limit: 0,
-      countOnly: true,
-    });
-    if ("code" in counted) return refuseCall(this.#context, this.#call, counted);
-    this.#count = counted.count;
-    if (this.#request.countOnly) return this.#sendLast([]);
     const cursor = this.#context.member.kv.openRange({
       key: this.#request.key,
       rangeEnd: this.#request.rangeEnd,
       revision: this.#revision,
       limit: this.#request.limit > 0 ? this.#request.limit : 0,
-      countOnly: false,
+      countOnly: this.#request.countOnly,
       keysOnly: this.#request.keysOnly,
       keysOnlyWithLease: this.#context.keysOnlyWithLease,
     });
@@ -119,13 +111,16 @@ class RangeStream {
 
   #step(): void {
     if (this.#cursor === undefined) return;
+    if (attemptAfter(this.#context, this.#call, this.#cursor.prepare(), () => this.#step())) return;
+    const count = this.#cursor.count();
     const left = this.#limit - this.#sent - this.#chunk.length;
     const wanted = Math.min(this.#chunkRecords - this.#chunk.length, left);
     const kvs = wanted > 0 ? this.#cursor.next(wanted, SLICE_BYTES) : [];
-    if (kvs === "compacted") {
+    if (kvs === "compacted" || count === "compacted") {
       this.#close();
       return failCall(this.#call, errors.Compacted);
     }
+    this.#count = count;
     if (kvs.length === 0 && wanted > 0) return this.#sendLast(this.#chunk);
     for (const kv of kvs) {
       this.#chunkBytes += sizeFramedPair(kv.length);

@@ -16,6 +16,7 @@ import {
   CLUSTER_ORIGIN,
   CLUSTER_PRIORITIES,
   CLUSTER_TOKENS,
+  type Compression,
   META_DIGEST,
   type ReadView,
   type Row,
@@ -25,7 +26,7 @@ import {
   TABLES,
   type VerifiedSlice,
 } from "#backend";
-import { xxh32 } from "#base";
+import { type Wait, xxh32 } from "#base";
 import { decodeStateDigest, encodeStateDigest, optionalAlarmIn } from "#wire";
 import { EffectLog } from "./effect-log.ts";
 import { StateChain } from "./state-chain.ts";
@@ -72,6 +73,22 @@ export class DigestingBackend implements Backend {
 
   get(table: Table, key: Buffer, isBorrowed?: boolean): Buffer | undefined {
     return this.#inner.get(table, key, isBorrowed);
+  }
+
+  get compression(): Compression {
+    return this.#inner.compression;
+  }
+
+  get isCold(): boolean {
+    return this.#inner.isCold;
+  }
+
+  prefetch(keys: readonly Buffer[]): Wait {
+    return this.#inner.prefetch(keys);
+  }
+
+  prefetchScan(lo: Buffer, limit: number, bytesMax: number): Wait {
+    return this.#inner.prefetchScan(lo, limit, bytesMax);
   }
 
   sizeOf(table: Table, key: Buffer): number | undefined {

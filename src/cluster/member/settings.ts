@@ -11,6 +11,8 @@ export type Retention =
 /** What the operator may set; every field has etcd's default in server/. */
 export interface MemberSettings {
   readonly quotaBytes: number;
+  /** The backends that the member is given compress values. Default: false. */
+  readonly compressesValues?: boolean;
   readonly requestBytesMax: number;
   /** When applied changes are committed to the store. A field that is 0 takes the default. */
   readonly commitInterval: CommitInterval;

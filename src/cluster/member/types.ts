@@ -4,7 +4,7 @@
  */
 import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome } from "#apply";
 import type { Authorizer, AuthReader, Caller } from "#auth";
-import type { Counter, Histogram, SlicedTask } from "#base";
+import type { Counter, Histogram, SlicedTask, Wait } from "#base";
 import type { RepairEventKind, RepairEventRow } from "#integrity";
 import type { EtcdError } from "#errors";
 import type { HashOutcome, RangeCursor, RangeQuery, Store } from "#mvcc";
@@ -190,6 +190,8 @@ export interface MemberDiagnostics {
 
 /** Reads of the local store. They are linearizable only after `Member.readIndex`. */
 export interface MemberKv {
+  /** What to wait for before `range` of one key or of a count, so that it causes no pause. */
+  prepareRange(request: RangeRequest): Wait;
   range(request: RangeRequest): RangeResponse | EtcdError;
   openRange(query: RangeQuery): RangeCursor | EtcdError;
   /** A transaction that only reads (TX-12). A large one returns a task to finish or cancel. */

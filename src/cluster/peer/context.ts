@@ -8,7 +8,7 @@ import {
   WRITE_TIMEOUT_MS,
 } from "./limits.ts";
 import type { PeerOptions } from "./types.ts";
-import { HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";
+import { COMPRESSED_RECORDS, HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";
 
 export interface Context extends PeerOptions {
   readonly processId: string;
@@ -44,6 +44,7 @@ export function requestHeaders(context: Context): Record<string, string> {
     ...zoneHeader(context),
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
+    ...(context.compressesValues === true && { [HEADER.compressedRecords]: COMPRESSED_RECORDS }),
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
     ...(handler.origin !== undefined && { [HEADER.origin]: handler.origin }),
   };
@@ -62,6 +63,7 @@ export function answerHeaders(context: Context): HttpHeaders {
     ...zoneHeader(context),
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
+    ...(context.compressesValues === true && { [HEADER.compressedRecords]: COMPRESSED_RECORDS }),
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
     ...(handler.origin !== undefined && { [HEADER.origin]: handler.origin }),
   };

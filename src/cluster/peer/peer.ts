@@ -20,7 +20,7 @@ import { SnapshotSender } from "./snapshot-sender.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { StreamWriter } from "./stream-writer.ts";
 import { UrlPicker } from "./url-picker.ts";
-import { takesStores } from "./versions.ts";
+import { takesCompressedStores, takesStores } from "./versions.ts";
 
 /** The callbacks that the transport gives to each of its peers. */
 export interface PeerEvents {
@@ -44,6 +44,7 @@ export class Peer {
   release: PeerRelease | undefined;
   /** Whether the peer accepts snapshots as Holdfast store files, and not only as bbolt files. */
   takesStores = false;
+  takesCompressedStores = false;
   readonly #context: Context;
   readonly #events: PeerEvents;
   readonly #readers: readonly StreamReader[];
@@ -139,6 +140,7 @@ export class Peer {
   know(headers: HttpHeaders): void {
     this.release = releaseOf(headers);
     this.takesStores = takesStores(headers);
+    this.takesCompressedStores = takesCompressedStores(headers);
   }
 
   #fields(kind: StreamKind, error?: string): Record<string, unknown> {

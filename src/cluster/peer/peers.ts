@@ -162,8 +162,9 @@ class Network implements PeerNetwork {
     this.#context.timers.soon(() => this.#context.handler.snapshotSent(message.to, true));
   }
 
-  takesStores(id: bigint): boolean {
-    return this.#peers.get(id)?.takesStores ?? false;
+  takesStores(id: bigint, isCompressed = false): boolean {
+    const peer = this.#peers.get(id);
+    return peer?.takesStores === true && (!isCompressed || peer.takesCompressedStores);
   }
 
   releaseOf(id: bigint): PeerRelease | undefined {

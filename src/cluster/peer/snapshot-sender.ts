@@ -22,7 +22,7 @@ import type { TransportMetrics } from "./metrics.ts";
 import { isRemoval } from "./pipeline.ts";
 import { encodeBlocks } from "./snapshot-blocks.ts";
 import type { UrlPicker } from "./url-picker.ts";
-import { BLOCK_ENCODING, HEADER, STORE_FORMAT } from "./versions.ts";
+import { BLOCK_ENCODING, HEADER, STORE_FORMAT, takesCompressedStores } from "./versions.ts";
 
 export interface SnapshotSenderOptions {
   readonly id: bigint;
@@ -204,7 +204,7 @@ export class SnapshotSender {
   async #askForOffer(
     url: string,
     { from, snapshot }: Message,
-    { format }: SnapshotSource,
+    { format, hasCompressedValues = false }: SnapshotSource,
   ): Promise<Offer> {
     const { dialTimeoutMs, http, forwardTimeoutMs } = this.#context;
     const { index = 0, term = 0 } = snapshot?.metadata ?? {};
@@ -222,6 +222,10 @@ export class SnapshotSender {
     const body = await readAll(answer.body, FORWARDED_BYTES_MAX, forwardTimeoutMs);
     const text = body.toString("latin1").trim();
     if (answer.status !== 200) throw new Error(`status ${answer.status}: ${text.slice(0, 200)}`);
+    // The peer may have restarted since the transfer began, even with an earlier release.
+    if (hasCompressedValues && !takesCompressedStores(answer.headers)) {
+      throw new SnapshotRejected("the peer no longer accepts compressed values");
+    }
     return {
       offset: /^\d{1,15}$/.test(text) ? Number(text) : 0,
       takesBlocks: answer.headers[HEADER.snapshotEncoding] === BLOCK_ENCODING,

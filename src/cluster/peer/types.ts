@@ -22,6 +22,8 @@ export interface PeerOptions {
   readonly digests: Digests;
   /** Without one, snapshots are sent and received uncompressed. */
   readonly compressor?: Compressor | undefined;
+  /** This member accepts a store file with compressed values. */
+  readonly compressesValues?: boolean;
   readonly entropy: Entropy;
   readonly logger: Logger;
   /** The etcd version announced to peers, such as "3.7.1". */

@@ -48,6 +48,8 @@ export const HEADER = {
   /** The snapshot format that a member accepts besides bbolt, and the format of a transfer. */
   snapshotsTaken: "x-holdfast-snapshots",
   snapshotFormat: "x-holdfast-format",
+  /** Set by a member with --value-compression: the format of compressed records that it accepts. */
+  compressedRecords: "x-holdfast-records",
   /** The encoding that the response with a snapshot's offset offers, or that a transfer uses. */
   snapshotEncoding: "x-holdfast-encoding",
 } as const;
@@ -57,6 +59,13 @@ export const BLOCK_ENCODING = "zstd-blocks-1";
 
 /** The native format (datadir/native-snapshot.ts). Bump when the file or record format changes. */
 export const STORE_FORMAT = "store-1";
+
+/** The format of backend/compressed-record.ts. */
+export const COMPRESSED_RECORDS = "zstd-1";
+
+export function takesCompressedStores(headers: HttpHeaders): boolean {
+  return headers[HEADER.compressedRecords] === COMPRESSED_RECORDS;
+}
 
 export function takesStores(headers: HttpHeaders): boolean {
   return headers[HEADER.snapshotsTaken] === STORE_FORMAT;

@@ -30,7 +30,7 @@ export { NumberList } from "./number-list.ts";
 export { parseSize } from "./parse-size.ts";
 export { parentOf } from "./path.ts";
 export { Prng } from "./prng.ts";
-export { type Sliced, SlicedTask, WorkBudget } from "./slices.ts";
+export { type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from "./slices.ts";
 export {
   fromHalves,
   hex16,

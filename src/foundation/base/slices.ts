@@ -5,8 +5,22 @@
  * Slices are measured in units of work and never in time, so they are the same on every run.
  */
 
-/** A computation that yields to the event loop after each slice (a bounded amount of work). */
-export type Sliced<T> = Generator<void, T, void>;
+/**
+ * Background work that will make the caller's next step quick, such as a disk read; undefined
+ * if none is needed. It never rejects, and going on without it is slow but correct.
+ */
+export type Wait = Promise<void> | undefined;
+
+/**
+ * A computation that yields to the event loop after each slice (a bounded amount of work). It may
+ * yield what the next slice should wait for.
+ */
+export type Sliced<T> = Generator<Wait, T, void>;
+
+/** Yields only if there is something to wait for. */
+export function* waitFor(wait: Wait): Sliced<void> {
+  if (wait !== undefined) yield wait;
+}
 
 export class WorkBudget {
   /** Units of work between two yields. One unit is about the cost of deleting one key. */
@@ -41,12 +55,14 @@ export class WorkBudget {
 
 /** A computation that has yielded and is unfinished. Its owner must finish or cancel it. */
 export class SlicedTask<T extends object> {
-  readonly #work: Generator<void, T | undefined, void>;
+  /** What the next `step` should wait for. */
+  wait: Wait;
+  readonly #work: Sliced<T | undefined>;
 
   /** Runs `work` to its first yield. Returns its result if it finished, else a task to resume. */
   static start<T extends object>(work: Sliced<T>): T | SlicedTask<T> {
     const first = work.next();
-    return first.done === true ? first.value : new SlicedTask(work);
+    return first.done === true ? first.value : new SlicedTask(work, first.value);
   }
 
   /** Runs the computation to its end without yielding, which blocks the event loop. */
@@ -58,13 +74,15 @@ export class SlicedTask<T extends object> {
     }
   }
 
-  private constructor(work: Sliced<T>) {
+  private constructor(work: Sliced<T>, wait: Wait) {
     this.#work = work;
+    this.wait = wait;
   }
 
   /** Runs the computation to its next yield. Returns undefined until it has finished. */
   step(): T | undefined {
     const next = this.#work.next();
+    this.wait = next.done === true ? undefined : next.value;
     return next.done === true ? next.value : undefined;
   }
 

@@ -18,6 +18,8 @@ export interface SnapshotSource {
   readonly isCold?: boolean;
   /** Defaults to "bbolt". */
   readonly format?: SnapshotFormat;
+  /** Only a member with --value-compression may receive it. */
+  readonly hasCompressedValues?: boolean;
   readonly sizeBytes: number;
   /**
    * Yields the bytes from `offset` on. "bbolt": every read is identical, and the consumer owns the
@@ -173,7 +175,7 @@ export interface PeerNetwork {
   /** Sends MsgSnap and takes ownership of `source`. The result is reported to `snapshotSent`. */
   sendSnapshot(message: Message, source: SnapshotSource): void;
   /** Whether the member accepts snapshots in "store" format. If absent, no member does. */
-  takesStores?(id: bigint): boolean;
+  takesStores?(id: bigint, isCompressed?: boolean): boolean;
   /** Whether the member is known to be Holdfast rather than etcd. */
   isHoldfast(id: bigint): boolean;
   /**

@@ -44,6 +44,7 @@ import {
   RECOVERY_READY,
   REJOIN_NOTE,
   Replay,
+  recordFormat,
 } from "#datadir";
 import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } from "#host";
 import { CHECKPOINT_KEY } from "#mvcc";
@@ -167,6 +168,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   await finishInstall({ disk, paths: { ...paths, wal: own.wal }, openBackend, openReadOnly });
   const backend = await openBackend(paths.store);
   try {
+    await recordFormat(disk, paths, backend.compression);
     onStep("replaying the WAL");
     const replay = await Replay.open(backend, yieldToLoop);
     const reader = await readWal(disk, own.wal, backend.applied);

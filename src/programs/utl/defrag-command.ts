@@ -1,6 +1,7 @@
 /** `defrag`: rewrites the store of a stopped member without its free pages (UT-01). */
-import { CliError, type CliOutput } from "#cli";
-import { explainFileError } from "#host";
+import { CliError, type CliOutput, switchFlag } from "#cli";
+import { recordFormat } from "#datadir";
+import { explainFileError, hostDisk } from "#host";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
 import type { UtlCommand } from "./types.ts";
@@ -15,10 +16,20 @@ export const defrag: UtlCommand = {
       says: "return free space to the file system",
     },
   ],
-  flags: [DATA_DIR_FLAG],
+  flags: [
+    DATA_DIR_FLAG,
+    switchFlag(
+      "value-compression",
+      "compress all values, or with =false none, which restores format 1; default: as the store is",
+    ),
+  ],
   run: ({ io }, _args, flags) =>
     defragment(
-      { dataDirectory: flags.text("data-dir"), timeoutMs: flags.durationMs("timeout") },
+      {
+        dataDirectory: flags.text("data-dir"),
+        timeoutMs: flags.durationMs("timeout"),
+        compresses: flags.isGiven("value-compression") ? flags.on("value-compression") : undefined,
+      },
       io,
     ),
 };
@@ -26,6 +37,7 @@ export const defrag: UtlCommand = {
 interface DefragOptions {
   readonly dataDirectory: string;
   readonly timeoutMs: number;
+  readonly compresses: boolean | undefined;
 }
 
 async function defragment(options: DefragOptions, io: CliOutput): Promise<void> {
@@ -36,6 +48,7 @@ async function defragment(options: DefragOptions, io: CliOutput): Promise<void> 
       const before = backend.sizeBytes().total;
       log("defragmenting", { path: paths.store, "current-db-size-bytes": before });
       await backend.defragment();
+      await recordFormat(hostDisk, paths, backend.compression);
       const after = backend.sizeBytes().total;
       log("finished defragmenting", {
         path: paths.store,

@@ -1,6 +1,6 @@
 /** Opens the store of a stopped member, holding its directory lock. */
 import { type Backend, openLmdbBackend, openStoreReadOnly } from "#backend";
-import { type DataDirectory, findDataDirectory } from "#datadir";
+import { type DataDirectory, findDataDirectory, recordFormat } from "#datadir";
 import {
   DirectoryInUse,
   type DirectoryLock,
@@ -20,6 +20,8 @@ export interface OfflineOptions {
   readonly timeoutMs: number;
   /** Opens the store read-only. */
   readonly isReadOnly: boolean;
+  /** Whether to compress the values that are written. Default: if the store has format 2. */
+  readonly compresses?: boolean | undefined;
 }
 
 /**
@@ -31,7 +33,7 @@ export async function withStore<T>(
   io: CliOutput,
   work: (backend: Backend, paths: DataDirectory) => Promise<T>,
 ): Promise<T> {
-  const { dataDirectory, isReadOnly } = options;
+  const { dataDirectory, isReadOnly, compresses } = options;
   const member = `${dataDirectory}/member`;
   if (!(await hostDisk.exists(member))) {
     throw new CliError(`data-dir "${dataDirectory}" has no member: no such directory`);
@@ -39,9 +41,10 @@ export async function withStore<T>(
   const lock = await takeLock(options, io);
   try {
     const paths = await findDataDirectory(hostDisk, dataDirectory);
+    if (compresses === true) await recordFormat(hostDisk, paths, "active");
     const backend = isReadOnly
       ? await openStoreReadOnly(paths.store)
-      : await openLmdbBackend({ directory: paths.store });
+      : await openLmdbBackend({ directory: paths.store, compresses });
     try {
       return await work(backend, paths);
     } finally {
@@ -50,6 +53,7 @@ export async function withStore<T>(
   } finally {
     // Even a read-only open creates files that the member must be able to write.
     giveOwner(member, `${member}/store`);
+    giveOwner(member, `${member}/format`);
     await lock.release();
   }
 }

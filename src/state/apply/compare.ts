@@ -3,6 +3,7 @@
  * equal and unknown results hold (DV-12), although no client sends them.
  */
 import type { Sliced, WorkBudget } from "#base";
+import type { RecordRef } from "#mvcc";
 import {
   type Compare,
   CompareResult,
@@ -14,7 +15,7 @@ import {
   keyValueValue,
   keyValueVersion,
 } from "#wire";
-import { type PagedView, RangePages, unitsToRead } from "./range-pages.ts";
+import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
 
 const EMPTY = Buffer.alloc(0);
 
@@ -36,8 +37,11 @@ export function* holdAll(
       if (budget.spend(1)) yield;
     }
     for (; page.length > 0; page = pages.next()) {
-      for (const ref of page) {
-        const kv = ref.read();
+      const ahead = new RecordsAhead(view.prefetching, page);
+      for (let at = 0; at < page.length; at += 1) {
+        const wait = ahead.reach(at);
+        if (wait !== undefined) yield wait;
+        const kv = (page[at] as RecordRef).read();
         if (budget.spend(unitsToRead(kv))) yield;
         if (!holdsFor(compare, kv)) return false;
       }

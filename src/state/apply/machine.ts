@@ -11,10 +11,18 @@
 import type { AlarmSet } from "#alarm";
 import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "#auth";
 import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET, CLUSTER_PRIORITIES } from "#backend";
-import { assert, parseJsonObject, type Sliced, SlicedTask, WorkBudget } from "#base";
+import {
+  assert,
+  parseJsonObject,
+  type Sliced,
+  SlicedTask,
+  type Wait,
+  waitFor,
+  WorkBudget,
+} from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { Lessor } from "#lease";
-import type { RevisionChanges, Store, WriteTransaction } from "#mvcc";
+import type { KeyAt, RevisionChanges, Store, WriteTransaction } from "#mvcc";
 import { QuotaTable, type Tally } from "#quotas";
 import { V2Permissions, V2Store } from "#v2store";
 import type {
@@ -29,6 +37,7 @@ import type {
   RaftOperation,
   RaftRequest,
   RangeRequest,
+  RequestOp,
   TxnRequest,
   V2Request,
 } from "#wire";
@@ -247,8 +256,12 @@ class StateMachine implements Machine {
     isWaited: boolean,
   ): ApplyOutcome | Sliced<ApplyOutcome> {
     switch (operation.kind) {
-      case "put":
-        return this.#put(operation.put, header, isWaited);
+      case "put": {
+        const { put } = operation;
+        const wait = this.#store.isCold ? this.#prefetchOld([operation], isWaited) : undefined;
+        if (wait === undefined) return this.#put(put, header, isWaited);
+        return after(wait, () => this.#put(put, header, isWaited));
+      }
       case "deleteRange":
         return this.#deleteRange(operation.deleteRange, header, isWaited);
       case "txn":
@@ -279,7 +292,9 @@ class StateMachine implements Machine {
       case "auth":
         return this.#changeAuth(index, operation.auth, header);
       case "quota":
-        return this.#quota(index, operation, header);
+        return after(this.quotas.prefetchCount(operation.quota), () =>
+          this.#quota(index, operation, header),
+        );
       case "v2":
         return this.#v2(operation.request, header);
       case "v2FromEtcd":
@@ -287,6 +302,18 @@ class StateMachine implements Machine {
       case "unknown":
         return errors.NotCapable;
     }
+  }
+
+  /** Prefetches the old records that the puts among `operations` will read. */
+  #prefetchOld(operations: readonly RequestOp[], isWaited: boolean): Wait {
+    const keys: KeyAt[] = [];
+    for (const operation of operations) {
+      if (operation.kind !== "put") continue;
+      const { key, ignoreValue, ignoreLease, prevKv } = operation.put;
+      const isRead = ignoreValue || ignoreLease || (prevKv && isWaited);
+      if (isRead || this.quotas.limitsPrefixes) keys.push({ key, revision: 0 });
+    }
+    return keys.length === 0 ? undefined : this.#store.prefetchKeys(keys);
   }
 
   #put(put: PutRequest, caller: Caller, isWaited: boolean): ApplyOutcome {
@@ -338,6 +365,7 @@ class StateMachine implements Machine {
     const run = new TxnRun({ store, leases: this.#lessor, path, records, budget });
     const refusal = run.check(request);
     if (refusal !== undefined) return refusal;
+    if (store.isCold) yield* waitFor(this.#prefetchOld(operationsOn(request, path), isWaited));
     if (this.quotas.limitsPrefixes) {
       const excess = yield* this.quotas.checkTxn(operationsOn(request, path), budget);
       if (excess !== undefined) return excess;
@@ -493,6 +521,11 @@ class StateMachine implements Machine {
     this.#members.put({ ...member, name, clientUrls });
     return { kind: "memberAttributesSet" };
   }
+}
+
+function* after(wait: Wait, apply: () => ApplyOutcome): Sliced<ApplyOutcome> {
+  yield* waitFor(wait);
+  return apply();
 }
 
 function withinLimits(

@@ -1,9 +1,11 @@
 /** Walks a range of any size a page at a time, without reading or counting its records. */
-import type { RangeQuery, RecordRef } from "#mvcc";
+import type { Wait } from "#base";
+import type { Prefetching, RangeQuery, RecordRef } from "#mvcc";
 
 /** The store at one revision, or a write transaction with its own writes. */
 export interface PagedView {
   readonly revision: number;
+  readonly prefetching: Prefetching;
   locate(query: RangeQuery): RecordRef[];
   count(query: RangeQuery): number;
 }
@@ -14,6 +16,25 @@ const BYTES_PER_UNIT = 4_096;
 
 export function unitsToRead(record: Buffer): number {
   return 1 + record.length / BYTES_PER_UNIT;
+}
+
+/** Prefetches ahead of a pass over located records, from when the store is cold. */
+export class RecordsAhead {
+  readonly #store: Prefetching;
+  readonly #refs: readonly RecordRef[];
+  #end = 0;
+
+  constructor(store: Prefetching, refs: readonly RecordRef[]) {
+    this.#store = store;
+    this.#refs = refs;
+  }
+
+  /** Call it before reading the record at `at`. */
+  reach(at: number): Wait {
+    if (at < this.#end || !this.#store.isCold) return undefined;
+    this.#end = at + PAGE_RECORDS;
+    return this.#store.prefetch(this.#refs.slice(at, this.#end));
+  }
 }
 
 export class RangePages {

@@ -60,7 +60,7 @@ function* pinned(
   const pin = store.pin(oldestRevisionOf(store, txn));
   try {
     while (slice.done !== true) {
-      yield;
+      yield slice.value;
       if (pin.isCompacted) return errors.Compacted;
       slice = work.next();
     }

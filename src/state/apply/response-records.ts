@@ -5,7 +5,7 @@
  * only if the whole response is within its limits, so an oversized one is never built. Nothing here
  * changes the state: a write is done whether or not its response can be sent.
  */
-import type { Key, Sliced, WorkBudget } from "#base";
+import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import { Code, EtcdError } from "#errors";
 import { LoadedRecord, type RangeQuery, type RecordRef } from "#mvcc";
 import {
@@ -16,7 +16,7 @@ import {
   SortTarget,
   sizeFramedPair,
 } from "#wire";
-import { type PagedView, RangePages, unitsToRead } from "./range-pages.ts";
+import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
 import { hasRevisionFilter, isWanted, pointQuery, withoutValue } from "./range.ts";
 import { Ranking } from "./ranking.ts";
 
@@ -59,12 +59,13 @@ export class ResponseRecords {
     const response: RangeResponse = { revision: view.revision, kvs: [], more: false, count: 0 };
     if (this.tooLarge !== undefined) return response;
     const query = this.#queryOf(request, view.revision);
+    yield* waitFor(view.prefetching.prepareCount(query));
     response.count = view.count(query);
-    // Counting at a past revision visits every key changed since, so yield right afterwards.
+    // Even a short count at a past revision can be a slice's worth of work.
     const isPast = request.revision > 0 && request.rangeEnd !== "";
     if (this.#budget.spend(isPast ? this.#budget.left : 1)) yield;
     if (request.countOnly || response.count === 0) return response;
-    const refs = yield* this.#select(new RangePages(view, query), request, response);
+    const refs = yield* this.#select(view, query, request, response);
     this.#unread.push({ refs, take: (kv) => void response.kvs.push(kv) });
     return response;
   }
@@ -99,7 +100,12 @@ export class ResponseRecords {
   }
 
   /** Selects the records for the response, in reverse order. Sets `response.more`. */
-  *#select(pages: RangePages, request: RangeRequest, response: RangeResponse): Sliced<RecordRef[]> {
+  *#select(
+    view: PagedView,
+    query: RangeQuery,
+    request: RangeRequest,
+    response: RangeResponse,
+  ): Sliced<RecordRef[]> {
     const { sortTarget, sortOrder } = request;
     const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
     const ranking =
@@ -109,9 +115,13 @@ export class ResponseRecords {
     const needsRecord = ranking !== undefined || hasRevisionFilter(request);
     const dropsValue = request.keysOnly && sortTarget === SortTarget.VALUE;
     const refs: RecordRef[] = [];
+    const pages = new RangePages(view, query);
     let found = 0;
     for (let page = pages.next(); page.length > 0; page = pages.next()) {
-      for (const located of page) {
+      const ahead = new RecordsAhead(view.prefetching, page);
+      for (const [at, located] of page.entries()) {
+        const wait = ahead.reach(at);
+        if (wait !== undefined) yield wait;
         const kv = needsRecord ? located.read() : undefined;
         if (this.#budget.spend(kv === undefined ? 1 : unitsToRead(kv))) yield;
         if (kv !== undefined && !isWanted(kv, request)) continue;

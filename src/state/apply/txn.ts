@@ -6,7 +6,7 @@
  * then is the first byte written, so nothing is ever half done. Comparisons, deletes and reads
  * cover ranges of any size, so they run in slices.
  */
-import { assert, type Sliced, type WorkBudget } from "#base";
+import { assert, type Sliced, waitFor, type WorkBudget } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { LeaseTable } from "#lease";
 import type { Store, WriteTransaction } from "#mvcc";
@@ -33,6 +33,7 @@ import type { ResponseRecords } from "./response-records.ts";
 export function viewOf(store: Store): PagedView {
   return {
     revision: store.currentRevision,
+    prefetching: store,
     locate: (query) => store.locate(query),
     count: (query) => store.count(query),
   };
@@ -229,6 +230,7 @@ export function* executeDelete(
   let deleted = 0;
   for (let from = key; ; ) {
     const keysMax = budget.left;
+    yield* waitFor(tx.prefetchDelete(from, rangeEnd, keysMax));
     const keys = tx.deleteRange(from, rangeEnd, keysMax);
     deleted += keys.length;
     if (budget.spend(Math.max(1, keys.length))) yield;

@@ -47,10 +47,10 @@ test("openDataDirectory: repairs the format file after any one byte is corrupted
 test("openDataDirectory: refuses a newer format, naming both versions (SV-02)", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
-  writeFileSync(`${root}/member/format`, "holdfast 2\n");
+  writeFileSync(`${root}/member/format`, "holdfast 3\n");
   await assert.rejects(openDataDirectory(hostDisk, root), (error: Error) => {
     assert.ok(error instanceof DataDirectoryError);
-    assert.match(error.message, /format 2, this version reads up to 1; start the newer version/);
+    assert.match(error.message, /format 3, this version reads up to 2; start the newer version/);
     return true;
   });
 });

@@ -2,7 +2,7 @@
  * The layout of a member's data directory, and the check of its format version.
  *
  *   <data>/lock/holder     the file that a running process locks (host/directory-lock.ts)
- *   <data>/member/format   "holdfast 1", sealed (sealed-file.ts): the version of this layout
+ *   <data>/member/format   "holdfast 1", or 2 if values may be compressed; sealed (sealed-file.ts)
  *   <data>/member/wal/     the log, in etcd's segment format
  *   <data>/member/store/   the store
  *   <data>/member/store.damaged-1/  an unusable store (set-aside.ts); the newest two are kept
@@ -18,14 +18,15 @@
  *   <data>/restore.scratch/         working directory of a restore (backup/)
  *   <data>/disaster.ready/          an interrupted recovery, to be finished first (disaster/)
  */
+import type { Compression } from "#backend";
 import { parentOf } from "#base";
 import type { Disk } from "#io";
 import { sealed, unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
 
-const FORMAT = 1;
+const FORMAT_COMPRESSED = 2;
 const FORMAT_PREFIX = "holdfast ";
-export const FORMAT_LINE = `${FORMAT_PREFIX}${FORMAT}`;
+export const FORMAT_LINE = `${FORMAT_PREFIX}1`;
 const FORMAT_TEXT = /^holdfast [1-9]\d*$/;
 
 export interface DataDirectory {
@@ -168,6 +169,18 @@ export function pathsOf(root: string, walDirectory?: string): DataDirectory {
   };
 }
 
+/** Makes the format file say whether the store may hold compressed values. */
+export async function recordFormat(
+  disk: Disk,
+  { root }: DataDirectory,
+  compression: Compression,
+): Promise<void> {
+  const path = `${root}/member/format`;
+  const line = compression === "none" ? FORMAT_LINE : `${FORMAT_PREFIX}${FORMAT_COMPRESSED}`;
+  const found = await readWhole(disk, path);
+  if (found?.equals(sealed(line)) !== true) await writeSealed(disk, path, line);
+}
+
 /** With `repairs`, rewrites a format file that is missing, lacks checksums or is partly corrupt. */
 async function checkFormat(
   disk: Disk,
@@ -185,13 +198,13 @@ async function checkFormat(
     );
   }
   const number = Number(found.slice(FORMAT_PREFIX.length));
-  if (number > FORMAT) {
+  if (number > FORMAT_COMPRESSED) {
     throw new DataDirectoryError(
-      `data directory ${root} has format ${number}, this version reads up to ${FORMAT}; start the ` +
-        "newer version that wrote it, or put back a copy from before that one was started",
+      `data directory ${root} has format ${number}, this version reads up to ${FORMAT_COMPRESSED}; ` +
+        "start the newer version that wrote it, or put back a copy from before that one was started",
     );
   }
-  if (repairs && bytes?.equals(sealed(wanted)) !== true) await writeSealed(disk, path, wanted);
+  if (repairs && bytes?.equals(sealed(found)) !== true) await writeSealed(disk, path, found);
 }
 
 /** Undefined if the file names no format. Early versions wrote one line without a checksum. */

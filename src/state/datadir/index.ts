@@ -8,6 +8,7 @@ export {
   LOST_AND_FOUND,
   openDataDirectory,
   pathsOf,
+  recordFormat,
   RECOVERY_READY,
   RESTORE_SCRATCH,
 } from "./data-directory.ts";

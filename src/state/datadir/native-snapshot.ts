@@ -39,7 +39,8 @@ export async function openNativeSnapshot(
     const isCold = await isMostlyUncached(store, options.disk);
     if (isCold) store.bypassCache?.();
     const index = await openIndex(store, options);
-    return { snapshot: new NativeSnapshot(store, index, isCold), applied: store.applied };
+    const snapshot = new NativeSnapshot(store, index, isCold, backend.compression !== "none");
+    return { snapshot, applied: store.applied };
   } catch (error) {
     store.close();
     throw error;
@@ -87,13 +88,20 @@ async function openIndex(
 class NativeSnapshot implements SnapshotSource {
   readonly format = "store";
   readonly isCold: boolean;
+  readonly hasCompressedValues: boolean;
   readonly sizeBytes: number;
   readonly #store: StoreFile;
   readonly #index: IndexFile | undefined;
   readonly #footer: Buffer;
   #isClosed = false;
 
-  constructor(store: StoreFile, index: IndexFile | undefined, isCold: boolean) {
+  constructor(
+    store: StoreFile,
+    index: IndexFile | undefined,
+    isCold: boolean,
+    hasCompressedValues: boolean,
+  ) {
+    this.hasCompressedValues = hasCompressedValues;
     // Without a saved key index the receiver reads every record at once, so it should cache them.
     this.isCold = isCold && index !== undefined;
     this.#store = store;

@@ -8,7 +8,7 @@
  * the applied index, so a stale one from the sender has no effect.
  */
 import type { AppliedPoint, Backend } from "#backend";
-import { META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
+import { isDictionaryKey, META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
 import { errorText, parentOf } from "#base";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
 import type { Disk, OpenFile } from "#io";
@@ -48,6 +48,10 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
   await move(disk, snapshotPath, `${directory}/${STORE_FILE_NAME}`);
   const backend = await openReceived(options);
   try {
+    if (backend.compression === "inactive") {
+      const reason = "the store has compressed values, but --value-compression is off here";
+      throw new SnapshotRefused(snapshotPath, reason);
+    }
     await checkRows(backend, options);
     const { index, term } = backend.applied;
     if (index !== point.index || term !== point.term) {
@@ -148,6 +152,7 @@ async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<v
   for (const table of TABLES) {
     if (table === "key" && !options.areRecordsChecked) continue;
     for (let lo = Buffer.alloc(0); ; ) {
+      if (table === "key") await backend.prefetchScan(lo, ROWS_PER_SCAN, CHUNK_BYTES);
       const rows = backend.scan(table, lo, undefined, ROWS_PER_SCAN, CHUNK_BYTES);
       for (const row of rows) checkRow(checker, table, row);
       const last = rows.at(-1);
@@ -169,10 +174,11 @@ function checkDigest(backend: Backend, { digest, snapshotPath }: TakeStoreOption
   );
 }
 
-/** Empties table `local`, except for the row that points to the received key index checkpoint. */
+/** Empties table `local`, except for dictionaries and the row of the received index checkpoint. */
 function dropLocal(backend: Backend, layout: NativeSnapshotLayout): void {
   const rows = backend.scan("local", Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY);
   for (const { key, value } of rows) {
+    if (isDictionaryKey(key)) continue;
     const isIndex = key.equals(CHECKPOINT_KEY) && layout.indexBytes > 0;
     if (isIndex && checkpointNumber(value) === layout.indexNumber) continue;
     backend.delete("local", key);

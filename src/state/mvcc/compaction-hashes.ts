@@ -1,8 +1,12 @@
 /**
  * etcd hashes the history while it compacts, and afterwards answers HashKV for that revision with
  * this hash and the previous compact revision. This does the same, and keeps as many hashes.
+ *
+ * It gives up on a large history, so that a compaction does not cost a read of the whole store.
+ * HashKV for that revision is then computed on request, as etcd does after a restart.
  */
 import { type Backend, isStoreDamage } from "#backend";
+import type { Wait } from "#base";
 import { RecordHash } from "./hash-kv.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { lowestKey } from "./revision.ts";
@@ -10,21 +14,24 @@ import type { HashOutcome } from "./types.ts";
 
 const KEPT_MAX = 10;
 const STEP_BYTES = 1024 * 1024;
+/** Of uncompressed values, so that all members give up alike. */
+const HISTORY_BYTES_MAX = 256 * 1024 * 1024;
 
 interface Job {
   readonly hash: RecordHash;
   readonly revision: number;
   readonly compactRevision: number;
   next: Buffer;
+  bytes: number;
 }
 
 export class CompactionHashes {
-  readonly #backend: Pick<Backend, "scan">;
+  readonly #backend: Pick<Backend, "prefetchScan" | "scan">;
   readonly #index: KeyIndex;
   #kept: HashOutcome[] = [];
   #job: Job | undefined;
 
-  constructor(backend: Pick<Backend, "scan">, index: KeyIndex) {
+  constructor(backend: Pick<Backend, "prefetchScan" | "scan">, index: KeyIndex) {
     this.#backend = backend;
     this.#index = index;
   }
@@ -35,8 +42,12 @@ export class CompactionHashes {
 
   /** Nothing after `compactRevision` may be removed until `step` returns false. */
   begin(revision: number, compactRevision: number): void {
-    const hash = new RecordHash({ index: this.#index, revision, compactRevision }, revision);
-    this.#job = { hash, revision, compactRevision, next: lowestKey(0) };
+    const hash = new RecordHash({ index: this.#index, revision, compactRevision }, true);
+    this.#job = { hash, revision, compactRevision, next: lowestKey(0), bytes: 0 };
+  }
+
+  prefetchStep(rowsMax: number): Wait {
+    return this.#job && this.#backend.prefetchScan(this.#job.next, rowsMax + 1, STEP_BYTES);
   }
 
   /** Hashes up to `rowsMax` records. Returns whether any remain. */
@@ -46,7 +57,14 @@ export class CompactionHashes {
     const hi = lowestKey(job.revision + 1);
     try {
       const rows = this.#backend.scan("key", job.next, hi, rowsMax, STEP_BYTES);
-      for (const { key, value } of rows) job.hash.record(key, value);
+      for (const { key, value } of rows) {
+        job.hash.record(key, value);
+        job.bytes += value.length;
+      }
+      if (job.bytes > HISTORY_BYTES_MAX) {
+        this.#job = undefined;
+        return false;
+      }
       const last = rows.at(-1);
       if (last !== undefined) job.next = Buffer.concat([last.key, Buffer.of(0)]);
       if (this.#backend.scan("key", job.next, hi, 1).length > 0) return true;

@@ -6,7 +6,7 @@
  *   `finishedCompactRev` after the last. They reach the disk in that order too (CP-04, DB-04).
  */
 import type { Backend } from "#backend";
-import type { Key } from "#base";
+import type { Key, Wait } from "#base";
 import { CompactionHashes } from "./compaction-hashes.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { READERS_STEPS_MAX, SLICE_KEYS, STEPS_PER_RECORD } from "./limits.ts";
@@ -100,6 +100,10 @@ export class Compaction {
 
   release(): void {
     this.#holds -= 1;
+  }
+
+  prefetchStep(recordsMax: number): Wait {
+    return this.hashes.prefetchStep(recordsMax * STEPS_PER_RECORD);
   }
 
   /** Drops at most `recordsMax` records; false when nothing is left to do. */

@@ -4,7 +4,7 @@
  * at the hash revision would keep them, so members agree whether or not they have removed the
  * compacted records yet.
  */
-import type { ReadView } from "#backend";
+import type { Backend, ReadView } from "#backend";
 import { crc32c } from "#base";
 import { keyValueKey } from "#wire";
 import type { KeyIndex } from "./key-index.ts";
@@ -15,8 +15,11 @@ const SLICE_BYTES = 1024 * 1024;
 
 export interface HashJob {
   readonly view: ReadView;
+  readonly backend: Pick<Backend, "prefetchScan">;
   readonly index: KeyIndex;
   readonly revision: number;
+  /** Whether any key is live at `revision`. */
+  readonly hasLiveKeys: boolean;
   /** The compact revision when the hash was requested. */
   readonly compactRevision: number;
   yieldToLoop(): Promise<void>;
@@ -25,10 +28,11 @@ export interface HashJob {
 /** The caller must pause compaction until this settles. */
 export async function hashRecords(job: HashJob): Promise<number> {
   const { view, index, revision, compactRevision } = job;
-  const hash = new RecordHash({ index, revision, compactRevision });
+  const hash = new RecordHash({ index, revision, compactRevision }, job.hasLiveKeys);
   const hi = lowestKey(revision + 1);
   let lo = lowestKey(0);
   for (;;) {
+    await job.backend.prefetchScan(lo, SLICE_ROWS, SLICE_BYTES);
     const rows = view.scan("key", lo, hi, SLICE_ROWS, SLICE_BYTES);
     for (const { key, value } of rows) hash.record(key, value);
     const last = rows.at(-1);
@@ -45,12 +49,13 @@ export class RecordHash {
   readonly #keptAt: number;
   value = crc32c(0, Buffer.from("key", "latin1"));
 
-  constructor(scope: Pick<HashJob, "index" | "revision" | "compactRevision">, keptAt?: number) {
-    const { index, revision, compactRevision } = scope;
+  constructor(
+    scope: Pick<HashJob, "index" | "revision" | "compactRevision">,
+    hasLiveKeys: boolean,
+  ) {
     this.#scope = scope;
     // With no live key, etcd's set of revisions to keep is empty, and then it skips none.
-    this.#keptAt =
-      keptAt ?? (index.count("", undefined, revision) === 0 ? compactRevision : revision);
+    this.#keptAt = hasLiveKeys ? scope.revision : scope.compactRevision;
   }
 
   record(key: Buffer, value: Buffer): void {

@@ -39,7 +39,8 @@ export async function hashRows(given: RowsToHash): Promise<HashOutcome | "compac
   }
   const revision = given.revision > 0 ? given.revision : newest;
   const limit = given.revision > 0 ? given.revision : Number.MAX_SAFE_INTEGER;
-  const hash = new RecordHash({ index, revision, compactRevision });
+  const hasLiveKeys = index.count("", undefined, revision) > 0;
+  const hash = new RecordHash({ index, revision, compactRevision }, hasLiveKeys);
   for await (const rows of open()) {
     for (const { key, value } of rows) {
       const main = mainOf(key);

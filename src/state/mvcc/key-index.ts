@@ -10,7 +10,7 @@ import { assert, type Key } from "#base";
 import { DroppedRevisions } from "./dropped-revisions.ts";
 import { KeySlots } from "./key-slots.ts";
 import type { Leaf } from "./key-nodes.ts";
-import { KeyTree, type KeyTreeLoader } from "./key-tree.ts";
+import { KeyTree, type KeyTreeLoader, type PartialCount } from "./key-tree.ts";
 import { type Cut, RevisionHistory } from "./revision-history.ts";
 
 /** Newer than every revision: reads see what is current, inside a transaction too. */
@@ -147,8 +147,18 @@ export class KeyIndex {
 
   /** Live keys with lo <= key < hi (undefined = no end) at `revision`. */
   count(lo: Key, hi: Key | undefined, revision: number): number {
-    if (revision >= this.#tree.newest) return this.#tree.countLive(lo, hi);
-    return this.#tree.countLiveAt(lo, hi, revision);
+    return this.countPart(lo, hi, revision, Number.POSITIVE_INFINITY).count;
+  }
+
+  /** As `count`, but stops after `leavesMax` leaves that have changed since `revision`. */
+  countPart(lo: Key, hi: Key | undefined, revision: number, leavesMax: number): PartialCount {
+    if (this.isCurrent(revision)) return { count: this.#tree.countLive(lo, hi), next: undefined };
+    return this.#tree.countLiveAt(lo, hi, revision, leavesMax);
+  }
+
+  /** Whether no key has changed after `revision`. */
+  isCurrent(revision: number): boolean {
+    return revision >= this.#tree.newest;
   }
 
   /**

@@ -46,6 +46,18 @@ export interface KeyTreeLoader {
   finish(): void;
 }
 
+export interface PartialCount {
+  readonly count: number;
+  /** The first key that was not counted; undefined if the count is complete. */
+  readonly next: Key | undefined;
+}
+
+interface CountJob {
+  readonly revision: number;
+  leavesLeft: number;
+  next: Key | undefined;
+}
+
 export class KeyTree {
   readonly #slots: KeySlots;
   readonly #isLiveAt: (slot: number, revision: number) => boolean;
@@ -164,9 +176,11 @@ export class KeyTree {
     return Math.max(0, below - this.#liveBelow(lo));
   }
 
-  /** Counts the live keys of a range at an old revision. */
-  countLiveAt(lo: Key, hi: Key | undefined, revision: number): number {
-    return this.#countAt(this.#root, lo, hi, revision);
+  /** Counts the live keys of a range at an old revision, reading at most `leavesMax` leaves. */
+  countLiveAt(lo: Key, hi: Key | undefined, revision: number, leavesMax: number): PartialCount {
+    const job: CountJob = { revision, leavesLeft: leavesMax, next: undefined };
+    const count = this.#countAt(this.#root, lo, hi, job);
+    return { count, next: job.next };
   }
 
   /** The leftmost leaf. Following `next` from it visits all entries. */
@@ -277,7 +291,8 @@ export class KeyTree {
     return count;
   }
 
-  #countAt(node: Node, lo: Key | undefined, hi: Key | undefined, revision: number): number {
+  #countAt(node: Node, lo: Key | undefined, hi: Key | undefined, job: CountJob): number {
+    const { revision } = job;
     if (lo === undefined && hi === undefined) {
       if (node.newest <= revision) return node.live;
       if (node.newest === revision + 1 && node.liveBefore !== UNCOUNTED) return node.liveBefore;
@@ -286,6 +301,11 @@ export class KeyTree {
     if (node.isLeaf) {
       const first = lo === undefined ? 0 : this.#lowerBound(node, lo);
       const end = hi === undefined ? node.count : this.#lowerBound(node, hi);
+      if (job.leavesLeft <= 0 && first < end) {
+        job.next = this.#slots.key(node.slotAt(first));
+        return 0;
+      }
+      job.leavesLeft -= 1;
       for (let at = first; at < end; at += 1) {
         if (this.#isLiveAt(node.slotAt(at), revision)) count += 1;
       }
@@ -293,10 +313,10 @@ export class KeyTree {
     }
     const first = lo === undefined ? 0 : searchBranch(node, lo);
     const last = hi === undefined ? node.children.length - 1 : searchBranch(node, hi);
-    for (let at = first; at <= last; at += 1) {
+    for (let at = first; at <= last && job.next === undefined; at += 1) {
       const child = node.children[at] as Node;
       const childLo = at === first ? lo : undefined;
-      count += this.#countAt(child, childLo, at === last ? hi : undefined, revision);
+      count += this.#countAt(child, childLo, at === last ? hi : undefined, job);
     }
     return count;
   }

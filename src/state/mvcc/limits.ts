@@ -19,6 +19,8 @@ export const NEXT_CHANGE_KEYS = 64;
 export const SLICE_KEYS = 5_000;
 /** Minimum number of records written between two checkpoints of the key index. */
 export const CHECKPOINT_RECORDS = 100_000;
+/** For checkpoints, this many bytes of values cost as much to replay as one more record. */
+export const CHECKPOINT_RECORD_BYTES = 4_096;
 /**
  * A checkpoint is due when the records written since the last one reach this share of the indexed
  * revisions. This bounds the replay after a crash, at a cost of ten revisions written per put.

@@ -1,11 +1,18 @@
-import type { ByteWriter, Key } from "#base";
+import type { Backend } from "#backend";
+import type { ByteWriter, Key, Wait } from "#base";
 import { type EncodedKeyValue, encodePair } from "#wire";
 import type { Compaction } from "./compaction.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
+import type { RangeCounts } from "./range-counts.ts";
+import { rowKeyOf } from "./records.ts";
 import type { RangeCursor, RangeQuery } from "./types.ts";
 
+const PREFETCHED_RECORDS = 512;
+
 interface CursorHost {
+  readonly backend: Backend;
+  readonly counts: RangeCounts;
   readonly index: KeyIndex;
   readonly compaction: Compaction;
   record(query: RangeQuery, key: Key, slot: number, isBorrowed?: boolean): EncodedKeyValue;
@@ -29,6 +36,9 @@ export class StoreCursor implements RangeCursor {
   readonly #query: RangeQuery;
   #position: Position;
   #mark: Position;
+  #count: number | undefined;
+  /** The number of records from the position on that have been prefetched. */
+  #prefetched = 0;
 
   constructor(host: CursorHost, query: RangeQuery, revision: number) {
     this.#host = host;
@@ -52,15 +62,43 @@ export class StoreCursor implements RangeCursor {
 
   restart(): void {
     this.#position = this.#mark;
+    this.#prefetched = 0;
+  }
+
+  get isAtEnd(): boolean {
+    return this.#position.remaining <= 0;
+  }
+
+  prepare(): Wait {
+    if (this.#isCompacted) return undefined;
+    const { backend, counts, index } = this.#host;
+    if (this.#count === undefined) {
+      const span = spanOf(this.#query.key, this.#query.rangeEnd);
+      const isCounted = !span.isPoint && !isEmptySpan(span);
+      const wait = isCounted ? counts.prepare(span.lo, span.hi, this.revision) : undefined;
+      // Take the result at once, before other counts can displace it.
+      if (wait !== undefined) return wait.then(() => void this.count());
+      this.count();
+    }
+    if (!backend.isCold || this.#prefetched > 0 || this.isAtEnd) return undefined;
+    const max = Math.min(PREFETCHED_RECORDS, this.#position.remaining);
+    const keys: Buffer[] = [];
+    this.#visit((_key, slot) => {
+      const isInIndex = this.#query.keysOnly && index.isNewest(slot);
+      if (!isInIndex) keys.push(rowKeyOf(index.main, index.sub));
+      this.#prefetched += 1;
+      return this.#prefetched < max;
+    });
+    return backend.prefetch(keys);
   }
 
   count(): number | "compacted" {
     if (this.#isCompacted) return "compacted";
     const { key, rangeEnd } = this.#query;
     const span = spanOf(key, rangeEnd);
-    if (isEmptySpan(span)) return 0;
-    const hi = span.isPoint ? `${key}\0` : span.hi;
-    return this.#host.index.count(key, hi, this.revision);
+    const { counts, index } = this.#host;
+    if (span.isPoint) this.#count ??= Number(index.locate(key, this.revision));
+    return (this.#count ??= isEmptySpan(span) ? 0 : counts.count(key, span.hi, this.revision));
   }
 
   get #isCompacted(): boolean {
@@ -104,23 +142,32 @@ export class StoreCursor implements RangeCursor {
     const { lo, hi, remaining } = this.#position;
     const max = Math.min(maxRecords, remaining);
     if (max <= 0) return 0;
+    const { backend } = this.#host;
     let count = 0;
     let last = lo;
-    const step = (key: Key, slot: number): boolean => {
+    let wantsMore = true;
+    this.#visit((key, slot) => {
       count += 1;
       last = key;
-      return visit(key, slot) && count < max;
-    };
-    const { index } = this.#host;
+      wantsMore = visit(key, slot) && count < max && (count < this.#prefetched || !backend.isCold);
+      return wantsMore;
+    });
     const isDescending = this.#query.isDescending === true;
-    if (isDescending) index.walkBack(lo, hi, this.revision, step);
-    else index.walk(lo, hi, this.revision, step);
+    this.#prefetched = Math.max(0, this.#prefetched - count);
     this.#position = {
       lo: isDescending ? lo : `${last}\0`,
       hi: isDescending ? last : hi,
-      remaining: count === 0 ? 0 : remaining - count,
+      remaining: wantsMore ? 0 : remaining - count,
     };
     return count;
+  }
+
+  /** Visits keys from the position on, until `visit` returns false. */
+  #visit(visit: (key: Key, slot: number) => boolean): void {
+    const { index } = this.#host;
+    const { lo, hi } = this.#position;
+    if (this.#query.isDescending === true) index.walkBack(lo, hi, this.revision, visit);
+    else index.walk(lo, hi, this.revision, visit);
   }
 
   close(): void {

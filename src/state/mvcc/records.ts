@@ -40,6 +40,11 @@ export function recordSize(backend: Backend, main: number, sub: number): number 
   return bytes;
 }
 
+/** The key of a record's row, owned by the caller. */
+export function rowKeyOf(main: number, sub: number): Buffer {
+  return Buffer.from(revisionKey(main, sub, false));
+}
+
 /** A record in the store, by its revision. */
 export class StoredRecord implements RecordRef {
   readonly key: Key;
@@ -54,12 +59,42 @@ export class StoredRecord implements RecordRef {
     this.#sub = sub;
   }
 
+  rowKey(): Buffer {
+    return rowKeyOf(this.#main, this.#sub);
+  }
+
   sizeBytes(): number {
     return recordSize(this.#backend, this.#main, this.#sub);
   }
 
   read(): EncodedKeyValue {
     return readRecord(this.#backend, this.#main, this.#sub);
+  }
+}
+
+/** A superseded record without its value. The index does not have its other fields. */
+export class OldKeyOnlyRecord implements RecordRef {
+  readonly key: Key;
+  readonly #stored: StoredRecord;
+  readonly #withLease: boolean;
+  #record: EncodedKeyValue | undefined;
+
+  constructor(stored: StoredRecord, withLease: boolean) {
+    this.key = stored.key;
+    this.#stored = stored;
+    this.#withLease = withLease;
+  }
+
+  rowKey(): Buffer {
+    return this.#stored.rowKey();
+  }
+
+  sizeBytes(): number {
+    return this.read().length;
+  }
+
+  read(): EncodedKeyValue {
+    return (this.#record ??= keyOnly(this.#stored.read(), this.#withLease));
   }
 }
 
@@ -72,6 +107,8 @@ export class LoadedRecord implements RecordRef {
     this.key = key;
     this.#record = record;
   }
+
+  rowKey(): undefined {}
 
   sizeBytes(): number {
     return this.#record.length;
@@ -100,7 +137,11 @@ export function keyOnlyRecord(
       lease: withLease ? index.lease(slot) : 0n,
     });
   }
-  const record = decodeKeyValue(readRecord(backend, index.main, index.sub));
+  return keyOnly(readRecord(backend, index.main, index.sub), withLease);
+}
+
+function keyOnly(stored: EncodedKeyValue, withLease: boolean): EncodedKeyValue {
+  const record = decodeKeyValue(stored);
   record.value = EMPTY;
   if (!withLease) record.lease = 0n;
   return marshalKeyValue(record);

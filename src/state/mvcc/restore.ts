@@ -124,6 +124,7 @@ async function scanInto(
   let last = after;
   let records = 0;
   for (;;) {
+    await backend.prefetchScan(from, SLICE_ROWS, SLICE_BYTES);
     const rows = backend.scan("key", from, undefined, SLICE_ROWS, SLICE_BYTES);
     for (const row of rows) last = indexRecord(index, row.key, row.value);
     records += rows.length;

@@ -5,23 +5,38 @@
  * nor promises. Read next: key-index.ts, write-transaction.ts, compaction.ts, restore.ts.
  */
 import { type Backend, BackendFailed } from "#backend";
-import { assert, type Key } from "#base";
+import { assert, type Key, type Wait } from "#base";
 import { type EncodedKeyValue, valueBytesOf } from "#wire";
 import { type CheckpointFile, recordsUntilCheckpoint } from "./checkpoint.ts";
 import type { Compaction } from "./compaction.ts";
 import { hashRecords } from "./hash-kv.ts";
 import { type KeyIndex, LATEST } from "./key-index.ts";
-import { CHECKPOINT_RECORDS, NEXT_CHANGE_KEYS, SORTED_LEASE_KEYS_MAX } from "./limits.ts";
+import {
+  CHECKPOINT_RECORDS,
+  CHECKPOINT_RECORD_BYTES,
+  NEXT_CHANGE_KEYS,
+  SORTED_LEASE_KEYS_MAX,
+} from "./limits.ts";
 import { isEmptySpan, refusalOf, spanOf, type Span } from "./range.ts";
-import { keyOnlyRecord, LoadedRecord, readRecord, recordSize, StoredRecord } from "./records.ts";
+import {
+  keyOnlyRecord,
+  LoadedRecord,
+  OldKeyOnlyRecord,
+  readRecord,
+  recordSize,
+  rowKeyOf,
+  StoredRecord,
+} from "./records.ts";
+import { RangeCounts } from "./range-counts.ts";
 import { StoreCursor } from "./range-cursor.ts";
-import { readChanges, readRevisions } from "./stored-changes.ts";
+import { prefetchChanges, readChanges, readRevisions } from "./stored-changes.ts";
 import type {
   ChangeCursor,
   CheckpointingStore,
   CompactOutcome,
   StoreStats,
   HashOutcome,
+  KeyAt,
   RangeCursor,
   RangeOutcome,
   RangeQuery,
@@ -51,11 +66,14 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   keyCount: number;
   putBytes = 0;
   readonly compaction: Compaction;
+  readonly counts: RangeCounts;
   readonly #checkpoint: CheckpointFile | undefined;
   readonly #yieldToLoop: () => Promise<void>;
   #isCheckpointing = false;
-  /** Records that a restart would have to replay. Many may share one revision. */
+  /** Records that a restart would have to replay. Large ones count several times. */
   #tailRecords: number;
+  /** The part of `putBytes` that has been added to `#tailRecords`. */
+  #tailPutBytes = 0;
   /** After a failed checkpoint, the next is not due until `#tailRecords` reaches this. */
   #retryRecords = 0;
   #isWriting = false;
@@ -72,6 +90,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     this.compaction = parts.compaction;
     this.#checkpoint = parts.checkpoint;
     this.#yieldToLoop = parts.yieldToLoop;
+    this.counts = new RangeCounts(parts.index, parts.yieldToLoop);
     this.compaction.onTombstoneDropped = (main) => {
       if (parts.checkpoint?.noteTombstoneDropped(main) !== true) return;
       this.#tailRecords = this.index.keys + this.index.oldRevisions;
@@ -105,7 +124,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     if (isEmptySpan(span)) return { kind: "ok", kvs: [], count: 0 };
     const kvs = query.countOnly ? [] : this.#collect(query, span, revision);
     const isWhole = !query.countOnly && (query.limit <= 0 || kvs.length < query.limit);
-    const count = isWhole ? kvs.length : this.index.count(span.lo, span.hi, revision);
+    const count = isWhole ? kvs.length : this.counts.count(span.lo, span.hi, revision);
     return { kind: "ok", kvs, count };
   }
 
@@ -133,8 +152,50 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
 
   /** A reference to the record that the index has just located. */
   #ref(query: RangeQuery, key: Key, slot: number): RecordRef {
-    if (query.keysOnly) return new LoadedRecord(key, this.record(query, key, slot));
-    return new StoredRecord(this.backend, key, this.index.main, this.index.sub);
+    const { index, backend } = this;
+    if (query.keysOnly && index.isNewest(slot)) {
+      return new LoadedRecord(key, this.record(query, key, slot));
+    }
+    const stored = new StoredRecord(backend, key, index.main, index.sub);
+    return query.keysOnly ? new OldKeyOnlyRecord(stored, query.keysOnlyWithLease === true) : stored;
+  }
+
+  get isCold(): boolean {
+    return this.backend.isCold;
+  }
+
+  prefetch(refs: readonly RecordRef[]): Wait {
+    if (!this.isCold) return undefined;
+    return this.backend.prefetch(
+      refs.map((ref) => ref.rowKey()).filter((key) => key !== undefined),
+    );
+  }
+
+  prefetchKeys(keys: readonly KeyAt[]): Wait {
+    if (!this.isCold) return undefined;
+    const { index } = this;
+    const rowKeys: Buffer[] = [];
+    for (const { key, revision } of keys) {
+      const isLive = index.locate(key, revision <= 0 ? LATEST : revision);
+      if (isLive) rowKeys.push(rowKeyOf(index.main, index.sub));
+    }
+    return this.backend.prefetch(rowKeys);
+  }
+
+  prepareCount(query: RangeQuery): Wait {
+    const { key, rangeEnd, revision } = query;
+    if (rangeEnd === "" || revision <= 0) return undefined;
+    const span = spanOf(key, rangeEnd);
+    if (isEmptySpan(span) || revision < this.compaction.scrubbedRevision) return undefined;
+    return this.counts.prepare(span.lo, span.hi, revision, this.#isWriting);
+  }
+
+  prefetchChanges(main: number, sub: number, maxChanges: number): Wait {
+    return prefetchChanges(this.backend, { main, sub }, maxChanges);
+  }
+
+  prefetchCompactStep(maxRecords: number): Wait {
+    return this.compaction.prefetchStep(maxRecords);
   }
 
   count(query: RangeQuery): number {
@@ -145,7 +206,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const revision = query.revision <= 0 ? currentRevision : query.revision;
     const span = spanOf(query.key, query.rangeEnd);
     if (span.isPoint) return this.index.locate(query.key, revision) ? 1 : 0;
-    return isEmptySpan(span) ? 0 : this.index.count(span.lo, span.hi, revision);
+    return isEmptySpan(span) ? 0 : this.counts.count(span.lo, span.hi, revision);
   }
 
   pin(revision: number): RevisionPin {
@@ -198,7 +259,9 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     if (changeCount === 0) return;
     this.currentRevision += 1;
     this.keyCount = this.index.liveKeys - this.#bumpKeys;
-    this.#tailRecords += changeCount;
+    this.#tailRecords +=
+      changeCount + (this.putBytes - this.#tailPutBytes) / CHECKPOINT_RECORD_BYTES;
+    this.#tailPutBytes = this.putBytes;
   }
 
   compact(revision: number): CompactOutcome {
@@ -256,6 +319,8 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     try {
       const { index: appliedIndex } = this.backend.applied;
       await this.backend.commit();
+      await this.counts.prepare("", undefined, hashRevision);
+      const hasLiveKeys = this.counts.count("", undefined, hashRevision) > 0;
       const view = this.backend.openReadView();
       try {
         if (view.applied.index < appliedIndex) {
@@ -263,6 +328,8 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
         }
         const hash = await hashRecords({
           view,
+          backend: this.backend,
+          hasLiveKeys,
           index: this.index,
           revision: hashRevision,
           compactRevision,

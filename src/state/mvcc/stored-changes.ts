@@ -1,9 +1,28 @@
 /** Changes read back from table `key`, for watchers. Rows of an open transaction are never seen. */
 import type { Backend } from "#backend";
+import type { Wait } from "#base";
 import { CHANGES_BYTES_MAX, LISTED_CHANGES_MAX } from "./limits.ts";
 import { changeOf } from "./records.ts";
 import { lowestKey, mainOf, revisionKey, subOf } from "./revision.ts";
 import type { Change, RevisionChanges } from "./types.ts";
+
+/** The default of --max-txn-ops. Larger revisions are mostly tombstones, which share few pages. */
+const USUAL_REVISION_CHANGES = 128;
+
+/** Prefetches for `readRevisions` or `readChanges`. */
+export function prefetchChanges(
+  backend: Backend,
+  { main, sub }: { readonly main: number; readonly sub: number },
+  maxChanges: number,
+): Wait {
+  const from = revisionKey(Math.max(0, main), sub, false);
+  // `readRevisions` scans on to the end of a revision.
+  return backend.prefetchScan(
+    from,
+    2 * (maxChanges + 1) + USUAL_REVISION_CHANGES,
+    CHANGES_BYTES_MAX,
+  );
+}
 
 /** Whole revisions in [lo, last]; see `Store.changesFrom`. */
 export function readRevisions(

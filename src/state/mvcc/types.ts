@@ -4,8 +4,11 @@
  * Everything is synchronous. `range` over many keys is meant for bounded work; a large read goes
  * through a `RangeCursor`, which is pinned to a revision and taken in slices by its caller. A write
  * transaction may stay open while the event loop runs: readers see nothing of it until it ends.
+ *
+ * A read that needs the disk, or a count at an old revision, would pause the event loop. Callers
+ * avoid that by first waiting for the matching `prefetch` or `prepare` method.
  */
-import type { ByteWriter, Key, Sliced, WorkBudget } from "#base";
+import type { ByteWriter, Key, Sliced, Wait, WorkBudget } from "#base";
 import type { EncodedKeyValue } from "#wire";
 
 export interface RangeQuery {
@@ -40,6 +43,8 @@ export type RangeOutcome =
 /** A record that was found in the index and is not read yet. Valid until it is compacted. */
 export interface RecordRef {
   readonly key: Key;
+  /** The key of the row that `read` needs, if any, as a new buffer. */
+  rowKey(): Buffer | undefined;
   /** Size of what `read` returns. */
   sizeBytes(): number;
   read(): EncodedKeyValue;
@@ -84,10 +89,27 @@ export interface ChangeCursor {
   close(): void;
 }
 
+/** Keeps reads from pausing the event loop. */
+export interface Prefetching {
+  /** Records have lately needed the disk. Otherwise `prefetch` and `prefetchKeys` do nothing. */
+  readonly isCold: boolean;
+  prefetch(refs: readonly RecordRef[]): Wait;
+  /** Prefetches the record of each key at its revision (0 = the newest). */
+  prefetchKeys(keys: readonly KeyAt[]): Wait;
+  /** Makes the next count of this range quick. */
+  prepareCount(query: RangeQuery): Wait;
+}
+
+export interface KeyAt {
+  readonly key: Key;
+  readonly revision: number;
+}
+
 /** One mutating request: at most one main revision, sub-revisions in order (AP-05). */
 export interface WriteTransaction {
   /** The revision that reads inside see as current: the new one once something changed. */
   readonly revision: number;
+  readonly prefetching: Prefetching;
   range(query: RangeQuery): RangeOutcome;
   /** As `Store.locate` and `Store.count`, with this transaction's writes. */
   locate(query: RangeQuery): RecordRef[];
@@ -95,6 +117,8 @@ export interface WriteTransaction {
   put(key: Key, value: Buffer, lease: bigint): void;
   /** Deletes the first `keysMax` keys of the range, or all, and returns them in order. */
   deleteRange(key: Key, rangeEnd: Key, keysMax?: number): Key[];
+  /** Prefetches what the observer will read when `deleteRange` gets the same arguments. */
+  prefetchDelete(key: Key, rangeEnd: Key, keysMax: number): Wait;
   /** Deletes the keys attached to a lease, in key order. */
   deleteLeased(lease: bigint, budget: WorkBudget): Sliced<void>;
   /** Makes the writes visible, and returns the changes; undefined if nothing changed. */
@@ -109,6 +133,10 @@ export interface WriteObserver {
 /** A range pinned at a revision and read in slices. */
 export interface RangeCursor {
   readonly revision: number;
+  /** No record is left. A short batch does not imply it: batches end with what was prefetched. */
+  readonly isAtEnd: boolean;
+  /** Call it before each batch and before `count`, and again after each wait. */
+  prepare(): Wait;
   /**
    * The next records, at most `maxRecords` and about `maxBytes`; an empty array at the end.
    * Returns "compacted" if compaction stopped waiting for this cursor.
@@ -154,7 +182,7 @@ export interface HashOutcome {
   readonly hashRevision: number;
 }
 
-export interface Store {
+export interface Store extends Prefetching {
   readonly currentRevision: number;
   /** -1 when never compacted. */
   readonly compactRevision: number;
@@ -184,6 +212,8 @@ export interface Store {
   compact(revision: number): CompactOutcome;
   /** Removes at most `maxRecords`; false when done. member/ paces it, off the hot path. */
   compactStep(maxRecords: number): boolean;
+  /** Prefetches what the next `compactStep` will read. */
+  prefetchCompactStep(maxRecords: number): Wait;
   readonly isCompacting: boolean;
   readonly stats: StoreStats;
   /**
@@ -194,6 +224,8 @@ export interface Store {
   changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" | "large";
   /** Changes starting at (`main`, `sub`). Unlike `changesFrom`, it may end inside a revision. */
   changesWithin(main: number, sub: number, maxChanges: number): RevisionChanges[] | "compacted";
+  /** Prefetches what `changesWithin` or `changesFrom` will read. Call it even if not `isCold`. */
+  prefetchChanges(main: number, sub: number, maxChanges: number): Wait;
   /**
    * A lower bound for the first revision >= `lo` that changes a key in [key, end). Returns
    * currentRevision + 1 if there is none, and `lo` if the range has too many keys to check. `lo`

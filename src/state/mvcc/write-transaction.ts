@@ -1,8 +1,8 @@
 import type { Backend } from "#backend";
-import { assert, type Key, type Sliced, type WorkBudget } from "#base";
+import { assert, type Key, type Sliced, type Wait, waitFor, type WorkBudget } from "#base";
 import { borrowKeyValue } from "#wire";
 import { sortedSlotsOf } from "./leased-slots.ts";
-import { LISTED_CHANGES_MAX } from "./limits.ts";
+import { LISTED_CHANGES_MAX, SLICE_ROWS } from "./limits.ts";
 import { PutChange } from "./put-change.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
 import { deletedRecord, tombstoneRecord } from "./records.ts";
@@ -11,6 +11,7 @@ import { type KeyIndex, LATEST } from "./key-index.ts";
 import type {
   Change,
   ChangeCursor,
+  Prefetching,
   RangeOutcome,
   RangeQuery,
   RecordRef,
@@ -23,7 +24,7 @@ import type {
 const NO_CHANGES: Change[] = [];
 
 /** What a transaction needs of its store. */
-export interface TransactionHost {
+export interface TransactionHost extends Prefetching {
   readonly backend: Backend;
   readonly index: KeyIndex;
   readonly currentRevision: number;
@@ -57,6 +58,10 @@ export class StoreTransaction implements WriteTransaction {
 
   get revision(): number {
     return this.#count === 0 ? this.#main - 1 : this.#main;
+  }
+
+  get prefetching(): Prefetching {
+    return this.#host;
   }
 
   range(query: RangeQuery): RangeOutcome {
@@ -110,11 +115,28 @@ export class StoreTransaction implements WriteTransaction {
     return keys;
   }
 
+  prefetchDelete(key: Key, rangeEnd: Key, limit: number): Wait {
+    if (!this.#readsColdRecords) return undefined;
+    const query = { key, rangeEnd, revision: 0, limit, countOnly: false, keysOnly: false };
+    return this.#host.prefetch(this.locate(query));
+  }
+
+  /** An observer asks for the size of each old value. */
+  get #readsColdRecords(): boolean {
+    return this.#observer !== undefined && this.#host.isCold;
+  }
+
   *deleteLeased(lease: bigint, budget: WorkBudget): Sliced<void> {
     assert(this.#isOpen, "write in a transaction that has ended");
     const { slots } = this.#host.index;
-    for (const slot of yield* sortedSlotsOf(slots, lease, budget)) {
-      this.#delete(slots.key(slot));
+    const sorted = yield* sortedSlotsOf(slots, lease, budget);
+    for (let at = 0, prefetched = 0; at < sorted.length; at += 1) {
+      if (at >= prefetched && this.#readsColdRecords) {
+        prefetched = at + SLICE_ROWS;
+        const next = Array.from(sorted.slice(at, prefetched), (slot) => slots.key(slot));
+        yield* waitFor(this.#host.prefetchKeys(next.map((key) => ({ key, revision: 0 }))));
+      }
+      this.#delete(slots.key(sorted[at] as number));
       if (budget.spend(1)) yield;
     }
   }

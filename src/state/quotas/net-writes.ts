@@ -1,8 +1,15 @@
 /** What the writes of one entry amount to, worked out before any of them is executed. */
-import type { Key, Sliced, WorkBudget } from "#base";
+import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import type { Store } from "#mvcc";
 import type { RequestOp } from "#wire";
-import { disjointWithin, keysIn, type Span, spanOfPrefix, spanOfRange } from "./spans.ts";
+import {
+  disjointWithin,
+  keysIn,
+  prefetchKeys,
+  type Span,
+  spanOfPrefix,
+  spanOfRange,
+} from "./spans.ts";
 import type { Usage } from "./types.ts";
 
 /** Comparing a key with a range costs about this share of deleting one. */
@@ -60,6 +67,7 @@ export function* freedUnder(
     for (let from = lo; ; ) {
       const limit = budget.left;
       const keys = keysIn(store, { lo: from, hi }, limit);
+      yield* waitFor(prefetchKeys(store, keys));
       for (const key of keys) {
         if (puts.has(key)) continue;
         freed.bytes += key.length + (store.valueBytes(key) as number);

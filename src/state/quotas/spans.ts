@@ -1,5 +1,5 @@
 /** Ranges of keys, and reading the keys in them page by page. */
-import type { Key } from "#base";
+import type { Key, Wait } from "#base";
 import type { Store } from "#mvcc";
 import { firstKeyOf } from "./rows.ts";
 
@@ -44,4 +44,9 @@ export function keysIn(store: Store, { lo, hi }: Span, limit: number): Key[] {
   const rangeEnd = hi === NO_END ? "\0" : hi;
   const query = { key: lo, rangeEnd, revision: 0, limit, countOnly: false, keysOnly: false };
   return store.locate(query).map(({ key }) => key);
+}
+
+/** Prefetches the records that `valueBytes` reads for these keys. */
+export function prefetchKeys(store: Store, keys: readonly Key[]): Wait {
+  return store.isCold ? store.prefetchKeys(keys.map((key) => ({ key, revision: 0 }))) : undefined;
 }

@@ -6,7 +6,7 @@
  * entries are applied in between.
  */
 import type { Backend } from "#backend";
-import { humanBytes, type Sliced, type WorkBudget } from "#base";
+import { humanBytes, type Sliced, type Wait, type WorkBudget } from "#base";
 import { Code, EtcdError, PREFIX_QUOTA_EXCEEDED } from "#errors";
 import type { Store } from "#mvcc";
 import type { PutRequest, QuotaAction, QuotaSpec, RequestOp } from "#wire";
@@ -27,7 +27,7 @@ import {
   writePrefix,
   writeUser,
 } from "./rows.ts";
-import { keysIn, spanOfPrefix } from "./spans.ts";
+import { keysIn, prefetchKeys, spanOfPrefix } from "./spans.ts";
 import { Tally } from "./tally.ts";
 import type { Excess, PrefixQuota, Usage } from "./types.ts";
 
@@ -121,6 +121,16 @@ export class QuotaTable {
     if (spec.user !== "") return void this.#users.delete(spec.user);
     const others = this.#index.quotas.filter((quota) => quota.spec.prefix !== spec.prefix);
     this.#index = new PrefixIndex(others);
+  }
+
+  /** Prefetches the records that an entry for this quota may count. */
+  prefetchCount({ prefix, user }: QuotaSpec): Wait {
+    if (user !== "" || !this.#store.isCold) return undefined;
+    const span = spanOfPrefix(prefix);
+    const quota = this.#index.get(prefix);
+    const lo = quota === undefined ? span.lo : quota.uncountedFrom;
+    if (lo === undefined) return undefined;
+    return prefetchKeys(this.#store, keysIn(this.#store, { ...span, lo }, COUNT_STEP_KEYS));
   }
 
   /** Counts the next keys, if any are left, and stores the quota. */

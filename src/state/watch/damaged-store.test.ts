@@ -15,6 +15,9 @@ const WORK = 1_000_000;
 class FragileStore implements WatchedStore {
   store = new ModelStore();
   isDamaged = false;
+  isCold = false;
+  prefetchKeys = () => undefined;
+  prefetchChanges = () => undefined;
 
   get currentRevision(): number {
     return this.store.currentRevision;

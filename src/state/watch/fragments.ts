@@ -12,7 +12,7 @@ import type { FragmentedResponse } from "./watch.ts";
 /** Maximum size of a response without its events: header, IDs and flags. */
 export const OVERHEAD_BYTES = 64;
 /** Changes read from history at a time. A fragment never spans two such reads. */
-const SLICE_CHANGES = 1_024;
+export const FRAGMENT_SLICE_CHANGES = 1_024;
 
 export class Fragments {
   readonly #store: WatchedStore;
@@ -30,7 +30,7 @@ export class Fragments {
   send(response: FragmentedResponse): number {
     const { watch, revision } = response;
     const { stream } = watch;
-    const slice = this.#store.changesWithin(response.main, response.sub, SLICE_CHANGES);
+    const slice = this.#store.changesWithin(response.main, response.sub, FRAGMENT_SLICE_CHANGES);
     const refs = slice === "compacted" ? [] : refsOf(slice);
     const first = refs[0];
     if (first === undefined || first.revision > revision) {

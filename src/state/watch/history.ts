@@ -3,8 +3,8 @@
  * that is kept while any watch is behind. The cache keeps a routine compaction at the current
  * revision from canceling a watch that has only just fallen behind.
  */
-import { assert, type Key } from "#base";
-import type { ChangeCursor, RevisionChanges } from "#mvcc";
+import { assert, type Key, type Wait } from "#base";
+import type { ChangeCursor, KeyAt, RevisionChanges } from "#mvcc";
 import type { EncodedKeyValue } from "#wire";
 import type { WatchedStore } from "./types.ts";
 
@@ -40,6 +40,19 @@ export class History implements WatchedStore {
 
   get(key: Key, revision: number): EncodedKeyValue | undefined {
     return this.#store.get(key, revision);
+  }
+
+  get isCold(): boolean {
+    return this.#store.isCold;
+  }
+
+  prefetchKeys(keys: readonly KeyAt[]): Wait {
+    return this.#store.prefetchKeys(keys);
+  }
+
+  prefetchChanges(main: number, sub: number, maxChanges: number): Wait {
+    const isInMemory = this.#kept.has(main) && !this.#cursors.has(main);
+    return isInMemory ? undefined : this.#store.prefetchChanges(main, sub, maxChanges);
   }
 
   /** Adjusts the count of lagging watches. When it leaves 0, caches the `undelivered` changes. */

@@ -9,6 +9,7 @@ import { assert } from "#base";
 import type { RevisionChanges } from "#mvcc";
 import type { WatchId } from "#wire";
 import { Delivery } from "./delivery.ts";
+import { DiskWaits } from "./disk-waits.ts";
 import { Fragments } from "./fragments.ts";
 import { GroupIndex } from "./group-index.ts";
 import { History } from "./history.ts";
@@ -54,10 +55,13 @@ class Hub implements WatchHub, StreamHost {
     const { budgetBytes } = options;
     this.#history = new History(store, budgetBytes);
     this.#delivery = new Delivery(store, options.fragmentBytesMax);
+    const waitsOn = (source: WatchedStore): DiskWaits =>
+      new DiskWaits(source, this.#index, () => this.#announce());
     this.#live = new LiveQueue(
       store,
       this.#index,
       this.#delivery,
+      waitsOn(store),
       (watch) => watch.stream.fallBehind(watch),
       budgetBytes,
     );
@@ -66,6 +70,7 @@ class Hub implements WatchHub, StreamHost {
       index: this.#index,
       delivery: this.#delivery,
       fragments: new Fragments(this.#history, options.fragmentBytesMax),
+      waits: waitsOn(this.#history),
       handedRevision: () => this.#live.handedRevision,
       budgetBytes,
     });
@@ -97,7 +102,7 @@ class Hub implements WatchHub, StreamHost {
       // If the store threw, do not schedule another step: the store is about to be replaced.
       this.#isWorkAnnounced = false;
     }
-    const isMore = !this.#live.isEmpty || !this.#laggards.isEmpty;
+    const isMore = this.#live.hasWork || this.#laggards.hasWork;
     this.#isWorkAnnounced = isMore;
     return isMore;
   }

@@ -10,13 +10,14 @@ import type { Key } from "#base";
 import type { RevisionChanges } from "#mvcc";
 import { FairQueue, internalRequester, Lane } from "#scheduler";
 import type { Delivery } from "./delivery.ts";
+import type { DiskWaits } from "./disk-waits.ts";
 import { type ChangeRef, EventLists, refsOf } from "./events.ts";
-import type { Fragments } from "./fragments.ts";
+import { FRAGMENT_SLICE_CHANGES, type Fragments } from "./fragments.ts";
 import type { GroupIndex } from "./group-index.ts";
 import type { History } from "./history.ts";
 import { LargeRevision } from "./large-revision.ts";
 import type { HubStream } from "./stream.ts";
-import type { FragmentedResponse, Watch, WatchGroup } from "./watch.ts";
+import type { Watch, WatchGroup } from "./watch.ts";
 
 /** Changes read per round, adapted to stay between SLICE_BYTES_LOW and SLICE_BYTES_HIGH. */
 const SLICE_CHANGES_MIN = 1;
@@ -46,6 +47,7 @@ export interface LaggardsOptions {
   readonly index: GroupIndex;
   readonly delivery: Delivery;
   readonly fragments: Fragments;
+  readonly waits: DiskWaits;
   /** The last revision that live delivery has begun on. A watch past it can get live events. */
   readonly handedRevision: () => number;
   readonly budgetBytes?: number | undefined;
@@ -56,6 +58,7 @@ export class Laggards {
   readonly #index: GroupIndex;
   readonly #delivery: Delivery;
   readonly #fragments: Fragments;
+  readonly #waits: DiskWaits;
   readonly #handedRevision: () => number;
   readonly #budgetBytes: number | undefined;
   /** Writable streams with watches behind or fragments to send. */
@@ -63,6 +66,8 @@ export class Laggards {
   /** The same streams, in the order in which they start rounds. Clients share the work equally. */
   readonly #turns = new FairQueue<HubStream>(SLICE_CHANGES_FIRST, () => 1);
   #round: Round | undefined;
+  /** The stream, or the round's large revision, whose next slice of history has been prefetched. */
+  #prefetched: HubStream | LargeRevision | undefined;
   #sliceChanges = SLICE_CHANGES_FIRST;
 
   constructor(options: LaggardsOptions) {
@@ -70,12 +75,14 @@ export class Laggards {
     this.#index = options.index;
     this.#delivery = options.delivery;
     this.#fragments = options.fragments;
+    this.#waits = options.waits;
     this.#handedRevision = options.handedRevision;
     this.#budgetBytes = options.budgetBytes;
   }
 
-  get isEmpty(): boolean {
-    return this.#queue.size === 0;
+  /** Whether `step` can do anything now. */
+  get hasWork(): boolean {
+    return this.#queue.size > 0 && !this.#waits.isWaiting;
   }
 
   /** Queues a stream if it is writable and has catching up to do. */
@@ -95,11 +102,12 @@ export class Laggards {
   /** Does about `workMax` units of work and returns the amount. Propagates store errors. */
   step(workMax: number): number {
     let work = 0;
-    while (work < workMax) {
+    while (work < workMax && !this.#waits.isWaiting) {
       if (this.#round === undefined) {
         const opened = this.#open();
         if (opened === 0) return work;
-        this.#turns.charge(opened);
+        // A turn that waits for the disk is charged when it resumes.
+        if (this.#prefetched === undefined) this.#turns.charge(opened);
         work += opened;
         continue;
       }
@@ -119,15 +127,23 @@ export class Laggards {
 
   /** Takes the next stream and starts a round if needed. Returns the work done; 0 = idle. */
   #open(): number {
-    const stream = this.#turns.shift();
-    if (stream === undefined) {
-      // When idle, reset the read size: the next lagging watch may need only one change.
-      this.#sliceChanges = Math.min(this.#sliceChanges, SLICE_CHANGES_FIRST);
-      return 0;
+    const resumed = this.#prefetched instanceof LargeRevision ? undefined : this.#prefetched;
+    this.#prefetched = undefined;
+    const stream = resumed ?? this.#nextStream();
+    if (stream === undefined) return 0;
+    const mustWait = (main: number, sub: number | undefined, maxChanges: number): boolean => {
+      if (resumed !== undefined || !this.#waits.forHistory(main, sub, maxChanges)) return false;
+      this.#prefetched = stream;
+      return true;
+    };
+    const response = stream.fragmented;
+    if (response !== undefined) {
+      if (!stream.hasCapacity || stream.isClosed) return 1;
+      // Requeue first, because the read may throw.
+      this.enqueue(stream);
+      if (mustWait(response.main, response.sub, FRAGMENT_SLICE_CHANGES)) return 1;
+      return 1 + this.#fragments.send(response);
     }
-    stream.isQueued = false;
-    this.#queue.delete(stream);
-    if (stream.fragmented !== undefined) return this.#continueFragments(stream, stream.fragmented);
     const work = this.#cancelCompacted(stream) + 1;
     const lo = lowestCursor(stream);
     if (stream.isClosed || stream.isBlocked || lo === undefined) return work;
@@ -137,6 +153,7 @@ export class Laggards {
     }
     // Requeue before reading the store, so that the stream is not lost if the read throws.
     this.enqueue(stream);
+    if (mustWait(lo, undefined, this.#sliceChanges)) return work;
     const slice = this.#history.changesFrom(lo, this.#sliceChanges);
     if (slice === "compacted") {
       for (const watch of [...stream.behind]) {
@@ -150,6 +167,18 @@ export class Laggards {
     this.#round = this.#newRound(lo, hi, refs, undefined);
     this.#adaptSlice(slice);
     return work + refs.length;
+  }
+
+  #nextStream(): HubStream | undefined {
+    const stream = this.#turns.shift();
+    if (stream === undefined) {
+      // When idle, reset the read size: the next lagging watch may need only one change.
+      this.#sliceChanges = Math.min(this.#sliceChanges, SLICE_CHANGES_FIRST);
+      return undefined;
+    }
+    stream.isQueued = false;
+    this.#queue.delete(stream);
+    return stream;
   }
 
   #newRound(lo: number, hi: number, refs: ChangeRef[], large: LargeRevision | undefined): Round {
@@ -184,17 +213,12 @@ export class Laggards {
   #readLarge(round: Round, large: LargeRevision): number {
     // If the store throws, the round starts again from its beginning.
     this.#round = undefined;
-    const work = large.read();
+    const mustWait = this.#prefetched !== large && large.prefetch(this.#waits);
+    this.#prefetched = mustWait ? large : undefined;
+    const work = mustWait ? 1 : large.read();
     if (work === "compacted") return 1;
     this.#round = round;
     return work;
-  }
-
-  #continueFragments(stream: HubStream, response: FragmentedResponse): number {
-    if (!stream.hasCapacity) return 1;
-    // Requeue first, because the read may throw.
-    this.enqueue(stream);
-    return 1 + this.#fragments.send(response);
   }
 
   #adaptSlice(slice: readonly RevisionChanges[]): void {

@@ -4,6 +4,7 @@
  * It is read once, in slices, and the events of every group that waits for it are encoded on the
  * way. Nothing is sent before the end, because a response holds whole revisions.
  */
+import type { DiskWaits } from "./disk-waits.ts";
 import { ChangeRef, type CollectedEvents, join } from "./events.ts";
 import type { GroupIndex } from "./group-index.ts";
 import type { WatchedStore } from "./types.ts";
@@ -55,6 +56,11 @@ export class LargeRevision {
       collector.needsWhole ||= !isFragmenting;
       this.#collectors.set(group, collector);
     }
+  }
+
+  /** Prefetches the next slice. Returns whether `read` must wait for it. */
+  prefetch(waits: DiskWaits): boolean {
+    return waits.forHistory(this.#options.revision, this.#sub, SLICE_CHANGES);
   }
 
   /** Reads one slice and returns the work done. If the store throws, the pass must be dropped. */

@@ -7,6 +7,7 @@
  */
 import type { RevisionChanges } from "#mvcc";
 import type { Delivery } from "./delivery.ts";
+import type { DiskWaits } from "./disk-waits.ts";
 import { ChangeRef, type EventList, EventLists } from "./events.ts";
 import type { GroupIndex } from "./group-index.ts";
 import type { Watch, WatchGroup } from "./watch.ts";
@@ -33,6 +34,7 @@ export class LiveQueue {
   readonly #store: WatchedStore;
   readonly #index: GroupIndex;
   readonly #delivery: Delivery;
+  readonly #waits: DiskWaits;
   readonly #fallBehind: (watch: Watch) => void;
   readonly #bytesMax: number;
   #pending: RevisionChanges[] = [];
@@ -48,6 +50,7 @@ export class LiveQueue {
     store: WatchedStore,
     index: GroupIndex,
     delivery: Delivery,
+    waits: DiskWaits,
     fallBehind: (watch: Watch) => void,
     budgetBytes = PENDING_BYTES_MAX,
   ) {
@@ -55,6 +58,7 @@ export class LiveQueue {
     this.#store = store;
     this.#index = index;
     this.#delivery = delivery;
+    this.#waits = waits;
     this.#fallBehind = fallBehind;
     this.deliveredRevision = store.currentRevision;
     this.handedRevision = store.currentRevision;
@@ -62,6 +66,11 @@ export class LiveQueue {
 
   get isEmpty(): boolean {
     return this.#batch === undefined && this.#pending.length === 0;
+  }
+
+  /** Whether `step` can do anything now. */
+  get hasWork(): boolean {
+    return !this.isEmpty && !this.#waits.isWaiting;
   }
 
   /** The newest revision given to `push` or `pass`. */
@@ -103,9 +112,14 @@ export class LiveQueue {
   /** Delivers for about `workMax` units, and returns the work done. */
   step(workMax: number): number {
     let work = 0;
-    while (work < workMax) {
-      this.#batch ??= this.#take();
-      if (this.#batch === undefined) return work;
+    while (work < workMax && !this.#waits.isWaiting) {
+      if (this.#batch === undefined) {
+        this.#batch = this.#take();
+        if (this.#batch === undefined) return work;
+        if (this.#store.isCold && this.#waits.forPrevious([...new Set(this.#batch.refs.flat())])) {
+          return work;
+        }
+      }
       work += this.#deliverBatch(this.#batch, workMax - work);
       if (this.#batch !== undefined && this.#batch.groupAt >= this.#batch.groups.length) {
         this.deliveredRevision = this.#batch.hi;

@@ -64,7 +64,15 @@ export interface WatchStream {
 /** The part of the store that the hub reads. Call `storeReplaced` after swapping it. */
 export type WatchedStore = Pick<
   Store,
-  "currentRevision" | "compactRevision" | "get" | "changesFrom" | "changesWithin" | "nextChange"
+  | "currentRevision"
+  | "compactRevision"
+  | "get"
+  | "changesFrom"
+  | "changesWithin"
+  | "nextChange"
+  | "isCold"
+  | "prefetchKeys"
+  | "prefetchChanges"
 >;
 
 export interface WatchHubOptions {

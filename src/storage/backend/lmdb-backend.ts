@@ -6,24 +6,21 @@
  *   counts unclean exits (use-mark.ts).
  * See docs/design/storage.md.
  */
-import { closeSync, mkdirSync, openSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { assert, AssertionError, errorText } from "#base";
+import { assert, AssertionError, errorText, type Wait } from "#base";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
-import { closeGradually } from "./close-gradually.ts";
-import { openEnvironment } from "./lmdb-env.ts";
-import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
+import { OpenFile } from "./open-file.ts";
+import type { BinaryDatabase, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
 import type { SizeReply } from "./lmdb-writer.ts";
 import {
-  borrowRecord,
   lastKey,
   META_INDEX_KEY,
   META_TERM_KEY,
   readApplied,
   readRecord,
-  recordSize,
   rowsOf,
 } from "./lmdb-rows.ts";
 import { mergeRows } from "./merge.ts";
@@ -34,6 +31,7 @@ import {
   KEY_BYTES_MAX,
   type AppliedPoint,
   type Backend,
+  type Compression,
   type ReadView,
   type Row,
   type StoreFile,
@@ -48,6 +46,8 @@ export interface LmdbBackendOptions {
   readonly directory: string;
   /** Skips validating the file's pages, because this process has just done so. */
   readonly isChecked?: boolean;
+  /** Whether records are compressed as they are written. Default: if the store has format 2. */
+  readonly compresses?: boolean | undefined;
 }
 
 interface Waiting {
@@ -57,27 +57,16 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-/** An open store file. Once replaced, it is closed when its last view closes. */
-interface OpenFile {
-  readonly environment: Environment;
-  readonly path: string;
-  /** Keeps a removed file's blocks allocated until `closeGradually` frees them. */
-  readonly descriptor: number;
-  /** Open read views, including those of snapshot threads. */
-  views: number;
-  isRetired: boolean;
-}
-
 export async function openLmdbBackend(options: LmdbBackendOptions): Promise<Backend> {
-  const { directory, isChecked = false } = options;
+  const { directory, isChecked = false, compresses } = options;
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const sequence = newestFile(directory);
   const path = storeFileOf(directory, sequence);
   const mark = markUse(directory);
   const check = isChecked ? undefined : checkAfter(mark, path);
-  const channel = new WriterChannel({ path, check });
+  const channel = new WriterChannel({ path, check, compresses });
   try {
-    return new LmdbBackend({ directory, mark }, sequence, channel, await channel.opened);
+    return new LmdbBackend({ ...options, mark }, sequence, channel, await channel.opened);
   } catch (error) {
     await channel.close();
     // The open failed without crashing the process, so it does not count as an unclean exit.
@@ -92,6 +81,7 @@ class LmdbBackend implements Backend {
   failure: BackendFailed | undefined;
   readonly #directory: string;
   readonly #mark: UseMark;
+  readonly #compresses: boolean | undefined;
   #sequence: number;
   readonly #channel: WriterChannel;
   #file: OpenFile;
@@ -115,17 +105,18 @@ class LmdbBackend implements Backend {
   #isClosed = false;
 
   constructor(
-    { directory, mark }: { readonly directory: string; readonly mark: UseMark },
+    { directory, mark, compresses }: LmdbBackendOptions & { readonly mark: UseMark },
     sequence: number,
     channel: WriterChannel,
     size: EnvironmentSize,
   ) {
     this.#directory = directory;
     this.#mark = mark;
+    this.#compresses = compresses;
     this.#sequence = sequence;
     this.#channel = channel;
     this.#size = size;
-    this.#file = openFile(storeFileOf(directory, sequence));
+    this.#file = new OpenFile(storeFileOf(directory, sequence), () => this.#size.total);
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;
     this.#overlay.setLastKey(lastKey(this.#database(APPEND_TABLE)));
@@ -144,11 +135,30 @@ class LmdbBackend implements Backend {
     return this.#overlay.bytes;
   }
 
+  get compression(): Compression {
+    if (!this.#file.isCompressed) return "none";
+    return this.#compresses === false ? "inactive" : "active";
+  }
+
+  get isCold(): boolean {
+    return this.#file.prefetcher.isCold;
+  }
+
+  prefetch(keys: readonly Buffer[]): Wait {
+    const stored = keys.filter((key) => this.#overlay.sizeOf("key", key) === undefined);
+    return this.#file.prefetcher.rows(stored);
+  }
+
+  prefetchScan(lo: Buffer, limit: number, bytesMax: number): Wait {
+    if (this.#overlay.holdsFrom(lo)) return undefined;
+    return this.#file.prefetcher.scan(lo, limit, bytesMax);
+  }
+
   sizeOf(table: Table, key: Buffer): number | undefined {
     const found = this.#overlay.sizeOf(table, key);
     if (found !== undefined) return found ?? undefined;
     try {
-      return recordSize(this.#database(table), key);
+      return this.#file.sizeOf(table, key);
     } catch (error) {
       throw this.#readFailure(table, error);
     }
@@ -158,8 +168,7 @@ class LmdbBackend implements Backend {
     const found = this.#overlay.get(table, key);
     if (found !== undefined) return found ?? undefined;
     try {
-      const read = isBorrowed ? borrowRecord : readRecord;
-      return read(this.#database(table), table, key);
+      return this.#file.get(table, key, isBorrowed);
     } catch (error) {
       throw this.#readFailure(table, error);
     }
@@ -244,15 +253,14 @@ class LmdbBackend implements Backend {
     const transaction = root.useReadTransaction();
     // Reset again, so that later reads on the backend do not share this view's transaction.
     root.resetReadTxn();
-    file.views += 1;
+    file.hold();
     let isOpen = true;
     const close = (): void => {
       if (!isOpen) return;
       isOpen = false;
       this.#closeViews.delete(close);
       transaction.done();
-      file.views -= 1;
-      closeWhenUnused(file);
+      file.release();
     };
     this.#closeViews.add(close);
     const database = (table: Table): BinaryDatabase => {
@@ -288,12 +296,11 @@ class LmdbBackend implements Backend {
     assert(!this.#isClosed, "snapshot of a closed backend");
     const file = this.#file;
     const started = startSnapshot(file.path);
-    file.views += 1;
+    file.hold();
     this.#snapshots.add(started);
     void started.ended.then(() => {
       this.#snapshots.delete(started);
-      file.views -= 1;
-      closeWhenUnused(file);
+      file.release();
     });
     const opening = started.viewed.catch(() => undefined);
     this.#openingSnapshots.add(opening);
@@ -353,7 +360,7 @@ class LmdbBackend implements Backend {
   }
 
   /**
-   * Copies the live pages into a new file and switches to it. Writes wait in memory meanwhile, so
+   * Copies the rows into a new file and switches to it. Writes wait in memory meanwhile, so
    * the copy needs no catch-up. Reads use the old file until the switch.
    */
   async defragment(): Promise<void> {
@@ -376,7 +383,7 @@ class LmdbBackend implements Backend {
   async #moveToCopy(path: string): Promise<void> {
     const copied = await this.#channel.request({ kind: "copy", path });
     if (copied.kind === "failed") {
-      throw new BackendFailed(
+      throw backendError(
         `defragmentation failed: cannot copy the store: ${copied.message}`,
         copied.code,
       );
@@ -385,16 +392,15 @@ class LmdbBackend implements Backend {
     if (opened.kind === "failed") throw this.#notOpened(path, opened.message, opened.code);
     const old = this.#file;
     try {
-      this.#file = openFile(path);
+      this.#file = new OpenFile(path, () => this.#size.total);
     } catch (error) {
       // Fatal: the writer has switched to the new file, so the old one would give stale reads.
       throw this.#notOpened(path, (error as Error).message, failureCode(error));
     }
     this.#sequence += 1;
     this.#size = opened.size;
-    old.isRetired = true;
     for (const name of [old.path, `${old.path}-lock`]) rmSync(name, { force: true });
-    closeWhenUnused(old);
+    old.retire();
   }
 
   #notOpened(path: string, reason: string, code: string): BackendFailed {
@@ -417,7 +423,7 @@ class LmdbBackend implements Backend {
       await Promise.all(snapshots.map((snapshot) => snapshot.ended));
       this.#channel.onExit = () => {};
       await this.#channel.close();
-      await closeFile(this.#file);
+      await this.#file.close();
       unmarkUse(this.#directory, this.#mark);
     }
   }
@@ -442,7 +448,7 @@ class LmdbBackend implements Backend {
     assert(waiting !== undefined, "a writer reply must belong to a pending batch");
     this.#size = reply.size;
     // Reads must see the committed batch in LMDB before its in-memory copy is dropped.
-    this.#file.environment.root.resetReadTxn();
+    this.#file.committed();
     this.durable = waiting.batch.applied;
     this.#overlay.dropOldest();
     waiting.resolve();
@@ -456,29 +462,9 @@ class LmdbBackend implements Backend {
   }
 }
 
-function openFile(path: string): OpenFile {
-  const descriptor = openSync(path, "r+");
-  try {
-    return { environment: openEnvironment(path), path, descriptor, views: 0, isRetired: false };
-  } catch (error) {
-    closeSync(descriptor);
-    throw error;
-  }
-}
-
-async function closeFile({ environment, descriptor }: OpenFile): Promise<void> {
-  await environment.root.close();
-  // Freeing the file is slow, so do not wait. On failure, its space is just freed all at once.
-  void closeGradually(descriptor).catch(() => undefined);
-}
-
 function failureCode(error: unknown): string {
   const { code } = error as { code?: unknown };
   return typeof code === "string" ? code : "UNKNOWN";
-}
-
-function closeWhenUnused(file: OpenFile): void {
-  if (file.isRetired && file.views === 0) void closeFile(file);
 }
 
 /** Returns the current store file's number, and removes leftovers of a defragmentation. */
@@ -486,10 +472,10 @@ function newestFile(directory: string): number {
   const names = readdirSync(directory);
   const newest = newestSequence(names) ?? 1;
   for (const name of names) {
-    const sequence = newestSequence([name.replace(/-lock$|\.tmp$/, "")]);
+    const sequence = newestSequence([name.replace(/(\.tmp)?(-lock)?$/, "")]);
     if (sequence === undefined) continue;
     const isCurrent = sequence === newest;
-    if (!isCurrent || name.endsWith(".tmp")) rmSync(join(directory, name), { force: true });
+    if (!isCurrent || name.includes(".tmp")) rmSync(join(directory, name), { force: true });
   }
   return newest;
 }

@@ -1,5 +1,6 @@
 /** LMDB environment setup shared by all threads, which must use the same options. */
 import { open, type Database, type RootDatabase } from "lmdb";
+import type { Decompressor } from "./compressed-record.ts";
 import { checkHeader } from "./lmdb-header.ts";
 import { TABLE_NAMES } from "./overlay.ts";
 import { PAGE_BYTES, type Table } from "./types.ts";
@@ -7,7 +8,10 @@ import { PAGE_BYTES, type Table } from "./types.ts";
 /** Store files are accessible to their owner only. */
 export const FILE_MODE = 0o600;
 
-export type BinaryDatabase = Database<Buffer, Buffer>;
+export type BinaryDatabase = Database<Buffer, Buffer> & {
+  /** Set on table `key` of a store that may hold compressed rows. */
+  decompressor?: Decompressor;
+};
 
 /**
  * Key and value codecs for lmdb-js. Its built-in binary codec allocates two ArrayBuffers per row,

@@ -1,4 +1,5 @@
 /** Reads rows of an LMDB table and verifies their checksums. */
+import { type Decompressor, isCompressed, uncompressedBytes } from "./compressed-record.ts";
 import { DamagedTable } from "./errors.ts";
 import { type BinaryDatabase, copyOf } from "./lmdb-env.ts";
 import type { RowSource } from "./merge.ts";
@@ -14,6 +15,19 @@ interface FastDatabase {
   getBinaryFast(key: Buffer, options?: object): Uint8Array | undefined;
 }
 
+/** Verifies a stored row, and returns its value: a view of the row, unless that is compressed. */
+export function verifiedValue(
+  decompressor: Decompressor | undefined,
+  table: Table,
+  key: Buffer,
+  stored: Buffer,
+  isBorrowed = false,
+): Buffer {
+  return decompressor !== undefined && isCompressed(stored, stored.length)
+    ? decompressor.value(key, stored, stored.length, isBorrowed)
+    : checkedValue(table, key, stored);
+}
+
 /** `options` may name a read transaction. Throws CorruptRecord. */
 export function readRecord(
   database: BinaryDatabase,
@@ -23,7 +37,7 @@ export function readRecord(
 ): Buffer | undefined {
   const found = (database as FastDatabase).getBinaryFast(key, options);
   if (found === undefined) return undefined;
-  return checkedValue(table, key, copyOf(found, found.length));
+  return verifiedValue(database.decompressor, table, key, copyOf(found, found.length));
 }
 
 /** As `readRecord`, but a view of memory that the next read overwrites. */
@@ -35,13 +49,20 @@ export function borrowRecord(
   const found = (database as FastDatabase).getBinaryFast(key);
   if (found === undefined) return undefined;
   // lmdb-js returns a large value as a Uint8Array over the memory map instead of a Buffer.
-  return checkedValue(table, key, Buffer.isBuffer(found) ? found : copyOf(found, found.length));
+  const stored = Buffer.isBuffer(found) ? found : copyOf(found, found.length);
+  return verifiedValue(database.decompressor, table, key, stored, true);
 }
 
-/** Returns the value's size without copying or checking it. */
+/** Returns the value's size, without decompressing it. In format 1 it is not checked either. */
 export function recordSize(database: BinaryDatabase, key: Buffer): number | undefined {
   const found = (database as FastDatabase).getBinaryFast(key);
-  return found === undefined ? undefined : Math.max(0, found.length - CHECKSUM_BYTES);
+  if (found === undefined) return undefined;
+  if (database.decompressor !== undefined) {
+    if (isCompressed(found, found.length)) return uncompressedBytes(key, found);
+    // This may be a compressed row whose first byte is corrupt.
+    return checkedValue("key", key, copyOf(found, found.length)).length;
+  }
+  return Math.max(0, found.length - CHECKSUM_BYTES);
 }
 
 /** Rows with lo <= key < hi. Throws CorruptRecord, DamagedTable. `close` must be called. */
@@ -68,7 +89,7 @@ export function rowsOf(
         throw new DamagedTable(table, `key ${key.toString("hex")} is out of order`);
       }
       previous = text;
-      return { key, text, value: checkedValue(table, key, value) };
+      return { key, text, value: verifiedValue(database.decompressor, table, key, value) };
     },
     close: () => iterator.return?.(),
   };

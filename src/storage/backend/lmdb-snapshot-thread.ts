@@ -4,14 +4,17 @@
  *
  * Values are checked and copied into the current page directly from LMDB's memory.
  */
-import { existsSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import { toError } from "#base";
 import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
+import { isCompressed, uncompressedBytes } from "./compressed-record.ts";
+import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { BUCKETS, revisionIn, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
-import { type BinaryDatabase, keyEncoder, openEnvironment } from "./lmdb-env.ts";
+import { type BinaryDatabase, keyEncoder } from "./lmdb-env.ts";
 import { readApplied, readRecord } from "./lmdb-rows.ts";
+import { ReadAhead } from "./read-ahead.ts";
 import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
 import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
 import type { AppliedPoint, Row, Table } from "./types.ts";
@@ -53,9 +56,9 @@ interface RawRow {
 }
 
 function openView() {
-  // LMDB would create a missing file.
-  if (!existsSync(path)) throw new Error(`${path} no longer exists`);
-  const environment = openEnvironment(path);
+  // This fails for a missing file, which LMDB would create.
+  const descriptor = openSync(path, "r");
+  const environment = openStoreEnvironment(path);
   environment.root.resetReadTxn();
   const transaction = environment.root.useReadTransaction();
   const databases = new Map<Table, BinaryDatabase>();
@@ -66,7 +69,7 @@ function openView() {
   }
   const read = (table: Table, key: Buffer) =>
     readRecord(environment.tables.get(table) as BinaryDatabase, table, key, { transaction });
-  return { environment, transaction, databases, read, applied: readApplied(read) };
+  return { descriptor, environment, transaction, databases, read, applied: readApplied(read) };
 }
 
 function viewOf(bytes: Uint8Array, size = bytes.length): RawRow["value"] {
@@ -74,6 +77,7 @@ function viewOf(bytes: Uint8Array, size = bytes.length): RawRow["value"] {
 }
 
 const view = openView();
+const decompressor = decompressorOf(view.environment);
 
 function rowsOf(table: Table): Iterator<RawRow> {
   const database = view.databases.get(table) as BinaryDatabase;
@@ -81,8 +85,13 @@ function rowsOf(table: Table): Iterator<RawRow> {
   return (database.getRange(range as object) as unknown as Iterable<RawRow>)[Symbol.iterator]();
 }
 
+function isCompressedRow(table: Table, { value }: RawRow): boolean {
+  return decompressor !== undefined && table === "key" && isCompressed(value.bytes, value.size);
+}
+
 /** Throws DamagedTable when a row is too short to have a checksum. */
 function valueBytesOf(table: Table, row: RawRow): number {
+  if (isCompressedRow(table, row)) return uncompressedBytes(row.key, row.value.bytes);
   const count = row.value.size - CHECKSUM_BYTES;
   if (count < 0) throw new DamagedTable(table, `key ${row.key.toString("hex")} has no checksum`);
   return count;
@@ -102,6 +111,7 @@ function metaRows(): Row[] {
 
 function planFile(): BboltPlan & { readonly revision: number } {
   const planner = new BboltPlanner();
+  const ahead = new ReadAhead(view.descriptor);
   let revision = 1;
   for (const table of BUCKETS) {
     planner.beginBucket(table);
@@ -114,6 +124,7 @@ function planFile(): BboltPlan & { readonly revision: number } {
     }
     const rows = rowsOf(table);
     for (let step = rows.next(); step.done !== true; step = rows.next()) {
+      if (table === "key") ahead.passed(step.value.key);
       planner.row(step.value.key.length, valueBytesOf(table, step.value));
       revision = Math.max(revision, revisionIn(table, step.value.key));
     }
@@ -126,6 +137,7 @@ const ROWS_PER_CHUNK_CHECK = 64;
 
 function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
   const writer = new BboltWriter(plan, SNAPSHOT_CHUNK_BYTES);
+  const ahead = new ReadAhead(view.descriptor);
   for (const table of BUCKETS) {
     writer.beginBucket(table);
     if (table === "meta") {
@@ -137,9 +149,14 @@ function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
     try {
       for (let step = rows.next(); step.done !== true; step = rows.next()) {
         const { key, value } = step.value;
-        const valueBytes = valueBytesOf(table, step.value);
-        checkRecord(table, key, value.bytes, valueBytes);
-        writer.row(key, value.bytes, valueBytes);
+        if (table === "key") ahead.passed(key);
+        if (decompressor !== undefined && isCompressedRow(table, step.value)) {
+          writer.row(key, decompressor.value(key, value.bytes, value.size, true));
+        } else {
+          const valueBytes = valueBytesOf(table, step.value);
+          checkRecord(table, key, value.bytes, valueBytes);
+          writer.row(key, value.bytes, valueBytes);
+        }
         count += 1;
         if (count % ROWS_PER_CHUNK_CHECK === 0) yield* writer.takeFull();
       }
@@ -169,7 +186,8 @@ function handle(request: SnapshotRequest): void {
   if (request.kind === "close") {
     for (const reading of readings.values()) reading.return?.();
     view.transaction.done();
-    void view.environment.root.close().then(() => port.close());
+    closeSync(view.descriptor);
+    void closeStoreEnvironment(view.environment).then(() => port.close());
     return;
   }
   const { reading } = request;

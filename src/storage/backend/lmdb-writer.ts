@@ -11,14 +11,23 @@ import { getSystemErrorName } from "node:util";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import { errorText } from "#base";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
+import type { Compressor } from "./compressor.ts";
+import {
+  closeStoreEnvironment,
+  decompressorOf,
+  openCompressor,
+  openStoreEnvironment,
+} from "./dictionaries.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
-import { environmentSize, FILE_MODE, isFreelistEmpty, openEnvironment } from "./lmdb-env.ts";
+import { environmentSize, FILE_MODE, isFreelistEmpty } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { DamagedHeader } from "./lmdb-header.ts";
+import { verifyTable } from "./lmdb-rows.ts";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES, TABLE_NAMES } from "./overlay.ts";
 import { checkFile, type PageCheck } from "./page-check.ts";
 import { DamagedPages } from "./page-tree.ts";
 import { CHECKSUM_BYTES } from "./record-checksum.ts";
+import { rewriteStore } from "./rewrite-store.ts";
 import type { SentSegment } from "./segment-pool.ts";
 import { verifyFile } from "./verify.ts";
 
@@ -49,26 +58,45 @@ export interface WriterOptions {
   readonly path: string;
   /** How much of the file to check before opening it; undefined if it was just checked. */
   readonly check: PageCheck | undefined;
+  /** Whether to compress records; undefined to do so if the store has format 2. */
+  readonly compresses: boolean | undefined;
 }
 
 const APPEND = { append: true };
+const KEY_TABLE = TABLE_NAMES.indexOf("key");
 
 /** With less than this free, a disk counts as full. */
 const FULL_BYTES = 1024 * 1024;
 
+const { path: firstPath, check, compresses } = workerData as WriterOptions;
 /** The shared-memory segments that hold batches, by ID (segment-pool.ts). */
 const memory = new Map<number, Buffer>();
 let environment: Environment | undefined;
+let compressor: Compressor | undefined;
 let path = "";
 const databases: BinaryDatabase[] = [];
 
 function openAt(file: string): void {
   path = file;
-  environment = openEnvironment(file);
+  environment = openStoreEnvironment(file);
   databases.length = 0;
   verifyEnvironment(environment);
   for (const name of TABLE_NAMES) databases.push(environment.tables.get(name) as BinaryDatabase);
   if (isFreelistEmpty(environment)) beginFreelist(environment);
+  if (compresses ?? decompressorOf(environment) !== undefined) beginCompressing(environment);
+}
+
+function beginCompressing(opened: Environment): void {
+  opened.root.transactionSync(() => {
+    compressor = openCompressor(opened);
+    writeCommitRecord(opened);
+  });
+}
+
+async function closeFile(): Promise<void> {
+  compressor?.close();
+  compressor = undefined;
+  if (environment !== undefined) await closeStoreEnvironment(environment);
 }
 
 /**
@@ -85,7 +113,8 @@ function writeSegment(bytes: Buffer, used: number): void {
   while (at < used) {
     const marker = bytes.readUInt32LE(at);
     const keyBytes = bytes.readUInt16LE(at + 4);
-    const database = databases[bytes[at + 6] as number] as BinaryDatabase;
+    const table = bytes[at + 6] as number;
+    const database = databases[table] as BinaryDatabase;
     const flags = bytes[at + 7] as number;
     const keyAt = at + OPERATION_HEADER_BYTES;
     const valueAt = keyAt + keyBytes;
@@ -96,7 +125,8 @@ function writeSegment(bytes: Buffer, used: number): void {
       continue;
     }
     at = valueAt + marker + CHECKSUM_BYTES;
-    const value = bytes.subarray(valueAt, at);
+    let value = bytes.subarray(valueAt, at);
+    if (compressor !== undefined && table === KEY_TABLE) value = compressor.compress(value);
     if ((flags & FLAG_APPEND) !== 0) {
       // LMDB's append mode fills pages completely instead of splitting them in half.
       if (database.putSync(key, value, APPEND) as unknown as boolean) continue;
@@ -136,8 +166,14 @@ async function copyTo(target: string): Promise<void> {
   const draft = `${target}.tmp`;
   rmSync(draft, { force: true });
   try {
-    await (environment as Environment).root.backup(draft, true);
-    chmodSync(draft, FILE_MODE);
+    const source = environment as Environment;
+    if (decompressorOf(source) === undefined) {
+      await source.root.backup(draft, true);
+      chmodSync(draft, FILE_MODE);
+    } else {
+      const compresses = compressor !== undefined;
+      await rewriteStore({ source, sourcePath: path, targetPath: draft, compresses });
+    }
     syncPath(draft);
     renameSync(draft, target);
   } catch (error) {
@@ -157,7 +193,13 @@ function syncPath(name: string): void {
 
 function verify({ descriptor, lo, bytesMax }: VerifyRequest): VerifyReply {
   try {
-    const { bytes, next } = verifyFile(descriptor, Buffer.from(lo, "latin1"), bytesMax);
+    const decompressor = decompressorOf(environment as Environment);
+    // Dictionaries are used from memory, so nothing else would notice their corruption on disk.
+    if (decompressor !== undefined && lo === "") {
+      verifyTable(databases[TABLE_NAMES.indexOf("local")] as BinaryDatabase, "local");
+    }
+    const from = Buffer.from(lo, "latin1");
+    const { bytes, next } = verifyFile(descriptor, from, bytesMax, decompressor);
     return { kind: "verified", bytes, next: next?.latin1Slice() };
   } catch (error) {
     // Treat an unreadable page as corruption: its data is lost either way.
@@ -182,12 +224,12 @@ async function handle(request: Exclude<WriterRequest, VerifyRequest>): Promise<v
     case "open":
       // Make the copy's rename durable, or a power loss could lose every later write.
       if (request.check === undefined) syncPath(dirname(request.path));
-      await environment?.root.close();
+      await closeFile();
       if (request.check !== undefined) checkFile(request.path, request.check);
       openAt(request.path);
       return;
     case "close":
-      await environment?.root.close();
+      await closeFile();
       return;
   }
 }
@@ -253,5 +295,4 @@ async function serve(request: WriterRequest): Promise<void> {
 port.on("message", (request: WriterRequest) => {
   work = work.then(() => serve(request));
 });
-const { path: firstPath, check } = workerData as WriterOptions;
 work = work.then(() => serve({ kind: "open", path: firstPath, check }));

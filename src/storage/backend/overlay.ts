@@ -229,6 +229,12 @@ export class Overlay {
     return this.#find(table, key, sizeIn);
   }
 
+  /** Whether all rows of APPEND_TABLE from `key` on are in the overlay. */
+  holdsFrom(key: Buffer): boolean {
+    const oldest = [...this.sealed, this.current].find(({ appended }) => appended.length > 0);
+    return oldest !== undefined && oldest.keyAt(oldest.appended.at(0)) <= key.latin1Slice();
+  }
+
   #find<T>(
     table: Table,
     key: Buffer,

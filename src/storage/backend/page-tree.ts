@@ -30,13 +30,13 @@ const NO_ROOT = 0xffff_ffff_ffff_ffffn;
 const ORDER_FLAGS = 0x7e;
 const DEPTH_MAX = 32;
 
-const PAGE_HEADER_BYTES = 24;
-const NODE_HEADER_BYTES = 8;
+export const PAGE_HEADER_BYTES = 24;
+export const NODE_HEADER_BYTES = 8;
 const OVERFLOW_BYTES = 24;
-const BRANCH = 0x01;
-const LEAF = 0x02;
+export const BRANCH = 0x01;
+export const LEAF = 0x02;
 const OVERFLOW = 0x04;
-const NODE_BIG = 0x01;
+export const NODE_BIG = 0x01;
 const NODE_TREE = 0x02;
 
 /** Reads the tree record (MDB_db) at `at`. Its ordering flags must equal `orderFlags`. */

@@ -7,17 +7,21 @@ import { join } from "node:path";
 import { getSystemErrorName } from "node:util";
 import { assert, errorText } from "#base";
 import { verifyEnvironment } from "./commit-record.ts";
+import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
-import {
-  type BinaryDatabase,
-  type Environment,
-  environmentSize,
-  openEnvironment,
-} from "./lmdb-env.ts";
+import { type BinaryDatabase, type Environment, environmentSize } from "./lmdb-env.ts";
 import { readApplied, readRecord, recordSize, rowsOf } from "./lmdb-rows.ts";
 import { mergeRows } from "./merge.ts";
 import { checkFile } from "./page-check.ts";
-import type { AppliedPoint, Backend, ReadView, Row, Table, VerifiedSlice } from "./types.ts";
+import type {
+  AppliedPoint,
+  Backend,
+  Compression,
+  ReadView,
+  Row,
+  Table,
+  VerifiedSlice,
+} from "./types.ts";
 import { verifyByScan } from "./verify.ts";
 
 const FILE_NAME = /^data-(\d{6})\.mdb$/;
@@ -51,7 +55,7 @@ export async function openStoreReadOnly(directory: string): Promise<Backend> {
   let environment: Environment;
   try {
     checkFile(path, "whole");
-    environment = openEnvironment(path, true);
+    environment = openStoreEnvironment(path, true);
   } catch (error) {
     const { message } = error as Error;
     throw backendError(`cannot open ${path}: ${message}`, systemCode(error) ?? "DAMAGED");
@@ -60,7 +64,7 @@ export async function openStoreReadOnly(directory: string): Promise<Backend> {
     verifyEnvironment(environment);
     return new ReadOnlyBackend(path, environment);
   } catch (error) {
-    await environment.root.close();
+    await closeStoreEnvironment(environment);
     throw error;
   }
 }
@@ -80,12 +84,15 @@ class ReadOnlyBackend implements Backend {
   readonly pendingBytes = 0;
   readonly overlayBytes = 0;
   readonly failure = undefined;
+  readonly compression: Compression;
+  readonly isCold = false;
   readonly #path: string;
   readonly #environment: Environment;
 
   constructor(path: string, environment: Environment) {
     this.#path = path;
     this.#environment = environment;
+    this.compression = decompressorOf(environment) === undefined ? "none" : "inactive";
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;
   }
@@ -93,6 +100,10 @@ class ReadOnlyBackend implements Backend {
   get(table: Table, key: Buffer): Buffer | undefined {
     return this.#read(table, (database) => readRecord(database, table, key));
   }
+
+  prefetch(): undefined {}
+
+  prefetchScan(): undefined {}
 
   sizeOf(table: Table, key: Buffer): number | undefined {
     return this.#read(table, (database) => recordSize(database, key));
@@ -162,7 +173,7 @@ class ReadOnlyBackend implements Backend {
   }
 
   async close(): Promise<void> {
-    await this.#environment.root.close();
+    await closeStoreEnvironment(this.#environment);
   }
 
   #read<T>(table: Table, read: (database: BinaryDatabase) => T): T {

@@ -12,6 +12,13 @@ export function recordChecksum(key: Uint8Array, value: Uint8Array, valueBytes: n
   return xxh32(xxh32(key.length, key), value, 0, valueBytes);
 }
 
+/** A copy of the value, followed by its checksum. */
+export function withChecksum(key: Buffer, value: Buffer): Buffer {
+  const stored = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
+  stored.writeUInt32LE(recordChecksum(key, value, value.length), value.copy(stored));
+  return stored;
+}
+
 /** `recordChecksum` of a contiguous row: key at [keyAt, valueAt), value at [valueAt, end). */
 export function rowChecksum(row: Uint8Array, keyAt: number, valueAt: number, end: number): number {
   return xxh32(xxh32(valueAt - keyAt, row, keyAt, valueAt), row, valueAt, end);

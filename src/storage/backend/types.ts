@@ -7,6 +7,7 @@
  * Errors: a failed commit or sync is fatal and never retried. From then on `failure` is set,
  *   `commit` rejects with it, and the store must be reopened.
  */
+import type { Wait } from "#base";
 
 export const TABLES = [
   "alarm",
@@ -118,7 +119,23 @@ export interface VerifiedSlice {
   readonly next: Buffer | undefined;
 }
 
+/**
+ * "none": the store has format 1. "active": records are compressed as they are written. "inactive":
+ * they no longer are, but the store has format 2 until it is defragmented.
+ */
+export type Compression = "none" | "active" | "inactive";
+
 export interface Backend {
+  readonly compression: Compression;
+  /** Reads of table `key` have lately needed the disk, so call `prefetch` before them. */
+  readonly isCold: boolean;
+  /**
+   * Reads rows of table `key` on another thread, so that `get` and `sizeOf` need not wait for the
+   * disk. Skipping it or not waiting for it is always correct. The rows must never be overwritten.
+   */
+  prefetch(keys: readonly Buffer[]): Wait;
+  /** As `prefetch`, for a scan of table `key`, also in a view. Call it even if not `isCold`. */
+  prefetchScan(lo: Buffer, limit: number, bytesMax: number): Wait;
   /**
    * Undefined when absent. Throws CorruptRecord on a bad checksum. With `isBorrowed` the value may
    * be a view that is valid only until the next call of any backend, which saves a copy.
@@ -184,7 +201,10 @@ export interface Backend {
    * compaction frees: the file's header and each table's root page.
    */
   sizeBytes(): { total: number; inUse: number; fixed?: number };
-  /** Gives free pages back to the file system; reads and writes go on meanwhile. */
+  /**
+   * Gives free pages back to the file system; reads and writes go on meanwhile. Afterwards all
+   * records are compressed if `compression` was "active", and otherwise none is.
+   */
   defragment(): Promise<void>;
   /** Commits what is waiting, then closes. */
   close(): Promise<void>;

@@ -13,6 +13,8 @@ import type { PageCheck } from "./page-check.ts";
 const NAME = "in-use";
 /** Size limits for checking every page of the file, after zero and after one unclean exit. */
 const WHOLE_BYTES_MAX = [64 * 1024 * 1024, 1024 * 1024 * 1024] as const;
+/** Starts further apart are no crash loop, and do not justify reading all of a large store. */
+const CRASH_LOOP_MS = 10 * 60_000;
 
 export interface UseMark {
   /** Consecutive unclean exits before this open. */
@@ -50,6 +52,7 @@ function countUncleanExits(path: string): number {
     if ((error as { code?: string }).code === "ENOENT") return 0;
     throw error;
   }
+  if (Date.now() - statSync(path).mtimeMs > CRASH_LOOP_MS) return 1;
   const counted = Number(text);
   // A corrupt marker still indicates an unclean exit.
   return Number.isSafeInteger(counted) && counted >= 0 ? counted + 1 : 1;

@@ -1,9 +1,10 @@
 /** Checks table `key` for corruption, one slice at a time (docs/design/integrity.md). */
+import type { Decompressor } from "./compressed-record.ts";
 import { readHead } from "./lmdb-header.ts";
+import { verifiedValue } from "./lmdb-rows.ts";
 import { findTable } from "./page-check.ts";
 import { DiskPageFile } from "./page-file.ts";
 import { largeValue } from "./page-tree.ts";
-import { checkedValue } from "./record-checksum.ts";
 import type { Backend, VerifiedSlice } from "./types.ts";
 
 const SLICE_ROWS = 512;
@@ -23,15 +24,20 @@ export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): Ve
  * Implements Backend.verify for an LMDB file that is not written meanwhile. It bypasses LMDB,
  * because mapped pages stay resident once read and a corrupt one can crash the process.
  *
- * Errors: CorruptRecord, DamagedPages, DamagedHeader, and the system's.
+ * Errors: CorruptRecord, DamagedTable, DamagedPages, DamagedHeader, and the system's.
  */
-export function verifyFile(descriptor: number, lo: Buffer, bytesMax: number): VerifiedSlice {
+export function verifyFile(
+  descriptor: number,
+  lo: Buffer,
+  bytesMax: number,
+  decompressor?: Decompressor,
+): VerifiedSlice {
   const pageBytes = readHead(descriptor).head.length / 2;
   const file = new DiskPageFile(descriptor, pageBytes, pageBytes);
   const { walk, tree } = findTable(file, "key");
   let bytes = 0;
   const check = (key: Buffer, stored: Buffer): void => {
-    bytes += key.length + checkedValue("key", key, stored).length;
+    bytes += key.length + verifiedValue(decompressor, "key", key, stored, true).length;
   };
   const part = { lo, isEnough: () => bytes >= bytesMax };
   const next = walk.walkPart(tree, part, {

@@ -67,7 +67,14 @@ export class CompactionWorker {
     this.#task ??= pacer.begin();
     const bytes = this.#isBehind || hasWaited ? 0 : STEP_BYTES;
     const pauseMsMin = Math.max(restMs, hasWaited ? WAIT_MS : 0);
-    this.#timer = this.#task.after({ bytes, blockedMs, pauseMsMin }, () => this.#step());
+    this.#timer = this.#task.after({ bytes, blockedMs, pauseMsMin }, () => this.#prefetch());
+  }
+
+  #prefetch(): void {
+    this.#timer = undefined;
+    const wait = this.#options.store.prefetchCompactStep(this.#options.stepRecords);
+    if (wait === undefined) this.#step();
+    else void wait.then(() => this.#step());
   }
 
   /** Resolves when nothing is left to delete, or when the worker is closed. */
@@ -83,7 +90,7 @@ export class CompactionWorker {
   }
 
   #step(): void {
-    this.#timer = undefined;
+    if (this.#isClosed) return;
     const { store, clock, stepRecords } = this.#options;
     const before = store.stats;
     const startMs = clock.monotonicMs();

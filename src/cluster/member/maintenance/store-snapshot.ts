@@ -49,22 +49,23 @@ async function* chunksOf(options: SnapshotOptions): SnapshotStream["chunks"] {
 export async function hashStore(backend: Backend, timers: Timers): Promise<number> {
   const view = backend.openReadView();
   try {
-    return await hashBuckets(bucketsOf(view, timers));
+    return await hashBuckets(bucketsOf(backend, view, timers));
   } finally {
     view.close();
   }
 }
 
-function bucketsOf(view: ReadView, timers: Timers): BucketSource[] {
+function bucketsOf(backend: Backend, view: ReadView, timers: Timers): BucketSource[] {
   const byName = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
-  return byName.map((table) => ({ name: table, open: () => rowsOf(view, table, timers) }));
+  return byName.map((table) => ({ name: table, open: () => rowsOf(backend, view, table, timers) }));
 }
 
-function rowsOf(view: ReadView, table: Table, timers: Timers) {
+function rowsOf(backend: Backend, view: ReadView, table: Table, timers: Timers) {
   let lo: Buffer | undefined = NOTHING;
   const next = async (): Promise<BucketRow[] | undefined> => {
     if (lo === undefined) return undefined;
     await new Promise<void>((resolve) => timers.soon(resolve));
+    if (table === "key") await backend.prefetchScan(lo, SLICE_ROWS, SLICE_BYTES);
     const rows = view.scan(table, lo, undefined, SLICE_ROWS, SLICE_BYTES);
     const last = rows.at(-1);
     lo = last === undefined ? undefined : Buffer.concat([last.key, ZERO]);

@@ -1,6 +1,6 @@
 /** Clients' reads of the local state. A quarantined or corrupt store yields the CORRUPT error. */
 import type { ReadTxnOutcome } from "#apply";
-import type { SlicedTask } from "#base";
+import type { SlicedTask, Wait } from "#base";
 import { isDamage } from "#integrity";
 import { type EtcdError, errors } from "#errors";
 import type { RangeCursor, RangeQuery } from "#mvcc";
@@ -12,7 +12,7 @@ import type { CurrentState } from "../store/state-ref.ts";
 import type { WatchPump } from "./watch-pump.ts";
 
 export interface LocalReadsOptions {
-  readonly state: CurrentState<"openRange" | "range" | "readTxn">;
+  readonly state: CurrentState<"openRange" | "prepareRange" | "range" | "readTxn">;
   readonly integrity: { readonly isQuarantined: boolean; report(error: Error): void };
   readonly watch: Pick<WatchPump, "openStream">;
 }
@@ -33,6 +33,10 @@ export class LocalReads implements MemberKv {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     if (nowMs - this.#lastAtMs > RECENT_READ_MS) this.isRecent = false;
+  }
+
+  prepareRange(request: RangeRequest): Wait {
+    return this.#options.state.current.prepareRange(request);
   }
 
   range(request: RangeRequest): RangeResponse | EtcdError {

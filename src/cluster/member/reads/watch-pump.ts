@@ -2,7 +2,13 @@
 import { toError } from "#base";
 import type { Clock, Entropy } from "#io";
 import { internalRequester, type Scheduler } from "#scheduler";
-import { createWatchHub, type WatchHub, type WatchSink, type WatchStream } from "#watch";
+import {
+  createWatchHub,
+  type WatchedStore,
+  type WatchHub,
+  type WatchSink,
+  type WatchStream,
+} from "#watch";
 import { WATCH_STEP_WORK, WATCH_STEPS_MAX } from "../limits.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 
@@ -32,7 +38,13 @@ export class WatchPump {
   constructor(options: WatchPumpOptions) {
     this.#options = options;
     const { state, progressIntervalMs, fragmentBytesMax, budgetBytes } = options;
-    const watched = {
+    const watched: WatchedStore = {
+      get isCold() {
+        return state.current.store.isCold;
+      },
+      prefetchKeys: (keys) => state.current.store.prefetchKeys(keys),
+      prefetchChanges: (main, sub, maxChanges) =>
+        state.current.store.prefetchChanges(main, sub, maxChanges),
       get currentRevision() {
         return state.current.store.currentRevision;
       },

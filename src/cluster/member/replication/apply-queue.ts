@@ -27,7 +27,7 @@ export interface Applier {
 /** Deleting or reading this many keys costs as much as applying one entry. */
 const KEYS_PER_ENTRY = 4;
 
-/** An entry that takes more than one slice. */
+/** An entry that takes more than one slice, or waits for a disk read. */
 interface LargeEntry {
   readonly task: SlicedTask<ApplyOutcome>;
   readonly waiter: Proposal["waiter"] | undefined;
@@ -113,10 +113,13 @@ export class ApplyQueue {
 
   #schedule(): void {
     this.#isScheduled = true;
-    this.#options.timers.soon(() => {
+    const resume = (): void => {
       this.#isScheduled = false;
       this.#step();
-    });
+    };
+    const wait = this.#large?.task.wait;
+    if (wait === undefined) this.#options.timers.soon(resume);
+    else void wait.then(() => this.#options.timers.soon(resume));
   }
 
   #step(): void {

@@ -10,6 +10,7 @@ export function pacedSnapshot(source: SnapshotSource, task: PacedTask): Snapshot
   return {
     ...(source.format === undefined ? {} : { format: source.format }),
     isCold: source.isCold === true,
+    hasCompressedValues: source.hasCompressedValues === true,
     sizeBytes: source.sizeBytes,
     async *read(offset) {
       for await (const chunk of source.read(offset)) {

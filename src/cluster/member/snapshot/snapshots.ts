@@ -205,7 +205,8 @@ export class Snapshots {
   async #openSource(to: bigint): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
     const { state, network, disk, paths, timers } = this.#options;
     const { backend, checkpointer } = state.current;
-    if (!this.#bboltNext.has(to) && network.takesStores?.(to) === true) {
+    const isCompressed = backend.compression !== "none";
+    if (!this.#bboltNext.has(to) && network.takesStores?.(to, isCompressed) === true) {
       await checkpointer.refresh();
       const opened = await openNativeSnapshot({ backend, disk, directory: paths.store });
       if (opened !== undefined) return opened;

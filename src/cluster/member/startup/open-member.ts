@@ -18,6 +18,7 @@ import {
   openDataDirectory,
   readPeers,
   readWatermarks,
+  recordFormat,
   type Rejoin,
   resumeRejoin,
   SnapshotInbox,
@@ -169,6 +170,8 @@ async function open(
 ): Promise<RaftMember> {
   const { disk } = options;
   await checkLost(disk, paths);
+  // Before the first compressed record, or an earlier release would take the store for corrupt.
+  if (options.settings.compressesValues === true) await recordFormat(disk, paths, "active");
   await finishInstall({ ...options, disk, paths });
   const inbox = await SnapshotInbox.open(options, paths.snapshots);
   const maintenancePacer = new MaintenancePacer(options.clock, options.timers);
@@ -419,7 +422,10 @@ async function openLocalStore(
   backend: Backend,
 ): Promise<LocalStore> {
   migrateAuthMode(backend);
-  return LocalStore.open(backend, { ...options, maintenancePacer, directory: paths.store });
+  const onRewritten = (): Promise<void> => recordFormat(options.disk, paths, backend.compression);
+  await onRewritten();
+  const directory = paths.store;
+  return LocalStore.open(backend, { ...options, maintenancePacer, directory, onRewritten });
 }
 
 /**

@@ -14,7 +14,7 @@ import {
   startReadTxn,
 } from "#apply";
 import type { AppliedPoint, Backend, CommitInterval } from "#backend";
-import { type Key, type Sliced, type SlicedTask, withinBudget } from "#base";
+import { type Key, type Sliced, type SlicedTask, type Wait, withinBudget } from "#base";
 import { UnresolvedMismatches, type EffectLog, type StateChain } from "#integrity";
 import { type EtcdError, errors } from "#errors";
 import { type Lessor, openLessor } from "#lease";
@@ -44,6 +44,8 @@ export const HEAP_BYTES_PER_OBJECT = 768;
 
 export interface LocalStoreOptions {
   readonly directory: string;
+  /** Called after a defragmentation, which may have changed the format of the store. */
+  readonly onRewritten?: () => Promise<void>;
   readonly settings: {
     readonly quotaBytes: number;
     readonly commitInterval: CommitInterval;
@@ -215,7 +217,7 @@ export class LocalStore {
     this.#atomic.holdCommits();
     try {
       while (outcome === undefined) {
-        yield;
+        yield entry.wait;
         outcome = entry.step();
       }
       return outcome;
@@ -238,6 +240,12 @@ export class LocalStore {
   /** Undefined if the lease has too many keys for one response. */
   leasedKeys(lease: bigint): Key[] | undefined {
     return this.store.leasedKeys(lease, this.#objectsMax);
+  }
+
+  prepareRange(request: RangeRequest): Wait {
+    const { store } = this;
+    if (request.rangeEnd !== "") return store.prepareCount(request);
+    return store.isCold && !request.countOnly ? store.prefetchKeys([request]) : undefined;
   }
 
   range(request: RangeRequest): RangeResponse | EtcdError {
@@ -291,6 +299,7 @@ export class LocalStore {
     const before = this.backend.sizeBytes();
     await this.pacer.flush();
     await this.backend.defragment();
+    await this.#options.onRewritten?.();
     const after = this.backend.sizeBytes();
     this.#options.logger.info("finished defragmenting", {
       "size-before-bytes": before.total,

@@ -80,7 +80,8 @@ export function memberOptions(
     disk: flags["unsafe-no-fsync"] ? withoutSync(hostDisk) : hostDisk,
     ...SYSTEM,
     logger: logger.child("member"),
-    openBackend: (directory, how) => openLmdbBackend({ directory, ...how }),
+    openBackend: (directory, how) =>
+      openLmdbBackend({ directory, compresses: flags["value-compression"], ...how }),
     openReadOnly: openStoreReadOnly,
     openNetwork: (handler: PeerHandler) => {
       const peers = openPeers({
@@ -92,6 +93,7 @@ export function memberOptions(
         serverVersion,
         holdfastVersion: HOLDFAST_VERSION,
         zone: flags.zone,
+        compressesValues: flags["value-compression"],
         peerUrls: config.advertisePeerUrls,
         electionTimeoutMs: flags["election-timeout"],
         readTimeoutMs: flags["raft-read-timeout"],

@@ -75,6 +75,12 @@ export const HOLDFAST_FLAGS = {
     choices: ["detect", "strict"],
     setting: "rollbackProtection",
   },
+  "value-compression": {
+    kind: "bool",
+    default: "false",
+    help: "Compress values in this member's store. Earlier releases cannot open it until it has been defragmented without this flag.",
+    setting: "compressesValues",
+  },
   "witness-dir": {
     kind: "string",
     help: "Directory on another volume that records this member's progress, so that it can detect a disk rollback without peers.",

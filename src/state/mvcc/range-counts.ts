@@ -1,0 +1,90 @@
+/**
+ * Counts the keys of ranges at old revisions without a long pause.
+ *
+ * Such a count reads every leaf of the index that has changed since, and each page of a list needs
+ * the count of all that follows it. So a long count runs in slices, and results are kept: the count
+ * for the next page is that of the previous one, less the keys between them.
+ *
+ * Invariant: the count of a range at a revision that later ones follow never changes. Compaction of
+ *   that revision makes it meaningless, which callers check afterwards.
+ */
+import type { Key, Wait } from "#base";
+import type { KeyIndex } from "./key-index.ts";
+
+/** About a millisecond of work. */
+const SLICE_LEAVES = 64;
+const KEPT_MAX = 64;
+
+interface Count {
+  readonly lo: Key;
+  readonly hi: Key | undefined;
+  readonly revision: number;
+  readonly count: number;
+}
+
+export class RangeCounts {
+  readonly #index: KeyIndex;
+  readonly #yieldToLoop: () => Promise<void>;
+  /** The most recently computed last. */
+  readonly #kept: Count[] = [];
+  /** Long counts run one after another, so that together they take one slice per iteration. */
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(index: KeyIndex, yieldToLoop: () => Promise<void>) {
+    this.#index = index;
+    this.#yieldToLoop = yieldToLoop;
+  }
+
+  /** Live keys with lo <= key < hi (undefined = no end). Quick right after `prepare`. */
+  count(lo: Key, hi: Key | undefined, revision: number): number {
+    if (this.#index.isCurrent(revision)) return this.#index.count(lo, hi, revision);
+    const slices = this.#slices(lo, hi, revision);
+    for (;;) {
+      const slice = slices.next();
+      if (slice.done === true) return slice.value;
+    }
+  }
+
+  /** An urgent count, which a write waits for, does not queue behind others. */
+  prepare(lo: Key, hi: Key | undefined, revision: number, isUrgent = false): Wait {
+    if (this.#index.isCurrent(revision)) return undefined;
+    if (this.#slices(lo, hi, revision).next().done === true) return undefined;
+    // Start again when its turn comes: the count before it may be of the same range.
+    const run = async (): Promise<void> => {
+      const slices = this.#slices(lo, hi, revision);
+      do await this.#yieldToLoop();
+      while (slices.next().done !== true);
+    };
+    return isUrgent ? run() : (this.#last = this.#last.then(run));
+  }
+
+  *#slices(lo: Key, hi: Key | undefined, revision: number): Generator<void, number, void> {
+    const base = this.#nearestBefore(lo, hi, revision);
+    if (base?.lo === lo) return base.count;
+    const end = base === undefined ? hi : lo;
+    let counted = 0;
+    for (let from = base?.lo ?? lo; ; ) {
+      const { count, next } = this.#index.countPart(from, end, revision, SLICE_LEAVES);
+      counted += count;
+      if (next === undefined) break;
+      from = next;
+      yield;
+    }
+    const count = base === undefined ? counted : base.count - counted;
+    // A list needs only its latest count.
+    const replaced = base === undefined ? -1 : this.#kept.indexOf(base);
+    if (replaced >= 0 || this.#kept.length === KEPT_MAX)
+      this.#kept.splice(Math.max(0, replaced), 1);
+    this.#kept.push({ lo, hi, revision, count });
+    return count;
+  }
+
+  #nearestBefore(lo: Key, hi: Key | undefined, revision: number): Count | undefined {
+    let nearest: Count | undefined;
+    for (const kept of this.#kept) {
+      if (kept.revision !== revision || kept.hi !== hi || kept.lo > lo) continue;
+      if (nearest === undefined || kept.lo > nearest.lo) nearest = kept;
+    }
+    return nearest;
+  }
+}

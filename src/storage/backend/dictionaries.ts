@@ -1,0 +1,46 @@
+/** Connects an open LMDB environment with the compression dictionaries in its table `local`. */
+import { Decompressor, dictionaryKey } from "./compressed-record.ts";
+import { Compressor } from "./compressor.ts";
+import { type BinaryDatabase, type Environment, openEnvironment } from "./lmdb-env.ts";
+import { readRecord } from "./lmdb-rows.ts";
+import { withChecksum } from "./record-checksum.ts";
+
+/** Opens a store file so that its compressed rows can be read. Throws CorruptRecord. */
+export function openStoreEnvironment(path: string, isReadOnly = false): Environment {
+  const environment = openEnvironment(path, isReadOnly);
+  try {
+    attachDecompressor(environment);
+  } catch (error) {
+    void environment.root.close();
+    throw error;
+  }
+  return environment;
+}
+
+export async function closeStoreEnvironment(environment: Environment): Promise<void> {
+  decompressorOf(environment)?.close();
+  await environment.root.close();
+}
+
+/** Undefined for a store of format 1. */
+export function decompressorOf(environment: Environment): Decompressor | undefined {
+  return environment.tables.get("key")?.decompressor;
+}
+
+/** Call it in a write transaction. That makes a store of format 1 one of format 2. */
+export function openCompressor(environment: Environment): Compressor {
+  const local = environment.tables.get("local") as BinaryDatabase;
+  const compressor = new Compressor({
+    get: (key) => readRecord(local, "local", key),
+    put: (key, dictionary) => void local.putSync(key, withChecksum(key, dictionary)),
+  });
+  attachDecompressor(environment);
+  return compressor;
+}
+
+function attachDecompressor({ tables }: Environment): void {
+  const read = (key: Buffer): Buffer | undefined =>
+    readRecord(tables.get("local") as BinaryDatabase, "local", key);
+  if (read(dictionaryKey(0)) === undefined) return;
+  (tables.get("key") as BinaryDatabase).decompressor ??= new Decompressor(read);
+}

@@ -1,0 +1,92 @@
+/** A store file that the main thread reads. Once replaced, it closes with its last reader. */
+import { closeSync, openSync } from "node:fs";
+import { closeGradually } from "./close-gradually.ts";
+import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
+import { type BinaryDatabase, type Environment } from "./lmdb-env.ts";
+import { readHead } from "./lmdb-header.ts";
+import { borrowRecord, readRecord, recordSize } from "./lmdb-rows.ts";
+import { Prefetcher } from "./prefetcher.ts";
+import type { Table } from "./types.ts";
+
+export class OpenFile {
+  readonly path: string;
+  readonly environment: Environment;
+  /** Also keeps a removed file's blocks allocated until `closeGradually` frees them. */
+  readonly descriptor: number;
+  readonly prefetcher: Prefetcher;
+  /** The file has format 2. */
+  readonly isCompressed: boolean;
+  /** Open read views, including those of snapshot threads. */
+  #readers = 0;
+  #isRetired = false;
+
+  constructor(path: string, fileBytes: () => number) {
+    this.path = path;
+    const descriptor = (this.descriptor = openSync(path, "r+"));
+    try {
+      this.environment = openStoreEnvironment(path);
+    } catch (error) {
+      closeSync(descriptor);
+      throw error;
+    }
+    this.isCompressed = decompressorOf(this.environment) !== undefined;
+    this.prefetcher = new Prefetcher({
+      descriptor,
+      pageBytes: readHead(descriptor).head.length / 2,
+      isCompressed: this.isCompressed,
+      fileBytes,
+      onFailure: ({ message }) =>
+        process.emitWarning(`reads of ${path} are no longer prefetched: ${message}`),
+    });
+  }
+
+  /** As `Backend.get`, without the overlay. */
+  get(table: Table, key: Buffer, isBorrowed: boolean): Buffer | undefined {
+    const database = this.environment.tables.get(table) as BinaryDatabase;
+    const read = isBorrowed ? borrowRecord : readRecord;
+    if (table !== "key") return read(database, table, key);
+    const prefetched = this.prefetcher.record(key, isBorrowed);
+    if (prefetched !== undefined) return prefetched;
+    const startMs = performance.now();
+    const value = read(database, table, key);
+    this.prefetcher.noteDirectRead(performance.now() - startMs);
+    return value;
+  }
+
+  sizeOf(table: Table, key: Buffer): number | undefined {
+    const database = this.environment.tables.get(table) as BinaryDatabase;
+    if (table !== "key") return recordSize(database, key);
+    const prefetched = this.prefetcher.sizeOf(key);
+    if (prefetched !== undefined) return prefetched;
+    const startMs = performance.now();
+    const size = recordSize(database, key);
+    this.prefetcher.noteDirectRead(performance.now() - startMs);
+    return size;
+  }
+
+  /** Makes the last commit visible to reads. */
+  committed(): void {
+    this.environment.root.resetReadTxn();
+    this.prefetcher.committed();
+  }
+
+  hold(): void {
+    this.#readers += 1;
+  }
+
+  release(): void {
+    this.#readers -= 1;
+    if (this.#isRetired && this.#readers === 0) void this.close();
+  }
+
+  retire(): void {
+    this.#isRetired = true;
+    if (this.#readers === 0) void this.close();
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.prefetcher.close(), closeStoreEnvironment(this.environment)]);
+    // Freeing the file is slow, so do not wait. On failure, its space is just freed all at once.
+    void closeGradually(this.descriptor).catch(() => undefined);
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * A worker thread that waits for the disk in place of the main thread (prefetcher.ts). It reads
+ * records, verifies and decompresses them, and puts them into memory that both threads share.
+ */
+import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { Decompressor } from "./compressed-record.ts";
+import { isStoreDamage } from "./errors.ts";
+import { verifiedValue } from "./lmdb-rows.ts";
+import { checkedValue } from "./record-checksum.ts";
+import { RecordPages } from "./record-pages.ts";
+
+export interface PrefetchThreadOptions {
+  readonly descriptor: number;
+  readonly pageBytes: number;
+  readonly isCompressed: boolean;
+  readonly memory: SharedArrayBuffer;
+}
+
+/** Keys are latin1 strings. */
+export type PrefetchJob =
+  | { readonly kind: "rows"; readonly keys: readonly string[] }
+  | {
+      readonly kind: "scan";
+      readonly lo: string;
+      readonly limit: number;
+      readonly bytesMax: number;
+    };
+
+export interface PrefetchRequest {
+  readonly job: PrefetchJob;
+  /** The number of commits so far. */
+  readonly commits: number;
+  /** The part of the shared memory that may be written. */
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface PrefetchReply {
+  readonly misses: number;
+  /** For each value in the shared memory, from `start` on: its index in `keys`, and its size. */
+  readonly found: readonly number[];
+}
+
+const port = parentPort as MessagePort;
+const options = workerData as PrefetchThreadOptions;
+const memory = Buffer.from(options.memory);
+const pages = new RecordPages(options.descriptor, options.pageBytes, true);
+/** A second reader, because a dictionary is read while the first one's buffer is in use. */
+const dictionaryPages = new RecordPages(options.descriptor, options.pageBytes, true);
+const decompressor = options.isCompressed ? new Decompressor(readDictionary) : undefined;
+let commits = 0;
+
+function readDictionary(key: Buffer): Buffer | undefined {
+  let found: Buffer | undefined;
+  dictionaryPages.refresh();
+  dictionaryPages.readRows("local", [key], (_, stored) => {
+    found = Buffer.from(checkedValue("local", key, stored));
+  });
+  return found;
+}
+
+function readRows(texts: readonly string[], start: number, end: number): number[] {
+  const positions = new Map<Buffer, number>(
+    texts.map((text, at) => [Buffer.from(text, "latin1"), at]),
+  );
+  const found: number[] = [];
+  let at = start;
+  pages.readRows("key", [...positions.keys()], (key, stored) => {
+    if (at === end) return;
+    try {
+      const value = verifiedValue(decompressor, "key", key, stored, true);
+      if (value.length === 0 || at + value.length > end) return;
+      // When the target is shared memory, `set` copies bytewise, while `fill` uses memcpy.
+      memory.fill(value, at, at + value.length);
+      at += value.length;
+      found.push(positions.get(key) as number, value.length);
+    } catch (error) {
+      // The page may have been reused. If it is corrupt, the main thread's own read reports it.
+      if (!isStoreDamage(error)) throw error;
+    }
+  });
+  return found;
+}
+
+function serve({ job, start, end, ...request }: PrefetchRequest): PrefetchReply {
+  if (request.commits !== commits) pages.refresh();
+  commits = request.commits;
+  pages.misses = 0;
+  let found: number[] = [];
+  try {
+    if (job.kind === "rows") found = readRows(job.keys, start, end);
+    else pages.readScan(Buffer.from(job.lo, "latin1"), job.limit, job.bytesMax);
+  } catch (error) {
+    // The main thread's own read meets a disk error too, and then it is reported.
+    if ((error as { syscall?: string }).syscall !== "read") throw error;
+  }
+  return { misses: pages.misses, found };
+}
+
+port.on("message", (request: PrefetchRequest | "close") => {
+  if (request !== "close") return port.postMessage(serve(request));
+  decompressor?.close();
+  port.close();
+});

@@ -1,0 +1,144 @@
+/**
+ * Keeps the main thread from waiting for the disk when it reads table `key` of one store file
+ * (docs/design/storage.md).
+ *
+ * A cached record is read fastest straight from LMDB. So records are prefetched only while the
+ * store is *cold*: from the first read that misses the page cache until many in a row have hit it.
+ */
+import type { Wait } from "#base";
+import { PrefetchLane } from "./prefetch-lane.ts";
+import { RecordPages } from "./record-pages.ts";
+
+/** A larger store starts cold, and its scans are always prefetched. */
+const LARGE_BYTES = 64 * 1024 * 1024;
+const WARM_AFTER_HITS = 10_000;
+/** A faster read cannot have waited for a disk. */
+const SLOW_READ_MS = 0.05;
+/** Up to this many rows are first looked for in the page cache, which saves a thread switch. */
+const FEW_ROWS = 8;
+/** Requests for up to this many rows have a thread of their own, and never wait behind a list. */
+const SHORT_ROWS = 64;
+const MEMORY_BYTES = { short: 4 * 1024 * 1024, long: 24 * 1024 * 1024 };
+const SCRATCH_BYTES = 64 * 1024;
+
+export interface PrefetcherOptions {
+  readonly descriptor: number;
+  readonly pageBytes: number;
+  readonly isCompressed: boolean;
+  readonly fileBytes: () => number;
+  /** A thread failed. Prefetching stops, and the main thread reads everything itself. */
+  readonly onFailure: (error: Error) => void;
+}
+
+export class Prefetcher {
+  isCold: boolean;
+  readonly #options: PrefetcherOptions;
+  readonly #short: PrefetchLane;
+  readonly #long: PrefetchLane;
+  #cachedPages: RecordPages | undefined;
+  #scratch: Buffer | undefined;
+  #commits = 0;
+  #hits = 0;
+  #pageFaults = process.resourceUsage().majorPageFault;
+  #isStopped = false;
+
+  constructor(options: PrefetcherOptions) {
+    this.#options = options;
+    this.isCold = options.fileBytes() > LARGE_BYTES;
+    const lane = (memoryBytes: number): PrefetchLane =>
+      new PrefetchLane({
+        ...options,
+        memoryBytes,
+        commits: () => this.#commits,
+        onRead: (rows, misses) => this.#noteReads(rows, misses),
+        onFailure: (error) => {
+          void this.close();
+          options.onFailure(error);
+        },
+      });
+    this.#short = lane(MEMORY_BYTES.short);
+    this.#long = lane(MEMORY_BYTES.long);
+  }
+
+  committed(): void {
+    this.#commits += 1;
+    this.#cachedPages?.refresh();
+  }
+
+  /** Call after the main thread has read a row from LMDB, which took `ms`. */
+  noteDirectRead(ms: number): void {
+    if (ms < SLOW_READ_MS) return;
+    // Most slow reads are garbage collections, or the thread was preempted.
+    const before = this.#pageFaults;
+    this.#pageFaults = process.resourceUsage().majorPageFault;
+    if (this.#pageFaults > before) this.#noteReads(1, 1);
+  }
+
+  /** A prefetched value. If `isBorrowed`, the next call may overwrite it. */
+  record(key: Buffer, isBorrowed: boolean): Buffer | undefined {
+    const shared = this.#find(key);
+    if (shared === undefined) return undefined;
+    const size = shared.length;
+    const copy =
+      isBorrowed && size <= SCRATCH_BYTES
+        ? (this.#scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)).subarray(0, size)
+        : Buffer.allocUnsafe(size);
+    // From shared memory, `set` copies bytewise, while `fill` uses memcpy.
+    return copy.fill(shared);
+  }
+
+  sizeOf(key: Buffer): number | undefined {
+    return this.#find(key)?.length;
+  }
+
+  rows(wanted: readonly Buffer[]): Wait {
+    const keys = wanted.filter((key) => this.#find(key) === undefined);
+    if (keys.length === 0 || this.#isStopped) return undefined;
+    if (keys.length <= FEW_ROWS && this.#areCached(keys)) return undefined;
+    const lane = keys.length <= SHORT_ROWS ? this.#short : this.#long;
+    return lane.read({ kind: "rows", keys: keys.map((key) => key.latin1Slice()) });
+  }
+
+  scan(lo: Buffer, limit: number, bytesMax: number): Wait {
+    const isNeeded = this.isCold || this.#options.fileBytes() > LARGE_BYTES;
+    if (!isNeeded || this.#isStopped) return undefined;
+    return this.#long.read({ kind: "scan", lo: lo.latin1Slice(), limit, bytesMax });
+  }
+
+  /** Resolves when no thread uses the descriptor any more. */
+  async close(): Promise<void> {
+    this.#isStopped = true;
+    this.isCold = false;
+    await Promise.all([this.#short.stop(), this.#long.stop()]);
+  }
+
+  #find(key: Buffer): Buffer | undefined {
+    if (this.#long.isEmpty && this.#short.isEmpty) return undefined;
+    const text = key.latin1Slice();
+    return this.#long.record(text) ?? this.#short.record(text);
+  }
+
+  #areCached(keys: Buffer[]): boolean {
+    const { descriptor, pageBytes } = this.#options;
+    const pages = (this.#cachedPages ??= new RecordPages(descriptor, pageBytes, false));
+    pages.misses = 0;
+    pages.readRows(
+      "key",
+      keys.sort((a, b) => a.compare(b)),
+      () => {},
+    );
+    // A miss is counted by the thread that then reads the rows.
+    if (pages.misses === 0) this.#noteReads(keys.length, 0);
+    return pages.misses === 0;
+  }
+
+  #noteReads(rows: number, misses: number): void {
+    if (this.#isStopped) return;
+    this.#hits = misses > 0 ? 0 : this.#hits + rows;
+    if (misses > 0) this.isCold = true;
+    else if (this.isCold && this.#hits >= WARM_AFTER_HITS) {
+      this.isCold = false;
+      this.#pageFaults = process.resourceUsage().majorPageFault;
+    }
+  }
+}
