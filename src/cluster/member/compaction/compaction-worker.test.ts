@@ -22,6 +22,7 @@ function setUp(steps: number, restMs = 10) {
         waitSteps: this.isWaiting ? seen.asked.length : 0,
       };
     },
+    prefetchCompactStep: () => undefined,
     compactStep: (records: number) => {
       seen.asked.push(records);
       seen.left -= 1;
