@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { posix } from "node:path";
+import { IS_LINUX } from "./platform.ts";
 
 const MOUNT = "/sys/fs/cgroup";
 
@@ -13,7 +14,7 @@ type Read = (path: string) => string | undefined;
  * `process.constrainedMemory()` would miss the limit of a systemd slice or of a pod.
  */
 export function cgroupMemoryLimit(
-  read: Read = readIfPresent,
+  read: Read = IS_LINUX ? readIfPresent : () => undefined,
   hostBytes = totalmem(),
 ): number | undefined {
   const limits = (read("/proc/self/cgroup") ?? "")

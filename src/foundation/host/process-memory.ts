@@ -5,6 +5,7 @@ import { runInNewContext } from "node:vm";
 import { errorText } from "#base";
 import type { Logger, ProcessMemory } from "#io";
 import { call } from "./libc.ts";
+import { IS_LINUX } from "./platform.ts";
 
 const STATUS = "/proc/self/status";
 /** Page tables count too: those of a mapped store take 2 MB for each GB that has been read. */
@@ -15,7 +16,7 @@ let status: { readonly descriptor: number; readonly buffer: Buffer } | undefined
 let collectGarbage: (() => void) | undefined;
 
 export function openProcessMemory(logger: Logger): ProcessMemory {
-  if (status === undefined && existsSync(STATUS)) {
+  if (IS_LINUX && status === undefined && existsSync(STATUS)) {
     status = { descriptor: openSync(STATUS, "r"), buffer: Buffer.alloc(16 * 1024) };
   }
   let canTrim = true;
