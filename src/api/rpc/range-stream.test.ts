@@ -1,13 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  decodeHeaderOf,
-  emptyRangeRequest,
-  encodeRangeRequest,
-  marshal,
-  type RangeRequest,
-} from "#wire";
+import type { RangeQuery } from "#mvcc";
+import { decodeHeaderOf, emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
 import { RpcFixture } from "../../../test/fixtures/rpc.ts";
+import { ListCursor } from "./list-cursor.ts";
 
 test("RangeStream: sees a write that is applied during its ReadIndex round (RS-07)", async () => {
   // Regression: the revision was taken when the request arrived, so followers served stale data.
@@ -18,10 +14,11 @@ test("RangeStream: sees a write that is applied during its ReadIndex round (RS-0
     waiter.done();
   };
   const revisions: number[] = [];
-  member.range = (request?: RangeRequest) => {
-    revisions.push(request?.revision ?? 0);
-    return { revision: 43, kvs: [], more: false, count: 0 };
+  const openRange = ({ revision }: RangeQuery) => {
+    revisions.push(revision);
+    return new ListCursor({ revision, kvs: [], more: false, count: 0 });
   };
+  Object.assign(member, { openRange });
   const stream = rpc.stream("KV/RangeStream");
   stream.call.send(
     marshal(encodeRangeRequest, { ...emptyRangeRequest(), key: "a", countOnly: true }),
