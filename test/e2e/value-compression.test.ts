@@ -47,11 +47,13 @@ test("--value-compression: on and off for one member, across kills, with equal h
   const [member] = await cluster.followers();
   await writePods(leader, 200);
   await restart(member, ON);
+  await member.server.says("value compression is on");
   assert.deepEqual([formatOf(member), formatOf(leader)], ["2", "1"]);
   await writePods(leader, 200);
   await cluster.assertAlike();
   assert.ok((await defragment(member)) < (await defragment(leader)) / 3);
   await restart(member, []);
+  await member.server.says("old values stay compressed");
   await writePods(leader, 50);
   await cluster.assertAlike();
   assert.equal(formatOf(member), "2");

@@ -424,6 +424,10 @@ async function openLocalStore(
   migrateAuthMode(backend);
   const onRewritten = (): Promise<void> => recordFormat(options.disk, paths, backend.compression);
   await onRewritten();
+  if (backend.compression === "active") options.logger.info("value compression is on");
+  else if (backend.compression === "inactive") {
+    options.logger.info("value compression is off; old values stay compressed until a defrag");
+  }
   const directory = paths.store;
   return LocalStore.open(backend, { ...options, maintenancePacer, directory, onRewritten });
 }
