@@ -181,7 +181,7 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
 });
 
 /** A member under repair that has received a peer's store. `steps` records what happens. */
-async function healing() {
+async function healing(context = Buffer.from("resync")) {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   const sender = new MemoryBackend();
@@ -204,7 +204,7 @@ async function healing() {
       },
       replace: () => void steps.push("replaced"),
     },
-    driver: { term: 2, isInstalling: () => false },
+    driver: { term: 2, isInstalling: () => false, receive: () => void steps.push("offered") },
     integrity: { wantsStore: true, reaches: () => reached.promise },
     changes: { confState: emptyConfState() },
   };
@@ -225,11 +225,17 @@ async function healing() {
     },
   } as unknown as SnapshotsOptions);
   const snapshot = { data: Buffer.alloc(0), metadata: { ...APPLIED, confState: emptyConfState() } };
-  const context = Buffer.from("resync");
   const message = { ...emptyRaftMessage(), type: MessageType.SNAP, term: 2, context, snapshot };
   const received = snapshots.receive({ message } as unknown as SnapshotArrival);
-  return { snapshots, received, steps, reached, opening, opened };
+  return { snapshots, received, steps, reached, opening, opened, disk, paths };
 }
+
+test("Snapshots: a received store that Raft does not install is removed", async () => {
+  const { received, steps, disk, paths } = await healing(Buffer.alloc(0));
+  await received;
+  assert.deepEqual(steps, ["offered"]);
+  assert.equal(await disk.exists(paths.incoming), false);
+});
 
 /**
  * Regression: a member was closed during a store swap. The new store was opened afterwards and

@@ -280,7 +280,7 @@ export class Snapshots {
     message: Message,
     metadata: SnapshotMetadata,
   ): Promise<void> {
-    const { driver } = this.#options;
+    const { driver, disk, paths } = this.#options;
     this.#isTaken = true;
     try {
       await this.#import(file, message, metadata);
@@ -288,7 +288,10 @@ export class Snapshots {
       // A full in-memory log cannot reach the snapshot's index, so let Raft install the snapshot.
       const isBeyondLog = this.#options.storage.isFull && metadata.index > driver.committed;
       if (!isResync || isBeyondLog) driver.receive(message);
-      if (isResync && !driver.isInstalling(metadata.index)) await this.#replace(message, metadata);
+      if (driver.isInstalling(metadata.index)) return;
+      if (isResync) await this.#replace(message, metadata);
+      // Raft has no use for it, and it is as large as the store.
+      else await disk.remove(paths.incoming);
     } finally {
       // Allow the next snapshot to be received, unless Raft is still installing this one.
       if (!driver.isInstalling(metadata.index)) this.#isTaken = false;
