@@ -59,3 +59,17 @@ test("LineWriter: lines beyond the backlog are dropped, and the rest stay in ord
   assert.equal(readFileSync(path, "utf8"), "line 0...\nline 1...\nafter\n");
   rmSync(directory, { recursive: true });
 });
+
+test("log: after `end`, no logger adds a line", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-log-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const path = join(directory, "out.log");
+  const log = openLog({ level: "info", format: "console", outputs: [path] });
+  const child = log.child("member");
+  log.error("the reason");
+  const ended = log.end();
+  child.warn("a consequence");
+  await ended;
+  await log.flush();
+  assert.match(readFileSync(path, "utf8"), /\tthe reason\n$/);
+});

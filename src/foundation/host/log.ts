@@ -25,6 +25,8 @@ export interface LogOptions {
 export interface HostLogger extends Logger {
   /** Resolves when all lines are written, or after half a second. Never rejects. */
   flush(): Promise<void>;
+  /** As `flush`, but drops all later lines, so that the reason for an exit stays the last one. */
+  end(): Promise<void>;
   /** Whether lines come out on stderr. */
   readonly isOnStderr: boolean;
 }
@@ -70,6 +72,7 @@ function consoleLine(json: string): string {
 
 interface Outputs {
   flush(): Promise<void>;
+  hasEnded: boolean;
   readonly isOnStderr: boolean;
 }
 
@@ -112,7 +115,7 @@ class PinoLogger implements HostLogger {
   }
 
   isEnabled(level: LogLevel): boolean {
-    return this.#pino.isLevelEnabled(level);
+    return !this.#outputs.hasEnded && this.#pino.isLevelEnabled(level);
   }
 
   child(caller: string): Logger {
@@ -121,6 +124,11 @@ class PinoLogger implements HostLogger {
 
   flush(): Promise<void> {
     return this.#outputs.flush();
+  }
+
+  end(): Promise<void> {
+    this.#outputs.hasEnded = true;
+    return this.flush();
   }
 }
 
@@ -155,6 +163,7 @@ export function openLog(options: LogOptions): HostLogger {
   );
   const logger: HostLogger = new PinoLogger(root, "server", {
     flush,
+    hasEnded: false,
     isOnStderr: options.outputs.some(isStderr),
   });
   return logger;

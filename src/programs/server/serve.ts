@@ -178,8 +178,8 @@ async function giveUp(logger: HostLogger, what: string, error: unknown): Promise
   const reason = errorText(error);
   const isExpected = error instanceof Error && EXPECTED.has(error.name);
   logger.error(what, { error: reason, ...(isExpected ? {} : { stack: (error as Error).stack }) });
-  await logger.flush();
   const isShown = logger.isOnStderr && logger.isEnabled("error");
+  await logger.end();
   if (!isShown) print(STDERR, `holdfast: ${reason.replaceAll("\n", " ")}\n`);
   endProcess(1);
 }
