@@ -9,7 +9,12 @@ import { WordViews } from "./word-view.ts";
 
 const POLYNOMIAL = 0x82f63b78;
 const TABLE = new Int32Array(8 * 256);
+/** Below this length, a call into native code costs more than it saves. */
+const NATIVE_BYTES_MIN = 512;
 const views = new WordViews();
+
+export type NativeCrc32c = (bytes: Uint8Array, seed: number) => number;
+let native: NativeCrc32c | undefined;
 
 for (let byte = 0; byte < 256; byte += 1) {
   let value = byte;
@@ -25,8 +30,20 @@ for (let slice = 1; slice < 8; slice += 1) {
   }
 }
 
+/** From now on, this thread passes long inputs to `compute`. Results do not change. */
+export function useNativeCrc32c(compute: NativeCrc32c): void {
+  native = compute;
+}
+
 /** CRC of `bytes[lo, hi)` continued from `seed`; an unsigned 32-bit number. */
 export function crc32c(seed: number, bytes: Uint8Array, lo = 0, hi = bytes.length): number {
+  if (hi - lo < NATIVE_BYTES_MIN || native === undefined) return fromTable(seed, bytes, lo, hi);
+  const isWhole = lo === 0 && hi === bytes.length;
+  const part = isWhole ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset + lo, hi - lo);
+  return native(part, seed >>> 0);
+}
+
+function fromTable(seed: number, bytes: Uint8Array, lo: number, hi: number): number {
   const table = TABLE;
   const view = views.of(bytes);
   const end = bytes.byteOffset + hi;

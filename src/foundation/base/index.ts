@@ -16,7 +16,7 @@ export { MalformedError } from "./malformed.ts";
 export { assert, AssertionError } from "./assert.ts";
 export { compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
-export { crc32c } from "./crc32c.ts";
+export { crc32c, type NativeCrc32c, useNativeCrc32c } from "./crc32c.ts";
 export { quote, runeLength } from "./go-quote.ts";
 export { Heap } from "./heap.ts";
 export { humanBytes } from "./human-bytes.ts";

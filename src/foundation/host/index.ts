@@ -25,6 +25,7 @@ export {
   type MemberDirectories,
 } from "./member-directories.ts";
 export { isMountPoint } from "./mounts.ts";
+export { loadNativeCrc32c } from "./native-crc32c.ts";
 export { giveOwner } from "./owner.ts";
 export { IS_LINUX } from "./platform.ts";
 export { openProcessMemory } from "./process-memory.ts";

@@ -7,6 +7,7 @@ import {
   type DirectoryLock,
   explainFileError,
   hostDisk,
+  loadNativeCrc32c,
   lockDirectory,
   lockMemberDirectories,
   makeMemberDirectories,
@@ -93,6 +94,10 @@ export async function startOnce(
   logger: Logger,
   supervisor?: SupervisingAgent,
 ): Promise<StartedMember> {
+  const reason = loadNativeCrc32c();
+  if (reason !== undefined) {
+    logger.warn("cannot load @node-rs/crc32; checksums will use more CPU time", { error: reason });
+  }
   const undo: (() => Promise<void>)[] = [];
   try {
     return await start(config, logger, undo, supervisor);
