@@ -65,16 +65,25 @@ const OLD_NODE = (process.env.PATH ?? "")
   );
 const skipOldNode = OLD_NODE === undefined && "there is no Node.js 20 to 23 on PATH";
 
+/** Large values and the reads of a store of over 64 MiB take paths of their own. */
 const SERVING = `
 import { startMember } from "holdfast";
 import { connect } from "holdfast/client";
 
-const member = await startMember({ dataDirectory: "data" });
-const client = connect({ endpoints: member.clientUrls });
-await client.kv.put("k", "v");
-console.log(process.version, String((await client.kv.get("k")).kvs[0].value));
-client.close();
-await member.close();
+async function serve(work) {
+  const member = await startMember({ dataDirectory: "data" });
+  const client = connect({ endpoints: member.clientUrls });
+  await work(client.kv);
+  client.close();
+  await member.close();
+}
+
+await serve(async (kv) => {
+  await kv.put("k", "v");
+  await Promise.all(Array.from({ length: 20 }, (_, at) => kv.put("s" + at, Buffer.alloc(2_000))));
+  for (let at = 0; at < 50; at += 1) await kv.put("l" + at, Buffer.alloc(1_400_000));
+});
+await serve(async (kv) => console.log(process.version, String((await kv.get("k")).kvs[0].value)));
 `;
 
 /** Installs `source` with the old Node.js, then uses the command and the library with it. */

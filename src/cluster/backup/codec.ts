@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { Transform } from "node:stream";
 // Node.js 20, which can embed a member, has no zstd: named imports would fail to load there.
 import zlib from "node:zlib";
-import { errorText } from "#base";
+import { errorText, freeBuffer } from "#base";
 
 export interface EncodeOptions {
   /** Appends the content's SHA-256 first, as a snapshot needs. */
@@ -95,7 +95,7 @@ async function* freeing(chunks: Chunks): Chunks {
   for await (const chunk of chunks) {
     yield chunk;
     const { buffer, length } = chunk;
-    if (length >= OUTPUT_BYTES && length === buffer.byteLength) (buffer as ArrayBuffer).transfer(0);
+    if (length >= OUTPUT_BYTES && length === buffer.byteLength) freeBuffer(buffer);
   }
 }
 

@@ -1,4 +1,5 @@
 /** Pull-based reading of an HTTP body, with bounded read-ahead. */
+import { freeBuffer } from "#base";
 import type { HttpBody, HttpHeaders } from "#io";
 
 /** Read-ahead limit. Above it, the connection is paused until half has been consumed. */
@@ -111,5 +112,5 @@ export class BodyStream {
  * every 25 MB, which takes a quarter of the CPU time of a member that receives a snapshot.
  */
 function freeChunk({ buffer, length }: Buffer): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0);
+  if (buffer.byteLength === length) freeBuffer(buffer);
 }

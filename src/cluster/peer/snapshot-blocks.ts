@@ -3,7 +3,7 @@
  * its length as sent and its plain length (4 bytes big-endian each), then a zstd frame, or the
  * plain bytes if the two lengths are equal. Offsets and the checksum refer to the plain file.
  */
-import { MalformedError } from "#base";
+import { freeBuffer, MalformedError } from "#base";
 import type { Clock, Compressor } from "#io";
 
 const HEAD_BYTES = 8;
@@ -111,5 +111,5 @@ async function* expand(
   }
   yield plain;
   // Free it now: left to the garbage collector, blocks would cause frequent major collections.
-  if (plainBytes >= UNPOOLED_BYTES) (plain.buffer as ArrayBuffer).transfer(0);
+  if (plainBytes >= UNPOOLED_BYTES) freeBuffer(plain.buffer);
 }

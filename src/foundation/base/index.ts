@@ -17,6 +17,7 @@ export { assert, AssertionError } from "./assert.ts";
 export { compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
 export { crc32c, type NativeCrc32c, useNativeCrc32c } from "./crc32c.ts";
+export { freeBuffer } from "./free-buffer.ts";
 export { quote, runeLength } from "./go-quote.ts";
 export { Heap } from "./heap.ts";
 export { humanBytes } from "./human-bytes.ts";

@@ -12,3 +12,20 @@ if (!Object.hasOwn(Promise, "withResolvers")) {
     },
   });
 }
+
+if (!Object.hasOwn(Map, "groupBy")) {
+  Object.defineProperty(Map, "groupBy", {
+    configurable: true,
+    writable: true,
+    value: <K, T>(items: Iterable<T>, keyOf: (item: T, index: number) => K): Map<K, T[]> => {
+      const groups = new Map<K, T[]>();
+      for (const [index, item] of [...items].entries()) {
+        const key = keyOf(item, index);
+        const group = groups.get(key);
+        if (group === undefined) groups.set(key, [item]);
+        else group.push(item);
+      }
+      return groups;
+    },
+  });
+}

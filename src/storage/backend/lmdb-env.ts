@@ -1,4 +1,5 @@
 /** LMDB environment setup shared by all threads, which must use the same options. */
+import * as lmdb from "lmdb";
 import { open, type Database, type RootDatabase } from "lmdb";
 import type { Decompressor } from "./compressed-record.ts";
 import { checkHeader } from "./lmdb-header.ts";
@@ -39,13 +40,28 @@ const valueEncoder = {
 
 /**
  * Copies a value out of lmdb-js's reused read buffer or the memory map. That buffer reports the
- * value's length but is really longer, so the copy needs explicit bounds.
+ * value's length but is really longer, so the copy needs a view of its own. `Buffer.copy` of
+ * Node.js 20 would ignore its bounds.
  */
 export function copyOf(source: Uint8Array, size: number): Buffer {
   const copy = Buffer.allocUnsafe(size);
-  if (source instanceof Buffer) source.copy(copy, 0, 0, size);
-  else copy.set(source.subarray(0, size));
+  copy.set(source.subarray(0, size));
   return copy;
+}
+
+/** An export of lmdb-js that its types omit. */
+interface WithAddon {
+  readonly nativeAddon: { getBufferAddress(bytes: Buffer): number };
+}
+
+/**
+ * Call it before a value in shared memory is written. lmdb-js asks Node-API for the address of a
+ * value's ArrayBuffer, and ignores that this fails for a shared one in Node.js 20 and early
+ * releases of 24. It would store other memory, or crash. It does not ask if `address` is set.
+ */
+export function registerShared(bytes: Buffer): void {
+  const address = (lmdb as unknown as WithAddon).nativeAddon.getBufferAddress(bytes);
+  Object.assign(bytes.buffer, { address: address - bytes.byteOffset });
 }
 
 export interface Environment {

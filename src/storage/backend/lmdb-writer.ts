@@ -9,7 +9,7 @@ import { chmodSync, closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSy
 import { dirname } from "node:path";
 import { getSystemErrorName } from "node:util";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
-import { errorText } from "#base";
+import { errorText, freeBuffer } from "#base";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
 import type { Compressor } from "./compressor.ts";
 import {
@@ -19,7 +19,7 @@ import {
   openStoreEnvironment,
 } from "./dictionaries.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
-import { environmentSize, FILE_MODE, isFreelistEmpty } from "./lmdb-env.ts";
+import { environmentSize, FILE_MODE, isFreelistEmpty, registerShared } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { DamagedHeader } from "./lmdb-header.ts";
 import { verifyTable } from "./lmdb-rows.ts";
@@ -143,18 +143,16 @@ function writeBatch(segments: readonly SentSegment[]): void {
   });
   for (const { id, bytes } of segments) {
     // Free a large operation's private buffer now instead of at a later GC.
-    if (id === 0) (bytes as Transferable).buffer.transfer(0);
+    if (id === 0) freeBuffer((bytes as Uint8Array).buffer);
   }
-}
-
-interface Transferable {
-  readonly buffer: { transfer(bytes: number): void };
 }
 
 function memoryOf({ id, bytes }: SentSegment): Buffer {
   if (bytes === undefined) return memory.get(id) as Buffer;
   const known = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (id !== 0) memory.set(id, known);
+  if (id === 0) return known;
+  registerShared(known);
+  memory.set(id, known);
   return known;
 }
 
