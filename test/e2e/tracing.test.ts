@@ -3,12 +3,15 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { test } from "node:test";
+import { createServer as createTlsServer } from "node:tls";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { type Span, startCollector, whyNoCollector } from "../harness/collector.ts";
+import { Pki } from "../harness/pki.ts";
 import { freePort } from "../harness/ports.ts";
 import { http, poll, start, temporaryDirectory } from "../harness/process.ts";
 
@@ -126,6 +129,46 @@ test("tracing: an absent collector → a warning; it gets later spans", { skip }
   assert.equal(span?.parentId, "");
   assert.deepEqual(span.resource, { "service.name": "store", "service.instance.id": "m1" });
   assert.equal(server.log.match(/dropped trace spans/g)?.length, 1);
+});
+
+test("tracing: OTEL_* variables → mutual TLS and resource attributes", { skip }, async (t) => {
+  const port = await freePort();
+  const received = await startCollector(t, port);
+  const pki = new Pki();
+  const { certFile, keyFile } = pki.issue("otel");
+  const [ca, cert, key] = [pki.caFile, certFile, keyFile].map((path) => readFileSync(path));
+  const front = createTlsServer({ ca, cert, key, requestCert: true, ALPNProtocols: ["h2"] });
+  // The member may reset the connection as it exits.
+  front.on("secureConnection", (socket) =>
+    pipeline(socket, connect(port, "127.0.0.1"), socket, () => {}),
+  );
+  t.after(() => front.close());
+  await once(front.listen(0, "127.0.0.1"), "listening");
+  const server = await start("holdfast", {
+    flags: flagsFor((front.address() as AddressInfo).port),
+    env: {
+      OTEL_EXPORTER_OTLP_CERTIFICATE: "overridden",
+      OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE: pki.caFile,
+      OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: certFile,
+      OTEL_EXPORTER_OTLP_CLIENT_KEY: keyFile,
+      OTEL_RESOURCE_ATTRIBUTES: "k8s.pod.name=a%20b,service.name=overridden",
+    },
+  });
+  t.after(() => server.dispose());
+  const client = new TestClient(server.address);
+  t.after(() => client.close());
+  await client.call(METHODS.put, PAIR, newTrace());
+  await server.stop();
+  await poll("a span", () => received().length > 0);
+  assert.deepEqual(received()[0].resource, { "service.name": "etcd", "k8s.pod.name": "a b" });
+});
+
+test("tracing: a variable that cannot be used → a warning, and the member serves", async (t) => {
+  const env = { OTEL_EXPORTER_OTLP_HEADERS: `authorization=${SECRET}%0A` };
+  const server = await start("holdfast", { flags: flagsFor(await freePort()), env });
+  t.after(() => server.dispose());
+  await server.says(/no traces are sent.*OTEL_EXPORTER_OTLP_HEADERS/);
+  assert.ok(!server.log.includes(SECRET));
 });
 
 test("tracing: a collector that never responds → calls succeed, and the member stops", async (t) => {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { LogFields, Logger } from "#io";
 import { ROOT_CONTEXT, trace } from "@opentelemetry/api";
@@ -6,6 +7,7 @@ import { hrTimeToMilliseconds } from "@opentelemetry/core";
 import { type ReadableSpan, type SpanExporter, TracerProvider } from "@opentelemetry/sdk-trace";
 import { CallRecorder, type RecordedCall, STAGES_MAX, type Stage } from "./call-recorder.ts";
 import { CallSpans } from "./call-spans.ts";
+import { ExporterSettingError, openExporter } from "./exporter.ts";
 import { BATCHES_MAX, LogTimeline } from "./log-timeline.ts";
 import { sampledParentOf } from "./sampling.ts";
 import { QUEUED_SPANS_MAX, SpanQueue } from "./span-queue.ts";
@@ -109,6 +111,20 @@ test("sampledParentOf: a valid traceparent decides, and otherwise the rate", () 
     assert.equal(sample(header, 250_001), "new");
     assert.equal(sample(header, 250_000), undefined);
     assert.equal(sample(header, 0, 0), undefined);
+  }
+});
+
+test("openExporter: TLS files that cannot be used → an error, never plain text", (t) => {
+  for (const [name, path, message] of [
+    ["OTEL_EXPORTER_OTLP_CERTIFICATE", "/nonexistent", /cannot read \w+_CERTIFICATE: ENOENT/],
+    ["OTEL_EXPORTER_OTLP_CLIENT_KEY", import.meta.filename, /CLIENT_KEY are not a pair/],
+  ] as const) {
+    t.mock.property(process, "env", { [name]: path });
+    assert.throws(
+      () => openExporter("127.0.0.1:1", readFileSync),
+      (error) => error instanceof ExporterSettingError && message.test(error.message),
+    );
+    t.mock.reset();
   }
 });
 

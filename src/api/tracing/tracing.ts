@@ -5,18 +5,15 @@
 import { errorText } from "#base";
 import type { Method, MethodTable, ServerStream } from "#grpc";
 import type { Clock, Logger, Timers } from "#io";
-import { credentials } from "@grpc/grpc-js";
-import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
-import { resourceFromAttributes } from "@opentelemetry/resources";
-import { AlwaysOnSampler, TracerProvider } from "@opentelemetry/sdk-trace";
+import { detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
+import { AlwaysOnSampler, type SpanExporter, TracerProvider } from "@opentelemetry/sdk-trace";
 import { CallRecorder } from "./call-recorder.ts";
 import { CallSpans, spanCountOf } from "./call-spans.ts";
+import { openExporter, type ReadFile } from "./exporter.ts";
 import { LogTimeline } from "./log-timeline.ts";
 import { sampledParentOf } from "./sampling.ts";
 import { SpanQueue } from "./span-queue.ts";
 
-/** The collector gets this long for a batch, which is then dropped. */
-const EXPORT_MS_MAX = 10_000;
 /** A stopping member waits this long for the collector to take the last spans. */
 const FLUSH_MS_MAX = 1_000;
 
@@ -33,6 +30,8 @@ export interface TracingEnvironment {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
+  /** Reads the TLS files, once. */
+  readonly readFile: ReadFile;
 }
 
 export class Tracing {
@@ -40,29 +39,26 @@ export class Tracing {
   readonly timeline: LogTimeline;
   readonly #environment: TracingEnvironment;
   readonly #samplesPerMillion: number;
-  readonly #exporter: OTLPTraceExporter;
+  readonly #exporter: SpanExporter;
   readonly #queue: SpanQueue;
   readonly #spans: CallSpans;
 
-  /** Connects to the collector only when there are spans to send. */
+  /** Connects to the collector only when there are spans to send. Throws ExporterSettingError. */
   constructor(settings: TracingSettings, environment: TracingEnvironment) {
     const { address, serviceName, instanceId, samplesPerMillion } = settings;
     const { clock, logger } = environment;
     this.#environment = environment;
     this.#samplesPerMillion = samplesPerMillion;
     this.timeline = new LogTimeline(clock);
-    this.#exporter = new OTLPTraceExporter({
-      url: address,
-      // Without TLS, as in etcd. This also loads grpc-js now, and not while clients are served.
-      credentials: credentials.createInsecure(),
-      timeoutMillis: EXPORT_MS_MAX,
-    });
+    this.#exporter = openExporter(address, environment.readFile);
     this.#queue = new SpanQueue(this.#exporter, clock, logger);
+    const service = resourceFromAttributes({
+      "service.name": serviceName,
+      ...(instanceId !== "" && { "service.instance.id": instanceId }),
+    });
     const provider = new TracerProvider({
-      resource: resourceFromAttributes({
-        "service.name": serviceName,
-        ...(instanceId !== "" && { "service.instance.id": instanceId }),
-      }),
+      // As in etcd, the flags override OTEL_RESOURCE_ATTRIBUTES.
+      resource: detectResources({ detectors: [envDetector] }).merge(service),
       // Only calls that `sampledParentOf` has chosen get this far.
       sampler: new AlwaysOnSampler(),
       spanProcessors: [this.#queue.processor],

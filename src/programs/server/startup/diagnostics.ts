@@ -1,4 +1,5 @@
 /** Loads the profiler and the tracer, each only if its flag is set. */
+import { readFileSync } from "node:fs";
 import { systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
 import type { ProfilePages } from "#profiling";
@@ -40,7 +41,20 @@ async function openTracing(
   if (settings === undefined) return undefined;
   const tracing = await import("#tracing");
   const { address, samplesPerMillion } = settings;
-  logger.info("distributed tracing is enabled", { address, "sampling-rate": samplesPerMillion });
-  const environment = { clock: systemClock, timers: systemTimers, logger: logger.child("tracing") };
-  return new tracing.Tracing(settings, environment);
+  const environment = {
+    clock: systemClock,
+    timers: systemTimers,
+    logger: logger.child("tracing"),
+    readFile: readFileSync,
+  };
+  try {
+    const opened = new tracing.Tracing(settings, environment);
+    logger.info("distributed tracing is enabled", { address, "sampling-rate": samplesPerMillion });
+    return opened;
+  } catch (error) {
+    // As in etcd, a bad variable does not stop the start.
+    if (!(error instanceof tracing.ExporterSettingError)) throw error;
+    logger.warn("no traces are sent; correct the variable and restart", { error: error.message });
+    return undefined;
+  }
 }

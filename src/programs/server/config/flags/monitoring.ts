@@ -35,7 +35,7 @@ export const MONITORING_FLAGS = {
   "distributed-tracing-address": {
     kind: "string",
     default: "localhost:4317",
-    help: "The collector, as host:port or unix:///path. It gets OTLP over gRPC, without TLS.",
+    help: "The collector, as host:port or unix:///path. It gets OTLP over gRPC, with TLS if OTEL_EXPORTER_OTLP_CERTIFICATE is set.",
   },
   "distributed-tracing-service-name": {
     kind: "string",

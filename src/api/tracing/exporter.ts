@@ -1,0 +1,56 @@
+/** Opens the OTLP exporter. It follows the OTEL_EXPORTER_OTLP_* variables that etcd's does. */
+import { errorText } from "#base";
+import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
+import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
+
+/** The collector gets this long for a batch, which is then dropped. */
+const EXPORT_MS_MAX = 10_000;
+const PREFIX = "OTEL_EXPORTER_OTLP_";
+
+export type ReadFile = (path: string) => Buffer;
+
+/** An environment variable cannot be used. The message names it. */
+export class ExporterSettingError extends Error {}
+
+/** Connects only when there are spans to send. Throws ExporterSettingError. */
+export function openExporter(address: string, read: ReadFile): OTLPTraceExporter {
+  // This also loads grpc-js now, and not while clients are served.
+  const options = { url: address, credentials: credentialsOf(read), timeoutMillis: EXPORT_MS_MAX };
+  try {
+    return new OTLPTraceExporter(options);
+  } catch (error) {
+    // grpc-js quotes the header, which may be a secret.
+    if (!/metadata|-bin/i.test(errorText(error))) throw error;
+    throw new ExporterSettingError(
+      `${PREFIX}HEADERS or ${PREFIX}TRACES_HEADERS has a name or value that gRPC does not allow`,
+    );
+  }
+}
+
+/** As in etcd, TLS is used if a CA or a client certificate is given. */
+function credentialsOf(read: ReadFile): ChannelCredentials {
+  const files = ["CERTIFICATE", "CLIENT_KEY", "CLIENT_CERTIFICATE"].map((name) =>
+    fileOf(name, read),
+  );
+  if (files.every((file) => file === undefined)) return credentials.createInsecure();
+  try {
+    return credentials.createSsl(files[0], files[1], files[2]);
+  } catch (error) {
+    throw new ExporterSettingError(
+      `${PREFIX}CLIENT_CERTIFICATE and ${PREFIX}CLIENT_KEY are not a pair: ${errorText(error)}`,
+    );
+  }
+}
+
+function fileOf(suffix: string, read: ReadFile): Buffer | undefined {
+  for (const name of [`${PREFIX}TRACES_${suffix}`, `${PREFIX}${suffix}`]) {
+    const path = process.env[name]?.trim() ?? "";
+    if (path === "") continue;
+    try {
+      return read(path);
+    } catch (error) {
+      throw new ExporterSettingError(`cannot read ${name}: ${errorText(error)}`);
+    }
+  }
+  return undefined;
+}
