@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import threads from "node:worker_threads";
 import { Prng } from "#base";
 import { pods } from "../../../bench/pods.ts";
 import { dictionaryKey } from "./compressed-record.ts";
@@ -157,6 +159,53 @@ test("zstd: the native binding and node:zlib read each other's frames, and refus
     }
   }
   for (const codec of codecs) codec.close();
+});
+
+test("compression: node:zlib ignores dictionaries → the store is refused, and not as corrupt", async (t) => {
+  const [compressed, plain] = [directoryFor(t), directoryFor(t)];
+  await (await fill(compressed, true, VALUES.slice(0, 5))).close();
+  // As in Node.js before 24.6.
+  const hook = `import zlib from "node:zlib"; const compress = zlib.zstdCompressSync;
+    zlib.zstdCompressSync = (value, { params }) => compress(value, { params });`;
+  const script = join(plain, "open.mjs");
+  writeFileSync(
+    script,
+    `import { isStoreDamage, openLmdbBackend } from "${import.meta.resolve("./index.ts")}";
+    const plain = { directory: ${JSON.stringify(plain)} };
+    const compressed = { directory: ${JSON.stringify(compressed)}, compresses: false };
+    for (const options of [compressed, { ...plain, compresses: true }, plain]) {
+      await openLmdbBackend(options).then(
+        (backend) => (console.log(backend.compression), backend.close()),
+        (error) => console.log(isStoreDamage(error), error.message));
+    }`,
+  );
+  const output = execFileSync(
+    process.execPath,
+    [`--import=data:text/javascript,${encodeURIComponent(hook)}`, script],
+    { env: { HOLDFAST_PORTABLE: "1" }, encoding: "utf8" },
+  );
+  assert.match(output, /^(false .* use Node.js 24.6 or newer\n){2}none\n$/);
+});
+
+test("prefetch: no thread can be started → a warning, and reads go on", async (t) => {
+  const backend = await fill(directoryFor(t), false, VALUES.slice(0, 100));
+  t.after(() => backend.close());
+  const warn = t.mock.method(process, "emitWarning", () => {});
+  // What Node.js does at the limit of a control group's tasks.
+  const worker = t.mock.method(threads, "Worker", function fail() {
+    throw new Error("EAGAIN");
+  });
+  syncBuiltinESMExports();
+  t.after(() => {
+    worker.mock.restore();
+    syncBuiltinESMExports();
+  });
+  const keys = Array.from({ length: 100 }, (_, at) => keyOf(at));
+  await backend.prefetch(keys);
+  await backend.prefetch(keys);
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(String(warn.mock.calls[0].arguments[0]), /no longer prefetched: EAGAIN/);
+  assert.ok(backend.get("key", keys[0])?.equals(VALUES[0]));
 });
 
 for (const compresses of [false, true]) {

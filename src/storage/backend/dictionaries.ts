@@ -4,8 +4,9 @@ import { Compressor } from "./compressor.ts";
 import { type BinaryDatabase, type Environment, openEnvironment } from "./lmdb-env.ts";
 import { readRecord } from "./lmdb-rows.ts";
 import { withChecksum } from "./record-checksum.ts";
+import { requireZstd } from "./zstd.ts";
 
-/** Opens a store file so that its compressed rows can be read. Throws CorruptRecord. */
+/** Opens a store file so that compressed rows can be read. Throws CorruptRecord, BackendFailed. */
 export function openStoreEnvironment(path: string, isReadOnly = false): Environment {
   const environment = openEnvironment(path, isReadOnly);
   try {
@@ -29,6 +30,7 @@ export function decompressorOf(environment: Environment): Decompressor | undefin
 
 /** Call it in a write transaction. That makes a store of format 1 one of format 2. */
 export function openCompressor(environment: Environment): Compressor {
+  requireZstd();
   const local = environment.tables.get("local") as BinaryDatabase;
   const compressor = new Compressor({
     get: (key) => readRecord(local, "local", key),
@@ -42,5 +44,6 @@ function attachDecompressor({ tables }: Environment): void {
   const read = (key: Buffer): Buffer | undefined =>
     readRecord(tables.get("local") as BinaryDatabase, "local", key);
   if (read(dictionaryKey(0)) === undefined) return;
+  requireZstd();
   (tables.get("key") as BinaryDatabase).decompressor ??= new Decompressor(read);
 }

@@ -88,7 +88,14 @@ export class PrefetchLane {
   }
 
   #send(): void {
-    const { worker, memory } = (this.#thread ??= this.#start());
+    try {
+      this.#thread ??= this.#start();
+    } catch (error) {
+      // At the limit of threads or memory, Node.js throws instead of emitting an error.
+      void this.stop();
+      return this.#options.onFailure(error as Error);
+    }
+    const { worker, memory } = this.#thread;
     const queued = this.#queue[0];
     if (queued === undefined) return worker.unref();
     this.#wasUsed = true;

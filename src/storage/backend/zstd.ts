@@ -6,6 +6,7 @@
  */
 import { createRequire } from "node:module";
 import type * as Zlib from "node:zlib";
+import { BackendFailed } from "./errors.ts";
 import { bindNative, type NativeLibrary } from "./native.ts";
 
 const LEVEL = 3;
@@ -43,6 +44,30 @@ export function openZstd(dictionary: Buffer): Zstd {
   native ??= { functions: bindNative(SIGNATURES)?.functions };
   const { functions } = native;
   return functions === undefined ? portableZstd(dictionary) : new NativeZstd(functions, dictionary);
+}
+
+/**
+ * Throws BackendFailed if only `node:zlib` is available, and that has no zstd or ignores its
+ * dictionaries. Intact records would otherwise be taken for corrupt.
+ */
+export function requireZstd(): void {
+  native ??= { functions: bindNative(SIGNATURES)?.functions };
+  if (native.functions !== undefined) return;
+  // Without repeats, so it shrinks only with itself as the dictionary.
+  const value = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
+  const isUsable =
+    "zstdCompressSync" in loadZlib() &&
+    portableZstd(value).compress(value, Buffer.alloc(value.length / 2)) !== undefined;
+  if (isUsable) return;
+  throw new BackendFailed(
+    `Node.js ${process.version} lacks the zstd dictionaries that value compression needs; ` +
+      "use Node.js 24.6 or newer",
+    "UNSUPPORTED",
+  );
+}
+
+function loadZlib(): typeof Zlib {
+  return createRequire(import.meta.url)("node:zlib") as typeof Zlib;
 }
 
 interface Handles {
@@ -102,7 +127,7 @@ function allocated(pointer: number | bigint): number | bigint {
 }
 
 export function portableZstd(dictionary: Buffer): Zstd {
-  const zlib = createRequire(import.meta.url)("node:zlib") as typeof Zlib;
+  const zlib = loadZlib();
   const params = { [zlib.constants.ZSTD_c_compressionLevel]: LEVEL };
   return {
     compress: (value, target) => {
