@@ -19,27 +19,43 @@ export function cgroupMemoryLimit(
 ): number | undefined {
   const limits = (read("/proc/self/cgroup") ?? "")
     .split("\n")
-    .flatMap(limitFilesOf)
+    .flatMap((line) => limitsOf(line, read))
     // No limit is "max" in v2, and a huge number in v1.
-    .map((path) => Number(read(path)))
+    .map(Number)
     .filter((bytes) => bytes > 0 && bytes < hostBytes);
   return limits.length === 0 ? undefined : Math.min(...limits);
 }
 
-/** A container may see its own group at the mount point, so the walk always ends there. */
-function limitFilesOf(line: string): string[] {
+/** Takes a line of /proc/self/cgroup. */
+function limitsOf(line: string, read: Read): (string | undefined)[] {
   const [, controllers, group] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
   // A group outside the cgroup namespace is not below the mount point.
   if (controllers === undefined || group === undefined || group.startsWith("/..")) return [];
-  const isUnified = controllers === "";
-  if (!isUnified && !controllers.split(",").includes("memory")) return [];
-  const mount = isUnified ? MOUNT : `${MOUNT}/memory`;
-  const names = isUnified ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
-  const files: string[] = [];
-  for (let path = group; ; path = posix.dirname(path)) {
-    files.push(...names.map((name) => posix.join(mount, path, name)));
-    if (path === "/") return files;
+  if (controllers === "") {
+    return directoriesOf(MOUNT, group, read).flatMap((directory) => [
+      read(`${directory}/memory.max`),
+      read(`${directory}/memory.high`),
+    ]);
   }
+  if (!controllers.split(",").includes("memory")) return [];
+  return directoriesOf(`${MOUNT}/memory`, group, read).flatMap((directory) => [
+    read(`${directory}/memory.limit_in_bytes`),
+    // This covers the ancestors that a container cannot see, such as its pod.
+    /^hierarchical_memory_limit (\d+)$/m.exec(read(`${directory}/memory.stat`) ?? "")?.[1],
+  ]);
+}
+
+/** Those of the group and its ancestors. A container may have its own group at the mount point. */
+function directoriesOf(mount: string, group: string, read: Read): string[] {
+  // The fourth field is the group that is mounted, and the fifth is where. The last mount counts.
+  const mounts = (read("/proc/self/mountinfo") ?? "").split("\n").map((line) => line.split(" "));
+  const root = mounts.findLast((fields) => fields[4] === mount)?.[3] ?? "/";
+  const below = group.startsWith(`${root}/`) ? group.slice(root.length) : group;
+  const directories = [mount];
+  for (let path = group === root ? "/" : below; path !== "/"; path = posix.dirname(path)) {
+    directories.push(mount + path);
+  }
+  return directories;
 }
 
 function readIfPresent(path: string): string | undefined {
