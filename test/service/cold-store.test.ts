@@ -1,6 +1,7 @@
 /** With an uncached store, every request is answered as usual, and none blocks on a read. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { memoryBudgetsOf } from "#member";
 import {
   CompareResult,
   CompareTarget,
@@ -18,7 +19,7 @@ import {
   SortTarget,
   type TxnRequest,
 } from "#wire";
-import { range, Service } from "./harness.ts";
+import { range, Service, type ServiceOptions } from "./harness.ts";
 
 const KEYS = 1_200;
 const ALL = { key: "k", rangeEnd: "l" };
@@ -38,8 +39,8 @@ const txn = (service: Service, request: Partial<TxnRequest>) =>
   );
 
 /** Every key is written twice. Revision 13 is the last of the first round. */
-async function open(isCold: boolean): Promise<Service> {
-  const service = await Service.open();
+async function open(isCold: boolean, options?: ServiceOptions): Promise<Service> {
+  const service = await Service.open(options);
   for (const fill of ["a", "b"]) {
     for (let first = 0; first < KEYS; first += 100) {
       const success = Array.from({ length: 100 }, (_, at) => putOf(first + at, fill));
@@ -141,4 +142,17 @@ test("cold store: other requests are served while one waits for the disk", async
   assert.equal(isAnswered, false);
   disk.resolve();
   assert.equal((await waiting).code, 0);
+});
+
+test("cold store: when memory is short, a small read transaction is served and a large one refused", async () => {
+  const memory = memoryBudgetsOf(2 ** 30, 2 ** 20);
+  let usedBytes = 0;
+  const processMemory = { usedBytes: () => usedBytes, reclaim: () => undefined };
+  const service = await open(true, { settings: { memory }, processMemory });
+  usedBytes = memory.high;
+  await service.pass(1_000);
+  await txn(service, { success: [rangeOf({ key: keyOf(7) })] });
+  const large = { compare: [], success: [rangeOf(ALL), rangeOf(ALL)], failure: [] };
+  const refused = await service.call("/etcdserverpb.KV/Txn", marshal(encodeTxnRequest, large));
+  assert.match(refused.message, /near its memory limit/);
 });

@@ -10,7 +10,7 @@ import { ClientGroup, type ClientCall, type GrpcClient, GrpcServer } from "#grpc
 import { systemDigests } from "#host";
 import { type MemberSettings, openMember, type RaftMember } from "#member";
 import { openRpc, type Rpc } from "#rpc";
-import type { Logger, PeerNetwork, Timers } from "#io";
+import type { Logger, PeerNetwork, ProcessMemory, Timers } from "#io";
 import {
   plainHasher,
   connectionPair,
@@ -81,6 +81,7 @@ export interface ServiceOptions {
   readonly settings?: Partial<MemberSettings>;
   readonly logger?: Logger;
   readonly txnOpsMax?: number;
+  readonly processMemory?: ProcessMemory;
 }
 
 export class Service {
@@ -130,6 +131,7 @@ export class Service {
         serverVersion: "3.7.1",
         progressIntervalMs: 600_000,
         settings,
+        processMemory: this.#options.processMemory,
         disk: this.disk,
         clock: this.time,
         timers: this.time,

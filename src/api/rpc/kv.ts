@@ -205,7 +205,8 @@ function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnReque
   if (!(started instanceof SlicedTask)) return answer(started);
   call.atEnd(() => started.cancel());
   const step = (): void => {
-    if (call.isOver || refuseIfShort(context, call)) return;
+    // Only a transaction that has filled a slice is large, not one that waited for the disk.
+    if (call.isOver || (started.wait === undefined && refuseIfShort(context, call))) return;
     const outcome = started.step();
     if (outcome === undefined) stepLater();
     else answer(outcome);

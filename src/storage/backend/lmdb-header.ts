@@ -59,7 +59,7 @@ export function checkHeader(path: string): number | undefined {
 }
 
 /** The two meta pages, and where the pages of the newest transaction end. */
-export function readHead(descriptor: number): { head: Buffer; endByte: number } {
+export function readHead(descriptor: number): { head: Buffer; pageBytes: number; endByte: number } {
   const { size } = fstatSync(descriptor);
   const { pageSize } = readMeta(descriptor, 0, size);
   const head = Buffer.alloc(2 * pageSize);
@@ -68,7 +68,7 @@ export function readHead(descriptor: number): { head: Buffer; endByte: number } 
   }
   const isSecond = head.readBigUInt64LE(pageSize + TRANSACTION) > head.readBigUInt64LE(TRANSACTION);
   const lastPage = head.readBigUInt64LE((isSecond ? pageSize : 0) + LAST_PAGE);
-  return { head, endByte: (Number(lastPage) + 1) * pageSize };
+  return { head, pageBytes: pageSize, endByte: (Number(lastPage) + 1) * pageSize };
 }
 
 function readMeta(

@@ -32,7 +32,7 @@ export class OpenFile {
     this.isCompressed = decompressorOf(this.environment) !== undefined;
     this.prefetcher = new Prefetcher({
       descriptor,
-      pageBytes: readHead(descriptor).head.length / 2,
+      pageBytes: readHead(descriptor).pageBytes,
       isCompressed: this.isCompressed,
       fileBytes,
       onFailure: ({ message }) =>

@@ -11,7 +11,7 @@ export class ReadAhead {
 
   /** The caller keeps the descriptor. */
   constructor(descriptor: number) {
-    this.#pages = new RecordPages(descriptor, readHead(descriptor).head.length / 2, true);
+    this.#pages = new RecordPages(descriptor, readHead(descriptor).pageBytes, true);
   }
 
   /** Call it for each row of the pass. */

@@ -32,7 +32,7 @@ export function verifyFile(
   bytesMax: number,
   decompressor?: Decompressor,
 ): VerifiedSlice {
-  const pageBytes = readHead(descriptor).head.length / 2;
+  const { pageBytes } = readHead(descriptor);
   const file = new DiskPageFile(descriptor, pageBytes, pageBytes);
   const { walk, tree } = findTable(file, "key");
   let bytes = 0;
