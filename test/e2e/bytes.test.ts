@@ -14,6 +14,7 @@ import { PAGE_BYTES } from "#backend";
 import { Prng } from "#base";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { compressionFlagsOf } from "../harness/compression.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { numberFromEnv, poll } from "../harness/process.ts";
 import { flipBit, storeFileOf } from "../harness/store-file.ts";
@@ -57,7 +58,8 @@ function pick(prng: Prng, member: ClusterMember): Flip {
 describe(`bit flips in a member's files, seed ${SEED}`, { skip: SKIP_UNLESS_LONG }, () => {
   let cluster: Cluster;
   before(async () => {
-    cluster = await Cluster.start("holdfast", { members: 3, flags: ["--snapshot-count", "200"] });
+    const [flags, flagsOf] = [["--snapshot-count", "200"], compressionFlagsOf("holdfast")];
+    cluster = await Cluster.start("holdfast", { members: 3, flags, flagsOf });
     const { client } = await cluster.leader();
     for (let number = 0; number < KEYS; number += 1) {
       await client.must(METHODS.put, { key: keyOf(number), value: valueOf(number) });

@@ -35,6 +35,8 @@ export interface ClusterOptions {
   readonly electionMs?: number;
   /** Extra flags, appended to the harness's own. */
   readonly flags?: readonly string[];
+  /** Extra flags for one member, by its name. */
+  readonly flagsOf?: (name: string) => readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Parent of a member's data directory, by its name. */
   readonly directoryOf?: (name: string) => string;
@@ -268,6 +270,7 @@ export class Cluster {
         ...["--heartbeat-interval", String(options.heartbeatMs ?? 100)],
         ...["--election-timeout", String(options.electionMs ?? 1000)],
         ...(options.flags ?? []),
+        ...(options.flagsOf?.(name) ?? []),
       ],
     });
   }

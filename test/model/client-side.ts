@@ -30,7 +30,7 @@ export class ClientSide {
   /** A unique value, which identifies its writer. Only a retry writes the same value again. */
   newValue(client: string): string {
     this.#values += 1;
-    return `${client}-${this.#values}`;
+    return `${client}-${this.#values}${this.profile.valuePadding ?? ""}`;
   }
 
   newLease(): { lease: string; ttlSeconds: number } {

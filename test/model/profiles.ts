@@ -21,6 +21,8 @@ export interface Profile {
   /** Longest pause between an answer and the next request. */
   readonly restMaxMs: number;
   readonly keys: number;
+  /** Appended to every value. */
+  readonly valuePadding?: string;
   readonly weights: Weights;
   /** Clients that grant a lease, attach keys, renew it, and revoke it or let it expire. */
   readonly leaseClients: number;

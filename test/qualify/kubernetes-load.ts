@@ -82,7 +82,8 @@ export class KubernetesLoad {
       const object = objects[slot] as (typeof objects)[number];
       const keyOf = (generation: number): string => `${PREFIX}pods/${writer}/${slot}/${generation}`;
       const key = keyOf(object.generation);
-      const value = this.#prng.bytes(OBJECT_BYTES);
+      // Like a real object, it compresses to about a third.
+      const value = Buffer.alloc(OBJECT_BYTES, this.#prng.bytes(OBJECT_BYTES / 3));
       const isReplaced = this.#prng.chance(0.1);
       const writes = isReplaced
         ? [op.delete(key), op.put(keyOf(object.generation + 1), value)]

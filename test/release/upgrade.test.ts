@@ -1,4 +1,7 @@
-/** A rolling upgrade from each earlier release under writes, and the way back for one member. */
+/**
+ * A rolling upgrade from each earlier release under writes, and the way back for one member. The
+ * first member turns value compression on as it is upgraded, while the others are still old.
+ */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -12,6 +15,7 @@ import { poll, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../harness/release.ts";
 
 const NAMES = ["a", "b", "c"] as const;
+const VALUE = "compressible ".repeat(20);
 
 for (const release of Object.keys(RELEASES) as Release[]) {
   const skip = SKIP_UNLESS_LONG || skipWithoutRelease(release);
@@ -27,6 +31,7 @@ for (const release of Object.keys(RELEASES) as Release[]) {
     const membersOf = (root?: string): ClusterMember[] =>
       NAMES.map((name) => {
         const flags = hasAuthAndV2 ? ["--enable-v2", "--bcrypt-cost=4"] : [];
+        if (root === undefined && name === "a") flags.push("--value-compression");
         const options = { directory: join(data, name), initialCluster, flags, env: {}, root };
         const member = new ClusterMember("holdfast", name, places[name], {
           ...options,
@@ -58,7 +63,7 @@ for (const release of Object.keys(RELEASES) as Release[]) {
     const writer = (async () => {
       for (let count = 0; isWriting; count += 1) {
         // A write fails, with an unknown outcome, when its member stops.
-        const [outcome] = await Promise.allSettled([client.kv.put(`k/${count}`, "v", { lease })]);
+        const [outcome] = await Promise.allSettled([client.kv.put(`k/${count}`, VALUE, { lease })]);
         if (outcome.status === "fulfilled") acknowledged.add(`k/${count}`);
         await new Promise((resolve) => setTimeout(resolve, 20));
       }
@@ -78,7 +83,8 @@ for (const release of Object.keys(RELEASES) as Release[]) {
 
     for (const endpoint of endpoints) {
       const { kvs } = await client.kv.get("k/", { prefix: true, endpoint });
-      const stored = new Set(kvs.filter((kv) => kv.lease === lease).map(({ key }) => String(key)));
+      const intact = kvs.filter((kv) => kv.lease === lease && String(kv.value) === VALUE);
+      const stored = new Set(intact.map(({ key }) => String(key)));
       assert.deepEqual([...acknowledged.difference(stored)], []);
     }
     for (const { server } of [...old, ...current])

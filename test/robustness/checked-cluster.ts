@@ -12,6 +12,7 @@ import type { StoreContent } from "../model/store-checks.ts";
 import { Traffic } from "../model/traffic.ts";
 import { checkRun } from "../model/checker.ts";
 import { chronicleOf } from "./chronicle.ts";
+import { VALUE_PADDING } from "../harness/compression.ts";
 import { HistoryWatcher } from "./history-watcher.ts";
 import { pairOf, ProcessEndpoint } from "./process-endpoint.ts";
 
@@ -35,7 +36,7 @@ export class CheckedCluster {
       sleep: (ms: number) => new Promise<void>((resolve) => void setTimeout(resolve, ms)),
       nowMs: () => performance.now(),
     };
-    this.traffic = new Traffic(world, profile, prng);
+    this.traffic = new Traffic(world, { ...profile, valuePadding: VALUE_PADDING }, prng);
     for (const member of cluster.members) this.watch(member);
   }
 

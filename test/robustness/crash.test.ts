@@ -8,10 +8,10 @@
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, before, describe, type TestContext, test } from "node:test";
 import { Prng } from "#base";
 import { METHODS, TestClient } from "../harness/client.ts";
-import { IS_LONG, randomRuns } from "../harness/long-suite.ts";
+import { IS_LONG, randomRuns, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import {
   numberFromEnv,
   type Server,
@@ -26,38 +26,53 @@ const RUNS = numberFromEnv("CRASH_RUNS", 5);
 const SEED = numberFromEnv("SEED", 1);
 const WRITERS = 6;
 
+async function killUnderLoad(t: TestContext, flagsOf: (start: number) => string[]): Promise<void> {
+  const random = new Prng(SEED);
+  const workload = new Workload(random, WRITERS);
+  let server = await start(UNDER_TEST, { flags: flagsOf(0) });
+  const { dataDirectory } = server;
+  let acknowledgements = 0;
+  try {
+    for (let run = 0; run < RUNS; run++) {
+      // Mostly under load, at times while it is still warming up.
+      const isEarly = random.chance(0.2);
+      const lifetimeMs = random.below(isEarly ? 100 : 700);
+      const killLater = (): void => {
+        setTimeout(() => server.signal("SIGKILL"), lifetimeMs);
+      };
+      if (isEarly) killLater();
+      const load = await workload.run(server.address, isEarly ? () => undefined : killLater);
+      acknowledgements += load.acknowledgements;
+      await server.exited;
+      server = await start(UNDER_TEST, { dataDirectory, flags: flagsOf(run + 1) });
+      const problems = await workload.check(server.address);
+      assert.deepEqual(problems, [], `run ${run}, killed after ${lifetimeMs} ms, seed ${SEED}`);
+    }
+    t.diagnostic(`${acknowledgements} acknowledged writes over ${RUNS} crashes`);
+    assert.ok(acknowledgements > 0);
+  } finally {
+    await server.kill();
+    rmSync(dataDirectory, { recursive: true, force: true });
+  }
+}
+
 test(
   `crash: killed ${RUNS} times under load (seed ${SEED}) → every acknowledged write is there, ` +
     "revisions go on (WL-02 WL-11 DB-01 LE-11 KV-09)",
-  async (t) => {
-    const random = new Prng(SEED);
-    const workload = new Workload(random, WRITERS);
-    let server = await start(UNDER_TEST);
-    const { dataDirectory } = server;
-    let acknowledgements = 0;
-    try {
-      for (let run = 0; run < RUNS; run++) {
-        // Mostly under load, at times while it is still warming up.
-        const isEarly = random.chance(0.2);
-        const lifetimeMs = random.below(isEarly ? 100 : 700);
-        const killLater = (): void => {
-          setTimeout(() => server.signal("SIGKILL"), lifetimeMs);
-        };
-        if (isEarly) killLater();
-        const load = await workload.run(server.address, isEarly ? () => undefined : killLater);
-        acknowledgements += load.acknowledgements;
-        await server.exited;
-        server = await start(UNDER_TEST, { dataDirectory });
-        const problems = await workload.check(server.address);
-        assert.deepEqual(problems, [], `run ${run}, killed after ${lifetimeMs} ms, seed ${SEED}`);
-      }
-      t.diagnostic(`${acknowledgements} acknowledged writes over ${RUNS} crashes`);
-      assert.ok(acknowledgements > 0);
-    } finally {
-      await server.kill();
-      rmSync(dataDirectory, { recursive: true, force: true });
-    }
+  (t) => killUnderLoad(t, () => []),
+);
+
+test(
+  "crash: the same, with --value-compression on at two of every three starts",
+  {
+    skip: UNDER_TEST === "etcd" ? "etcd has no compression" : SKIP_UNLESS_LONG,
   },
+  (t) =>
+    // Frequent commits, so that kills also fall into them.
+    killUnderLoad(t, (start) => [
+      `--value-compression=${start % 3 < 2}`,
+      "--backend-batch-limit=50",
+    ]),
 );
 
 test("Workload.check: changes that the workload did not make → each is reported", async () => {

@@ -7,6 +7,7 @@ import type { Problem } from "../model/history.ts";
 import { type Profile, profileNamed } from "../model/profiles.ts";
 import { Failpoints } from "./failpoints.ts";
 import { CheckedCluster } from "./checked-cluster.ts";
+import { compressionFlagsOf } from "../harness/compression.ts";
 import { type FaultSite, PROCESS_FAULTS, SmallDisk } from "./process-faults.ts";
 
 export interface RunOptions {
@@ -76,6 +77,7 @@ export async function runProfile(options: RunOptions): Promise<Report> {
   const cluster = await Cluster.start(options.target, {
     members: options.members,
     flags: SNAPSHOT_FLAGS[options.target],
+    flagsOf: compressionFlagsOf(options.target),
     ...failpoints?.options,
     ...(network === undefined ? {} : { network }),
     directoryOf: (name) => (name === "m1" && smallDisk !== undefined ? smallDisk.path : ""),

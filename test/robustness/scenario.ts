@@ -7,6 +7,7 @@ import { numberFromEnv, poll, UNDER_TEST } from "../harness/process.ts";
 import type { Call } from "../model/history.ts";
 import { profileNamed } from "../model/profiles.ts";
 import { CheckedCluster } from "./checked-cluster.ts";
+import { compressionFlagsOf } from "../harness/compression.ts";
 
 export const RUNS = numberFromEnv("ROBUSTNESS_RUNS", 1);
 export const SEED = numberFromEnv("SEED", 1);
@@ -115,7 +116,8 @@ export async function runScenario(
   fault: (scenario: Scenario, run: number) => Promise<void>,
   runs = RUNS,
 ): Promise<void> {
-  const scenario = new Scenario(await Cluster.start(UNDER_TEST, { members: 3, ...options }));
+  const defaults = { members: 3, flagsOf: compressionFlagsOf(UNDER_TEST) };
+  const scenario = new Scenario(await Cluster.start(UNDER_TEST, { ...defaults, ...options }));
   try {
     for (let run = 0; run < runs; run += 1) {
       await scenario.warm();
