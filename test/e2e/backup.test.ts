@@ -163,7 +163,8 @@ describe("backups", () => {
     client.close();
     const loaded = load(address);
     await poll("snapshots under load", () => revisionsOf(location, "etcd").length >= 4);
-    await poll("a thousand writes", () => loaded.count > 500, 30_000);
+    // Three members that each take a snapshot every second leave little CPU time for writes.
+    await poll("500 writes", () => loaded.count > 500, 180_000);
     const { revision: newest } = await loaded.stop();
     await poll("the log is archived by all", () => {
       const done = revisionsOf(location, "log").filter((revision) => revision >= newest);

@@ -40,7 +40,7 @@ export const backupVerify: UtlCommand = {
     ...TARGET_FLAGS,
     ...BACKUP_ACCESS_FLAGS,
     durationFlag("max-age", "0s", "fail if the newest state is older than this; 0 accepts any age"),
-    pathFlag("scratch-dir", "", "where to restore, with space for three stores; default $TMPDIR"),
+    pathFlag("scratch-dir", "", "where to restore, with space for two stores; default $TMPDIR"),
   ],
   run: async ({ io }, words, flags) => {
     if (words.length > 0) {
