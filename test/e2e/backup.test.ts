@@ -94,6 +94,9 @@ function revisionOf(path: string): number {
   return Number(/_r(\d+)_/.exec(path)?.[1] ?? 0);
 }
 
+/** Run after each test, the last one first. */
+const disposals: (() => Promise<void> | void)[] = [];
+
 /** Writes until stopped or `countMax` is reached. `stop` also reports how many writes failed. */
 function load(address: string, from = 0, countMax = Number.POSITIVE_INFINITY) {
   const client = new TestClient(address);
@@ -117,6 +120,8 @@ function load(address: string, from = 0, countMax = Number.POSITIVE_INFINITY) {
     }
   };
   const writers = [0, 1, 2, 3].map(write);
+  // After a failure, the writers would keep this process alive.
+  disposals.push(() => void (isStopped = true));
   return {
     get count() {
       return count;
@@ -137,7 +142,6 @@ function flags(location: string, period = "1s", logPeriod = "300ms"): string[] {
 
 describe("backups", () => {
   const root = temporaryDirectory("backups");
-  const disposals: (() => Promise<void> | void)[] = [];
   afterEach(async () => {
     for (const dispose of disposals.splice(0).reverse()) await dispose();
   });
