@@ -14,6 +14,7 @@ const SLOW_ELECTION_TIMEOUTS = 2;
 const TRANSFER_INTERVAL_MS = 60_000;
 /** How long to keep clearing NOSPACE under a leader: a timed-out alarm proposal may yet commit. */
 const LATE_ALARM_MS = 10_000;
+const WITHIN_LIMITS = ", and the store is within its quota and the memory limit";
 
 export interface DiskMonitorOptions {
   readonly disk: Disk;
@@ -169,16 +170,17 @@ export class DiskMonitor {
     const { hasQuota, eventLog, alarms } = this.#options;
     this.#hasSpace = true;
     if (!this.#isLow && (!alarms.hasNoSpace || alarms.needsOperator)) return;
+    const wasLow = this.#isLow;
     this.#isLow = false;
     const isOurs = hasQuota() && !alarms.needsOperator;
     this.#startClearing(isOurs);
     eventLog.note({
       kind: "room",
-      found: "the disk has free space again",
-      why: "free space is at least 1.5 times the reserve",
+      found: wasLow ? "the disk has free space again" : "NOSPACE was raised before this start",
+      why: `free space is at least 1.5 times the reserve${isOurs ? WITHIN_LIMITS : ""}`,
       done: isOurs
         ? "the NOSPACE alarm is cleared"
-        : "the NOSPACE alarm stays: the quota is used up, or it was raised by hand",
+        : "the NOSPACE alarm stays: the quota or the memory limit is reached, or it was raised by hand",
     });
   }
 }

@@ -12,7 +12,7 @@ export const undo: Command = {
   description:
     "Shows what it would create, change and delete, and asks. It then writes guarded transactions,\n" +
     "so watchers see the changes, and a key that is written meanwhile is kept and reported.\n" +
-    `Exits with ${Exit.PARTIAL} if a key was left because of such a write, a permission, its size or a quota.`,
+    `Exits with ${Exit.PARTIAL} if a key was left after such a write, or for a permission, its size or a quota.`,
   examples: [
     {
       line: "etcdctl undo /app/ --to-revision 300450 --dry-run",
