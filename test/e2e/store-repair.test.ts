@@ -16,7 +16,8 @@ import { after, before, describe, test } from "node:test";
 import { Prng } from "#base";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
-import { poll } from "../harness/process.ts";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { http, poll } from "../harness/process.ts";
 import { flipBit, storeFileOf } from "../harness/store-file.ts";
 
 const KEYS = 200;
@@ -171,3 +172,34 @@ describe(`repair of a damaged store, seed ${SEED}`, () => {
     }
   });
 });
+
+const LATENT_DAMAGE = {
+  header: (path: string) => flipBit(path, 25, 0),
+  record: (path: string) => assert.ok(flip(path, valueOf(1, 0)) > 0),
+};
+
+for (const [what, damage] of Object.entries(LATENT_DAMAGE)) {
+  test(`store: the leader finds a corrupt ${what} only as it sends its store → the third member repairs both`, {
+    skip: what === "record" && SKIP_UNLESS_LONG,
+  }, async (t) => {
+    const cluster = await Cluster.start("holdfast", { members: 3 });
+    t.after(() => cluster.dispose());
+    const leader = await cluster.leader();
+    const [follower] = await cluster.followers();
+    await leader.client.must(METHODS.put, { key: keyOf(1), value: valueOf(1, 0) });
+    for (const { client, clientUrl } of [leader, follower]) {
+      await client.must(METHODS.range, { key: keyOf(1) });
+      await client.must(METHODS.defragment, {});
+      const isScrubbed = async () =>
+        /^holdfast_verify_passes_total 1/m.test((await http(`${clientUrl}/metrics`)).body);
+      await poll("the scrubber's first pass", isScrubbed, HEALED_MS_MAX);
+    }
+    damage(storeFileOf(leader));
+    LATENT_DAMAGE.record(storeFileOf(follower));
+    assert.equal((await follower.client.call(METHODS.range, { key: keyOf(1) })).ok, false);
+    for (const { server } of [leader, follower]) {
+      await server.says("repair complete", { deadlineMs: HEALED_MS_MAX });
+    }
+    await cluster.assertAlike();
+  });
+}

@@ -142,7 +142,12 @@ export class MemberParts {
     const diagnosed = { name: owner.name, state, filter, incarnations, rollback, stateRepair };
     this.diagnosis = new SelfDiagnosis({ ...environment, ...diagnosed });
     this.snapshots = this.#newSnapshots();
-    this.maintenance = new Maintenance({ ...environment, state, snapshots: this.snapshots });
+    this.maintenance = new Maintenance({
+      ...environment,
+      state,
+      snapshots: this.snapshots,
+      onDamage: (error) => this.repair.report(error),
+    });
 
     this.watch = this.#newWatchPump();
     this.reads = new LocalReads({ state, integrity: this.repair, watch: this.watch });
@@ -520,6 +525,7 @@ export class MemberParts {
       logHold: this.releaser,
       pacer: this.recovered.maintenancePacer,
       integrity: this.stateRepair,
+      onDamage: (error) => this.repair.report(error),
       paths,
       wal,
       inbox,

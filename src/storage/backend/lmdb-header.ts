@@ -5,6 +5,7 @@
  * Source: MDB_page_header and MDB_meta in lmdb-js's liblmdb/mdb.c.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { DamagedFile } from "./errors.ts";
 
 const META_BYTES = 160;
 const FLAGS = 18;
@@ -24,7 +25,11 @@ const PAGE_BYTES_MAX = 0x10000;
 const NO_PAGE = 0xffff_ffff_ffff_ffffn;
 
 /** The file does not start with valid LMDB meta pages. */
-export class DamagedHeader extends Error {}
+export class DamagedHeader extends DamagedFile {
+  constructor(message: string) {
+    super(message, "DAMAGED");
+  }
+}
 
 /**
  * Validates the header and returns the page size, or undefined for a missing or empty (new) file.

@@ -32,6 +32,8 @@ export type SnapshotRequest =
 export interface ThreadFault {
   readonly name: string;
   readonly message: string;
+  /** Ours, the system's, or LMDB's number. */
+  readonly code?: string | number | undefined;
   readonly table?: Table;
   readonly key?: Uint8Array;
   readonly found?: number;
@@ -240,8 +242,8 @@ function faultOf(error: unknown): ThreadFault {
   if (error instanceof DamagedTable) {
     return { name: error.name, message: error.message, table: error.table };
   }
-  const { name, message } = toError(error);
-  return { name, message };
+  const { name, message, code } = toError(error) as ThreadFault;
+  return { name, message, code };
 }
 
 port.on("message", handle);

@@ -3,7 +3,7 @@
  * only forwards the chunks.
  */
 import { Worker } from "node:worker_threads";
-import { BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
+import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import type {
   SnapshotReply,
   SnapshotRequest,
@@ -79,7 +79,7 @@ class SnapshotThread implements BboltSnapshot, StartedSnapshot {
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 64 },
     });
     this.#worker.on("message", (reply: SnapshotReply) => this.#take(reply));
-    this.#worker.on("error", (error) => this.#fail(error as Error));
+    this.#worker.on("error", (error) => this.#fail(errorOf(error as ThreadFault, path)));
     const ended = Promise.withResolvers<void>();
     this.ended = ended.promise;
     this.#worker.on("exit", () => {
@@ -195,5 +195,6 @@ function errorOf(fault: ThreadFault, path: string): Error {
   if (name === "DamagedTable" && table !== undefined) {
     return new DamagedTable(table, message.replace(/^damaged table "\w+": /, ""));
   }
-  return new BackendFailed(`cannot create a snapshot of ${path}: ${message}`, "UNKNOWN");
+  const code = typeof fault.code === "number" ? `LMDB ${fault.code}` : (fault.code ?? "UNKNOWN");
+  return backendError(`cannot create a snapshot of ${path}: ${message}`, code);
 }

@@ -21,7 +21,6 @@ import {
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { environmentSize, FILE_MODE, isFreelistEmpty, registerShared } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
-import { DamagedHeader } from "./lmdb-header.ts";
 import { verifyTable } from "./lmdb-rows.ts";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES, TABLE_NAMES } from "./overlay.ts";
 import { checkFile, type PageCheck } from "./page-check.ts";
@@ -247,7 +246,6 @@ function errorCode(error: unknown): string {
   const isDamage =
     error instanceof CorruptRecord ||
     error instanceof DamagedTable ||
-    error instanceof DamagedHeader ||
     error instanceof DamagedPages;
   if (isDamage) return "DAMAGED";
   const code = (error as { code?: unknown }).code;

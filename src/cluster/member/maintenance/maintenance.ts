@@ -4,11 +4,10 @@ import type { EtcdError } from "#errors";
 import type { Digests, Timers } from "#io";
 import type { HashOutcome } from "#mvcc";
 import type { MemberMaintenance, SnapshotStream } from "../types.ts";
-import type { CurrentState } from "../store/state-ref.ts";
+import { type DamageReporter, reportingDamage } from "../snapshot/report-damage.ts";
 import { openSnapshot } from "./store-snapshot.ts";
 
-export interface MaintenanceOptions {
-  readonly state: CurrentState;
+export interface MaintenanceOptions extends DamageReporter {
   /** `swapped` resolves when no snapshot is replacing the store's files. */
   readonly snapshots: { swapped(): Promise<void> };
   readonly timers: Timers;
@@ -55,6 +54,7 @@ export class Maintenance implements MemberMaintenance {
   /** The store as a bbolt file, with its applied index. The caller closes it. */
   openBboltSnapshot(): ReturnType<typeof openBboltSnapshot> {
     const { state, timers } = this.#options;
-    return openBboltSnapshot({ backend: state.current.backend, timers });
+    const { backend } = state.current;
+    return reportingDamage(this.#options, () => openBboltSnapshot({ backend, timers }));
   }
 }

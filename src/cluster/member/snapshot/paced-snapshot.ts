@@ -4,21 +4,15 @@
  */
 import type { SnapshotSource } from "#io";
 import type { PacedTask } from "#scheduler";
+import { withRead } from "./with-read.ts";
 
 /** Takes ownership of `source`. */
 export function pacedSnapshot(source: SnapshotSource, task: PacedTask): SnapshotSource {
-  return {
-    ...(source.format === undefined ? {} : { format: source.format }),
-    isCold: source.isCold === true,
-    hasCompressedValues: source.hasCompressedValues === true,
-    sizeBytes: source.sizeBytes,
-    async *read(offset) {
-      for await (const chunk of source.read(offset)) {
-        const bytes = chunk.length;
-        yield chunk;
-        await task.rest({ bytes });
-      }
-    },
-    close: () => source.close(),
-  };
+  return withRead(source, async function* (offset) {
+    for await (const chunk of source.read(offset)) {
+      const bytes = chunk.length;
+      yield chunk;
+      await task.rest({ bytes });
+    }
+  });
 }

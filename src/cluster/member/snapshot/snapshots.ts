@@ -45,6 +45,7 @@ import {
 import { OLD_STORE_KEPT_MS } from "../limits.ts";
 import type { LocalStore } from "../store/local-store.ts";
 import { pacedSnapshot } from "./paced-snapshot.ts";
+import { type DamageReporter, reportingDamage } from "./report-damage.ts";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
 import type { LogReleaser, SentSnapshot } from "../log/log-releaser.ts";
 import type { Driver } from "../replication/driver.ts";
@@ -71,7 +72,7 @@ export interface IntegrityGate {
   reaches(point: AppliedPoint): Promise<void>;
 }
 
-export interface SnapshotsOptions {
+export interface SnapshotsOptions extends DamageReporter {
   readonly id: bigint;
   readonly state: Pick<StateRef, "current" | "replace">;
   readonly driver: Pick<
@@ -173,7 +174,8 @@ export class Snapshots {
       // etcd up to 3.6 reads the membership from here, so it must match the snapshot.
       const v2Store = (): Buffer => encodeV2Store(membershipIn(state.current.backend));
       const data = v2Store();
-      const { snapshot: source, applied } = await this.#openSource(to);
+      const opened = await reportingDamage(this.#options, () => this.#openSource(to));
+      const { snapshot: source, applied } = opened;
       try {
         if (!this.#isClosed && source.format !== "store" && !data.equals(v2Store())) {
           throw new Error("the membership changed meanwhile; it will be created again");

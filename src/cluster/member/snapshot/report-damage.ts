@@ -1,0 +1,35 @@
+/**
+ * A snapshot reads the whole store, so it may be the first to find corruption. Unless that starts a
+ * repair, every retry fails the same way, and a follower that needs the snapshot waits forever.
+ */
+import { isDamage } from "#integrity";
+import type { SnapshotSource } from "#io";
+import type { CurrentState } from "../store/state-ref.ts";
+import { withRead } from "./with-read.ts";
+
+export interface DamageReporter {
+  readonly state: CurrentState;
+  readonly onDamage: (error: Error) => void;
+}
+
+/** Opens a snapshot of the current store. Corruption is reported, and then thrown as before. */
+export async function reportingDamage<T extends { readonly snapshot: SnapshotSource }>(
+  { state, onDamage }: DamageReporter,
+  open: () => Promise<T>,
+): Promise<T> {
+  const local = state.current;
+  const fail = (error: unknown): never => {
+    // The store may have been replaced meanwhile, by a healthy one.
+    if (isDamage(error) && state.current === local) onDamage(error);
+    throw error;
+  };
+  const opened = await open().catch(fail);
+  const snapshot = withRead(opened.snapshot, async function* (offset) {
+    try {
+      yield* opened.snapshot.read(offset);
+    } catch (error) {
+      fail(error);
+    }
+  });
+  return { ...opened, snapshot };
+}

@@ -1,0 +1,13 @@
+import type { SnapshotSource } from "#io";
+
+/** The same snapshot with another way to read it. Takes ownership of `source`. */
+export function withRead(source: SnapshotSource, read: SnapshotSource["read"]): SnapshotSource {
+  return {
+    ...(source.format === undefined ? {} : { format: source.format }),
+    isCold: source.isCold === true,
+    hasCompressedValues: source.hasCompressedValues === true,
+    sizeBytes: source.sizeBytes,
+    read,
+    close: () => source.close(),
+  };
+}
