@@ -119,6 +119,8 @@ test("tracing: an absent collector → a warning; it gets later spans", { skip }
     Promise.all(Array.from({ length: 50 }, () => client.must(METHODS.put, PAIR)));
   await fillBatch();
   await server.says(/dropped trace spans.*ECONNREFUSED/);
+  const metrics = await http(`${server.url}/metrics`);
+  assert.match(metrics.body, /^holdfast_trace_spans_dropped_total [1-9]/m);
   const received = await startCollector(t, port);
   const body = JSON.stringify({ key: "YQ==" });
   await poll("a span of the gateway's call", async () => {

@@ -17,10 +17,11 @@ const WARNING_PERIOD_MS = 60_000;
 export class SpanQueue {
   /** Every span that `reserve` admitted must end, and so reach this processor. */
   readonly processor: BatchSpanProcessor;
+  /** Spans that were dropped since the start. */
+  lost = 0;
   readonly #clock: Clock;
   readonly #logger: Logger;
   #queued = 0;
-  #lost = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(exporter: SpanExporter, clock: Clock, logger: Logger) {
@@ -50,13 +51,13 @@ export class SpanQueue {
   }
 
   #lose(count: number, error: string): void {
-    this.#lost += count;
+    this.lost += count;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#warnedAtMs < WARNING_PERIOD_MS) return;
     this.#warnedAtMs = nowMs;
     this.#logger.warn(
       "dropped trace spans; check the collector at --distributed-tracing-address, or sample less",
-      { error, "dropped-total": this.#lost },
+      { error, "dropped-total": this.lost },
     );
   }
 }

@@ -66,6 +66,10 @@ export class Tracing {
     this.#spans = new CallSpans(provider.getTracer("holdfast"), clock);
   }
 
+  get droppedSpans(): number {
+    return this.#queue.lost;
+  }
+
   /** The same methods, which now give each sampled call a `trace`. */
   traced(methods: MethodTable): MethodTable {
     const traced = (method: Method): Method => ({

@@ -20,6 +20,7 @@ import {
   transportMetrics,
 } from "./host-metrics.ts";
 import { memoryMetrics } from "./memory-metrics.ts";
+import { tracingMetrics } from "./tracing-metrics.ts";
 import { v2Metrics } from "./v2-metrics.ts";
 
 const stats = new ServerStats(
@@ -149,6 +150,7 @@ async function metricsPage(): Promise<string> {
     ...connectionMetrics({ refused: 3 }),
     ...peerMetrics(1n, () => [peerAtRest()]),
     ...timingMetrics(1_000),
+    ...tracingMetrics({ droppedSpans: 0 }),
     ...memoryMetrics(
       { memory: { budgets: { limit: 2, state: 1 }, usedBytes: 1, refused: 0, reclaims: 0 } },
       () => 0,

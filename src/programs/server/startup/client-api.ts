@@ -15,6 +15,7 @@ import { gunzip } from "../listeners/gunzip.ts";
 import { ApplyObserver } from "../metrics/apply-observer.ts";
 import { CallObserver } from "../metrics/call-observer.ts";
 import { memoryMetrics } from "../metrics/memory-metrics.ts";
+import { tracingMetrics } from "../metrics/tracing-metrics.ts";
 import { v2Metrics } from "../metrics/v2-metrics.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
@@ -98,6 +99,7 @@ export function serveClientApi(
       ...calls.metrics(),
       ...applies.metrics(),
       ...memoryMetrics(member, shedWhenShort(grpc, member.memory, logger)),
+      ...tracingMetrics(tracing),
       ...v2Metrics(v2),
       ...timingMetrics(flags["election-timeout"]),
       ...processMetrics(member, ports, parts),
