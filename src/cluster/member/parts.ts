@@ -142,12 +142,7 @@ export class MemberParts {
     const diagnosed = { name: owner.name, state, filter, incarnations, rollback, stateRepair };
     this.diagnosis = new SelfDiagnosis({ ...environment, ...diagnosed });
     this.snapshots = this.#newSnapshots();
-    this.maintenance = new Maintenance({
-      ...environment,
-      state,
-      snapshots: this.snapshots,
-      onDamage: (error) => this.repair.report(error),
-    });
+    this.maintenance = this.#newMaintenance();
 
     this.watch = this.#newWatchPump();
     this.reads = new LocalReads({ state, integrity: this.repair, watch: this.watch });
@@ -532,6 +527,12 @@ export class MemberParts {
       openBackend,
       openStore,
     });
+  }
+
+  #newMaintenance(): Maintenance {
+    const { environment, state, snapshots, repair } = this;
+    const onDamage = (error: Error): void => repair.report(error);
+    return new Maintenance({ ...environment, state, snapshots, onDamage });
   }
 
   #observeClients(): void {

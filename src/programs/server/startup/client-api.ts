@@ -116,13 +116,10 @@ export function serveClientApi(
   });
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
-  const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods };
+  const { scheduler } = member;
+  const routes = { v2, audit, isAuthEnabled, methods, stats: grpc.stats.methods, scheduler };
   clientListener.answer(
-    clientHttpHandler(config, {
-      ...routes,
-      scheduler: member.scheduler,
-      monitoring: withFleet(monitoring.handler),
-    }),
+    clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
   );
   const metricsHandler = withFleet(monitoring.metricsHandler);
   metricsListener.answer(audit?.observeHttp(metricsHandler) ?? metricsHandler);
