@@ -593,3 +593,53 @@ test("Http2Connection: connectionLost resets every stream once, then closes", ()
   bench.http2.connectionLost();
   assert.deepEqual(bench.recorder.take(), ["1: reset 8", "3: reset 8", "close 8"]);
 });
+
+/** A server with one open stream, and the payloads of the PINGs that it has acknowledged since. */
+function probed(peerSettings = settings()) {
+  const bench = server({}, peerSettings);
+  bench.send(request(1));
+  bench.http2.sendHeaders(bench.stream(1), ANSWER, false);
+  const respond = (bytes: number) =>
+    bench.http2.sendData(bench.stream(1), Buffer.alloc(bytes), false);
+  const ping = (payload: Buffer) => bench.send(rawFrame(PING, 0, 0, payload));
+  const acks = () =>
+    bench.frames().flatMap(({ type, payload }) => (type === PING ? [payload] : []));
+  return { http2: bench.http2, respond, ping, acks };
+}
+
+const PROBE = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
+
+test("Http2Connection: grpc-go's bandwidth probe is acknowledged after 32 KiB or a second", () => {
+  const { http2, respond, ping, acks } = probed();
+  respond(100);
+  ping(PROBE);
+  respond(32 * 1024 - 101);
+  assert.deepEqual(acks(), []);
+  respond(1);
+  assert.deepEqual(acks(), [PROBE]);
+  ping(PROBE);
+  http2.tick(999);
+  assert.deepEqual(acks(), []);
+  http2.tick(1_000);
+  http2.tick(2_000);
+  assert.deepEqual(acks(), [PROBE]);
+});
+
+test("Http2Connection: a bandwidth probe during a large or blocked response → acknowledged at once", () => {
+  for (const [windowBytes, bytes] of [
+    [65_535, 40_000],
+    [10, 11],
+  ] as const) {
+    const { respond, ping, acks } = probed(settings(4, windowBytes));
+    respond(bytes);
+    ping(PROBE);
+    assert.deepEqual(acks(), [PROBE], `${bytes} bytes`);
+  }
+});
+
+test("Http2Connection: another PING while a probe waits → each is acknowledged, in order", () => {
+  const { ping, acks } = probed();
+  const keepalive = Buffer.alloc(8);
+  for (const payload of [PROBE, PROBE, keepalive]) ping(payload);
+  assert.deepEqual(acks(), [PROBE, PROBE, keepalive]);
+});

@@ -11,7 +11,8 @@
  * Invariant: each stream in `#streams` has `isClosed` false; all others have it true.
  * Invariant: `#queuedBytes` is the sum of the streams' `queuedBytes`.
  */
-import { assert, IdTable } from "#base";
+import { assert, compareShort, IdTable } from "#base";
+import { BANDWIDTH_PROBE, BandwidthProbe } from "./bandwidth-probe.ts";
 import { ConnectionError, ErrorCode } from "./error-code.ts";
 import { FloodGuard } from "./flood-guard.ts";
 import {
@@ -55,7 +56,7 @@ export interface Http2Events<C> {
   onReset(stream: Stream<C>, code: number): void;
   /** After a `sendData` that returned false: most of the stream's queue has gone out. */
   onDrain(stream: Stream<C>): void;
-  /** The peer sent a PING, which has already been acknowledged. */
+  /** The peer sent a PING. The connection acknowledges it. */
   onPing(): void;
   onPingAck(value: number): void;
   /**
@@ -107,6 +108,7 @@ export class Http2Connection<C> {
   readonly #decoder: HpackDecoder;
   readonly #encoder = new HpackEncoder();
   readonly #guard: FloodGuard;
+  readonly #probe = new BandwidthProbe(() => this.#acknowledgePing(BANDWIDTH_PROBE, 0));
   readonly #streams = new IdTable<Stream<C>>();
 
   #prefaceLeft: number;
@@ -727,14 +729,23 @@ export class Http2Connection<C> {
     if (length !== 8) throw sizeError("PING is not 8 bytes long");
     this.#guard.overhead();
     if ((flags & Flag.ACK) === 0) {
-      const at = this.#frame(8, (FrameType.PING << 8) | Flag.ACK, 0);
-      chunk.copy(this.output.buffer, at, lo, lo + 8);
+      if (this.#isServer && compareShort(chunk, lo, lo + 8, BANDWIDTH_PROBE, 0, 8) === 0) {
+        this.#probe.received(this.nowMs, this.#queuedBytes > 0);
+      } else {
+        this.#probe.release();
+        this.#acknowledgePing(chunk, lo);
+      }
       this.#events.onPing();
       return;
     }
     const value = readUint32(chunk, lo + 4);
     if (value === DRAIN_PING && this.#drainStartedMs >= 0) this.#finishDrain();
     else this.#events.onPingAck(value);
+  }
+
+  #acknowledgePing(payload: Buffer, lo: number): void {
+    const at = this.#frame(8, (FrameType.PING << 8) | Flag.ACK, 0);
+    payload.copy(this.output.buffer, at, lo, lo + 8);
   }
 
   #receiveGoaway(chunk: Buffer, lo: number, length: number, id: number): void {
@@ -971,6 +982,7 @@ export class Http2Connection<C> {
     stream.sendWindowDelta -= length;
     this.sentSincePing = true;
     this.#guard.useful();
+    this.#probe.sending(length);
     return this.#frame(length, endStream ? FRAME_DATA | Flag.END_STREAM : FRAME_DATA, stream.id);
   }
 
@@ -1065,6 +1077,7 @@ export class Http2Connection<C> {
     this.nowMs = nowMs;
     this.#guard.tick(nowMs);
     if (this.isClosed) return;
+    this.#probe.tick(nowMs);
     this.#notifyCapacity();
     if (this.output.pendingBytes > this.#limits.outputBytesMax) this.#overflow();
     if (!this.#settingsReceived && nowMs - this.#startedMs > HANDSHAKE_MS) {

@@ -78,6 +78,12 @@ export const RAPID_RESET_MS = 50;
  * SETTINGS.
  */
 export const OVERHEAD_FRAMES_PER_USEFUL = 4;
+/**
+ * grpc-go's bandwidth probe is acknowledged once this much has been sent since the last one, or
+ * after this time. It widens its window only for two thirds of the window, at first 64 KiB.
+ */
+export const PROBE_HELD_BYTES_MAX = 32 * 1024;
+export const PROBE_HELD_MS = 1_000;
 /** A peer that has not sent its SETTINGS within this time is disconnected. */
 export const HANDSHAKE_MS = 120_000;
 /**
