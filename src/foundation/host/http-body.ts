@@ -1,8 +1,10 @@
 /** Implements `HttpBody` on a node:http message. */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import { performance } from "node:perf_hooks";
 import type { Readable } from "node:stream";
-import type { HttpBody, HttpBodyEvents } from "#io";
+import type { HttpBody, HttpBodyEvents, Timer } from "#io";
 import { readDirectly } from "./direct-socket.ts";
+import { systemTimers } from "./timers.ts";
 
 export class IncomingBody implements HttpBody {
   readonly #message: IncomingMessage;
@@ -16,21 +18,27 @@ export class IncomingBody implements HttpBody {
 
   start(events: HttpBodyEvents, silenceMs?: number): void {
     const message = this.#message;
-    const { socket } = message;
     let isOver = false;
     let failure: Error | undefined;
-    const onSilence = (): void => {
-      failure = failed(`nothing was read for ${silenceMs} ms`, "ETIMEDOUT");
+    // A timeout on the socket would be rescheduled by every read, which is every Raft message.
+    let readMs = performance.now();
+    let timer: Timer | undefined;
+    const checkSilence = (limitMs: number): void => {
+      const leftMs = Math.ceil(readMs + limitMs - performance.now());
+      if (leftMs > 0) {
+        timer = systemTimers.after(leftMs, () => checkSilence(limitMs));
+        return;
+      }
+      failure = failed(`nothing was read for ${limitMs} ms`, "ETIMEDOUT");
       message.destroy();
     };
     const stop = (): void => {
       isOver = true;
-      if (silenceMs === undefined) return;
-      socket.setTimeout(0);
-      socket.off("timeout", onSilence);
+      timer?.cancel();
     };
-    if (silenceMs !== undefined) socket.setTimeout(silenceMs, onSilence);
+    if (silenceMs !== undefined) checkSilence(silenceMs);
     const onData = (chunk: Buffer): void => {
+      readMs = performance.now();
       if (!isOver) events.onData(chunk);
     };
     message.on("data", onData);

@@ -8,7 +8,6 @@ import {
   type HttpRequest,
   type HttpResponse,
   type Logger,
-  type PeerInfo,
   plainResponse,
 } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
@@ -33,8 +32,6 @@ export class Http1Server {
   readonly #handler: HttpHandler;
   readonly #logger: Logger;
   readonly #bodyBytesMax: number;
-  /** Reading a client certificate costs more than a request, so it is done once a connection. */
-  readonly #peers = new WeakMap<Socket, PeerInfo>();
 
   constructor(handler: HttpHandler, options: Http1Options) {
     this.#handler = handler;
@@ -104,8 +101,6 @@ export class Http1Server {
     const { socket, url: target = "/" } = message;
     const url = URL.parse(target, "http://localhost");
     if (url === null) return undefined;
-    let peer = this.#peers.get(socket);
-    if (peer === undefined) this.#peers.set(socket, (peer = peerOf(socket)));
     return {
       method: message.method ?? "GET",
       target,
@@ -113,7 +108,7 @@ export class Http1Server {
       query: url.searchParams,
       headers: joinHeaders(message.headers),
       body,
-      peer,
+      peer: peerOf(socket),
       isWebSocket: response === undefined,
       onGone: (run) => {
         if (response !== undefined) whenGone(socket, response, run);

@@ -15,8 +15,17 @@ const IPV4_IN_IPV6 = "::ffff:";
 
 const NOT_OWNED: ConnectionEvents = { onData() {}, onDrain() {}, onClose() {} };
 
+/** Reading a certificate costs more than a small request, and it cannot change on a connection. */
+const peers = new WeakMap<Socket, PeerInfo>();
+
 /** Who is at the other end of a connected socket (and, with TLS, after the handshake). */
 export function peerOf(socket: Socket): PeerInfo {
+  let peer = peers.get(socket);
+  if (peer === undefined) peers.set(socket, (peer = readPeer(socket)));
+  return peer;
+}
+
+function readPeer(socket: Socket): PeerInfo {
   const isTls = isTlsSocket(socket);
   let address = socket.remoteAddress ?? "";
   if (address.startsWith(IPV4_IN_IPV6)) address = address.slice(IPV4_IN_IPV6.length);
