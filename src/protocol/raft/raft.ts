@@ -761,7 +761,9 @@ export class Raft {
       message.commit = Math.min(progress.match, this.log.committed);
       message.context = context;
       this.#send(message);
-      progress.sentCommit = message.commit;
+      // A late acknowledgement holds `match` back, and must not cause the commit to be sent again.
+      const isTold = this.#options.gatherCommits === true && progress.sentCommit > message.commit;
+      if (!isTold) progress.sentCommit = message.commit;
     }
   }
 
