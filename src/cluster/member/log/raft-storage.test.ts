@@ -232,3 +232,31 @@ test("RaftStorage: starts from the recovered log, hard state and snapshot", () =
   const gap = { ...log, terms, entries: run(8, 10, 2) };
   assert.throws(() => newWorld(0, 10, { log: gap }), /must be in memory/);
 });
+
+test("RaftStorage: applied entries of any size → read back whole, also after their eviction", () => {
+  const { storage } = newWorld(0, 0, { cacheBytesMax: 2_000_000 });
+  const sizes = [0, 100, 5_000, 200_000, 300_000];
+  const sized = (index: number): Entry => entry(index, 1, sizes[index % sizes.length]);
+  const read: Entry[] = [];
+  let last = 0;
+  for (const count of [1, 3, 40, 2, 1, 50, 7, 7, 7, 7, 7]) {
+    storage.append(Array.from({ length: count }, () => sized((last += 1))));
+    storage.setApplied(last - 1);
+    read.push(...(storage.entries(storage.cachedFrom, last + 1, 1e9) as Entry[]));
+  }
+  assert.ok(read.length > 100);
+  for (const found of read) assert.deepEqual(found, sized(found.index));
+});
+
+test("RaftStorage: an entry is applied → its buffer is let go, unless it is one of many small ones", () => {
+  const { storage } = newWorld(0, 1_000);
+  const isKept = (entries: Entry[]): boolean => {
+    const { index, data } = entries.at(-1) as Entry;
+    storage.append(entries);
+    storage.setApplied(index);
+    return (storage.entries(index, index + 1, 1e9) as Entry[])[0]?.data === data;
+  };
+  assert.equal(isKept(run(1, 3)), false);
+  assert.equal(isKept(run(3, 100)), true);
+  assert.equal(isKept([...run(100, 200), entry(200, 1, 5_000)]), false);
+});

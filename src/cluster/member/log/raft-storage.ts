@@ -22,6 +22,7 @@ import {
   type Snapshot,
 } from "#wire";
 import type { MemoryBudgets } from "../memory/budgets.ts";
+import { DataBlocks } from "./data-blocks.ts";
 
 /** The log as recovered at startup. */
 export interface StoredLog {
@@ -79,6 +80,12 @@ const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
  * (docs/design/runtime.md).
  */
 const CACHE_ENTRIES_MAX = 2_000;
+/**
+ * Small entries stay where they are if more than this many are applied at once. They then fill
+ * their buffers, and at such a rate are evicted while still in V8's young generation.
+ */
+const DENSE_ENTRIES = 32;
+const SMALL_ENTRY_BYTES = 4 * 1024;
 /** An entry's memory overhead in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 160;
 /** How much is read from the WAL at once: enough for two append messages. */
@@ -102,6 +109,11 @@ interface Page {
   readonly entries: readonly Entry[];
 }
 
+/** A cached entry whose data is in `DataBlocks`. Eviction overwrites it, so readers get a copy. */
+interface MovedEntry extends Entry {
+  readonly isMoved: true;
+}
+
 export class RaftStorage implements Storage {
   readonly #options: RaftStorageOptions;
   /** Reaches back before `#baseIndex`: see `retainedTerm`. */
@@ -114,6 +126,7 @@ export class RaftStorage implements Storage {
   readonly #pageBytesMax: number;
   /** Entry i is at `#cache[#head + i - #cachedFrom]`. The cache extends to the end of the log. */
   #cache: Entry[] = [];
+  readonly #blocks = new DataBlocks();
   #head = 0;
   #cachedFrom: number;
   #cachedBytes = 0;
@@ -195,7 +208,8 @@ export class RaftStorage implements Storage {
     assert(hi <= this.lastIndex() + 1, "raft storage: entries beyond the log");
     if (lo >= this.#cachedFrom) {
       const from = this.#head + lo - this.#cachedFrom;
-      return slice(this.#cache, from, from + hi - lo, bytesMax);
+      const found = slice(this.#cache, from, from + hi - lo, bytesMax);
+      return lo > this.#applied || this.#blocks.isEmpty ? found : found.map(withOwnData);
     }
     return this.#entriesOnDisk(lo, hi, bytesMax);
   }
@@ -250,8 +264,23 @@ export class RaftStorage implements Storage {
   setApplied(index: number): void {
     if (index <= this.#applied) return;
     assert(index <= this.lastIndex(), "raft storage: the applied index must be within the log");
+    const before = this.#applied;
     this.#applied = index;
     this.#evict();
+    this.#moveData(Math.max(before + 1, this.#cachedFrom), index);
+  }
+
+  /** Lets go of the buffers of the cached entries `first` to `last`, which are applied. */
+  #moveData(first: number, last: number): void {
+    const bytesMin = last - first < DENSE_ENTRIES ? 1 : SMALL_ENTRY_BYTES;
+    for (let index = first; index <= last; index += 1) {
+      const at = this.#head + index - this.#cachedFrom;
+      const entry = this.#cache[at] as Entry;
+      const data = entry.data.length < bytesMin ? undefined : this.#blocks.copy(entry.data);
+      if (data === undefined) continue;
+      const moved: MovedEntry = { type: entry.type, term: entry.term, index, data, isMoved: true };
+      this.#cache[at] = moved;
+    }
   }
 
   #isCacheFull(): boolean {
@@ -264,7 +293,9 @@ export class RaftStorage implements Storage {
     while (this.#cachedFrom <= this.#applied) {
       const isReleased = this.#cachedFrom < first;
       if (!isReleased && !this.#isCacheFull()) break;
-      this.#cachedBytes -= costBytes(this.#cache[this.#head] as Entry);
+      const entry = this.#cache[this.#head] as Entry;
+      this.#cachedBytes -= costBytes(entry);
+      if (isMoved(entry)) this.#blocks.releaseOldest();
       this.#cache[this.#head] = DROPPED;
       this.#head += 1;
       this.#cachedFrom += 1;
@@ -294,6 +325,7 @@ export class RaftStorage implements Storage {
     this.#terms.reset(point.index, point.term);
     this.#baseIndex = point.index;
     this.#cache = [];
+    this.#blocks.clear();
     this.#head = 0;
     this.#cachedBytes = 0;
     this.#cachedFrom = point.index + 1;
@@ -349,6 +381,15 @@ export class RaftStorage implements Storage {
     this.#baseIndex = Math.max(this.#baseIndex, this.#cachedFrom - 1);
     this.#options.onLoadFailed(error);
   }
+}
+
+function isMoved(entry: Entry): boolean {
+  return (entry as Partial<MovedEntry>).isMoved === true;
+}
+
+function withOwnData(entry: Entry): Entry {
+  if (!isMoved(entry)) return entry;
+  return { type: entry.type, term: entry.term, index: entry.index, data: Buffer.from(entry.data) };
 }
 
 function costBytes(entry: Entry): number {

@@ -1,0 +1,59 @@
+/**
+ * Reused memory for the data of cached log entries, which are released in the order of their
+ * arrival. A cached entry outlives V8's young generation, so its own buffer could be freed only by
+ * a major GC, and a small entry's buffer is mostly other, dead data (docs/design/runtime.md).
+ */
+import { assert } from "#base";
+
+const BLOCK_BYTES = 1024 * 1024;
+/** Longer data could leave much of a block unused. */
+const DATA_BYTES_MAX = BLOCK_BYTES / 4;
+/** Free blocks kept for reuse: enough for a batch of entries that is applied at once. */
+const FREE_MAX = 4;
+
+interface Block {
+  readonly bytes: Buffer;
+  usedBytes: number;
+  /** Copies in this block that have not been released. */
+  copies: number;
+}
+
+export class DataBlocks {
+  /** Oldest first. Each holds at least one copy. */
+  #blocks: Block[] = [];
+  readonly #free: Buffer[] = [];
+
+  get isEmpty(): boolean {
+    return this.#blocks.length === 0;
+  }
+
+  /** A copy that is valid until it is released, or undefined if `data` is too long. */
+  copy(data: Buffer): Buffer | undefined {
+    const { length } = data;
+    if (length > DATA_BYTES_MAX) return undefined;
+    let block = this.#blocks.at(-1);
+    if (block === undefined || block.usedBytes + length > BLOCK_BYTES) {
+      const bytes = this.#free.pop() ?? Buffer.allocUnsafeSlow(BLOCK_BYTES);
+      block = { bytes, usedBytes: 0, copies: 0 };
+      this.#blocks.push(block);
+    }
+    const start = block.usedBytes;
+    block.bytes.set(data, start);
+    block.usedBytes += length;
+    block.copies += 1;
+    return block.bytes.subarray(start, block.usedBytes);
+  }
+
+  releaseOldest(): void {
+    const block = this.#blocks[0];
+    assert(block !== undefined, "data blocks: there is no copy to release");
+    block.copies -= 1;
+    if (block.copies > 0) return;
+    this.#blocks.shift();
+    if (this.#free.length < FREE_MAX) this.#free.push(block.bytes);
+  }
+
+  clear(): void {
+    this.#blocks = [];
+  }
+}
