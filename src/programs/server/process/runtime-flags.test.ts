@@ -20,3 +20,16 @@ test("enableWorkerHeapLimits: a worker's resourceLimits override --max-semi-spac
     Number(spawnSync(process.execPath, [...flags, "-e", code]).stdout);
   assert.equal(limitWith("--max-semi-space-size=8") / limitWith(), 1);
 });
+
+test("RUNTIME_FLAGS: buffers that die young → freed before they reach 32 MB", () => {
+  const code = `for (const flag of ${JSON.stringify(RUNTIME_FLAGS)}) v8.setFlagsFromString(flag);
+    v8.setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+    let peak = 0;
+    for (let at = 0; at < 1000; at += 1) {
+      Buffer.allocUnsafeSlow(100_000);
+      peak = Math.max(peak, process.memoryUsage().arrayBuffers);
+    }
+    process.stdout.write(String(peak));`;
+  const peak = Number(spawnSync(process.execPath, ["-e", code]).stdout);
+  assert.ok(peak > 0 && peak < 32e6, `${peak} bytes`);
+});

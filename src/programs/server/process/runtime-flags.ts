@@ -31,7 +31,13 @@ const COLLECT_LESS = [
 /** V8 would allocate streams and calls in the old generation, which keeps their garbage alive. */
 const NO_PRETENURING = "--no-allocation-site-pretenuring";
 
-export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS, NO_PRETENURING];
+/**
+ * Once the heap exists, this only sets the amount of new buffers that starts a minor GC: about 8 MB
+ * instead of 128. Dead buffers are then freed before they add up to a major GC.
+ */
+const FREE_BUFFERS_EARLY = "--scavenger-max-new-space-capacity-mb=2";
+
+export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS, NO_PRETENURING, FREE_BUFFERS_EARLY];
 
 /**
  * Called when the member serves. The flags hold for the whole process, its threads included. Node
