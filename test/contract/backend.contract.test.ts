@@ -234,6 +234,23 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
+    test("read view: borrowed scans → the same rows, whatever their size", async () => {
+      const subject = await open();
+      const { backend } = subject;
+      const random = new Prng(1);
+      for (const [at, size] of [1, 300, 20_000, 900_000, 900_000, 2_000_000, 7].entries()) {
+        backend.put("key", bytes(`k${at}`), Buffer.concat([Buffer.of(10), random.bytes(size)]));
+      }
+      await backend.commit();
+      const view = backend.openReadView();
+      for (const lo of ["", "k1", "k4"]) {
+        const owned = view.scan("key", bytes(lo), undefined, 10);
+        assert.deepEqual(view.scan("key", bytes(lo), undefined, 10, undefined, true), owned);
+      }
+      view.close();
+      await subject.dispose();
+    });
+
     test("put: the longest key and a large value round-trip; an empty or longer key throws", async () => {
       const subject = await open();
       const key = Buffer.alloc(KEY_BYTES_MAX, 0xff);

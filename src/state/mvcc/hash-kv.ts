@@ -33,7 +33,7 @@ export async function hashRecords(job: HashJob): Promise<number> {
   let lo = lowestKey(0);
   for (;;) {
     await job.backend.prefetchScan(lo, SLICE_ROWS, SLICE_BYTES);
-    const rows = view.scan("key", lo, hi, SLICE_ROWS, SLICE_BYTES);
+    const rows = view.scan("key", lo, hi, SLICE_ROWS, SLICE_BYTES, true);
     for (const { key, value } of rows) hash.record(key, value);
     const last = rows.at(-1);
     if (last === undefined) return hash.value;

@@ -60,6 +60,10 @@ async function assertHolds(backend: Backend): Promise<void> {
   }
   const rows = backend.scan("key", NOTHING, undefined, VALUES.length);
   assert.ok(VALUES.every((value, at) => rows[at]?.value.equals(value)));
+  const view = backend.openReadView();
+  const borrowed = view.scan("key", NOTHING, undefined, VALUES.length, undefined, true);
+  assert.ok(VALUES.every((value, at) => borrowed[at]?.value.equals(value)));
+  view.close();
   for (let lo: Buffer | undefined = NOTHING; lo !== undefined; ) {
     lo = (await backend.verify(lo, 1_000_000)).next;
   }

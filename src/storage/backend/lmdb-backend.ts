@@ -27,6 +27,7 @@ import { mergeRows } from "./merge.ts";
 import { checkAfter, markUse, unmarkUse, type UseMark } from "./use-mark.ts";
 import { newestSequence, storeFileOf } from "./read-only-backend.ts";
 import { APPEND_TABLE, type Batch, Overlay } from "./overlay.ts";
+import { ScanMemory } from "./scan-memory.ts";
 import {
   KEY_BYTES_MAX,
   type AppliedPoint,
@@ -255,6 +256,7 @@ class LmdbBackend implements Backend {
     root.resetReadTxn();
     file.hold();
     let isOpen = true;
+    let memory: ScanMemory | undefined;
     const close = (): void => {
       if (!isOpen) return;
       isOpen = false;
@@ -277,8 +279,9 @@ class LmdbBackend implements Backend {
     return {
       applied: readApplied(get),
       get,
-      scan: (table, lo, hi, limit, bytesMax = Number.POSITIVE_INFINITY) => {
-        const { next, close } = rowsOf(database(table), table, lo, hi, { transaction });
+      scan: (table, lo, hi, limit, bytesMax = Number.POSITIVE_INFINITY, isBorrowed = false) => {
+        const into = isBorrowed ? (memory ??= new ScanMemory()).reset() : undefined;
+        const { next, close } = rowsOf(database(table), table, lo, hi, { transaction }, into);
         try {
           return mergeRows(next, [], hi?.latin1Slice(), { limit, bytesMax });
         } catch (error) {

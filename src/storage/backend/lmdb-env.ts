@@ -16,9 +16,9 @@ export type BinaryDatabase = Database<Buffer, Buffer> & {
 
 /**
  * Key and value codecs for lmdb-js. Its built-in binary codec allocates two ArrayBuffers per row,
- * which costs more than the read itself. These copy into Node's buffer pool instead.
+ * which costs more than the read itself. Keys are copied into Node's buffer pool, values not at all.
  */
-export const keyEncoder = {
+const keyEncoder = {
   writeKey(key: Buffer, target: Buffer, start: number): number {
     target.set(key, start);
     return start + key.length;
@@ -30,12 +30,15 @@ export const keyEncoder = {
   },
 };
 
+/** A row as `getRange` yields it. The value includes the checksum, and is valid until the next. */
+export interface RawRow {
+  readonly key: Buffer;
+  readonly value: { readonly bytes: Uint8Array; readonly size: number };
+}
+
 const valueEncoder = {
   encode: (value: Buffer): Buffer => value,
-  /** The result includes the trailing checksum. */
-  decode(source: Uint8Array, size = source.length): Buffer {
-    return copyOf(source, size);
-  },
+  decode: (bytes: Uint8Array, size = bytes.length): RawRow["value"] => ({ bytes, size }),
 };
 
 /**
@@ -43,8 +46,11 @@ const valueEncoder = {
  * value's length but is really longer, so the copy needs a view of its own. `Buffer.copy` of
  * Node.js 20 would ignore its bounds.
  */
-export function copyOf(source: Uint8Array, size: number): Buffer {
-  const copy = Buffer.allocUnsafe(size);
+export function copyOf(
+  source: Uint8Array,
+  size: number,
+  copy: Buffer = Buffer.allocUnsafe(size),
+): Buffer {
   copy.set(source.subarray(0, size));
   return copy;
 }

@@ -1,9 +1,10 @@
 /** Reads rows of an LMDB table and verifies their checksums. */
 import { type Decompressor, isCompressed, uncompressedBytes } from "./compressed-record.ts";
 import { DamagedTable } from "./errors.ts";
-import { type BinaryDatabase, copyOf } from "./lmdb-env.ts";
+import { type BinaryDatabase, copyOf, type RawRow } from "./lmdb-env.ts";
 import type { RowSource } from "./merge.ts";
 import { CHECKSUM_BYTES, checkedValue } from "./record-checksum.ts";
+import type { ScanMemory } from "./scan-memory.ts";
 import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM, type Table } from "./types.ts";
 
 const LOWEST_KEY = Buffer.of(0);
@@ -65,31 +66,54 @@ export function recordSize(database: BinaryDatabase, key: Buffer): number | unde
   return Math.max(0, found.length - CHECKSUM_BYTES);
 }
 
-/** Rows with lo <= key < hi. Throws CorruptRecord, DamagedTable. `close` must be called. */
+/** A verified value in `memory`. */
+function valueIn(
+  memory: ScanMemory,
+  decompressor: Decompressor | undefined,
+  table: Table,
+  { key, value: { bytes, size } }: RawRow,
+): Buffer {
+  if (decompressor === undefined || !isCompressed(bytes, size)) {
+    return checkedValue(table, key, memory.copy(bytes, size));
+  }
+  const value = decompressor.value(key, copyOf(bytes, size), size, true);
+  return memory.copy(value, value.length);
+}
+
+/**
+ * Rows with lo <= key < hi, with their values in `memory` if it is given. Throws CorruptRecord,
+ * DamagedTable. `close` must be called.
+ */
 export function rowsOf(
   database: BinaryDatabase,
   table: Table,
   lo: Buffer,
   hi: Buffer | undefined,
   options?: object,
+  memory?: ScanMemory,
 ): { next: RowSource; close: () => void } {
   // Without a start, lmdb-js would leave out the lowest keys.
   const range = { ...options, start: lo.length > 0 ? lo : LOWEST_KEY };
   if (hi !== undefined) Object.assign(range, { end: hi });
-  const iterator = database.getRange(range)[Symbol.iterator]();
+  const iterator = (database.getRange(range) as unknown as Iterable<RawRow>)[Symbol.iterator]();
   let previous = "";
   return {
     next: () => {
       const step = iterator.next();
       if (step.done === true) return undefined;
-      const { key, value } = step.value;
+      const { key, value: stored } = step.value;
       // A flipped bit in a page can show one row twice and hide another: each with a good checksum.
       const text = key.latin1Slice();
       if (text <= previous) {
         throw new DamagedTable(table, `key ${key.toString("hex")} is out of order`);
       }
       previous = text;
-      return { key, text, value: verifiedValue(database.decompressor, table, key, value) };
+      const { decompressor } = database;
+      const value =
+        memory === undefined
+          ? verifiedValue(decompressor, table, key, copyOf(stored.bytes, stored.size))
+          : valueIn(memory, decompressor, table, step.value);
+      return { key, text, value };
     },
     close: () => iterator.return?.(),
   };

@@ -12,7 +12,7 @@ import { isCompressed, uncompressedBytes } from "./compressed-record.ts";
 import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { BUCKETS, revisionIn, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
-import { type BinaryDatabase, keyEncoder } from "./lmdb-env.ts";
+import { type BinaryDatabase, type RawRow } from "./lmdb-env.ts";
 import { readApplied, readRecord } from "./lmdb-rows.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
@@ -51,11 +51,6 @@ export type SnapshotReply =
 const port = parentPort as MessagePort;
 const { path } = workerData as SnapshotThreadOptions;
 const LOWEST_KEY = Buffer.of(0);
-/** A row whose value is valid only until the cursor advances. */
-interface RawRow {
-  readonly key: Buffer;
-  readonly value: { readonly bytes: Uint8Array; readonly size: number };
-}
 
 function openView() {
   // This fails for a missing file, which LMDB would create.
@@ -63,26 +58,16 @@ function openView() {
   const environment = openStoreEnvironment(path);
   environment.root.resetReadTxn();
   const transaction = environment.root.useReadTransaction();
-  const databases = new Map<Table, BinaryDatabase>();
-  const encoder = { encode: (bytes: Buffer) => bytes, decode: viewOf };
-  for (const table of BUCKETS) {
-    const options = { name: table, cache: false, keyEncoder, encoder };
-    databases.set(table, environment.root.openDB(options as never) as BinaryDatabase);
-  }
   const read = (table: Table, key: Buffer) =>
     readRecord(environment.tables.get(table) as BinaryDatabase, table, key, { transaction });
-  return { descriptor, environment, transaction, databases, read, applied: readApplied(read) };
-}
-
-function viewOf(bytes: Uint8Array, size = bytes.length): RawRow["value"] {
-  return { bytes, size };
+  return { descriptor, environment, transaction, read, applied: readApplied(read) };
 }
 
 const view = openView();
 const decompressor = decompressorOf(view.environment);
 
 function rowsOf(table: Table): Iterator<RawRow> {
-  const database = view.databases.get(table) as BinaryDatabase;
+  const database = view.environment.tables.get(table) as BinaryDatabase;
   const range = { start: LOWEST_KEY, transaction: view.transaction };
   return (database.getRange(range as object) as unknown as Iterable<RawRow>)[Symbol.iterator]();
 }

@@ -1,5 +1,7 @@
 /** A store file that the main thread reads. Once replaced, it closes with its last reader. */
 import { closeSync, openSync } from "node:fs";
+// The global of this name is a getter, which costs as much as reading the clock.
+import { performance } from "node:perf_hooks";
 import { closeGradually } from "./close-gradually.ts";
 import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
 import { type BinaryDatabase, type Environment } from "./lmdb-env.ts";

@@ -163,7 +163,7 @@ class ReadOnlyBackend implements Backend {
     return {
       applied: this.applied,
       get: (table, key) => this.get(table, key),
-      scan: (...scan) => this.scan(...scan),
+      scan: (table, lo, hi, limit, bytesMax) => this.scan(table, lo, hi, limit, bytesMax),
       close: () => {},
     };
   }

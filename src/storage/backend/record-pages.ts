@@ -25,6 +25,8 @@ import type { Table } from "./types.ts";
 
 /** Larger rows are only cached, in parts of this size. */
 const READ_BYTES_MAX = 2 * 1024 * 1024;
+/** A scan joins reads up to this size, which stays in the processor's cache. */
+const JOINED_BYTES_MAX = 128 * 1024;
 /** Leaves that a scan reads at once, doubling from the first group on. */
 const SCAN_LEAVES = { first: 2, max: 64 };
 /** A scan that misses the cache reads at least this much, since it will probably continue. */
@@ -97,12 +99,27 @@ export class RecordPages {
         rows += 1;
         bytes += row.size;
         if (rows >= limit || bytes >= bytesMax) extraRows -= 1;
-        if (row.overflow > 0) large.push(...this.#overflowReads(row, () => {}));
+        if (row.overflow > 0) this.#addToScan(large, row);
       }
       this.#readAll(large);
       if (isEnough()) break;
     }
     return rows;
+  }
+
+  /** Rows that were appended in order lie side by side, and are read together. */
+  #addToScan(reads: Read[], row: RowPlace): void {
+    const last = reads.at(-1);
+    const offset = row.overflow * this.#pageBytes;
+    if (last !== undefined) {
+      const gap = offset - last.offset - last.bytes;
+      const bytes = offset + PAGE_HEADER_BYTES + row.size - last.offset;
+      if (gap >= 0 && gap < this.#pageBytes && bytes <= JOINED_BYTES_MAX) {
+        reads[reads.length - 1] = { offset: last.offset, bytes, use: last.use };
+        return;
+      }
+    }
+    reads.push(...this.#overflowReads(row, () => {}));
   }
 
   /** Undefined if the table is empty, or if its root cannot be found now. */

@@ -74,8 +74,15 @@ export interface Row {
 export interface ReadView {
   readonly applied: AppliedPoint;
   get(table: Table, key: Buffer): Buffer | undefined;
-  /** As Backend.scan. */
-  scan(table: Table, lo: Buffer, hi: Buffer | undefined, limit: number, bytesMax?: number): Row[];
+  /** As Backend.scan. If `isBorrowed`, the next such scan may overwrite the values. */
+  scan(
+    table: Table,
+    lo: Buffer,
+    hi: Buffer | undefined,
+    limit: number,
+    bytesMax?: number,
+    isBorrowed?: boolean,
+  ): Row[];
   close(): void;
 }
 

@@ -1,0 +1,26 @@
+/**
+ * Memory that a pass over the store reuses for the values of each scan. With a new buffer for each
+ * value, garbage collection takes a third of HashKV's CPU time.
+ */
+import { copyOf } from "./lmdb-env.ts";
+
+/** Enough for a scan of 1 MiB, and the row that it reads ahead. */
+const CAPACITY_BYTES = 1536 * 1024;
+
+export class ScanMemory {
+  readonly #bytes = Buffer.allocUnsafeSlow(CAPACITY_BYTES);
+  #usedBytes = 0;
+
+  /** The copy is valid until `reset`. What does not fit gets a buffer of its own. */
+  copy(source: Uint8Array, size: number): Buffer {
+    const start = this.#usedBytes;
+    if (start + size > CAPACITY_BYTES) return copyOf(source, size);
+    this.#usedBytes += size;
+    return copyOf(source, size, this.#bytes.subarray(start, start + size));
+  }
+
+  reset(): this {
+    this.#usedBytes = 0;
+    return this;
+  }
+}
