@@ -39,6 +39,30 @@ const withoutComments = {
   renderChunk: (code) => transform(code, { sourcemap: true, target: "node24" }),
 };
 
+/** Node.js's own modules, and the packages that have a CommonJS build. */
+const REQUIRED = /^(node:.+|lmdb|bcrypt|fs-native-extensions|@badrap\/valita)$/;
+const IMPORT =
+  /^import (?:([\w$]+)(?:, )?)?(?:\* as ([\w$]+)|\{([^}]*)\})? from ['"]([^'"]+)['"];$/gm;
+
+/**
+ * Importing one of Node.js's modules loads all that its lazy exports need, and importing a CommonJS
+ * package parses it twice. Each statement keeps its line, for the source maps.
+ */
+const requireInstead = {
+  name: "require-instead",
+  renderChunk: (code) => {
+    const changed = code.replace(IMPORT, (statement, whole, namespace, names, id) => {
+      if (!REQUIRED.test(id)) return statement;
+      const targets = [whole, namespace, names && `{${names.replaceAll(" as ", ": ")}}`];
+      const bindings = targets.filter(Boolean).map((it) => `${it} = $require("${id}")`);
+      return `const ${bindings.join(", ")};`;
+    });
+    if (changed === code) return null;
+    const make = 'process.getBuiltinModule("node:module").createRequire(import.meta.url)';
+    return { code: `const $require = ${make}; ${changed}`, map: null };
+  },
+};
+
 const ordinaryProperties = {
   name: "ordinary-properties",
   transform: (code, id) =>
@@ -70,9 +94,10 @@ for (const entry of [SERVER, ...ENTRIES]) {
   await bundle.write({
     dir: join(directory, "program"),
     format: "es",
-    plugins: [withoutComments],
+    plugins: [requireInstead, withoutComments],
     generatedCode: "es2015",
     minifyInternalExports: false,
+    hoistTransitiveImports: false,
     // Source maps attribute the functions in a CPU profile to their original modules.
     sourcemap: true,
     sourcemapExcludeSources: true,
