@@ -93,7 +93,7 @@ function strip(text: string, keepsLiterals: boolean): string {
 }
 
 const IMPORT =
-  /(?:\b(?:import|export)\s+[^;"'`]*?\bfrom\s*|\bimport\s*\(\s*|\bimport\s*|\bnew\s+URL\s*\(\s*)(["'])([^"'\n]+)\1/g;
+  /(?:\b(?:import|export)\s+[^;"'`]*?\bfrom\s*|\b(?:import|require)\s*\(\s*|\bimport\s*|\bnew\s+URL\s*\(\s*)(["'])([^"'\n]+)\1/g;
 
 export function lineAt(text: string, offset: number): number {
   let line = 1;

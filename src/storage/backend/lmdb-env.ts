@@ -16,7 +16,7 @@ export type BinaryDatabase = Database<Buffer, Buffer> & {
 
 /**
  * Key and value codecs for lmdb-js. Its built-in binary codec allocates two ArrayBuffers per row,
- * which costs more than the read itself. Keys are copied into Node's buffer pool, values not at all.
+ * which costs more than the read itself. These copy only keys, into Node's buffer pool.
  */
 const keyEncoder = {
   writeKey(key: Buffer, target: Buffer, start: number): number {
