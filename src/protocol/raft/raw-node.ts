@@ -305,7 +305,7 @@ export class RawNode {
     if (ready.softState !== undefined) this.#lastSoftState = ready.softState;
     this.#lastHardState = hardState;
     log.unstable.acceptInProgress();
-    const last = ready.committedEntries[ready.committedEntries.length - 1];
+    const last = ready.committedEntries.at(-1);
     if (last === undefined) return;
     log.acceptApplying(last.index, encodedBytes(ready.committedEntries), !this.#isAsync);
   }
