@@ -8,8 +8,8 @@ import { type Message, MessageType } from "#wire";
 import { LATE_ACK_APPENDS_MAX, LATE_ACK_BYTES_MAX } from "../limits.ts";
 
 /**
- * Whether the leader `node` can do without a prompt acknowledgement of the log up to the end of this
- * append. One without entries may reach a follower that is still writing earlier ones.
+ * Whether the leader `node` can do without a prompt acknowledgement of the log up to the end of
+ * this append. One without entries may reach a follower that is still writing earlier ones.
  */
 export function mayAckLate({ raft }: RawNode, { to, index, entries, commit }: Message): boolean {
   if (commit < index + entries.length) return false;
