@@ -131,7 +131,9 @@ for (const release of Object.keys(RELEASES) as Release[]) {
     await writePods(member, 100);
     await member.stop();
     const refused = old.launch();
-    assert.equal((await refused.exited).code, 1);
+    const { code, signal } = await refused.exited;
+    // 0.1.0 kills itself if its exit takes over 0.4 s.
+    if (release !== "0.1.0" || signal !== "SIGKILL") assert.equal(code, 1);
     assert.match(refused.log, /has format 2, this version reads up to 1/);
 
     const { program, args } = holdfastCommand();
