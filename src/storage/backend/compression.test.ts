@@ -212,36 +212,51 @@ test("prefetch: no thread can be started → a warning, and reads go on", async 
   assert.ok(backend.get("key", keys[0])?.equals(VALUES[0]));
 });
 
-for (const compresses of [false, true]) {
-  const store = compresses ? "a compressed store" : "an uncompressed store";
-  test(`prefetch: after it, reading ${store} that was evicted takes no major page fault`, async (t) => {
-    const directory = directoryFor(t);
-    const values = valuesOf(3_000);
-    await (await fill(directory, compresses, values)).close();
-    const backend = await openLmdbBackend({ directory });
-    t.after(() => backend.close());
-    const evict = () =>
-      execFileSync("dd", [`if=${fileIn(directory)}`, "iflag=nocache", "count=0", "status=none"]);
-    /** Of the main thread alone. */
-    const faults = () =>
-      Number(readFileSync("/proc/thread-self/stat", "utf8").split(") ")[1].split(" ")[9]);
-    evict();
+/** Major page faults of the main thread alone. */
+function faults(): number {
+  return Number(readFileSync("/proc/thread-self/stat", "utf8").split(") ")[1].split(" ")[9]);
+}
+
+/** Evicts the store from the page cache, and counts the faults of reads that were prefetched. */
+async function faultsAfterPrefetch(directory: string, values: readonly Buffer[]): Promise<number> {
+  const backend = await openLmdbBackend({ directory });
+  try {
+    execFileSync("dd", [`if=${fileIn(directory)}`, "iflag=nocache", "count=0", "status=none"]);
     let before = faults();
     for (let at = 2_900; at < 3_000 && !backend.isCold; at += 1) backend.get("key", keyOf(at));
     // Files in memory, as on tmpfs, cannot be evicted.
     if (faults() > before) assert.ok(backend.isCold);
 
+    let total = 0;
     const rows = Array.from({ length: 1_500 }, (_, at) => (at * 7) % 1_500);
     for (const count of [1, 40, 500, 500, 459]) {
       const part = rows.splice(0, count);
       await backend.prefetch([...part, 9_999_999].map(keyOf));
       before = faults();
       for (const at of part) assert.ok(backend.get("key", keyOf(at))?.equals(values[at]));
-      assert.equal(faults(), before);
+      total += faults() - before;
     }
     await backend.prefetchScan(keyOf(2_000), 300, 100_000_000);
     before = faults();
     assert.equal(backend.scan("key", keyOf(2_000), undefined, 300).length, 300);
-    assert.equal(faults(), before);
+    return total + faults() - before;
+  } finally {
+    await backend.close();
+  }
+}
+
+for (const compresses of [false, true]) {
+  const store = compresses ? "a compressed store" : "an uncompressed store";
+  test(`prefetch: after it, reading ${store} that was evicted takes no major page fault`, async (t) => {
+    const directory = directoryFor(t);
+    const values = valuesOf(3_000);
+    await (await fill(directory, compresses, values)).close();
+    // The kernel may evict any page meanwhile, also of the program. A page that the prefetch
+    // leaves out causes a fault in every round.
+    const counts: number[] = [];
+    while (counts.length < 3 && counts.at(-1) !== 0) {
+      counts.push(await faultsAfterPrefetch(directory, values));
+    }
+    assert.equal(counts.at(-1), 0, `faults by round: ${counts.join()}`);
   });
 }
