@@ -46,6 +46,8 @@ export function rootFileSystem(kind: keyof typeof PACKAGES): string {
     rm -f "$root.partial"/var/cache/apt/archives/*.deb "$root.partial"/etc/hostname
     : >"$root.partial/etc/resolv.conf"
     : >"$root.partial/etc/machine-id"
+    # systemd would copy this one, and all hosts would be clones.
+    rm -f "$root.partial/var/lib/dbus/machine-id"
     mv "$root.partial" "$root"`;
   const include = PACKAGES[kind].length === 0 ? [] : [`--include=${PACKAGES[kind].join(",")}`];
   // The mount namespace takes debootstrap's mounts with it, even if it is killed.

@@ -170,7 +170,7 @@ describe("install.md under systemd", { skip }, () => {
   step("holdfast.service: the process hangs → the watchdog restarts it, and only it", async () => {
     await hosts[1].sh("systemctl kill --kill-whom=main --signal=STOP holdfast");
     await waitFor(hosts[1], "NRestarts", "1");
-    assert.match(await hosts[1].sh("journalctl -u holdfast"), /Watchdog timeout/);
+    await hosts[1].eventually("journalctl -u holdfast | grep -F 'Watchdog timeout'");
     await assertServes(hosts[1]);
     assert.deepEqual(await onEach((host) => property(host, "NRestarts")), ["0", "1", "0"]);
   });
