@@ -31,7 +31,7 @@ const USAGE = `npm run build && node bench/leases.ts [options]
   --targets a,b    etcd, holdfast (default: both)
   --members N      1 or 3 (default 3)
   --nodes N        Lease objects (default 130000)
-  --rate N         renewals a second in the first step (default: a tenth of --nodes)
+  --rate N         renewals a second in the first step (default 1500)
   --steps N        the most rates to try for each target (default 7)
   --seconds N      the measured time of a step (default 15)
   --no-profile     leave out the shares of Holdfast's main thread
@@ -43,7 +43,8 @@ const flags = flagsOf(
     targets: { type: "string", default: "etcd,holdfast" },
     members: { type: "string", default: "3" },
     nodes: { type: "string", default: "130000" },
-    rate: { type: "string" },
+    // A refused write ends the run, so the search starts below what an overloaded etcd refuses.
+    rate: { type: "string", default: "1500" },
     steps: { type: "string", default: "7" },
     seconds: { type: "string", default: "15" },
     "no-profile": { type: "boolean", default: false },
@@ -58,7 +59,7 @@ const flags = flagsOf(
 const TARGETS = namesOf("targets", flags.targets, ["etcd", "holdfast"], USAGE);
 if (!["1", "3"].includes(flags.members)) misused("--members must be 1 or 3", USAGE);
 const NODES = Math.ceil(positive("nodes", flags.nodes, USAGE));
-const FIRST_RATE = positive("rate", flags.rate ?? `${NODES / 10}`, USAGE);
+const FIRST_RATE = positive("rate", flags.rate, USAGE);
 const STEPS_MAX = positive("steps", flags.steps, USAGE);
 const SECONDS = positive("seconds", flags.seconds, USAGE);
 
