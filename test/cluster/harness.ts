@@ -67,8 +67,6 @@ export class Cluster {
   readonly forgotten: ClusterNode[] = [];
   /** Called when a member has sent its vote to a candidate. */
   onVote: ((host: string) => void) | undefined;
-  /** Called when a member has sent a Raft message. */
-  onSent: ((from: string, to: string) => void) | undefined;
   /** The number of client calls so far, used to number the next call. */
   calls = 0;
   /** Snapshots that arrived whole. */
@@ -113,7 +111,6 @@ export class Cluster {
         this.trace.event(this.nowMs, event);
         const { fate, message } = event;
         const isVote = message.type === MessageType.VOTE_RESP && !message.reject;
-        if (fate === "sent") this.onSent?.(event.from, event.to);
         if (isVote && fate === "sent") this.onVote?.(event.from);
       },
     });

@@ -80,9 +80,6 @@ export const OLD_STORE_KEPT_MS = 10_000;
 export const COMMIT_NOTIFY_DELAY_MS = 2;
 /** Longest delay of appends to a follower that no client reads from, in COMMIT_NOTIFY_DELAY_MS. */
 export const UNREAD_WAITS_MAX = 5;
-/** Unacknowledged appends and bytes up to which a follower may acknowledge committed ones late. */
-export const LATE_ACK_APPENDS_MAX = 16;
-export const LATE_ACK_BYTES_MAX = 256 * 1024;
 /** A member counts as having readers for this long after a client's last read. */
 export const RECENT_READ_MS = 1_000;
 /** Most consecutive runs of the Ready loop before it yields to the event loop. */

@@ -61,9 +61,8 @@ class AppendEncoder implements FrameEncoder {
       message.logTerm === this.#term &&
       message.term === this.#term &&
       message.type === MessageType.APP &&
-      // A compact msgappv2 frame cannot carry these fields.
-      message.context.length === 0 &&
-      !message.mayAckLate
+      // A compact msgappv2 frame cannot carry the message's context field.
+      message.context.length === 0
     );
   }
 

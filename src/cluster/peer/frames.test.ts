@@ -61,7 +61,6 @@ test("frameEncoder: consecutive appends are compact; a gap or new term needs a f
     append({ index: 9, term: 4, entries: [entryOf(10, 4, "z")], commit: 10 }),
     append({ index: 10, term: 4, logTerm: 4, entries: [entryOf(11, 4, "z")], commit: 10 }),
     append({ index: 11, term: 4, logTerm: 4, commit: 11, context: Buffer.from("own") }),
-    append({ index: 11, term: 4, logTerm: 4, commit: 11, mayAckLate: true }),
   ];
   const kinds: number[] = [];
   const encoder = frameEncoder("msgapp");
@@ -72,7 +71,7 @@ test("frameEncoder: consecutive appends are compact; a gap or new term needs a f
     kinds.push(frame[0] as number);
     return frame;
   });
-  assert.deepEqual(kinds, [2, 1, 1, 2, 2, 1, 2, 2]);
+  assert.deepEqual(kinds, [2, 1, 1, 2, 2, 1, 2]);
   assert.deepEqual(frames[2], Buffer.concat([Buffer.from([1]), u64(0), u64(10)]));
   assert.deepEqual(decoded("msgapp", frames), messages);
 });

@@ -396,8 +396,6 @@ export interface Message {
   note: Buffer | undefined;
   /** No client is watching or reading at the sending follower (docs/design/replication.md). */
   isUnread: boolean;
-  /** The leader does not wait for this append's acknowledgement (replication/late-acks.ts). */
-  mayAckLate: boolean;
   /** The random ID of the sender's cluster bootstrap (integrity/incarnation-filter.ts). */
   incarnation: string | undefined;
 }

@@ -289,8 +289,6 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 const UNREAD_TAG = 2004 << 3;
 /** Field 2005 of raftpb.Message, a string that etcd and Holdfast 0.1 skip. */
 const INCARNATION_TAG = (2005 << 3) | 2;
-/** Field 2006 of raftpb.Message, a varint that etcd and earlier releases skip. */
-const ACK_LATE_TAG = 2006 << 3;
 
 export function emptyRaftMessage(): Message {
   return {
@@ -310,7 +308,6 @@ export function emptyRaftMessage(): Message {
     digest: undefined,
     note: undefined,
     isUnread: false,
-    mayAckLate: false,
     incarnation: undefined,
   };
 }
@@ -357,10 +354,6 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   }
   if (message.isUnread) {
     writer.uint(UNREAD_TAG);
-    writer.bool(true);
-  }
-  if (message.mayAckLate) {
-    writer.uint(ACK_LATE_TAG);
     writer.bool(true);
   }
   if (message.incarnation !== undefined) {
@@ -432,9 +425,6 @@ function readMessageField(reader: ByteReader, message: Message, tag: number): vo
       return;
     case UNREAD_TAG:
       message.isUnread = reader.bool();
-      return;
-    case ACK_LATE_TAG:
-      message.mayAckLate = reader.bool();
       return;
     case INCARNATION_TAG:
       message.incarnation = reader.utf8();

@@ -761,9 +761,7 @@ export class Raft {
       message.commit = Math.min(progress.match, this.log.committed);
       message.context = context;
       this.#send(message);
-      // A late acknowledgement holds `match` back, and must not cause the commit to be sent again.
-      const isTold = this.#options.gatherCommits === true && progress.sentCommit > message.commit;
-      if (!isTold) progress.sentCommit = message.commit;
+      progress.sentCommit = message.commit;
     }
   }
 

@@ -59,7 +59,6 @@ import type { RaftStorage } from "../log/raft-storage.ts";
 import type { MemoryBudgets } from "../memory/budgets.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { LOCAL_ROUND_TRIPS, type RoundTrips, roundTripsOf } from "./round-trips.ts";
-import { LateAcks, mayAckLate } from "./late-acks.ts";
 import { LazyFollowers } from "./lazy-followers.ts";
 import { type DurableLog, StorageQueue } from "./storage-queue.ts";
 import { ReadyScheduler } from "./ready-scheduler.ts";
@@ -142,7 +141,6 @@ export class Driver {
   #applyQueue!: ApplyQueue;
   readonly #commits: CommitNotifier;
   readonly #lazy: LazyFollowers;
-  readonly #outbox = new LateAcks((message) => this.#transmit(message));
   readonly #changes: PendingConfChanges;
   readonly #scheduler: ReadyScheduler;
   #isChangeWaiting = false;
@@ -389,7 +387,6 @@ export class Driver {
     if (!this.#host.filter.takes(message)) return "taken";
     // Dropped as if lost in transit, and resent by the leader: a slow disk must not exhaust memory.
     if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
-    if (message.type === MessageType.APP) this.#outbox.received(message);
     if (isAnswerToLeader(message.type) && message.term === this.term && this.isLeader) {
       this.#lazy.answered(message);
       this.#host.events.digestReported(message.from, message.digest);
@@ -594,9 +591,8 @@ export class Driver {
     for (const message of messages) {
       if (isStorageMessage(message)) continue;
       this.#commits.limit(message);
-      if (message.type === MessageType.APP) message.mayAckLate = mayAckLate(this.#node, message);
       if (message.type === MessageType.SNAP) this.#host.events.sendSnapshot(message);
-      else this.#outbox.send(message);
+      else this.#transmit(message);
     }
     this.#options.network.flush();
   }
@@ -625,7 +621,7 @@ export class Driver {
     if (this.#isStopped) return;
     for (const response of responses) {
       if (response.to === this.#options.id) this.#node.deliver(response);
-      else this.#outbox.send(response);
+      else this.#transmit(response);
     }
   }
 
