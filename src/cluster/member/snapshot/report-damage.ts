@@ -1,6 +1,6 @@
 /**
  * A snapshot reads the whole store, so it may be the first to find corruption. Unless that starts a
- * repair, every retry fails the same way, and a follower that needs the snapshot waits forever.
+ * repair, every retry fails the same way, and a follower waits until the scrubber finds it.
  */
 import { isDamage } from "#integrity";
 import type { SnapshotSource } from "#io";
@@ -12,7 +12,7 @@ export interface DamageReporter {
   readonly onDamage: (error: Error) => void;
 }
 
-/** Opens a snapshot of the current store. Corruption is reported, and then thrown as before. */
+/** Opens a snapshot of the current store. Corruption is both reported and thrown. */
 export async function reportingDamage<T extends { readonly snapshot: SnapshotSource }>(
   { state, onDamage }: DamageReporter,
   open: () => Promise<T>,
