@@ -406,7 +406,8 @@ export class MemberParts {
   #newRollbackRecovery(): RollbackRecovery {
     const { boot, knownPeers, eventLog } = this.recovered;
     const { state, driver, cluster, proposer } = this;
-    const network: Pick<PeerNetwork, "mayRespond" | "replace" | "send"> = {
+    const network: Pick<PeerNetwork, "mayRespond" | "releaseOf" | "replace" | "send"> = {
+      releaseOf: (id) => this.network.releaseOf(id),
       mayRespond: (id) => this.network.mayRespond?.(id) ?? false,
       send: (message) => this.network.send(this.#withClaim(message)),
       ...(this.network.replace && { replace: this.network.replace.bind(this.network) }),

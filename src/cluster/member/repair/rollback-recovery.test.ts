@@ -15,6 +15,7 @@ async function setUp({
   knownPeers = [] as object[],
   disk = new SimulatedDisk(),
   mayRespond = false,
+  releases = new Map<bigint, object>(),
 } = {}) {
   const clock = new ManualTime();
   const paths = await openDataDirectory(disk, "/data");
@@ -37,6 +38,7 @@ async function setUp({
     state: { current: { machine: { members: () => [], isRemovedMember: () => false } } },
     network: {
       mayRespond: () => mayRespond,
+      releaseOf: (id: bigint) => releases.get(id),
       send: ({ type }: Message) => void sent.push(type),
       replace: (id: bigint) => {
         if (id !== 1n) return Promise.reject(errors.NotLeader);
@@ -137,4 +139,17 @@ test("RollbackRecovery: a starting member waits longer for a peer that may be di
   };
   assert.deepEqual(await mayVoteAfterTicks(false), [true, true]);
   assert.deepEqual(await mayVoteAfterTicks(true), [false, true]);
+});
+
+// Regression: move-leader from an etcd leader to a member that had just started timed out.
+test("RollbackRecovery: a starting member does not wait for peers known to be etcd, but does for any other", async () => {
+  const etcd = { version: "", features: [] };
+  const transfer = { ...emptyRaftMessage(), type: MessageType.TIMEOUT_NOW, from: 1n, to: 3n };
+  const releases = new Map<bigint, object>([[1n, etcd]]);
+  const { detector } = (await setUp({ releases })).recovery;
+  assert.equal(detector.takes(transfer), false);
+  releases.set(2n, { version: "0.1.0", features: [] });
+  assert.equal(detector.takes(transfer), false);
+  releases.set(2n, etcd);
+  assert.equal(detector.takes(transfer), true);
 });

@@ -67,7 +67,7 @@ export interface RollbackRecoveryOptions {
   readonly driver: Driver;
   readonly cluster: Pick<ClusterService, "changes" | "leadership" | "promote">;
   readonly state: CurrentState<"alarmSet" | "machine">;
-  readonly network: Pick<PeerNetwork, "mayRespond" | "replace" | "send">;
+  readonly network: Pick<PeerNetwork, "mayRespond" | "releaseOf" | "replace" | "send">;
   readonly proposer: Pick<Proposer, "propose">;
   /** Asks the owner to close and reopen the member. Called once. */
   readonly onReplaced: () => void;
@@ -105,11 +105,7 @@ export class RollbackRecovery {
       watermarks: boot.watermarks,
       protection: settings.rollbackProtection,
       nowMs,
-      // Connecting to a distant peer and the handshake take up to seven round trips.
-      waitMs: (other) =>
-        options.network.mayRespond?.(other) === true
-          ? settings.electionTimeoutMs
-          : CONTACT_HEARTBEATS * settings.heartbeatMs,
+      waitMs: (other) => this.#handshakeWaitMs(other),
       view,
       others: () => this.#others(),
       isRemoved: (other) => options.state.current.machine.isRemovedMember(other),
@@ -192,6 +188,15 @@ export class RollbackRecovery {
       ...learners.map((id) => ({ id, isVoter: false })),
     ];
     return rows.filter(({ id }) => id !== this.#options.id);
+  }
+
+  #handshakeWaitMs(other: bigint): number {
+    const { network, settings } = this.#options;
+    // etcd has no handshake, and does not repeat a MsgTimeoutNow that is dropped during the wait.
+    if (network.releaseOf(other)?.version === "") return 0;
+    // Connecting to a distant peer and the handshake take up to seven round trips.
+    if (network.mayRespond?.(other) === true) return settings.electionTimeoutMs;
+    return CONTACT_HEARTBEATS * settings.heartbeatMs;
   }
 
   #send(message: Message): void {
