@@ -7,7 +7,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
-import { IS_LONG } from "../harness/long-suite.ts";
+import { IS_IDLE, IS_LONG } from "../harness/long-suite.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   Background,
@@ -381,7 +381,7 @@ describe("etcdctl", { skip }, () => {
     }
   });
 
-  test("etcdctl: check perf → the small load passes (a minute)", {
+  test("etcdctl: check perf → no write fails, and the keys are deleted (a minute)", {
     skip: !IS_LONG && "in the long suite",
   }, async () => {
     const [, ours] = places;
@@ -389,8 +389,12 @@ describe("etcdctl", { skip }, () => {
     const result = await etcdctl(ours.server, ["check", "perf", "--load", "s"], {
       deadlineMs: 90_000,
     });
-    assert.equal(result.code, 0, `${result.stdout}${result.stderr}`);
-    assert.match(result.stdout, /PASS\s*$/);
+    // The verdict depends on the machine's load: one write slower than 0.5 s fails it.
+    if (IS_IDLE) assert.equal(result.code, 0, `${result.stdout}${result.stderr}`);
+    assert.doesNotMatch(result.stdout, /too many errors/);
+    assert.match(result.stdout, /Throughput (is|too low:) \d+ writes\/s/, result.stderr);
+    assert.match(result.stdout, result.code === 0 ? /\nPASS\s*$/ : /\nFAIL\s*$/);
+    assert.equal(await must(ours, ["get", "/etcdctl-check-perf/", "--prefix", "--keys-only"]), "");
   });
 });
 
