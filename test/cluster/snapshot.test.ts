@@ -105,7 +105,33 @@ test("snapshot: leadership moves during the transfer → the follower installs o
   }
 });
 
-test("snapshot: a second one arrives while the first is being installed → the follower installs one at a time", async () => {
+test("snapshot: a second one arrives while the first is being installed → it is refused", async () => {
+  const { cluster, late, workload } = await lagging({ seed: 78 });
+  await cluster.settled(late.start());
+  const { snapshots } = late.running.parts;
+  const receive = snapshots.receive.bind(snapshots);
+  const install = snapshots.install.bind(snapshots);
+  let sendAgain;
+  let outcome;
+  snapshots.receive = async (arrival) => {
+    const chunks = await Array.fromAsync(arrival.chunks, (chunk) => Buffer.from(chunk));
+    async function* replay() {
+      yield* chunks;
+    }
+    sendAgain = () => receive({ ...arrival, chunks: replay(), checksum: () => arrival.checksum() });
+    await sendAgain();
+  };
+  // Raft has accepted the first snapshot, whose store waits in the directory for incoming stores.
+  snapshots.install = async (snapshot) => {
+    await late.process.sleep(10);
+    outcome ??= await sendAgain().then(() => "accepted", String);
+    await install(snapshot);
+  };
+  await allWell(cluster, workload);
+  assert.match(outcome, /another snapshot is being installed/);
+});
+
+test("snapshot: leadership moves again and again → a follower with a slow disk catches up", async () => {
   const { cluster, late, workload } = await lagging({ seed: 78 });
   await cluster.settled(late.start());
   late.diskDelayMaxMs = 400;
