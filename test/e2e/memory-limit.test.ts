@@ -11,6 +11,7 @@ import { WatchRequest } from "../harness/messages.ts";
 import {
   holdfastCommand,
   http,
+  LAUNCHER_ENV,
   poll,
   run,
   type Server,
@@ -21,8 +22,6 @@ import {
 const MIB = 2 ** 20;
 const LIMIT_BYTES = 256 * MIB;
 const LIMIT_FLAG = "--memory-limit=256MiB";
-/** What bin/holdfast sets. */
-const env = { MALLOC_ARENA_MAX: "1", NODE_OPTIONS: "--max-semi-space-size=8" };
 const WATCH = { path: "/etcdserverpb.Watch/Watch", request: WatchRequest };
 const TXN_PUTS = 100;
 const ALL = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
@@ -36,7 +35,7 @@ async function metric({ url }: Server, name: string): Promise<number> {
 }
 
 async function started(t: TestContext, options: StartOptions) {
-  const server = await start("holdfast", { env, ...options });
+  const server = await start("holdfast", { env: LAUNCHER_ENV, ...options });
   const client = new TestClient(server.address);
   t.after(() => {
     client.close();
@@ -116,7 +115,7 @@ test("--memory-limit: live memory above 75 % → puts are refused, gets and dele
   const preload = `--import=${new URL("../harness/memory-ballast.mjs", import.meta.url).href}`;
   const { server, client } = await started(t, {
     flags: [LIMIT_FLAG],
-    env: { ...env, NODE_OPTIONS: `${env.NODE_OPTIONS} ${preload}` },
+    env: { ...LAUNCHER_ENV, NODE_OPTIONS: `${LAUNCHER_ENV.NODE_OPTIONS} ${preload}` },
   });
   assert.equal(await metric(server, "limit_bytes"), LIMIT_BYTES);
   const key = Buffer.from("k");
@@ -162,7 +161,7 @@ test("control group: its limit is found, and floods → the member is not killed
 test("--memory-limit: the key index outgrows a follower's → NOSPACE, equal states, and deletes end it", {
   skip: SKIP_UNLESS_LONG,
 }, async (t) => {
-  const cluster = await Cluster.start("holdfast", { members: 2, env });
+  const cluster = await Cluster.start("holdfast", { members: 2, env: LAUNCHER_ENV });
   t.after(() => cluster.dispose());
   const [large, small] = [cluster.member(0), cluster.member(1)];
   await small.stop();

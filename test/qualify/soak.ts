@@ -13,6 +13,7 @@ import { flagsOf, positive } from "../harness/arguments.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
+import { LAUNCHER_ENV } from "../harness/process.ts";
 import { compressionFlagsOf } from "../harness/compression.ts";
 import { type FaultSite, PROCESS_FAULTS, type ProcessFault } from "../robustness/process-faults.ts";
 import { growthOf } from "./growth.ts";
@@ -80,6 +81,7 @@ const network = namespacesMissing() === false ? new NamespaceNetwork() : undefin
 const cluster = await Cluster.start("holdfast", {
   members: 3,
   flags: ["--max-wals=2"],
+  env: LAUNCHER_ENV,
   flagsOf: compressionFlagsOf("holdfast"),
   ...(network && { network }),
 });
