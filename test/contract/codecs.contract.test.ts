@@ -11,7 +11,7 @@ import { type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { Edition } from "@bufbuild/protobuf/wkt";
 import { ByteReader, ByteWriter, MalformedError, Prng } from "#base";
 import { decodeMessage, encodeMessage } from "#wire";
-import { ReferenceRefusal, referenceDecode } from "./reference-decoder.ts";
+import { ExtensionFound, ReferenceRefusal, referenceDecode } from "./reference-decoder.ts";
 import { COLD_ROWS, generatedOf, plain, TABLES, valuesOf } from "./cold-rows.ts";
 import type { Row } from "./row.ts";
 import { ROWS } from "./wire-rows.ts";
@@ -131,12 +131,13 @@ function byReference(row: Row, bytes: Buffer): DecodeResult {
   try {
     return { refused: false, value: row.from(referenceDecode(row.schema, bytes, row.omits)) };
   } catch (error) {
+    if (error instanceof ExtensionFound) return { refused: false, value: null };
     if (!(error instanceof ReferenceRefusal || error instanceof MalformedError)) throw error;
     return { refused: true };
   }
 }
 
-/** Asserts that both decoders agree. A message with several operations (null) is skipped. */
+/** Asserts that both decoders agree, unless there are several operations or an extension (null). */
 function assertAgree(row: Row, bytes: Buffer): void {
   const hand = byHand(row, bytes);
   const reference = byReference(row, bytes);

@@ -11,6 +11,17 @@ import { ScalarType } from "@bufbuild/protobuf";
 
 export class ReferenceRefusal extends Error {}
 
+/** The bytes have a field that Holdfast defines, so etcd's schema does not say what they mean. */
+export class ExtensionFound extends Error {}
+
+const EXTENSIONS: Record<string, readonly number[]> = {
+  "etcdserverpb.AlarmRequest": [2001],
+  "etcdserverpb.AlarmMember": [2001],
+  "membershippb.ClusterVersionSetRequest": [100],
+  "membershippb.ClusterMemberAttrSetRequest": [101, 102, 103, 110],
+  "raftpb.Message": [2002, 2003, 2004, 2005],
+};
+
 export type Decoded = Record<string, unknown>;
 
 /** Fields of the message itself that count as unknown although the schema has them. */
@@ -147,6 +158,7 @@ function readField(cursor: Cursor, message: Decoded, field: DescField, wire: num
 function read(cursor: Cursor, schema: DescMessage, message: Decoded, omits = nothing): void {
   while (cursor.pos < cursor.end) {
     const { field: number, wire } = tagOf(cursor);
+    if (EXTENSIONS[schema.typeName]?.includes(number)) throw new ExtensionFound();
     const field = schema.fields.find((candidate) => candidate.number === number);
     if (field === undefined || omits(number) || !readField(cursor, message, field, wire)) {
       skip(cursor, number, wire);
