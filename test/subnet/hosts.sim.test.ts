@@ -97,6 +97,25 @@ test("interface: the address changes under flanneld → the watchdog asks for a 
   assert.deepEqual(world.table.leases.get(lease?.key ?? ""), lease);
 });
 
+test("interface: replaced before the agent has read its own last write → the host keeps its subnet", async () => {
+  const [world, a] = await network(2);
+  const { subnet } = a;
+  world.excuse(a);
+  a.startContainer();
+  const { onPut } = world.store;
+  world.store.onPut = (before, entry) => {
+    onPut(before, entry);
+    if (!entry.value.includes('"192.168.7.7"')) return;
+    // The response and the watch event are lost with the old address.
+    world.store.onPut = onPut;
+    a.kernel.change("eth0", { mac: "02:00:00:00:77:77" });
+    a.address = "192.168.7.8";
+  };
+  a.address = "192.168.7.7";
+  await world.run(20_000);
+  assert.deepEqual([a.address, failing(a), a.lease?.v4], ["192.168.7.8", "", subnet]);
+});
+
 test("host networks: a lease for this host's LAN or for the store's address → no route", async () => {
   const [world, a, b, c] = await network(3);
   for (const host of [b, c]) world.forget(host);

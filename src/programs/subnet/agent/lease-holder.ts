@@ -11,6 +11,7 @@ import {
   type NetworkConfig,
   type Owner,
   type Subnets,
+  subnetsOverlap,
 } from "#subnet-store";
 import { subnetsOfContainers, subnetsOfDevices } from "../kernel/containers.ts";
 import type { Host } from "./host.ts";
@@ -56,6 +57,8 @@ export class LeaseHolder {
   #isVerifying = false;
   #preferred: Subnets | undefined;
   #published: Owner | undefined;
+  /** The lease record that this process sent last, until it has been read back from the store. */
+  #sent: (Pick<Lease, "key" | "publicIp" | "hostId"> & { readonly sinceMs: number }) | undefined;
   /** An etcd lease granted for a write that lost its race, kept for the next attempt. */
   #spare:
     | { readonly id: bigint; readonly listedMs: number; readonly grantedMs: number }
@@ -110,6 +113,7 @@ export class LeaseHolder {
   /** Acquires or renews the lease. Resolves to whether to set the host up for its subnets. */
   async step(config: NetworkConfig): Promise<boolean> {
     const { ports, problems, registry, host } = this.#parts;
+    this.#claimSentRecord();
     const { claim } = this;
     const self = this.#identify(config);
     const isInUse = claim !== undefined && (this.#options.isObserver || host.isInUse(claim));
@@ -172,6 +176,21 @@ export class LeaseHolder {
       case "exhausted":
         return false;
     }
+  }
+
+  /**
+   * Updates the claim once the store shows the record that was sent last. If the address and the
+   * hardware have changed since, nothing else tells that record from another host's.
+   */
+  #claimSentRecord(): void {
+    if (this.#sent === undefined || this.claim === undefined) return;
+    const { key, publicIp, hostId, sinceMs } = this.#sent;
+    const lease = this.#parts.registry.table.leases.get(key);
+    if (lease?.publicIp !== publicIp || lease.hostId !== hostId || lease.sinceMs !== sinceMs)
+      return;
+    this.#sent = undefined;
+    if (subnetsOverlap(lease, this.claim))
+      this.claim = { ...this.claim, publicIp, hostId, sinceMs };
   }
 
   /** This host's fields for its lease record, with MAC addresses that no other host has. */
@@ -279,6 +298,7 @@ export class LeaseHolder {
     const puts = [{ key, value: formatLease(self, sinceMs), leaseId }];
     const spare = this.#spare;
     this.#spare = undefined;
+    this.#sent = { key, publicIp: self.publicIp, hostId: self.hostId, sinceMs };
     const isWritten = await registry.commit([
       { conditions, puts, deletes: retires ? [retires.key] : [] },
     ]);
