@@ -93,8 +93,12 @@ export function refuseCall({ member }: RpcContext, call: ServerCall, error: Etcd
 const SLICE_BYTES = 256 * 1024;
 
 /** Fails a read that is built in memory, and returns true, if the member is short of memory. */
-export function refuseIfShort({ member }: RpcContext, call: ServerCall): boolean {
-  const refusal = member.memory?.refusalOf(SLICE_BYTES);
+export function refuseIfShort(
+  { member }: RpcContext,
+  call: ServerCall,
+  sliceBytes = SLICE_BYTES,
+): boolean {
+  const refusal = member.memory?.refusalOf(sliceBytes);
   if (refusal !== undefined) failCall(call, refusal);
   return refusal !== undefined;
 }

@@ -49,6 +49,11 @@ import { proposeWrite } from "./propose-write.ts";
 import { serveRangeStream } from "./range-stream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
 
+/** The most that one slice of a transaction reads. */
+const TXN_SLICE_BYTES = 4 * 1024 * 1024;
+/** Space for a response's header and counts. */
+const HEADER_BYTES_MAX = 128;
+
 export function kvMethods(context: RpcContext): [string, Method][] {
   const unary = (name: string, handle: (call: ServerStream, request: Buffer) => void) =>
     [`/etcdserverpb.KV/${name}`, { kind: "unary", handle }] as [string, Method];
@@ -97,9 +102,10 @@ class WriteCall implements Waiter<ApplyResponse> {
         return call.respond(writer.view());
       case "deleteRange": {
         const { deleteRange } = response;
-        if (!call.canSend(sizeFramedPairs(deleteRange.prevKvs))) return;
+        const bytes = sizeFramedPairs(deleteRange.prevKvs);
+        if (!call.canSend(bytes)) return;
         if (mustWait(this.#context, call, () => this.#respond(response))) return;
-        writer.reset();
+        resetWriterFor(this.#context, bytes);
         encodeDeleteRangeResponse(writer, headerOf(member, deleteRange.revision), deleteRange);
         return call.respond(writer.view());
       }
@@ -204,14 +210,18 @@ function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnReque
   const started = context.member.kv.readTxn(request);
   if (!(started instanceof SlicedTask)) return answer(started);
   call.atEnd(() => started.cancel());
+  // Only a transaction that has filled a slice is large, not one that waited for the disk.
+  const refuses = (): boolean =>
+    started.wait === undefined && refuseIfShort(context, call, TXN_SLICE_BYTES);
   const step = (): void => {
-    // Only a transaction that has filled a slice is large, not one that waited for the disk.
-    if (call.isOver || (started.wait === undefined && refuseIfShort(context, call))) return;
+    if (call.isOver || refuses()) return;
     const outcome = started.step();
     if (outcome === undefined) stepLater();
     else answer(outcome);
   };
   const stepLater = (): void => {
+    // Also after a slice, or each transaction of a flood would keep one until its next turn.
+    if (refuses()) return;
     if (!attemptAfter(context, call, started.wait, step)) attemptLater(context, call, step);
   };
   stepLater();
@@ -220,11 +230,20 @@ function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnReque
 function respondTxn(context: RpcContext, call: ServerStream, response: TxnResponse): void {
   const { member, writer } = context;
   const header = headerOf(member, response.revision);
-  if (!call.canSend(sizeHeaderField(header) + sizeTxnResponseBody(response))) return;
+  const bytes = sizeHeaderField(header) + sizeTxnResponseBody(response);
+  if (!call.canSend(bytes)) return;
   if (mustWait(context, call, () => respondTxn(context, call, response))) return;
-  writer.reset();
+  resetWriterFor(context, bytes);
   encodeTxnResponse(writer, header, response);
   call.respond(writer.view());
+}
+
+/** Prepares for a response that may be large. It is copied twice: when encoded, and when sent. */
+function resetWriterFor({ member, writer }: RpcContext, bytes: number): void {
+  writer.reset();
+  member.memory?.allocates(2 * bytes);
+  // Growing in steps would allocate twice as much.
+  writer.ensure(bytes + HEADER_BYTES_MAX);
 }
 
 /** Whether the connection's send buffer is full. If so, `again` is called when it drains. */

@@ -64,6 +64,8 @@ class LargeRange {
   #cursor: RangeCursor | undefined;
   /** The start of the response, encoded. Each buffer is released when it is sent. */
   readonly #held: ByteWriter[] = [];
+  /** The encoded header, if no buffer holds it. */
+  #head: Buffer | undefined;
   /** The size of the response so far. */
   #bytes = 0;
   #records = 0;
@@ -109,6 +111,10 @@ class LargeRange {
   #close(): void {
     this.#cursor?.close();
     this.#cursor = undefined;
+    this.#releaseHeld();
+  }
+
+  #releaseHeld(): void {
     for (const buffer of this.#held.splice(0)) this.#context.rangeBuffers.release(buffer);
   }
 
@@ -138,6 +144,7 @@ class LargeRange {
     const buffer = this.#openBuffer();
     const start = buffer.length;
     if (isFirst) encodeRangeHead(buffer, headerOf(member, this.#headerRevision));
+    const headBytes = buffer.length - start;
     const freeBytes = Math.max(1, RANGE_BUFFER_BYTES - buffer.length);
     const records = cursor.encode(buffer, this.#wanted, freeBytes);
     if (this.#failIfCompacted(records)) return;
@@ -149,10 +156,16 @@ class LargeRange {
       return;
     }
     if (isLast) return this.#beginSending(cursor);
-    if (this.#bytes < HELD_BYTES_MAX && !rangeBuffers.isExhausted) {
-      return this.#later(() => this.#encodeSlice());
-    }
-    cursor.mark();
+    const { isExhausted } = rangeBuffers;
+    if (this.#bytes < HELD_BYTES_MAX && !isExhausted) return this.#later(() => this.#encodeSlice());
+    if (isFirst && isExhausted) {
+      // Any number of ranges can start at once, so these must not even keep their first slice.
+      this.#head = Buffer.from(buffer.view().subarray(0, headBytes));
+      this.#releaseHeld();
+      this.#bytes = headBytes;
+      this.#records = 0;
+      cursor.restart();
+    } else cursor.mark();
     this.#later(() => this.#measureSlice());
   }
 
@@ -200,6 +213,7 @@ class LargeRange {
     const tail = writer.take();
     this.#call.onDrain = () => this.#later(() => this.#send(tail));
     this.#call.beginMessage(this.#bytes + tail.length);
+    if (this.#head !== undefined) this.#call.sendChunk(this.#head);
     this.#send(tail);
   }
 

@@ -1,0 +1,110 @@
+/** Floods of large reads hold a bounded amount of memory. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DEFAULT_APPLY_SETTINGS, startReadTxn } from "#apply";
+import { errors } from "#errors";
+import { MemoryBackend } from "#fakes/memory-backend";
+import { openStore } from "#mvcc";
+import {
+  emptyRangeRequest,
+  encodeRangeRequest,
+  encodeTxnRequest,
+  marshal,
+  SortOrder,
+  SortTarget,
+  type TxnRequest,
+} from "#wire";
+import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
+import { RangeBuffers } from "./range-buffers.ts";
+
+const ALL = { ...emptyRangeRequest(), key: "k", rangeEnd: "l", serializable: true };
+const VALUE_BYTES = 300 * 1024;
+const TXN = marshal(encodeTxnRequest, {
+  compare: [],
+  success: [{ kind: "range", range: ALL }],
+  failure: [],
+});
+
+async function openFixture(keys: number) {
+  const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
+  const tx = store.begin();
+  for (let at = 0; at < keys; at += 1) tx.put(`k${at}`, Buffer.alloc(VALUE_BYTES, at), 0n);
+  tx.end();
+  const rpc = new RpcFixture();
+  Object.defineProperty(rpc.member, "currentRevision", { get: () => store.currentRevision });
+  Object.assign(rpc.member, {
+    openRange: store.openRange.bind(store),
+    readTxn: (request: TxnRequest) => startReadTxn(store, request, DEFAULT_APPLY_SETTINGS),
+  });
+  return rpc;
+}
+
+/** Sends all requests at once, and returns the responses. */
+async function callAll(rpc: RpcFixture, method: string, requests: Buffer[]) {
+  const responses: (Buffer | string)[] = [];
+  let left = requests.length;
+  for (const [at, request] of requests.entries()) {
+    rpc.client.unary(`/etcdserverpb.KV/${method}`, request, (_code, message, response) => {
+      responses[at] = response === undefined ? message : Buffer.from(response);
+      left -= 1;
+    });
+  }
+  for (let round = 0; left > 0; round += 1) {
+    assert.ok(round < 10_000, `${left} calls were not answered`);
+    await rpc.pass(1);
+  }
+  return responses;
+}
+
+test("Range: many large ranges at once → the buffers stay within their limit, and the responses are the same", async (t) => {
+  const rpc = await openFixture(3);
+  const kinds = [
+    ALL,
+    { ...ALL, limit: 2 },
+    { ...ALL, sortOrder: SortOrder.DESCEND },
+    { ...ALL, sortTarget: SortTarget.VALUE, sortOrder: SortOrder.DESCEND, limit: 2 },
+  ].map((request) => marshal(encodeRangeRequest, request));
+  const alone = await callAll(rpc, "Range", kinds);
+  assert.ok(alone.every((response) => response.length > 2 * VALUE_BYTES));
+
+  const { acquire, release } = RangeBuffers.prototype;
+  let inUse = 0;
+  let inUseMax = 0;
+  t.mock.method(RangeBuffers.prototype, "acquire", function (this: RangeBuffers) {
+    inUse += 1;
+    inUseMax = Math.max(inUseMax, inUse);
+    return acquire.call(this);
+  });
+  t.mock.method(RangeBuffers.prototype, "release", function (this: RangeBuffers, writer) {
+    inUse -= 1;
+    release.call(this, writer);
+  });
+  const requests = Array.from({ length: 160 }, (_, at) => kinds[at % kinds.length]);
+  const responses = await callAll(rpc, "Range", requests);
+  for (const [at, response] of responses.entries()) {
+    assert.ok(alone[at % kinds.length].equals(response), `response ${at}`);
+  }
+  // 16 MiB are 29 of these buffers, and each range that has one may take a second.
+  assert.ok(inUseMax <= 58, `${inUseMax} buffers were in use`);
+  assert.equal(inUse, 0);
+});
+
+test("Txn: a large read while memory is short → refused without waiting for another turn", async (t) => {
+  const rpc = await openFixture(20);
+  const refusal = errors.TooManyRequests;
+  Object.assign(rpc.member, { memory: { allocates: () => undefined, refusalOf: () => refusal } });
+  const later = t.mock.method(rpc.member.scheduler, "later");
+  const { code, message } = await rpc.call("KV/Txn", TXN);
+  assert.deepEqual({ code, message }, seen(refusal));
+  assert.equal(later.mock.callCount(), 0);
+});
+
+test("Txn: a large response → announced to the memory guard before it is copied", async () => {
+  const rpc = await openFixture(10);
+  let announced = 0;
+  const allocates = (bytes: number) => void (announced += bytes);
+  Object.assign(rpc.member, { memory: { allocates, refusalOf: allocates } });
+  const [response] = await callAll(rpc, "Txn", [TXN]);
+  assert.ok(response.length > 10 * VALUE_BYTES);
+  assert.equal(announced, 2 * response.length);
+});
