@@ -212,6 +212,23 @@ test("prefetch: no thread can be started → a warning, and reads go on", async 
   assert.ok(backend.get("key", keys[0])?.equals(VALUES[0]));
 });
 
+test("prefetch: a memory budget bounds the thread's memory, and records that do not fit are still read", async (t) => {
+  const directory = directoryFor(t);
+  await (await fill(directory, false)).close();
+  const backend = await openLmdbBackend({ directory, prefetchBytes: 400_000 });
+  t.after(() => backend.close());
+  const worker = t.mock.method(threads, "Worker");
+  syncBuiltinESMExports();
+  t.after(() => {
+    worker.mock.restore();
+    syncBuiltinESMExports();
+  });
+  await backend.prefetch(VALUES.map((_, at) => keyOf(at)));
+  const sizes = worker.mock.calls.map((call) => call.arguments[1].workerData.memory.byteLength);
+  assert.deepEqual(sizes, [400_000]);
+  await assertHolds(backend);
+});
+
 /** Major page faults of the main thread alone. */
 function faults(): number {
   return Number(readFileSync("/proc/thread-self/stat", "utf8").split(") ")[1].split(" ")[9]);

@@ -49,6 +49,8 @@ export interface LmdbBackendOptions {
   readonly isChecked?: boolean;
   /** Whether records are compressed as they are written. Default: if the store has format 2. */
   readonly compresses?: boolean | undefined;
+  /** Lowers the memory for the prefetched records of large reads. */
+  readonly prefetchBytes?: number | undefined;
 }
 
 interface Waiting {
@@ -83,6 +85,7 @@ class LmdbBackend implements Backend {
   readonly #directory: string;
   readonly #mark: UseMark;
   readonly #compresses: boolean | undefined;
+  readonly #prefetchBytes: number | undefined;
   #sequence: number;
   readonly #channel: WriterChannel;
   #file: OpenFile;
@@ -106,7 +109,7 @@ class LmdbBackend implements Backend {
   #isClosed = false;
 
   constructor(
-    { directory, mark, compresses }: LmdbBackendOptions & { readonly mark: UseMark },
+    { directory, mark, compresses, prefetchBytes }: LmdbBackendOptions & { readonly mark: UseMark },
     sequence: number,
     channel: WriterChannel,
     size: EnvironmentSize,
@@ -114,10 +117,15 @@ class LmdbBackend implements Backend {
     this.#directory = directory;
     this.#mark = mark;
     this.#compresses = compresses;
+    this.#prefetchBytes = prefetchBytes;
     this.#sequence = sequence;
     this.#channel = channel;
     this.#size = size;
-    this.#file = new OpenFile(storeFileOf(directory, sequence), () => this.#size.total);
+    this.#file = new OpenFile(
+      storeFileOf(directory, sequence),
+      () => this.#size.total,
+      prefetchBytes,
+    );
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;
     this.#overlay.setLastKey(lastKey(this.#database(APPEND_TABLE)));
@@ -395,7 +403,7 @@ class LmdbBackend implements Backend {
     if (opened.kind === "failed") throw this.#notOpened(path, opened.message, opened.code);
     const old = this.#file;
     try {
-      this.#file = new OpenFile(path, () => this.#size.total);
+      this.#file = new OpenFile(path, () => this.#size.total, this.#prefetchBytes);
     } catch (error) {
       // Fatal: the writer has switched to the new file, so the old one would give stale reads.
       throw this.#notOpened(path, (error as Error).message, failureCode(error));

@@ -22,7 +22,7 @@ export class OpenFile {
   #readers = 0;
   #isRetired = false;
 
-  constructor(path: string, fileBytes: () => number) {
+  constructor(path: string, fileBytes: () => number, prefetchBytes: number | undefined) {
     this.path = path;
     const descriptor = (this.descriptor = openSync(path, "r+"));
     try {
@@ -37,6 +37,7 @@ export class OpenFile {
       pageBytes: readHead(descriptor).pageBytes,
       isCompressed: this.isCompressed,
       fileBytes,
+      budgetBytes: prefetchBytes,
       onFailure: ({ message }) =>
         process.emitWarning(`reads of ${path} are no longer prefetched: ${message}`),
     });

@@ -5,7 +5,7 @@
  * A cached record is read fastest straight from LMDB. So records are prefetched only while the
  * store is *cold*: from the first read that misses the page cache until many in a row have hit it.
  */
-import type { Wait } from "#base";
+import { type Wait, withinBudget } from "#base";
 import { PrefetchLane } from "./prefetch-lane.ts";
 import { RecordPages } from "./record-pages.ts";
 
@@ -26,6 +26,7 @@ export interface PrefetcherOptions {
   readonly pageBytes: number;
   readonly isCompressed: boolean;
   readonly fileBytes: () => number;
+  readonly budgetBytes: number | undefined;
   /** A thread failed. Prefetching stops, and the main thread reads everything itself. */
   readonly onFailure: (error: Error) => void;
 }
@@ -57,7 +58,7 @@ export class Prefetcher {
         },
       });
     this.#short = lane(MEMORY_BYTES.short);
-    this.#long = lane(MEMORY_BYTES.long);
+    this.#long = lane(withinBudget(MEMORY_BYTES.long, options.budgetBytes));
   }
 
   committed(): void {

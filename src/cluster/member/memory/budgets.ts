@@ -33,6 +33,8 @@ export interface MemoryBudgets {
   readonly log: number;
   /** Each of: applied entries, the three buffers of watch events, and the open WAL backup. */
   readonly cache: number;
+  /** Records that were prefetched for large reads. */
+  readonly prefetch: number;
   /** One connection's unread responses. */
   readonly unread: number;
   /** One connection's partly received requests. */
@@ -59,6 +61,7 @@ export function memoryBudgetsOf(limitBytes: number, requestBytesMax: number): Me
     overlay: share(16),
     log: forRequests(8),
     cache: share(64),
+    prefetch: share(32),
     unread: forRequests(4),
     receiving: forRequests(8),
     streamWindow: share(4_096),

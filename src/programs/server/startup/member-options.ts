@@ -37,6 +37,11 @@ export interface MemberEnds {
   readonly onRemoved: () => void;
 }
 
+function backendOpener({ flags, memory }: ServerConfig): OpenMemberOptions["openBackend"] {
+  const settings = { compresses: flags["value-compression"], prefetchBytes: memory?.prefetch };
+  return (directory, how) => openLmdbBackend({ directory, ...settings, ...how });
+}
+
 /** `network.peers` is set once the member has called `openNetwork`. */
 export function memberOptions(
   config: ServerConfig,
@@ -80,8 +85,7 @@ export function memberOptions(
     disk: flags["unsafe-no-fsync"] ? withoutSync(hostDisk) : hostDisk,
     ...SYSTEM,
     logger: logger.child("member"),
-    openBackend: (directory, how) =>
-      openLmdbBackend({ directory, compresses: flags["value-compression"], ...how }),
+    openBackend: backendOpener(config),
     openReadOnly: openStoreReadOnly,
     openNetwork: (handler: PeerHandler) => {
       const peers = openPeers({
