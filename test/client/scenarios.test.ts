@@ -323,8 +323,9 @@ function scenarios(kind: Kind): void {
     await poll("it stands in line", async () => {
       return (await client.kv.get("ends/", { prefix: true })).count === 2;
     });
-    await client.lease.revoke(two.lease);
-    await assert.rejects(waiting, (error) => isRefusal(error, "SessionExpired"));
+    // The call can fail before the revocation is answered.
+    const failed = assert.rejects(waiting, (error) => isRefusal(error, "SessionExpired"));
+    await Promise.all([client.lease.revoke(two.lease), failed]);
     await one.close();
   });
 

@@ -206,9 +206,8 @@ describe("etcdctl", { skip }, () => {
       await must(where, ["put", "w/1", "one"]);
       await must(where, ["put", "w/1", "two"]);
       await must(where, ["del", "w/", "--prefix"]);
-      await history.until(
-        (text) => text.split("\n").filter((line) => line === "DELETE").length === 2,
-      );
+      // etcdctl writes each line separately, so wait for the last one.
+      await history.until((text) => text.endsWith("DELETE\nw/1\ntwo\nw/1\n\n"));
       await command.until((text) => text.includes('"DELETE" "w/1"'));
       const codes = [await history.end(), await command.end()];
       // Keep only the exec command's lines: their order relative to the watch's own output varies.
@@ -256,7 +255,7 @@ describe("etcdctl", { skip }, () => {
       const id = LEASE.exec(granted)?.[0] ?? "";
       const watch = background(where, ["watch", "brief", "--rev", await nextRevision(where)]);
       await must(where, ["put", "brief", "x", "--lease", id]);
-      await watch.until((text) => text.includes("DELETE\nbrief"), 15_000);
+      await watch.until((text) => text.endsWith("DELETE\nbrief\n\n"), 15_000);
       await watch.end();
       return watch.stdout;
     });
