@@ -10,7 +10,8 @@ export interface Difference {
   readonly operation: Operation;
   readonly left: string;
   readonly right: string;
-  readonly compacted: bigint;
+  /** The revisions of the compactions so far, oldest first. */
+  readonly compactions: readonly bigint[];
 }
 
 /** Returns the ID of a known, deliberate difference, or undefined for any other. */
@@ -48,7 +49,7 @@ export async function compare(
   const asked = new Map<string, { count: number; refused: number }>();
   await Promise.all(sides.map((side) => side.open()));
   const [a] = sides;
-  let compacted = -1n;
+  let compactions: readonly bigint[] = [];
 
   const ask = async (step: number, operation: Operation): Promise<void> => {
     const [left, right] = await Promise.all(
@@ -64,7 +65,8 @@ export async function compare(
     entry.count++;
     if (left.startsWith("refused")) entry.refused++;
     else if (operation.kind === "compact") {
-      compacted = operation.request.revision ?? 0n;
+      const compacted = operation.request.revision ?? 0n;
+      compactions = [...compactions, compacted];
       for (const side of sides) side.compacted = compacted;
     }
     for (const { server } of sides) {
@@ -76,7 +78,7 @@ export async function compare(
     }
     const isBroken = /^(broken off|watches not settled)/;
     if (left === right && !isBroken.test(left)) return;
-    const difference = { step, operation, left, right, compacted };
+    const difference = { step, operation, left, right, compactions };
     const reason = options.explain?.(difference);
     if (reason === undefined) differences.push(difference);
     else explained.set(reason, (explained.get(reason) ?? 0) + 1);
@@ -87,7 +89,7 @@ export async function compare(
       return a.revision;
     },
     get compacted(): bigint {
-      return compacted;
+      return compactions.at(-1) ?? -1n;
     },
     isTombstone(revision: bigint): boolean {
       for (let i = a.history.length - 1; i >= 0; i--) {

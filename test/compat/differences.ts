@@ -48,14 +48,16 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     id: "MA-06",
     what:
-      "HashKV tells hash_revision, answers at the compacted revision itself, and takes a negative " +
-      "one for the current; etcd 3.4 has no such field, refuses, and hashes nothing",
-    explains: ({ operation, left, right, compacted }) => {
+      "HashKV tells hash_revision, answers at the last ten compacted revisions, and takes a " +
+      "negative one for the current; etcd 3.4 has no such field, refuses, and hashes nothing",
+    explains: ({ operation, left, right, compactions }) => {
       if (operation.kind !== "hashKv") return false;
-      if (operation.request.revision === compacted && compacted > 0n) {
-        return left.includes("has been compacted") && !right.startsWith("refused");
+      const revision = operation.request.revision ?? 0n;
+      if (revision > 0n && compactions.slice(-10).includes(revision)) {
+        const isAnswered = right.includes(`"hashRevision":"${revision}"`);
+        return left.includes("has been compacted") && isAnswered;
       }
-      if ((operation.request.revision ?? 0n) < 0n) return !right.startsWith("refused");
+      if (revision < 0n) return !right.startsWith("refused");
       return withoutHashRevision(left) === withoutHashRevision(right);
     },
   },
@@ -83,7 +85,8 @@ export function explainFor34(difference: Difference): string | undefined {
 
 /** Like `explainFor34`, for the newest etcd. */
 export function explainForNewest(difference: Difference): string | undefined {
-  const { operation, left, right, compacted } = difference;
+  const { operation, left, right, compactions } = difference;
+  const compacted = compactions.at(-1) ?? -1n;
   // For a negative revision etcd hashes no keys; Holdfast, since 0.1, hashes the current revision.
   if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) < 0n) {
     return isCurrentHash(right) && left.includes('"hashRevision":"-') ? "MA-06" : undefined;
