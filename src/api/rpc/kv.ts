@@ -3,7 +3,7 @@
  * small object each and nothing else; a large range is streamed (large-range.ts).
  */
 import { type EtcdError, errors } from "#errors";
-import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome } from "#apply";
+import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
 import { SlicedTask } from "#base";
 import type { Method, ServerStream } from "#grpc";
 import type { Waiter } from "#member";
@@ -49,8 +49,6 @@ import { proposeWrite } from "./propose-write.ts";
 import { serveRangeStream } from "./range-stream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
 
-/** The most that one slice of a transaction reads. */
-const TXN_SLICE_BYTES = 4 * 1024 * 1024;
 /** Space for a response's header and counts. */
 const HEADER_BYTES_MAX = 128;
 

@@ -13,7 +13,7 @@ export {
   withoutValue,
 } from "./range.ts";
 export { Ranking } from "./ranking.ts";
-export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn } from "./read-txn.ts";
+export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn, TXN_SLICE_BYTES } from "./read-txn.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type * from "./types.ts";
 export { encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";

@@ -12,7 +12,7 @@ export interface PagedView {
 
 const PAGE_RECORDS = 256;
 /** Reading this many bytes counts as one unit of work (about the cost of deleting one key). */
-const BYTES_PER_UNIT = 4_096;
+export const BYTES_PER_UNIT = 4_096;
 
 export function unitsToRead(record: Buffer): number {
   return 1 + record.length / BYTES_PER_UNIT;

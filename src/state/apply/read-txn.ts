@@ -4,11 +4,15 @@ import { type EtcdError, errors } from "#errors";
 import type { Store } from "#mvcc";
 import type { RangeRequest, RequestOp, TxnRequest, TxnResponse } from "#wire";
 import { holdAll } from "./compare.ts";
+import { BYTES_PER_UNIT } from "./range-pages.ts";
 import { ResponseRecords } from "./response-records.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 import { checkRange, viewOf } from "./txn.ts";
 
 export type ReadTxnOutcome = TxnResponse | EtcdError;
+
+/** About the most that a transaction reads between two yields. */
+export const TXN_SLICE_BYTES = DEFAULT_APPLY_SETTINGS.sliceUnits * BYTES_PER_UNIT;
 
 /** Whether a transaction reads only: no operation but ranges at its top level (TX-12). */
 export function isReadOnlyTxn(txn: TxnRequest): boolean {
