@@ -269,6 +269,8 @@ describe("backups", () => {
       { skip },
       async () => {
         rmSync(join(location, "filler"));
+        // Snapshots would fill 512 KiB again before the retry.
+        assert.equal(spawnSync("mount", ["-o", "remount,size=256m", location]).status, 0);
         await poll(
           "made up for",
           () => Math.max(...revisionsOf(location, "log")) >= revision,
