@@ -74,6 +74,17 @@ export function verifyEnvironment(environment: Environment): void {
   }
 }
 
+/** Throws DamagedTable unless the commit that `read` sees left `found` rows in the table. */
+export function checkRowCount(
+  read: (table: Table, key: Buffer) => Buffer | undefined,
+  table: Table,
+  found: number,
+): void {
+  const wanted = read("local", KEY)?.readDoubleLE(TABLE_NAMES.indexOf(table) * FIELD_BYTES) ?? 0;
+  if (found === wanted) return;
+  throw new DamagedTable(table, `found ${found} rows, the last commit counted ${wanted}`);
+}
+
 export function countRows(environment: Environment, table: Table): number {
   const database = databaseOf(environment, table) as unknown as {
     readonly db: { stat(): { readonly entryCount: number } };

@@ -10,19 +10,13 @@ import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { assert, AssertionError, errorText, type Wait } from "#base";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
+import { outermostKey } from "./lmdb-cursor.ts";
 import { OpenFile } from "./open-file.ts";
 import type { BinaryDatabase, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
 import type { SizeReply } from "./lmdb-writer.ts";
-import {
-  lastKey,
-  META_INDEX_KEY,
-  META_TERM_KEY,
-  readApplied,
-  readRecord,
-  rowsOf,
-} from "./lmdb-rows.ts";
+import { META_INDEX_KEY, META_TERM_KEY, readApplied, readRecord, rowsOf } from "./lmdb-rows.ts";
 import { mergeRows } from "./merge.ts";
 import { checkAfter, markUse, unmarkUse, type UseMark } from "./use-mark.ts";
 import { newestSequence, storeFileOf } from "./read-only-backend.ts";
@@ -128,7 +122,7 @@ class LmdbBackend implements Backend {
     );
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;
-    this.#overlay.setLastKey(lastKey(this.#database(APPEND_TABLE)));
+    this.#overlay.setLastKey(outermostKey(this.#database(APPEND_TABLE), true) ?? Buffer.alloc(0));
     channel.onExit = (failure) => this.#fail(failure);
   }
 

@@ -1,13 +1,13 @@
 /** Reads rows of an LMDB table and verifies their checksums. */
 import { type Decompressor, isCompressed, uncompressedBytes } from "./compressed-record.ts";
-import { DamagedTable } from "./errors.ts";
+import { CheckedCursor } from "./lmdb-cursor.ts";
 import { type BinaryDatabase, copyOf, type RawRow } from "./lmdb-env.ts";
 import type { RowSource } from "./merge.ts";
 import { CHECKSUM_BYTES, checkedValue } from "./record-checksum.ts";
 import type { ScanMemory } from "./scan-memory.ts";
 import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM, type Table } from "./types.ts";
 
-const LOWEST_KEY = Buffer.of(0);
+const NO_KEY = Buffer.alloc(0);
 export const META_INDEX_KEY = Buffer.from(META_CONSISTENT_INDEX, "latin1");
 export const META_TERM_KEY = Buffer.from(META_TERM, "latin1");
 
@@ -92,36 +92,67 @@ export function rowsOf(
   options?: object,
   memory?: ScanMemory,
 ): { next: RowSource; close: () => void } {
-  // Without a start, lmdb-js would leave out the lowest keys.
-  const range = { ...options, start: lo.length > 0 ? lo : LOWEST_KEY };
-  if (hi !== undefined) Object.assign(range, { end: hi });
-  const iterator = (database.getRange(range) as unknown as Iterable<RawRow>)[Symbol.iterator]();
-  let previous = "";
+  // With no row before `lo`, start at the first row: a seek could skip it unnoticed.
+  const start = hasRowBefore(database, table, lo, options) ? lo : NO_KEY;
+  const cursor = new CheckedCursor(database, table, { start, options });
+  const end = hi?.latin1Slice();
   return {
     next: () => {
-      const step = iterator.next();
-      if (step.done === true) return undefined;
-      const { key, value: stored } = step.value;
-      // A flipped bit in a page can show one row twice and hide another: each with a good checksum.
-      const text = key.latin1Slice();
-      if (text <= previous) {
-        throw new DamagedTable(table, `key ${key.toString("hex")} is out of order`);
+      const row = cursor.next();
+      if (row === undefined) return undefined;
+      const text = cursor.text as string;
+      if (end !== undefined && text >= end) {
+        checkNeighbor(database, table, cursor, row);
+        return undefined;
       }
-      previous = text;
+      const { key, value: stored } = row;
       const { decompressor } = database;
       const value =
         memory === undefined
           ? verifiedValue(decompressor, table, key, copyOf(stored.bytes, stored.size))
-          : valueIn(memory, decompressor, table, step.value);
+          : valueIn(memory, decompressor, table, row);
       return { key, text, value };
     },
-    close: () => iterator.return?.(),
+    close: () => cursor.close(),
   };
+}
+
+/** Also checks that row. */
+function hasRowBefore(
+  database: BinaryDatabase,
+  table: Table,
+  start: Buffer,
+  options: object | undefined,
+): boolean {
+  if (start.length === 0) return false;
+  const cursor = new CheckedCursor(database, table, { start, isReverse: true, options });
+  try {
+    const row = cursor.next();
+    if (row !== undefined) checkNeighbor(database, table, cursor, row);
+    return row !== undefined;
+  } finally {
+    cursor.close();
+  }
+}
+
+/**
+ * Checks the nearest row outside a range, since it may stand in the place of a row of the range.
+ * If so, its checksum is wrong, or it is out of order with the row beyond it.
+ */
+function checkNeighbor(
+  database: BinaryDatabase,
+  table: Table,
+  cursor: CheckedCursor,
+  row: RawRow,
+): void {
+  const { bytes, size } = row.value;
+  verifiedValue(database.decompressor, table, row.key, copyOf(bytes, size), true);
+  cursor.next();
 }
 
 /** Checks every row of a table and returns the row count. Throws at the first corrupt row. */
 export function verifyTable(database: BinaryDatabase, table: Table): number {
-  const { next, close } = rowsOf(database, table, LOWEST_KEY, undefined);
+  const { next, close } = rowsOf(database, table, NO_KEY, undefined);
   let count = 0;
   try {
     while (next() !== undefined) count += 1;
@@ -129,12 +160,6 @@ export function verifyTable(database: BinaryDatabase, table: Table): number {
     close();
   }
   return count;
-}
-
-/** Returns the table's highest key, or an empty buffer if the table is empty. */
-export function lastKey(database: BinaryDatabase): Buffer {
-  for (const key of database.getKeys({ reverse: true, limit: 1 })) return key;
-  return Buffer.alloc(0);
 }
 
 export function readApplied(get: (table: Table, key: Buffer) => Buffer | undefined): AppliedPoint {

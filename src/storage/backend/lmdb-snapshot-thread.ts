@@ -8,10 +8,12 @@ import { closeSync, openSync } from "node:fs";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import { toError } from "#base";
 import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
+import { checkRowCount } from "./commit-record.ts";
 import { isCompressed, uncompressedBytes } from "./compressed-record.ts";
 import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { BUCKETS, revisionIn, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
+import { CheckedCursor } from "./lmdb-cursor.ts";
 import { type BinaryDatabase, type RawRow } from "./lmdb-env.ts";
 import { readApplied, readRecord } from "./lmdb-rows.ts";
 import { ReadAhead } from "./read-ahead.ts";
@@ -50,7 +52,6 @@ export type SnapshotReply =
 
 const port = parentPort as MessagePort;
 const { path } = workerData as SnapshotThreadOptions;
-const LOWEST_KEY = Buffer.of(0);
 
 function openView() {
   // This fails for a missing file, which LMDB would create.
@@ -66,10 +67,10 @@ function openView() {
 const view = openView();
 const decompressor = decompressorOf(view.environment);
 
-function rowsOf(table: Table): Iterator<RawRow> {
+function rowsOf(table: Table): CheckedCursor {
   const database = view.environment.tables.get(table) as BinaryDatabase;
-  const range = { start: LOWEST_KEY, transaction: view.transaction };
-  return (database.getRange(range as object) as unknown as Iterable<RawRow>)[Symbol.iterator]();
+  const options = { transaction: view.transaction };
+  return new CheckedCursor(database, table, { start: Buffer.alloc(0), options });
 }
 
 function isCompressedRow(table: Table, { value }: RawRow): boolean {
@@ -87,12 +88,13 @@ function valueBytesOf(table: Table, row: RawRow): number {
 function metaRows(): Row[] {
   const rows: Row[] = [];
   const stored = rowsOf("meta");
-  for (let step = stored.next(); step.done !== true; step = stored.next()) {
-    const { key, value } = step.value;
-    const valueBytes = valueBytesOf("meta", step.value);
+  for (let row = stored.next(); row !== undefined; row = stored.next()) {
+    const { key, value } = row;
+    const valueBytes = valueBytesOf("meta", row);
     checkRecord("meta", key, value.bytes, valueBytes);
     rows.push({ key: Buffer.from(key), value: Buffer.from(value.bytes.subarray(0, valueBytes)) });
   }
+  checkRowCount(view.read, "meta", rows.length);
   return withStorageVersion(rows, view.read("cluster", CLUSTER_VERSION_KEY));
 }
 
@@ -110,11 +112,14 @@ function planFile(): BboltPlan & { readonly revision: number } {
       continue;
     }
     const rows = rowsOf(table);
-    for (let step = rows.next(); step.done !== true; step = rows.next()) {
-      if (table === "key") ahead.passed(step.value.key);
-      planner.row(step.value.key.length, valueBytesOf(table, step.value));
-      revision = Math.max(revision, revisionIn(table, step.value.key));
+    let count = 0;
+    for (let row = rows.next(); row !== undefined; row = rows.next()) {
+      if (table === "key") ahead.passed(row.key);
+      planner.row(row.key.length, valueBytesOf(table, row));
+      revision = Math.max(revision, revisionIn(table, row.key));
+      count += 1;
     }
+    checkRowCount(view.read, table, count);
   }
   return { ...planner.finish(), revision };
 }
@@ -134,13 +139,13 @@ function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
     const rows = rowsOf(table);
     let count = 0;
     try {
-      for (let step = rows.next(); step.done !== true; step = rows.next()) {
-        const { key, value } = step.value;
+      for (let row = rows.next(); row !== undefined; row = rows.next()) {
+        const { key, value } = row;
         if (table === "key") ahead.passed(key);
-        if (decompressor !== undefined && isCompressedRow(table, step.value)) {
+        if (decompressor !== undefined && isCompressedRow(table, row)) {
           writer.row(key, decompressor.value(key, value.bytes, value.size, true));
         } else {
-          const valueBytes = valueBytesOf(table, step.value);
+          const valueBytes = valueBytesOf(table, row);
           checkRecord(table, key, value.bytes, valueBytes);
           writer.row(key, value.bytes, valueBytes);
         }
@@ -148,7 +153,7 @@ function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
         if (count % ROWS_PER_CHUNK_CHECK === 0) yield* writer.takeFull();
       }
     } finally {
-      rows.return?.();
+      rows.close();
     }
   }
   yield* writer.finish();

@@ -29,6 +29,8 @@ const READ_BYTES_MAX = 2 * 1024 * 1024;
 const JOINED_BYTES_MAX = 128 * 1024;
 /** Leaves that a scan reads at once, doubling from the first group on. */
 const SCAN_LEAVES = { first: 2, max: 64 };
+/** The rows on each side of its range that a scan reads to check it (lmdb-rows.ts). */
+const NEIGHBOR_ROWS = 2;
 /** A scan that misses the cache reads at least this much, since it will probably continue. */
 const READ_AHEAD_BYTES = 8 * 1024 * 1024;
 /** Where the kernel cannot tell, a read is a miss if it takes this long, and again per size. */
@@ -85,11 +87,11 @@ export class RecordPages {
   readScan(lo: Buffer, limit: number, bytesMax: number): number {
     const tree = this.#tree("key");
     if (tree === undefined) return 0;
+    this.#readBefore(tree.root, tree.depth, lo, NEIGHBOR_ROWS);
     const missesBefore = this.misses;
     let rows = 0;
     let bytes = 0;
-    // A scan reads one row more than it returns.
-    let extraRows = 2;
+    let extraRows = 1 + NEIGHBOR_ROWS;
     const isEnough = (): boolean =>
       extraRows <= 0 && (this.misses === missesBefore || bytes >= READ_AHEAD_BYTES);
     for (const leaves of this.#leavesFrom(tree.root, tree.depth, lo)) {
@@ -105,6 +107,32 @@ export class RecordPages {
       if (isEnough()) break;
     }
     return rows;
+  }
+
+  /** Reads the last `count` rows below `lo` under a page. Returns how many are still to be read. */
+  #readBefore(page: number, height: number, lo: Buffer, count: number): number {
+    let left = count;
+    const children: number[] = [];
+    const readLeaf: Read["use"] = (leaf, next) => {
+      for (let node = lastNodeUpTo(leaf, lo, 0); node >= 0 && left > 0; node -= 1) {
+        if (compareNode(leaf, node, lo) === 0) continue;
+        const row = rowAt(leaf, node);
+        if (row.overflow > 0) next.push(...this.#overflowReads(row, () => {}));
+        left -= 1;
+      }
+    };
+    const list = (branch: Buffer): void => {
+      const last = lastNodeUpTo(branch, lo, 1);
+      for (let node = last; node >= Math.max(0, last - count); node -= 1) {
+        children.push(childOf(branch, node));
+      }
+    };
+    const isLeaf = height === 1;
+    this.#readAll([this.#pageRead(page, isLeaf ? LEAF : BRANCH, isLeaf ? readLeaf : list)]);
+    for (const child of children) {
+      if (left > 0) left = this.#readBefore(child, height - 1, lo, left);
+    }
+    return left;
   }
 
   /** Rows that were appended in order lie side by side, and are read together. */
