@@ -78,6 +78,8 @@ describe(`bit flips in a member's files, seed ${SEED}`, { skip: SKIP_UNLESS_LONG
       if (kv === undefined) return false;
       assert.equal(kv.value.toString(), valueOf(number).toString());
     }
+    // A scan can reach a corrupt page that no read of a key does.
+    await member.client.must(METHODS.hashKv, {});
     const { alarms } = await member.client.must(METHODS.alarm, {});
     return alarms.length === 0 && (await member.status())?.isLearner !== true;
   }
@@ -125,6 +127,8 @@ describe(`bit flips in a member's files, seed ${SEED}`, { skip: SKIP_UNLESS_LONG
         await goesOn(victim);
         if (isDown) victim.launch();
         const deaths = await untilWell(victim);
+        // An earlier flip may take effect only now.
+        for (const other of cluster.members) if (other !== victim) await untilWell(other);
         await cluster.assertAlike();
         const isHealed = /"integrity: /.test(victim.server.log);
         t.diagnostic(`${where}: ${deaths} ends${isHealed ? ", healed" : ""}`);
