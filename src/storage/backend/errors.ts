@@ -1,3 +1,4 @@
+import { getSystemErrorName } from "node:util";
 import type { Table } from "./types.ts";
 
 /** A record failed its checksum. */
@@ -71,6 +72,13 @@ const DAMAGE_CODES: ReadonlySet<string> = new Set([
   "LMDB -30781",
   "LMDB -30780",
 ]);
+
+/** System errors keep their names (ENOSPC); LMDB's own are negative numbers. */
+export function errorCodeName(code: unknown): string {
+  if (typeof code === "string") return code;
+  if (typeof code !== "number") return "UNKNOWN";
+  return code > 0 ? getSystemErrorName(-code) : `LMDB ${code}`;
+}
 
 /** Rebuilds an error from the message and code that the writer thread reported. */
 export function backendError(message: string, code: string): BackendFailed {

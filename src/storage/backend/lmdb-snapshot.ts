@@ -3,7 +3,13 @@
  * only forwards the chunks.
  */
 import { Worker } from "node:worker_threads";
-import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
+import {
+  backendError,
+  BackendFailed,
+  CorruptRecord,
+  DamagedTable,
+  errorCodeName,
+} from "./errors.ts";
 import type {
   SnapshotReply,
   SnapshotRequest,
@@ -195,6 +201,5 @@ function errorOf(fault: ThreadFault, path: string): Error {
   if (name === "DamagedTable" && table !== undefined) {
     return new DamagedTable(table, message.replace(/^damaged table "\w+": /, ""));
   }
-  const code = typeof fault.code === "number" ? `LMDB ${fault.code}` : (fault.code ?? "UNKNOWN");
-  return backendError(`cannot create a snapshot of ${path}: ${message}`, code);
+  return backendError(`cannot create a snapshot of ${path}: ${message}`, errorCodeName(fault.code));
 }

@@ -7,7 +7,6 @@
  */
 import { chmodSync, closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
-import { getSystemErrorName } from "node:util";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import { errorText, freeBuffer } from "#base";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
@@ -18,7 +17,7 @@ import {
   openCompressor,
   openStoreEnvironment,
 } from "./dictionaries.ts";
-import { CorruptRecord, DamagedTable } from "./errors.ts";
+import { CorruptRecord, DamagedTable, errorCodeName } from "./errors.ts";
 import { environmentSize, FILE_MODE, isFreelistEmpty, registerShared } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { verifyTable } from "./lmdb-rows.ts";
@@ -241,17 +240,13 @@ function isDiskFull(): boolean {
   }
 }
 
-/** System errors keep their names (ENOSPC); LMDB's own are negative numbers. */
 function errorCode(error: unknown): string {
   const isDamage =
     error instanceof CorruptRecord ||
     error instanceof DamagedTable ||
     error instanceof DamagedPages;
   if (isDamage) return "DAMAGED";
-  const code = (error as { code?: unknown }).code;
-  if (typeof code === "string") return code;
-  if (typeof code !== "number") return "UNKNOWN";
-  const name = code > 0 ? getSystemErrorName(-code) : `LMDB ${code}`;
+  const name = errorCodeName((error as { code?: unknown }).code);
   return name === "EIO" && isDiskFull() ? "ENOSPC" : name;
 }
 
