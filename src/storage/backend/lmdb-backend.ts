@@ -283,13 +283,15 @@ class LmdbBackend implements Backend {
       get,
       scan: (table, lo, hi, limit, bytesMax = Number.POSITIVE_INFINITY, isBorrowed = false) => {
         const into = isBorrowed ? (memory ??= new ScanMemory()).reset() : undefined;
-        const { next, close } = rowsOf(database(table), table, lo, hi, { transaction }, into);
         try {
-          return mergeRows(next, [], hi?.latin1Slice(), { limit, bytesMax });
+          const { next, close } = rowsOf(database(table), table, lo, hi, { transaction }, into);
+          try {
+            return mergeRows(next, [], hi?.latin1Slice(), { limit, bytesMax });
+          } finally {
+            close();
+          }
         } catch (error) {
           throw namedError(table, error, file.path);
-        } finally {
-          close();
         }
       },
       close,

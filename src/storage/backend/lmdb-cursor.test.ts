@@ -14,6 +14,9 @@ const ROWS = 100;
 /** The offset in a page of the size of its node pointers, and in a node of the size of its key. */
 const POINTER_BYTES_AT = 20;
 const KEY_SIZE_AT = 6;
+/** The offset in a node of its flags, and the flag that says that its key has several values. */
+const NODE_FLAGS_AT = 4;
+const DUPLICATES_FLAG = 4;
 
 /** Starts with a zero byte, as a revision does. */
 const keyOf = (row: number): Buffer => Buffer.from(`\0row ${String(row).padStart(4, "0")}`);
@@ -116,4 +119,14 @@ test("snapshot: a page has lost its last rows → corruption is reported", async
   const at = placeOf(9).page + POINTER_BYTES_AT;
   damage(at, uint16(intact.readUInt16LE(at) - 4));
   await assert.rejects(snapshotBytes(backend), /found 98 rows, the last commit counted 100/);
+});
+
+test("scan and snapshot: LMDB rejects the row before a range → corruption is reported", async (t) => {
+  const { backend, damage, placeOf } = await opened(t);
+  damage(placeOf(9).node + NODE_FLAGS_AT, uint16(DUPLICATES_FLAG));
+  const view = backend.openReadView();
+  t.after(() => view.close());
+  assert.throws(() => view.scan("key", keyOf(10), undefined, ROWS), isStoreDamage);
+  await assert.rejects(snapshotBytes(backend), isStoreDamage);
+  assert.throws(() => backend.scan("key", keyOf(10), undefined, ROWS), isStoreDamage);
 });

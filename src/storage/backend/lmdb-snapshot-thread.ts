@@ -67,10 +67,15 @@ function openView() {
 const view = openView();
 const decompressor = decompressorOf(view.environment);
 
-function rowsOf(table: Table): CheckedCursor {
+function* rowsOf(table: Table): Generator<RawRow, void, void> {
   const database = view.environment.tables.get(table) as BinaryDatabase;
   const options = { transaction: view.transaction };
-  return new CheckedCursor(database, table, { start: Buffer.alloc(0), options });
+  const cursor = new CheckedCursor(database, table, { start: Buffer.alloc(0), options });
+  try {
+    for (let row = cursor.next(); row !== undefined; row = cursor.next()) yield row;
+  } finally {
+    cursor.close();
+  }
 }
 
 function isCompressedRow(table: Table, { value }: RawRow): boolean {
@@ -87,8 +92,7 @@ function valueBytesOf(table: Table, row: RawRow): number {
 
 function metaRows(): Row[] {
   const rows: Row[] = [];
-  const stored = rowsOf("meta");
-  for (let row = stored.next(); row !== undefined; row = stored.next()) {
+  for (const row of rowsOf("meta")) {
     const { key, value } = row;
     const valueBytes = valueBytesOf("meta", row);
     checkRecord("meta", key, value.bytes, valueBytes);
@@ -111,9 +115,8 @@ function planFile(): BboltPlan & { readonly revision: number } {
       }
       continue;
     }
-    const rows = rowsOf(table);
     let count = 0;
-    for (let row = rows.next(); row !== undefined; row = rows.next()) {
+    for (const row of rowsOf(table)) {
       if (table === "key") ahead.passed(row.key);
       planner.row(row.key.length, valueBytesOf(table, row));
       revision = Math.max(revision, revisionIn(table, row.key));
@@ -136,24 +139,19 @@ function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
       for (const { key, value } of metaRows()) writer.row(key, value);
       continue;
     }
-    const rows = rowsOf(table);
     let count = 0;
-    try {
-      for (let row = rows.next(); row !== undefined; row = rows.next()) {
-        const { key, value } = row;
-        if (table === "key") ahead.passed(key);
-        if (decompressor !== undefined && isCompressedRow(table, row)) {
-          writer.row(key, decompressor.value(key, value.bytes, value.size, true));
-        } else {
-          const valueBytes = valueBytesOf(table, row);
-          checkRecord(table, key, value.bytes, valueBytes);
-          writer.row(key, value.bytes, valueBytes);
-        }
-        count += 1;
-        if (count % ROWS_PER_CHUNK_CHECK === 0) yield* writer.takeFull();
+    for (const row of rowsOf(table)) {
+      const { key, value } = row;
+      if (table === "key") ahead.passed(key);
+      if (decompressor !== undefined && isCompressedRow(table, row)) {
+        writer.row(key, decompressor.value(key, value.bytes, value.size, true));
+      } else {
+        const valueBytes = valueBytesOf(table, row);
+        checkRecord(table, key, value.bytes, valueBytes);
+        writer.row(key, value.bytes, valueBytes);
       }
-    } finally {
-      rows.close();
+      count += 1;
+      if (count % ROWS_PER_CHUNK_CHECK === 0) yield* writer.takeFull();
     }
   }
   yield* writer.finish();
