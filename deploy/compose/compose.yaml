@@ -7,7 +7,7 @@
 # Files for a client of https://127.0.0.1:2379, :22379, :32379 and :42379:
 #
 #   docker compose exec h1 holdfast pki client app --out /tmp/app
-#   docker compose cp h1:/tmp/app .
+#   docker compose cp h1:/tmp/app ~/holdfast-app
 name: holdfast
 
 x-host: &host

@@ -168,7 +168,7 @@ describe("container image", { skip }, () => {
       ...["build", ...RUNTIME, "--pull-never", "--network=none", `--tag=${image}`],
       ...["--build-arg=BUILD_IMAGE=builder", "--build-arg=BASE_IMAGE=base", ...LIMITS],
       `--volume=${must("npm", "config", "get", "cache").trim()}:/root/.npm:O`,
-      ...[`--file=${dockerfile}`, `--ignorefile=${dockerfile}.dockerignore`, context],
+      ...[`--file=${dockerfile}`, context],
     );
     config = JSON.parse(await buildah("inspect", "--type=image", image)).OCIv1.config;
     const network = new IsolatedNetwork();
