@@ -4,28 +4,28 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: holdfast
+  name: "holdfast"
   labels:
-    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/name: "holdfast"
 spec:
   # A node drain waits until the previous pod is ready again.
   maxUnavailable: 1
   selector:
     matchLabels:
-      app.kubernetes.io/name: holdfast
+      app.kubernetes.io/name: "holdfast"
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: holdfast-peers
   labels:
-    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/name: "holdfast"
 spec:
   # Gives each pod a DNS name, which its peers need before it is ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/name: "holdfast"
   ports:
     - name: client
       port: 2379
@@ -37,10 +37,10 @@ kind: Service
 metadata:
   name: holdfast-client
   labels:
-    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/name: "holdfast"
 spec:
   selector:
-    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/name: "holdfast"
   ports:
     - name: client
       port: 2379
@@ -48,9 +48,9 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: holdfast
+  name: "holdfast"
   labels:
-    app.kubernetes.io/name: holdfast
+    app.kubernetes.io/name: "holdfast"
 spec:
   serviceName: holdfast-peers
   replicas: 3
@@ -63,18 +63,18 @@ spec:
       partition: 0
   selector:
     matchLabels:
-      app.kubernetes.io/name: holdfast
+      app.kubernetes.io/name: "holdfast"
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: holdfast
+        app.kubernetes.io/name: "holdfast"
     spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - labelSelector:
                 matchLabels:
-                  app.kubernetes.io/name: holdfast
+                  app.kubernetes.io/name: "holdfast"
               topologyKey: kubernetes.io/hostname
       automountServiceAccountToken: false
       # A service named etcd would otherwise add variables that the server reads as flags.
@@ -207,17 +207,17 @@ spec:
       volumes:
         - name: cluster-secret
           secret:
-            secretName: holdfast-cluster-secret
+            secretName: "holdfast-cluster-secret"
             defaultMode: 0440
             optional: true
         - name: server-tls
           secret:
-            secretName: holdfast-server-tls
+            secretName: "holdfast-server-tls"
             defaultMode: 0440
             optional: true
         - name: peer-tls
           secret:
-            secretName: holdfast-peer-tls
+            secretName: "holdfast-peer-tls"
             defaultMode: 0440
             optional: true
   volumeClaimTemplates:

@@ -225,6 +225,22 @@ test("chart: a custom or unset user, and an image registry with a port → appli
   assert.deepEqual(ids(assigned.securityContext), [true, undefined, undefined, undefined]);
 });
 
+test("chart: names that YAML reads as a boolean or a number → they stay strings", {
+  skip,
+}, async () => {
+  const tls = { clusterSecret: "2026", serverSecret: "2027", peerSecret: "2028" };
+  const manifest = await render({ ...MONITORED, fullnameOverride: "true", tls });
+  const names: unknown[] = [];
+  for (const document of parseAllDocuments(manifest)) {
+    JSON.stringify(document.toJS(), (key, value) => {
+      if (/name$/i.test(key)) names.push(value);
+      return value;
+    });
+  }
+  for (const name of ["true", ...Object.values(tls)]) assert.ok(names.includes(name), name);
+  assert.deepEqual(new Set(names.map((name) => typeof name)), new Set(["string"]));
+});
+
 test("chart: wrong values → an error that names them", { skip }, async () => {
   const cases: [object, RegExp, release?: string][] = [
     [{ replicas: 8 }, /replicas/],
@@ -246,6 +262,8 @@ test("chart: wrong values → an error that names them", { skip }, async () => {
     [{ tls: { certificates: ["client"] } }, /tls.certificates/],
     [{ extraArgs: ["--tls-transition"] }, /--tls-transition, which the chart sets/],
     [{ backup: { restore: true } }, /needs backup.claimName/],
+    [{ podMonitor: { interval: "30s1m" } }, /podMonitor.interval/],
+    [{ podMonitor: { interval: "" } }, /podMonitor.interval/],
     [{ alerts: { enabled: true } }, /needs podMonitor.enabled/],
     [{ ...MONITORED, alerts: { enabled: true, disabled: ["Typo"] } }, /no alert Typo/],
   ];

@@ -57,6 +57,8 @@ function releasedManifest(): string {
   const set = documents.find((document) => document.get("kind") === "StatefulSet");
   set?.deleteIn(["spec", "template", "spec", "affinity"]);
   set?.setIn(["spec", "template", "spec", "containers", 0, "resources"], SMALL);
+  // The chart does not render this field, so the move to the chart must remove it.
+  set?.setIn(["spec", "template", "spec", "nodeSelector"], { "kubernetes.io/os": "linux" });
   return documents.map((document) => JSON.stringify(document.toJS())).join("\n");
 }
 
@@ -125,9 +127,15 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
 
   await step("the new manifest applies over it, and the chart takes it over", async () => {
     await node.sh("kubectl apply --dry-run=server -f deploy/kubernetes/holdfast.yaml");
+    const move = page("Move from the manifest to the chart");
+    // Pasted into a shell, the second command also runs after the first has failed.
+    await node.sh("cat >values.yaml", JSON.stringify({ storage: { size: "30Gi" } }));
+    const failed = await node.try(`set +e\n${move}\nhelm status holdfast`);
+    assert.match(failed.stdout, /^STATUS: failed$/m, failed.stderr);
     await setValues(node, 3);
-    await node.sh(page("Move from the manifest to the chart"));
+    await node.sh(move);
     await settled(node, 3);
+    assert.doesNotMatch(await node.sh("kubectl get statefulset holdfast -o yaml"), /nodeSelector/);
     assert.deepEqual(await members(), original);
     const status = await node.sh(withCtl("ctl fleet status"));
     assert.equal(status.split(HOLDFAST_VERSION).length - 1, 3);

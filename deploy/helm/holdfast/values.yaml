@@ -1,7 +1,7 @@
 # The manual is docs/operating/kubernetes.md.
 
 # The prefix of all names. The default is the release's name, followed by "-holdfast" unless it
-# contains "holdfast".
+# contains "holdfast". A parent chart that includes this one twice must set it for each alias.
 fullnameOverride: ""
 
 # One voter per pod, from 1 to 7. Three tolerate one failure, five tolerate two.
@@ -89,8 +89,8 @@ resources:
   requests:
     cpu: "1"
     memory: 1Gi
-  # The member sizes its buffers from this limit, which also holds the page cache. At least 256Mi;
-  # see docs/operating/large-stores.md.
+  # The member sizes its buffers from this limit, which also holds the page cache. At least 256Mi,
+  # and no less than requests.memory. See docs/operating/large-stores.md.
   limits:
     memory: 4Gi
 

@@ -15,7 +15,7 @@ Also the selector, which a StatefulSet cannot change. The manifest of 0.2.0 sele
 label, so its value, not a second label, tells the releases of a namespace apart.
 */}}
 {{- define "holdfast.labels" -}}
-app.kubernetes.io/name: {{ include "holdfast.name" . }}
+app.kubernetes.io/name: {{ include "holdfast.name" . | quote }}
 {{- end -}}
 
 {{- define "holdfast.clusterSecret" -}}

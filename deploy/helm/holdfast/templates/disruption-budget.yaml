@@ -1,7 +1,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "holdfast.name" . }}
+  name: {{ include "holdfast.name" . | quote }}
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
 spec:

@@ -2,7 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ include "holdfast.name" . }}
+  name: {{ include "holdfast.name" . | quote }}
   labels:
     {{- merge (dict) .Values.podMonitor.labels (include "holdfast.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:

@@ -28,12 +28,12 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ $name }}
+  name: {{ $name | quote }}
   labels:
     {{- merge (dict) .Values.alerts.labels (include "holdfast.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
   groups:
-    - name: {{ $name }}
+    - name: {{ $name | quote }}
       rules:
         {{- toYaml $rules | nindent 8 }}
 {{- end }}

@@ -20,7 +20,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
+  name: {{ $name | quote }}
   labels:
     {{- include "holdfast.labels" . | nindent 4 }}
 spec:
@@ -192,14 +192,14 @@ spec:
         {{- if .Values.tls.enabled }}
         - name: cluster-secret
           secret:
-            secretName: {{ include "holdfast.clusterSecret" . }}
+            secretName: {{ include "holdfast.clusterSecret" . | quote }}
             defaultMode: 0440
             optional: true
         {{- end }}
         {{- range $certificatePorts }}
         - name: {{ . }}-tls
           secret:
-            secretName: {{ include (printf "holdfast.%sSecret" .) $ }}
+            secretName: {{ include (printf "holdfast.%sSecret" .) $ | quote }}
             defaultMode: 0440
             optional: {{ empty (get $.Values.tls (printf "%sSecret" .)) }}
         {{- end }}
