@@ -362,6 +362,19 @@ test("WatchHub: a stream's jitter delays its progress notifications (WA-12)", ()
   assert.deepEqual(texts(sink.take()), ["progress 0:1"]);
 });
 
+test("WatchHub: ticks as far apart as the progress interval → one notification each (WA-12)", () => {
+  const { hub } = bench();
+  const sink = new WatchRecorder();
+  hub.openStream(sink, 100).create(watchOf({ progressNotify: true }));
+  hub.tick(1);
+  hub.tick(1_002);
+  sink.take();
+  for (let tick = 2; tick < 50; tick += 1) {
+    hub.tick(1 + tick * 1_000 + (tick % 2));
+    assert.deepEqual(texts(sink.take()), ["progress 0:1"], `tick ${tick}`);
+  }
+});
+
 test("WatchHub: a postponed progress notification is sent on a later tick (WA-12)", () => {
   const { hub, sink, stream, put, settle } = bench();
   stream.create(watchOf({ progressNotify: true, startRevision: 3 }));

@@ -244,10 +244,13 @@ class Hub implements WatchHub, StreamHost {
   }
 
   #tickStream(stream: HubStream, nowMs: number): void {
-    const periodMs = this.#progressIntervalMs + stream.progressJitterMs;
-    if (stream.nextProgressMs === 0) stream.nextProgressMs = nowMs + periodMs;
-    const isDue = nowMs >= stream.nextProgressMs;
-    if (isDue) stream.nextProgressMs = nowMs + periodMs;
+    const periodMs = this.#progressIntervalMs;
+    if (stream.nextProgressMs === 0)
+      stream.nextProgressMs = nowMs + periodMs + stream.progressJitterMs;
+    const lateMs = nowMs - stream.nextProgressMs;
+    const isDue = lateMs >= 0;
+    // Count from the time that was due, or the wait for each tick would lengthen the interval.
+    if (isDue) stream.nextProgressMs = nowMs + periodMs - (lateMs % periodMs);
     for (const watch of stream.progressing) {
       if (isDue) {
         watch.isProgressDue = !watch.wasActive;

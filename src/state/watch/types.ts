@@ -115,7 +115,7 @@ export interface WatchHub {
   storeReplaced(): void;
   /** Sends due progress notifications. Call about every 100 ms. */
   tick(nowMs: number): void;
-  /** `progressJitterMs` lengthens the stream's progress interval, by at most a tenth (WA-12). */
+  /** `progressJitterMs` delays the stream's progress notifications, to spread the load (WA-12). */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;
   readonly stats: WatchStats;
   readonly hasWatchers: boolean;
