@@ -3,6 +3,7 @@
  * list in docs/compatibility.md is checked against this one.
  */
 import type { Difference } from "./compare.ts";
+import { plain } from "./normalise.ts";
 
 export interface KnownDifference {
   /** The ID of the item in the API checklist, tools/surface-table.txt. */
@@ -18,6 +19,17 @@ function withoutHashRevision(line: string): string {
 
 function isCurrentHash(line: string): boolean {
   return /"hashRevision":"(\d+)","header":\{"revision":"\1"/.test(line);
+}
+
+function asksKeysOnly(operation: Difference["operation"]): boolean {
+  return JSON.stringify(plain(operation)).includes('"keysOnly":true');
+}
+
+/** etcd 3.7 drops the lease of a key without its value. The run against 3.4 compares that lease. */
+function withoutKeyLeases(line: string): string {
+  return line.replace(/\{[^{}]*\}/g, (pair) =>
+    pair.includes('"value":') ? pair : pair.replace(/,"lease":"-?\d+"/, ""),
+  );
 }
 
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
@@ -87,6 +99,7 @@ export function explainFor34(difference: Difference): string | undefined {
 export function explainForNewest(difference: Difference): string | undefined {
   const { operation, left, right, compactions } = difference;
   const compacted = compactions.at(-1) ?? -1n;
+  if (asksKeysOnly(operation) && withoutKeyLeases(left) === withoutKeyLeases(right)) return "KV-06";
   // For a negative revision etcd hashes no keys; Holdfast, since 0.1, hashes the current revision.
   if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) < 0n) {
     return isCurrentHash(right) && left.includes('"hashRevision":"-') ? "MA-06" : undefined;

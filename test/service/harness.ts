@@ -154,7 +154,6 @@ export class Service {
       txnOpsMax: this.#options.txnOpsMax ?? 128,
       requestBytesMax: settings.requestBytesMax,
       serverVersion: "3.7.1",
-      keysOnlyWithLease: settings.keysOnlyWithLease,
       electionTimeoutMs: settings.electionTimeoutMs,
     });
     this.server = new GrpcServer({

@@ -395,16 +395,14 @@ test("service: calls are counted by client-api-version, and invalid UTF-8 in it 
   assert.deepEqual(counts.sort(), ["unary 3.7: 2", "unary unknown: 1"]);
 });
 
-test("service: keys_only includes the lease before 3.7, for a single key and a range (KV-06, DV-05)", async () => {
-  for (const keysOnlyWithLease of [true, false]) {
-    const service = await Service.open({ settings: { keysOnlyWithLease } });
-    const grant = marshal(encodeLeaseGrantRequest, { id: 5n, ttlSeconds: 60 });
-    await service.ok("/etcdserverpb.Lease/LeaseGrant", grant);
-    bytesOf(await service.put({ key: "a", value: value("v"), lease: 5n }));
-    for (const rangeEnd of ["", "b"]) {
-      const bytes = bytesOf(await service.range({ key: "a", rangeEnd, keysOnly: true }));
-      const pair = decodeKeyValue(decodeRangeResponse(bytes).kvs[0] as Buffer);
-      assert.deepEqual([pair.value.length, pair.lease], [0, keysOnlyWithLease ? 5n : 0n]);
-    }
+test("service: keys_only includes the lease, for a single key and a range (KV-06, DV-05)", async () => {
+  const service = await Service.open();
+  const grant = marshal(encodeLeaseGrantRequest, { id: 5n, ttlSeconds: 60 });
+  await service.ok("/etcdserverpb.Lease/LeaseGrant", grant);
+  bytesOf(await service.put({ key: "a", value: value("v"), lease: 5n }));
+  for (const rangeEnd of ["", "b"]) {
+    const bytes = bytesOf(await service.range({ key: "a", rangeEnd, keysOnly: true }));
+    const pair = decodeKeyValue(decodeRangeResponse(bytes).kvs[0] as Buffer);
+    assert.deepEqual([pair.value.length, pair.lease], [0, 5n]);
   }
 });

@@ -23,8 +23,6 @@ export interface RpcOptions {
   readonly requestBytesMax: number;
   /** The etcd version that Status reports, such as "3.7.1". */
   readonly serverVersion: string;
-  /** keys_only responses include the lease, as before etcd 3.7 (KV-06). */
-  readonly keysOnlyWithLease: boolean;
   /** Streams that require a leader end after three election timeouts without one (FR-21). */
   readonly electionTimeoutMs: number;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */

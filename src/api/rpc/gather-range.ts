@@ -56,7 +56,7 @@ function openGathering(
   request: RangeRequest,
   currentRevision: number,
 ): Gathering | EtcdError {
-  const { member, keysOnlyWithLease } = context;
+  const { member } = context;
   const revision = request.revision > 0 ? request.revision : currentRevision;
   const isByKey = request.sortTarget === SortTarget.KEY;
   // With sort order NONE and a non-key sort target, etcd sorts only the first `limit` + 1 records.
@@ -68,7 +68,6 @@ function openGathering(
     limit: readsAll || request.limit <= 0 ? 0 : request.limit + 1,
     countOnly: request.countOnly,
     keysOnly: request.keysOnly && request.sortTarget !== SortTarget.VALUE,
-    keysOnlyWithLease,
     isDescending: isByKey && request.sortOrder === SortOrder.DESCEND,
   });
   if ("code" in cursor) return cursor;

@@ -103,7 +103,6 @@ class LargeRange {
       limit: this.#request.limit > 0 ? this.#request.limit : 0,
       countOnly: false,
       keysOnly: this.#request.keysOnly,
-      keysOnlyWithLease: this.#context.keysOnlyWithLease,
       isDescending: this.#request.sortOrder === SortOrder.DESCEND,
     });
   }

@@ -94,7 +94,6 @@ class RangeStream {
       limit: this.#request.limit > 0 ? this.#request.limit : 0,
       countOnly: this.#request.countOnly,
       keysOnly: this.#request.keysOnly,
-      keysOnlyWithLease: this.#context.keysOnlyWithLease,
     });
     if ("code" in cursor) return refuseCall(this.#context, this.#call, cursor);
     this.#cursor = cursor;

@@ -47,8 +47,6 @@ export interface MemberSettings {
   readonly compactStepRecords: number;
   readonly compactRestMs: number;
   readonly retention: Retention;
-  /** keys_only responses include the lease, as before etcd 3.7 (KV-06). */
-  readonly keysOnlyWithLease: boolean;
   /** Whether a starting member waits indefinitely for unreachable peers before it votes. */
   readonly rollbackProtection: RollbackProtection;
 }

@@ -128,17 +128,12 @@ test("range: keys_only omits values but can still sort by them, and count_only r
   assert.deepEqual([counted.kvs.length, counted.count, counted.more], [0, 3, false]);
 });
 
-test("range: keys_only includes the lease if so configured, as etcd up to 3.6 does (KV-06, DV-05)", async () => {
+test("range: keys_only includes the lease, as etcd up to 3.6 does (KV-06, DV-05)", async () => {
   const fixture = await sample();
   fixture.grant(7n);
   fixture.put("a", "9", { lease: 7n });
-  const leaseOf = (keysOnlyWithLease: boolean) => {
-    const request = rangeRequest("a", { keysOnly: true });
-    const answer = executeRange(fixture.store, request, 7, keysOnlyWithLease);
-    assert.ok(!(answer instanceof EtcdError));
-    return decodeKeyValue(answer.kvs[0] as Buffer).lease;
-  };
-  assert.deepEqual([leaseOf(false), leaseOf(true)], [0n, 7n]);
+  const answer = range(fixture, "a", { keysOnly: true });
+  assert.equal(decodeKeyValue(answer.kvs[0] as Buffer).lease, 7n);
 });
 
 test("range: a negative revision means the latest, and compacted or future ones are refused (KV-03)", async () => {

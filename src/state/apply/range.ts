@@ -32,14 +32,12 @@ const EMPTY = Buffer.alloc(0);
 
 /**
  * `revision` goes into the response header: the store's current one, or the transaction's. The sort
- * options must be validated already. `keysOnlyWithLease` responds as etcd up to 3.6 does (KV-06,
- * DV-05). Fails with Compacted or FutureRev.
+ * options must be validated already. Fails with Compacted or FutureRev.
  */
 export function executeRange(
   view: RangeView,
   request: RangeRequest,
   revision: number,
-  keysOnlyWithLease = false,
 ): RangeResponse | EtcdError {
   const isFiltered = hasRevisionFilter(request);
   // etcd reads the whole range only for an explicit sort order. With order NONE and a sort target
@@ -56,7 +54,6 @@ export function executeRange(
     limit: readsAll || request.limit <= 0 ? 0 : request.limit + 1,
     countOnly: request.countOnly,
     keysOnly: request.keysOnly && !sortsByValue,
-    keysOnlyWithLease,
   });
   if (outcome.kind === "compacted") return errors.Compacted;
   if (outcome.kind === "future") return errors.FutureRev;

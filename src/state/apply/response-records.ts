@@ -24,8 +24,6 @@ export interface ResponseSettings {
   readonly bytesMax: number;
   /** Limits the record count too, because each record of a response is an object on the V8 heap. */
   readonly recordsMax: number;
-  /** As in `executeRange`. */
-  readonly keysOnlyWithLease: boolean;
 }
 
 interface Unread {
@@ -94,7 +92,6 @@ export class ResponseRecords {
       limit: readsAll || request.limit <= 0 ? 0 : request.limit + 1,
       countOnly: false,
       keysOnly: request.keysOnly && request.sortTarget !== SortTarget.VALUE,
-      keysOnlyWithLease: this.#settings.keysOnlyWithLease,
       isDescending: isByKey && request.sortOrder === SortOrder.DESCEND,
     };
   }

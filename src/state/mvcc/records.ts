@@ -76,13 +76,11 @@ export class StoredRecord implements RecordRef {
 export class OldKeyOnlyRecord implements RecordRef {
   readonly key: Key;
   readonly #stored: StoredRecord;
-  readonly #withLease: boolean;
   #record: EncodedKeyValue | undefined;
 
-  constructor(stored: StoredRecord, withLease: boolean) {
+  constructor(stored: StoredRecord) {
     this.key = stored.key;
     this.#stored = stored;
-    this.#withLease = withLease;
   }
 
   rowKey(): Buffer {
@@ -94,7 +92,7 @@ export class OldKeyOnlyRecord implements RecordRef {
   }
 
   read(): EncodedKeyValue {
-    return (this.#record ??= keyOnly(this.#stored.read(), this.#withLease));
+    return (this.#record ??= keyOnly(this.#stored.read()));
   }
 }
 
@@ -125,7 +123,6 @@ export function keyOnlyRecord(
   index: KeyIndex,
   key: Key,
   slot: number,
-  withLease: boolean,
 ): EncodedKeyValue {
   if (index.isNewest(slot)) {
     return marshalKeyValue({
@@ -134,16 +131,15 @@ export function keyOnlyRecord(
       modRevision: index.main,
       version: index.version,
       value: EMPTY,
-      lease: withLease ? index.lease(slot) : 0n,
+      lease: index.lease(slot),
     });
   }
-  return keyOnly(readRecord(backend, index.main, index.sub), withLease);
+  return keyOnly(readRecord(backend, index.main, index.sub));
 }
 
-function keyOnly(stored: EncodedKeyValue, withLease: boolean): EncodedKeyValue {
+function keyOnly(stored: EncodedKeyValue): EncodedKeyValue {
   const record = decodeKeyValue(stored);
   record.value = EMPTY;
-  if (!withLease) record.lease = 0n;
   return marshalKeyValue(record);
 }
 

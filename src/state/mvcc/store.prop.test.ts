@@ -185,17 +185,14 @@ function readRandomly(prng: Prng, store: MvccStore, model: Model): void {
   const counted = store.range({ ...query(key, rangeEnd, revision), countOnly: true });
   assert.deepEqual(counted, { kind: "ok", kvs: [], count: wanted.length });
 
-  const withLease = prng.chance(0.5);
   const keysOnly = store.range({
     ...query(key, rangeEnd, revision),
     keysOnly: true,
-    keysOnlyWithLease: withLease,
   });
   if (keysOnly.kind === "ok") {
     const stripped = wanted.map((pair) => ({
       ...pair,
       value: "",
-      lease: withLease ? pair.lease : 0n,
     }));
     assert.deepEqual(pairs(keysOnly.kvs), stripped);
   }

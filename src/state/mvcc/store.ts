@@ -157,7 +157,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
       return new LoadedRecord(key, this.record(query, key, slot));
     }
     const stored = new StoredRecord(backend, key, index.main, index.sub);
-    return query.keysOnly ? new OldKeyOnlyRecord(stored, query.keysOnlyWithLease === true) : stored;
+    return query.keysOnly ? new OldKeyOnlyRecord(stored) : stored;
   }
 
   get isCold(): boolean {
@@ -398,6 +398,6 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   record(query: RangeQuery, key: Key, slot: number, isBorrowed = false): EncodedKeyValue {
     const { index, backend } = this;
     if (!query.keysOnly) return readRecord(backend, index.main, index.sub, isBorrowed);
-    return keyOnlyRecord(backend, index, key, slot, query.keysOnlyWithLease === true);
+    return keyOnlyRecord(backend, index, key, slot);
   }
 }

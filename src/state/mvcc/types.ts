@@ -21,10 +21,8 @@ export interface RangeQuery {
   readonly limit: number;
   /** Return only the count. */
   readonly countOnly: boolean;
-  /** Records hold no value and no lease and are made from the index alone (KV-06). */
+  /** Records hold no value, and are made from the index alone (KV-06). */
   readonly keysOnly: boolean;
-  /** With `keysOnly`, still include each key's lease, as etcd does up to 3.6. */
-  readonly keysOnlyWithLease?: boolean;
   /** From the last key to the first. Only for cursors and `locate`. */
   readonly isDescending?: boolean;
 }

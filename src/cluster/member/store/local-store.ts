@@ -51,7 +51,6 @@ export interface LocalStoreOptions {
     readonly commitInterval: CommitInterval;
     readonly compactStepRecords: number;
     readonly compactRestMs: number;
-    readonly keysOnlyWithLease: boolean;
     readonly heapLimitBytes?: number;
     readonly memory?: Pick<MemoryBudgets, "heap" | "response"> | undefined;
     readonly applySliceUnits?: number;
@@ -132,7 +131,6 @@ export class LocalStore {
       sliceUnits: settings.applySliceUnits ?? DEFAULT_APPLY_SETTINGS.sliceUnits,
       bytesMax: withinBudget(DEFAULT_APPLY_SETTINGS.bytesMax, memory?.response),
       recordsMax: this.#objectsMax,
-      keysOnlyWithLease: settings.keysOnlyWithLease,
     };
     this.#isReplacementStore = backend.get("local", REPLACEMENT_KEY) !== undefined;
     this.chain = backend.chain;
@@ -250,8 +248,7 @@ export class LocalStore {
 
   range(request: RangeRequest): RangeResponse | EtcdError {
     const { store } = this;
-    const { keysOnlyWithLease } = this.#options.settings;
-    return executeRange(store, request, store.currentRevision, keysOnlyWithLease);
+    return executeRange(store, request, store.currentRevision);
   }
 
   openRange(query: RangeQuery): RangeCursor | EtcdError {

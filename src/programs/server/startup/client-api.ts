@@ -180,7 +180,6 @@ function startRpc(
     txnOpsMax: flags["max-txn-ops"],
     requestBytesMax: flags["max-request-bytes"],
     serverVersion: serverVersionOf(minorVersion),
-    keysOnlyWithLease: minorVersion < 7,
     electionTimeoutMs: flags["election-timeout"],
   });
 }

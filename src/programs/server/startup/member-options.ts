@@ -130,6 +130,5 @@ function settingsOf(config: ServerConfig): MemberSettings {
       operations: flags["backend-batch-limit"],
     },
     retention: config.retention,
-    keysOnlyWithLease: config.minorVersion < 7,
   };
 }
