@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findingText, parseFindings } from "./finding.ts";
-import { diagnose, type IncarnationSide } from "./states.ts";
+import type { IncarnationSide } from "./member-states.ts";
+import { diagnose } from "./states.ts";
 
 test("diagnosis: a cluster bootstrapped twice → both groups of members get the same text and commands", () => {
   const old = { incarnation: "00000000000000bb", members: ["m1"], keys: 5, revision: 6 };

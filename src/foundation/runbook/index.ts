@@ -1,3 +1,4 @@
 export { eventKindName } from "./event-kinds.ts";
 export { type Finding, findingText, parseFindings } from "./finding.ts";
-export { diagnose, type IncarnationSide, type StateName } from "./states.ts";
+export type { IncarnationSide } from "./member-states.ts";
+export { diagnose, type StateName } from "./states.ts";

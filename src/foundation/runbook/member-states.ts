@@ -1,0 +1,143 @@
+/** Problems that a member detects in itself. */
+import { error, type Facts, list, REDUNDANCY, warning } from "./row.ts";
+
+/** One side of a conflict between two bootstraps (incarnations) of a cluster: members and data. */
+export interface IncarnationSide {
+  /** The random ID of the cluster's bootstrap. Undefined on a restored member until an election. */
+  readonly incarnation: string | undefined;
+  readonly members: readonly string[];
+  readonly keys: number;
+  readonly revision: number;
+  /** These members have never stored a key, lease, user or role. */
+  readonly isEmpty?: boolean;
+}
+
+function side({ incarnation, members, keys, revision }: IncarnationSide): string {
+  return `${incarnation ?? "one without an ID yet, as after a restore"} (${list(members)}: ${keys} keys, revision ${revision})`;
+}
+
+function choice(kept: IncarnationSide, other: IncarnationSide): string {
+  if (kept.incarnation === undefined) {
+    return (
+      `to keep the data of ${list(kept.members)}, stop ${list(other.members)}, move their data ` +
+      `directories aside and start them again beside ${list(kept.members)}`
+    );
+  }
+  return (
+    `to keep the data of ${list(kept.members)}, restart ${list(other.members)} with ` +
+    `--join-incarnation=${kept.incarnation}`
+  );
+}
+
+/** Advises which of two bootstraps to keep: a restored one, else the larger; an empty one last. */
+function choices(sides: readonly [IncarnationSide, IncarnationSide]): string {
+  const rank = ({ incarnation, keys, isEmpty }: IncarnationSide): number =>
+    isEmpty ? -1 : incarnation === undefined ? Number.MAX_SAFE_INTEGER : keys;
+  const [first, second] = rank(sides[1]) > rank(sides[0]) ? [sides[1], sides[0]] : sides;
+  const both = [choice(first, second), choice(second, first)];
+  return both.slice(0, second.isEmpty && !first.isEmpty ? 1 : 2).join("; ");
+}
+
+const AUTOMATIC = "nothing; follow the repair with `holdfast ctl repair log`";
+
+export const MEMBER_STATES = {
+  "incarnation-conflict": (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
+    // Sort the two conflicting groups of members, so that both report the same text.
+    const { ours, theirs } = facts;
+    const [a, b] =
+      (ours.incarnation ?? "") < (theirs.incarnation ?? "") ? [ours, theirs] : [theirs, ours];
+    return error(
+      `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}`,
+      "they do not replicate to each other, and each side may hold the only copy of its data",
+      `${choices([a, b])} (their data is moved aside, not deleted)`,
+    );
+  },
+  stranded: ({ name, incarnation }: Facts<{ incarnation: string }>) =>
+    error(
+      `it holds the first writes of a newly bootstrapped cluster, but its peers are of incarnation ${incarnation}`,
+      REDUNDANCY,
+      `restart ${name} with --join-incarnation=${incarnation} (its data is moved aside, not deleted)`,
+    ),
+  "rolled-back": ({ evidence }: Facts<{ evidence: string }>) =>
+    warning(
+      `disk rollback or WAL loss detected (${evidence}); it is being replaced from the others`,
+      REDUNDANCY,
+      AUTOMATIC,
+    ),
+  "rolled-back-no-quorum": ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
+        "cannot be replaced, because the other members have no leader",
+      "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
+      `start any stopped members; if there are none, restart ${name} once with ` +
+        "--accept-rollback (of several rolled-back members, the one with the highest revision), " +
+        "which may give up acknowledged writes",
+    ),
+  "rolled-back-forked": (facts: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `it has run on after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
+        `${facts.revision}, and the other members have no leader`,
+      "the cluster is unavailable, and this member and an intact one may each hold acknowledged " +
+        "writes that the other lacks",
+      "start any stopped members, and copy the data directories; to keep an intact member's data, " +
+        "stop the others and restart it once with --force-new-cluster; to keep the writes since " +
+        "the rollback, restart each member that reports one once with --accept-rollback",
+    ),
+  diverged: ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
+        `it holds revision ${facts.revision}, and other members were probably rolled back`,
+      "it may hold the only copy of acknowledged writes, and the others go on without them",
+      `to keep the data of ${name}, stop the others and restart ${name} once with ` +
+        `--force-new-cluster; to keep theirs, restart ${name} once with --accept-rollback`,
+    ),
+  "diverged-no-quorum": ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `its history conflicts with that of rolled-back members (${facts.evidence}); it holds ` +
+        `revision ${facts.revision}, and the other members have no leader`,
+      "the cluster is unavailable, and it may hold the only copy of acknowledged writes",
+      `to keep the data of ${name}, stop the others and restart ${name} once with ` +
+        "--force-new-cluster; to keep theirs, restart those that report a rollback once with " +
+        "--accept-rollback",
+    ),
+  empty: (_: Facts) =>
+    warning("its data directory was empty; it is rejoining the cluster", REDUNDANCY, AUTOMATIC),
+  rejoining: (_: Facts) =>
+    warning("it has rejoined as a learner, and votes once it has caught up", REDUNDANCY, AUTOMATIC),
+  "empty-no-quorum": ({ name, incarnation }: Facts<{ incarnation: string | undefined }>) =>
+    error(
+      "it has lost its data and cannot rejoin, because the other members have no leader",
+      "the cluster is unavailable, and another member may hold the only copy of the data",
+      "start any stopped members; if they are lost too, " +
+        (incarnation === undefined
+          ? "run `holdfast disaster` on the member that has data"
+          : `restart ${name} with --join-incarnation=${incarnation}`) +
+        ", which gives up the writes that no running member has",
+    ),
+  "duplicate-member": (_: Facts) =>
+    error(
+      "another process runs as this member and is healthy; this one has a copy of its data, or none",
+      "none, since this process takes no part in the cluster",
+      "stop this process; if it is to replace the other, stop that one and restart this one",
+    ),
+  "rollback-check-pending": ({ name, missing }: Facts<{ missing: readonly string[] }>) =>
+    warning(
+      `it does not campaign until its disk is confirmed current by ${list(missing) || "its peers"} ` +
+        "(--rollback-protection=strict)",
+      "no leader may be elected",
+      `start those members; if they are lost, restart ${name} once with --rollback-protection=detect`,
+    ),
+  "store-repair": (_: Facts) =>
+    warning(
+      "its store is corrupt or differs from the majority's; it serves no clients until it has " +
+        "received the leader's",
+      "one copy of the data is unusable",
+      AUTOMATIC,
+    ),
+  "faulty-hardware": ({ id, repairs }: Facts<{ id: string; repairs: number }>) =>
+    error(
+      `its store is corrupt again after ${repairs} repairs in a day; memory or disk may be faulty`,
+      REDUNDANCY,
+      `move it to another machine: \`holdfast ctl member replace ${id}\``,
+    ),
+};

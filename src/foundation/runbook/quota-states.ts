@@ -1,0 +1,29 @@
+/** Problems of prefixes and users that have a quota. */
+import { type Facts, warning } from "./row.ts";
+
+/** `quota` names the prefix or the user. `usage` is the share of the limit that is in use. */
+type QuotaFacts = Facts<{ quota: string; usage: string; isWarnOnly: boolean }>;
+
+const RAISE_QUOTA = "raise the limit with `holdfast ctl quota set`";
+const WARN_ONLY_RISK = "nothing is refused while the quota is warn-only";
+
+export const QUOTA_STATES = {
+  "prefix-quota-nearly-full": ({ quota, usage, isWarnOnly }: QuotaFacts) =>
+    warning(
+      `the quota of ${quota} is nearly full: ${usage}`,
+      isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix will be refused at the limit",
+      `delete keys under the prefix, or ${RAISE_QUOTA}`,
+    ),
+  "prefix-quota-full": ({ quota, usage, isWarnOnly }: QuotaFacts) =>
+    warning(
+      `the quota of ${quota} is used up: ${usage}`,
+      isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix are refused",
+      `delete keys under the prefix, or ${RAISE_QUOTA}`,
+    ),
+  "rate-quota-exceeded": ({ quota, usage, isWarnOnly }: QuotaFacts) =>
+    warning(
+      `${quota} recently went over its request rate quota: ${usage}`,
+      isWarnOnly ? WARN_ONLY_RISK : "the user's requests over the limit are refused",
+      `slow the client down, or ${RAISE_QUOTA}`,
+    ),
+};

@@ -1,0 +1,102 @@
+/** Problems that are diagnosed from a member's metrics. */
+import { type Facts, RAISE_MEMORY, warning } from "./row.ts";
+
+const SIZING_PAGE = "docs/operating/large-stores.md";
+
+export const RESOURCE_STATES = {
+  lagging: ({ entries }: Facts<{ entries: number }>) =>
+    warning(
+      `${entries} entries behind the leader`,
+      "its serializable reads are stale",
+      "`holdfast health --watch` should show it catching up",
+    ),
+  "quota-nearly-used": ({ percent }: Facts<{ percent: number }>) =>
+    warning(
+      `${percent} % of the storage quota is in use`,
+      "writes are rejected at 100 %",
+      "run `holdfast ctl compaction`, or raise --quota-backend-bytes",
+    ),
+  "memory-nearly-used": ({ percent, limit }: Facts<{ percent: number; limit: string }>) =>
+    warning(
+      `${percent} % of its memory limit of ${limit} is in use`,
+      "from 75 % it refuses writes and disconnects slow clients",
+      `find heavy clients with \`holdfast ctl top --by client\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
+    ),
+  "key-index-nearly-full": ({ percent }: Facts<{ percent: number }>) =>
+    warning(
+      `keys, revisions and leases use ${percent} % of their share of its memory limit`,
+      "writes are rejected at 100 %",
+      `delete keys and run \`holdfast ctl compaction\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
+    ),
+  "disk-nearly-full": ({ free, needed }: Facts<{ free: string; needed: string }>) =>
+    warning(
+      `${free} are free on its disk, but a copy of its store and the reserve need ${needed}`,
+      "a defragmentation or a snapshot from the leader may fill the disk",
+      "free space or enlarge the disk (docs/operating/disk-space.md)",
+    ),
+  "quota-exceeds-disk": ({ quota, disk }: Facts<{ quota: string; disk: string }>) =>
+    warning(
+      `its storage quota of ${quota} is larger than its disk of ${disk}`,
+      "the disk fills up before the quota stops writes",
+      `enlarge the disk, or lower --quota-backend-bytes to 40 % of it (${SIZING_PAGE})`,
+    ),
+  "slow-disk": ({ p99 }: Facts<{ p99: string }>) =>
+    warning(
+      `slow disk: the 99th percentile of WAL fsync latency is ${p99}`,
+      "slow writes and leader elections",
+      "move the WAL to a faster or dedicated disk (--wal-dir)",
+    ),
+  "clock-skew": ({ peer, skew }: Facts<{ peer: string; skew: string }>) =>
+    warning(
+      `its clock differs from that of ${peer} by ${skew}`,
+      "certificates may be rejected, and log and backup times mislead",
+      "check time synchronization (`timedatectl`)",
+    ),
+  "timeouts-too-short": (
+    facts: Facts<
+      Record<"between" | "roundTrip", string> &
+        Record<"currentMs" | "heartbeatMs" | "electionMs", number>
+    >,
+  ) =>
+    warning(
+      `the election timeout of ${facts.currentMs} ms is too short for the round trip of ` +
+        `${facts.roundTrip} between ${facts.between}`,
+      "needless leader elections, during which writes fail",
+      `set \`--heartbeat-interval=${facts.heartbeatMs} --election-timeout=${facts.electionMs}\` ` +
+        "on all members, and restart them one at a time",
+    ),
+  "peer-disconnected": ({ peer }: Facts<{ peer: string }>) =>
+    warning(
+      `it has no connection to ${peer}`,
+      "one of the two may fall behind or lose its leader",
+      "check the network and the firewall between their peer URLs",
+    ),
+  "file-descriptors": ({ used, limit }: Facts<{ used: number; limit: number }>) =>
+    warning(
+      `${used} of ${limit} file descriptors are in use`,
+      "new connections are rejected at the limit",
+      "raise LimitNOFILE",
+    ),
+  "backup-failing": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its backups fail: ${cause}`,
+      "a restore would lack the writes since the last backup",
+      "fix the backup location; backups resume by themselves",
+    ),
+  "audit-log-failing": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its audit log fails: ${cause}`,
+      "changes and denials go unrecorded on this member",
+      "free space on the audit log's disk, or speed up its reader; writing resumes by itself",
+    ),
+  "dominant-client": ({ client, percent }: Facts<{ client?: string; percent: number }>) =>
+    warning(
+      `requests are queuing, and ${client === undefined ? "one client" : `the client "${client}"`} ` +
+        `causes ${percent} % of the load`,
+      "slow or refused requests",
+      `see \`holdfast ctl top --by client --window 30s\`${client === undefined ? " as root" : ""}, ` +
+        "then fix that client or limit it",
+    ),
+  "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
+    warning(`${count} heartbeats were sent late`, "leader elections", "give it more CPU time"),
+};

@@ -1,0 +1,48 @@
+/** Problems that are diagnosed from a member's settings. */
+import { type Facts, list, warning } from "./row.ts";
+
+const TRANSITION_PAGE = "docs/operating/tls-transition.md";
+const TRANSITION_RISK = "the cluster secret keeps nobody out until the transition is finished";
+
+export const SETTING_STATES = {
+  "peer-port-open": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `clients can use its peer port: ${cause}`,
+      "whoever reaches that port can read and change all data and members without a role",
+      "use https peer URLs and a --peer-trusted-ca-file whose CA signs only members, or " +
+        "restrict a shared CA with --peer-cert-allowed-cn",
+    ),
+  "peer-port-plain": ({ url }: Facts<{ url: string }>) =>
+    warning(
+      `its peer port has no TLS (${url})`,
+      "whoever reaches that port can join the fleet, and read and change all data",
+      "run `holdfast pki init FILE` once, copy FILE to every host, and restart one host at a time " +
+        `with \`--cluster-secret-file FILE --tls-transition\` (${TRANSITION_PAGE})`,
+    ),
+  "secret-file-unusable": ({ failure }: Facts<{ failure: string }>) =>
+    warning(
+      failure,
+      "it runs on the file's last valid contents, misses revocations and rotations, and cannot restart",
+      "repair the file, which needs no restart, and check with `holdfast pki status`",
+    ),
+  "tls-transition-hosts": ({ old, hosts }: Facts<{ old: string; hosts: readonly string[] }>) =>
+    warning(
+      `it still accepts ${old}, and cannot reach ${list(hosts)} with the cluster secret`,
+      TRANSITION_RISK,
+      "restart those hosts one at a time with `--cluster-secret-file FILE --tls-transition`, " +
+        "where FILE is a copy of this host's",
+    ),
+  "tls-transition-clients": (facts: Facts<{ old: string; clients: readonly string[] }>) =>
+    warning(
+      `it still accepts ${facts.old}, as used by clients at ${facts.clients.join(", ")}`,
+      TRANSITION_RISK,
+      "give each of them https endpoints and the files of `holdfast pki client NAME`; this " +
+        `command counts as a client too (${TRANSITION_PAGE})`,
+    ),
+  "tls-transition-done": ({ name, ...facts }: Facts<{ old: string; changes: string }>) =>
+    warning(
+      `it still accepts ${facts.old}, although its peers and recent clients use the cluster secret`,
+      TRANSITION_RISK,
+      `restart ${name} ${facts.changes}; restart one host at a time`,
+    ),
+};
