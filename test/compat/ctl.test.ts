@@ -15,6 +15,7 @@ import {
   start,
   startUnderTest,
 } from "../harness/process.ts";
+import { goNumberErrors, ourNumberErrors } from "./number-errors.ts";
 
 const { etcdctl: ETCDCTL, skip } = etcdBinaries();
 const FORMATS = ["simple", "json", "fields", "protobuf", "table"];
@@ -77,8 +78,8 @@ function same(theirResult: CommandResult, ourResult: CtlResult, what: string): v
   const their = lessUsage(theirResult);
   const our = lessHint(ourResult);
   assert.deepEqual(
-    { code: our.code, stdout: mask(our.stdout), stderr: mask(our.stderr) },
-    { code: their.code, stdout: mask(their.stdout), stderr: mask(their.stderr) },
+    { code: our.code, stdout: mask(our.stdout), stderr: ourNumberErrors(mask(our.stderr)) },
+    { code: their.code, stdout: mask(their.stdout), stderr: goNumberErrors(mask(their.stderr)) },
     what,
   );
 }

@@ -208,3 +208,11 @@ test("quotas: etcd writes to a restored snapshot → a restore counts again, and
   await assertFull(await restored(t, snapshot));
   assert.equal(await must(await launch(t, { dataDirectory, ports }), "quota list"), "");
 });
+
+test("ctl quota set: takes --rate 100/s, and warns of a prefix that ends in *", async (t) => {
+  const server = await launch(t);
+  assert.match(await must(server, "quota set user ann --rate 100/s"), /0 \/ 100 /);
+  assert.match((await at(server, "quota set user ann --rate 9/m")).stderr, /such as 100 or 100\/s/);
+  assert.match((await at(server, "quota set prefix a/* --keys 1")).stderr, /\* is not a wildcard/);
+  assert.equal((await at(server, "quota set prefix a*/ --keys 1")).stderr, "");
+});

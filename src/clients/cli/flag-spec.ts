@@ -19,6 +19,8 @@ export interface FlagSpec {
   readonly isPath?: boolean;
   /** The command fails if this flag is missing. */
   readonly isRequired?: boolean;
+  /** A second, different value is refused. Otherwise the last one counts, or a list grows. */
+  readonly isSingle?: boolean;
 }
 
 /** A boolean flag that is off by default. */
@@ -45,7 +47,15 @@ export function countFlag(name: string, initial: number, help: string): FlagSpec
   return { name, kind: "int", initial: String(initial), help };
 }
 
-/** `initial` is a Go duration such as "5s". */
+/**
+ * For a flag that names what the command acts on. Someone who repeats it means both values, while
+ * a repeated setting overrides the earlier one.
+ */
+export function singleFlag(flag: FlagSpec): FlagSpec {
+  return { ...flag, isSingle: true };
+}
+
+/** `initial` is a duration such as "5s". */
 export function durationFlag(name: string, initial: string, help: string): FlagSpec {
   return { name, kind: "duration", initial, help };
 }

@@ -62,7 +62,7 @@ test("parseFlags: invalid flags are rejected with pflag's error messages", () =>
   assert.equal(refused("--=x"), "bad flag syntax: --=x");
   assert.equal(
     refused("--rev", 'a"b'),
-    'invalid argument "a\\"b" for "--rev" flag: strconv.ParseInt: parsing "a\\"b": invalid syntax',
+    'invalid argument "a\\"b" for "--rev" flag: "a\\"b" is not a whole number',
   );
   assert.equal(
     refused("--timeout=5"),

@@ -1,4 +1,5 @@
 /** The typed values of a command's flags. */
+import { quote } from "#base";
 import type { FlagSpec } from "./flag-spec.ts";
 import { formatDuration, parseBool, parseDuration, parseInt64 } from "./go-values.ts";
 
@@ -59,10 +60,13 @@ export class Flags {
     return this.#value(name, "repeated") as readonly string[];
   }
 
-  /** Throws an Error with Go's text when `text` is not a value of the flag's kind. */
+  /** Throws an Error if `text` is no value of the flag's kind, or a second value of a single flag. */
   set(spec: FlagSpec, text: string): void {
     const value = read(spec, text);
     const earlier = this.#values.get(spec.name);
+    if (spec.isSingle && this.#given.has(spec.name) && value !== earlier) {
+      throw new Error(`it is already set to ${quote(String(earlier))}, and takes only one value`);
+    }
     const isAppended = Array.isArray(earlier) && this.#given.has(spec.name);
     this.#values.set(spec.name, isAppended ? [...earlier, ...(value as string[])] : value);
     this.#given.add(spec.name);

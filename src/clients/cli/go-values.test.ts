@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatDuration, parseBool, parseDuration, parseInt64, parseUint64 } from "./go-values.ts";
+import {
+  formatDuration,
+  parseBool,
+  parseDuration,
+  parseGoDuration,
+  parseInt64,
+  parseUint64,
+} from "./go-values.ts";
 
 test("Go integers: every base parses exactly, up to the 64-bit limits", () => {
   assert.equal(parseInt64("9223372036854775807", 10), 2n ** 63n - 1n);
@@ -14,7 +21,7 @@ test("Go integers: every base parses exactly, up to the 64-bit limits", () => {
   assert.equal(parseUint64("ffffffffffffffff", 16), 2n ** 64n - 1n);
 });
 
-test("Go integers: invalid or out-of-range input → Go's error messages", () => {
+test("Go integers: invalid or out-of-range input → an error in plain words", () => {
   const says = (text: string, base: 0 | 10 | 16): string => {
     try {
       return String(parseInt64(text, base));
@@ -22,14 +29,11 @@ test("Go integers: invalid or out-of-range input → Go's error messages", () =>
       return (error as Error).message;
     }
   };
-  assert.equal(says("", 10), 'strconv.ParseInt: parsing "": invalid syntax');
-  assert.equal(says("1x", 16), 'strconv.ParseInt: parsing "1x": invalid syntax');
-  assert.equal(says("08", 0), 'strconv.ParseInt: parsing "08": invalid syntax');
-  assert.equal(
-    says("9223372036854775808", 10),
-    'strconv.ParseInt: parsing "9223372036854775808": value out of range',
-  );
-  assert.throws(() => parseUint64("-1", 10), /strconv.ParseUint: parsing "-1": invalid syntax/);
+  assert.equal(says("", 10), '"" is not a whole number');
+  assert.equal(says("1x", 16), '"1x" is not a hexadecimal number');
+  assert.equal(says("08", 0), '"08" is not an octal number; remove the leading 0');
+  assert.equal(says("9223372036854775808", 10), '"9223372036854775808" does not fit in 64 bits');
+  assert.throws(() => parseUint64("-1", 10), /"-1" is not a whole number/);
 });
 
 test("Go booleans: only the spellings that Go accepts are parsed", () => {
@@ -41,7 +45,7 @@ test("Go booleans: only the spellings that Go accepts are parsed", () => {
     false,
     false,
   ]);
-  assert.throws(() => parseBool("yes"), /strconv.ParseBool: parsing "yes": invalid syntax/);
+  assert.throws(() => parseBool("yes"), /"yes" is neither true nor false/);
 });
 
 test("Go durations: are parsed and formatted as in Go", () => {
@@ -50,7 +54,7 @@ test("Go durations: are parsed and formatted as in Go", () => {
   assert.equal(parseDuration("0"), 0);
   assert.throws(() => parseDuration("x"), /time: invalid duration "x"/);
   assert.throws(() => parseDuration("5"), /time: missing unit in duration "5"/);
-  assert.throws(() => parseDuration("5y"), /time: unknown unit "y" in duration "5y"/);
+  assert.throws(() => parseGoDuration("5y"), /time: unknown unit "y" in duration "5y"/);
   assert.deepEqual([0, 0.0005, 0.0125, 1.5, 2_000, 90_000, 3_661_001].map(formatDuration), [
     "0s",
     "500ns",
@@ -60,4 +64,11 @@ test("Go durations: are parsed and formatted as in Go", () => {
     "1m30s",
     "1h1m1.001s",
   ]);
+});
+
+test("parseDuration: takes days, weeks and years, alone and beside Go's units", () => {
+  const hours = ["1d", "1.5d", "1d12h", "2w", "1y"].map((text) => parseDuration(text) / 3_600_000);
+  assert.deepEqual(hours, [24, 36, 36, 336, 8760]);
+  assert.throws(() => parseDuration("3days"), /unknown unit "days" in duration "3days"/);
+  for (const text of ["", "d", "300y"]) assert.throws(() => parseDuration(text), /invalid/, text);
 });

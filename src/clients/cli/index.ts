@@ -8,13 +8,21 @@ export { CONNECTION_FLAGS } from "./connection/flags.ts";
 export { applyEnvironment, variableOf } from "./environment.ts";
 export { badArgs, CliError, CliExit, Exit, exitCodeOfSignal } from "./exit.ts";
 export { argumentsOf } from "./find-command.ts";
-export { countFlag, durationFlag, pathFlag, switchFlag, textFlag } from "./flag-spec.ts";
+export {
+  countFlag,
+  durationFlag,
+  pathFlag,
+  singleFlag,
+  switchFlag,
+  textFlag,
+} from "./flag-spec.ts";
 export type { FlagSpec } from "./flag-spec.ts";
 export { FlagError, Flags } from "./flags.ts";
 export {
   formatDuration,
   parseBool,
   parseDuration,
+  parseGoDuration,
   parseInt64,
   parseUint64,
 } from "./go-values.ts";

@@ -1,8 +1,8 @@
 /**
  * The syntax of Go's flag package: one dash or two, `-name value` or `-name=value`, a boolean's
- * value only after `=`, and no flags after the first argument. The error texts are Go's.
+ * value only after `=`, and no flags after the first argument. The error texts begin as Go's do.
  */
-import { quote } from "#base";
+import { errorText, quote } from "#base";
 import { FlagError, type Flags, type ParsedLine } from "./flags.ts";
 
 /** Calls `set` for each flag of a command line, in order. Throws FlagError. */
@@ -43,7 +43,7 @@ export function parseGoFlags(words: readonly string[], flags: Flags): ParsedLine
     } catch (error) {
       const what =
         spec.kind === "bool" ? `boolean value ${quote(text)} for` : `value ${quote(text)} for flag`;
-      throw new FlagError(`invalid ${what} -${spec.name}: parse error`, { cause: error });
+      throw new FlagError(`invalid ${what} -${spec.name}: ${errorText(error)}`, { cause: error });
     }
   });
 }

@@ -104,7 +104,10 @@ test("Go flag syntax: flags take one dash or two, and end at the first positiona
 test("Go flag syntax: an invalid flag gives Go's error message and exit code 2", async () => {
   assert.match(await daemon("--nope"), /^2: Error: flag provided but not defined: -nope\n/);
   assert.match(await daemon("-v"), /^2: Error: flag needs an argument: -v\n/);
-  assert.match(await daemon("-v x"), /^2: Error: invalid value "x" for flag -v: parse error\n/);
+  assert.match(
+    await daemon("-v x"),
+    /^2: Error: invalid value "x" for flag -v: "x" is not a whole number\n/,
+  );
   assert.match(await daemon("-ip-masq=x"), /^2: Error: invalid boolean value "x" for -ip-masq:/);
   assert.match(await daemon("---v"), /^2: Error: bad flag syntax: ---v\n/);
 });

@@ -1,5 +1,5 @@
 /** Opens a backup location, and reads and encodes the files in it. */
-import { errorText } from "#base";
+import { errorText, mistypedPath } from "#base";
 import type { Disk, Logger, ObjectStore } from "#io";
 import { isS3Url, parseS3Url } from "#s3/location";
 import { checkRecipients, readIdentities } from "./age-keys.ts";
@@ -147,9 +147,10 @@ export function checkLocation(text: string): void {
     return;
   }
   const scheme = /^[a-z][a-z\d+]*:\/\//i.exec(text)?.[0];
-  if (scheme === undefined) return;
+  const problem = scheme === undefined ? mistypedPath(text) : `${scheme} is not supported`;
+  if (problem === undefined) return;
   throw new BackupRefused(
-    `invalid backup location: ${scheme} is not supported; give a directory, or ` +
+    `invalid backup location: ${problem}; give a directory, or ` +
       "s3://BUCKET/PREFIX with the service's URL in AWS_ENDPOINT_URL",
   );
 }

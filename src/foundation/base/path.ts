@@ -4,3 +4,22 @@ export function parentOf(path: string): string {
   if (at < 0) return ".";
   return at === 0 ? "/" : path.slice(0, at);
 }
+
+/**
+ * Why `text` is probably not the local path that the user meant, with the remedy; undefined if it
+ * looks like one. Taken literally, it would create a directory under the working directory. The
+ * result never quotes `text`, which may be a URL with a secret.
+ */
+export function mistypedPath(text: string): string | undefined {
+  const problem = problemOf(text);
+  return problem && `${problem} (to use a local path of that name, begin it with ./)`;
+}
+
+function problemOf(text: string): string | undefined {
+  if (/^\.{0,2}\//.test(text)) return undefined;
+  if (/^[\s\p{Cf}]/u.test(text)) return "it begins with a space or an invisible character";
+  if (/^\\?["'`\p{Pi}\p{Pf}„]/u.test(text)) return "it begins with a quote; remove the quotes";
+  if (/^(\$|~\/)/.test(text)) return `it begins with a ${text[0]} that nothing has expanded`;
+  const isUrl = /^([^/]*[:;][/\\]|(s3|gs|https?)\/\/|(arn|s3|gs):|[^/]*\.amazonaws\.com\b)/i;
+  return isUrl.test(text) ? "it looks like a URL or a path on another host" : undefined;
+}

@@ -56,3 +56,9 @@ test("readDevOptions: --help exits 0 with examples, and an invalid option exits 
     assert.match(text, /^Error: /);
   }
 });
+
+test("dev: --kill-leader-every also takes a duration", async () => {
+  assert.partialDeepStrictEqual(await read("--kill-leader-every=2m"), {
+    killLeaderEveryMs: 120_000,
+  });
+});

@@ -5,6 +5,7 @@ import {
   FlagError,
   type Flags,
   type FlagSpec,
+  parseDuration,
   pathFlag,
   runCommand,
   textFlag,
@@ -29,6 +30,8 @@ export interface DevOptions {
 
 const MEMBERS_MAX = 9;
 const LATENCY_MS_MAX = 2_000;
+/** Node takes a longer interval for 1 ms. */
+const KILL_INTERVAL_MS_MAX = 24 * 86_400_000;
 const PORTS_PER_MEMBER = 2;
 const BASE_PORT_MAX = 65_535 - MEMBERS_MAX * PORTS_PER_MEMBER;
 
@@ -55,7 +58,7 @@ const FLAGS: readonly FlagSpec[] = [
   },
   {
     ...textFlag("kill-leader-every", "", "kill the leader at this interval"),
-    valueName: "seconds",
+    valueName: "duration",
   },
 ];
 
@@ -88,7 +91,7 @@ export async function readDevOptions(
           says: "three members at three sites, 40 ms apart; the keys c1 cut the first site off",
         },
         {
-          line: "holdfast dev --kill-leader-every 10",
+          line: "holdfast dev --kill-leader-every 10s",
           says: "kill the leader with SIGKILL every ten seconds, and restart it",
         },
         {
@@ -103,7 +106,7 @@ export async function readDevOptions(
           ...readSites(flags),
           dataDirectory: flags.isGiven("data-dir") ? flags.text("data-dir") : undefined,
           basePort: readInteger(flags, "base-port", BASE_PORT_MAX),
-          killLeaderEveryMs: readSeconds(flags, "kill-leader-every") * 1000,
+          killLeaderEveryMs: readIntervalMs(flags, "kill-leader-every"),
           memberFlags,
         };
       },
@@ -144,12 +147,19 @@ function readInteger(flags: Flags, name: string, max: number): number | undefine
   throw invalid(name, text, `an integer from 1 to ${max}`);
 }
 
-/** Reads a flag as seconds, at least 1. Returns 0 if the flag is not given. */
-function readSeconds(flags: Flags, name: string): number {
+/** Reads a duration of at least 1s, or a bare number of seconds. 0 if the flag is not given. */
+function readIntervalMs(flags: Flags, name: string): number {
   if (!flags.isGiven(name)) return 0;
   const text = flags.text(name);
-  if (/^\d+(\.\d+)?$/.test(text) && Number(text) >= 1) return Number(text);
-  throw invalid(name, text, "a number of seconds, at least 1");
+  const refusal = invalid(name, text, "a duration from 1s to 24d, or a number of seconds");
+  let ms: number;
+  try {
+    ms = parseDuration(/^[\d.]+$/.test(text) ? `${text}s` : text);
+  } catch {
+    throw refusal;
+  }
+  if (ms < 1_000 || ms > KILL_INTERVAL_MS_MAX) throw refusal;
+  return ms;
 }
 
 function invalid(name: string, text: string, expected: string): FlagError {

@@ -37,8 +37,8 @@ interface Plan {
 }
 
 async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
-  const { settings } = readCommandLine(parts);
-  const early: string[] = [];
+  const { settings, warnings: repeats } = readCommandLine(parts);
+  const early = [...repeats];
   const warn = (message: string, key: string): void => void early.push(`${message}: ${key}`);
   const agentFlag = Object.keys(AGENT_FLAGS).find((name) => settings.has(name));
   if (!isAgent && agentFlag !== undefined) {

@@ -1,19 +1,19 @@
 /** The flags that select a backup location, and a state in it. */
 import { checkLocation, type RestoreTarget } from "#backup";
-import { badArgs, CliError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
-import { hostDisk } from "#host";
+import { badArgs, CliError, type Flags, type FlagSpec, pathFlag, singleFlag, textFlag } from "#cli";
+import { hostDisk, systemClock } from "#host";
 import { isDirectory } from "./restore-input.ts";
 import { decimalFlag, readDecimal, readTime } from "./values.ts";
 
 export const LOCATION_FLAG: FlagSpec = {
-  ...pathFlag("from", "", "backup location: a directory or s3://BUCKET/PREFIX"),
+  ...singleFlag(pathFlag("from", "", "backup location: a directory or s3://BUCKET/PREFIX")),
   isRequired: true,
 };
 
 export const TARGET_FLAGS: readonly FlagSpec[] = [
   textFlag("incarnation", "", "with --from: the cluster incarnation whose backups to use"),
   decimalFlag("to-revision", "with --from: restore the state at this revision"),
-  textFlag("to-time", "", "with --from: restore the last state at or before this RFC 3339 time"),
+  textFlag("to-time", "", 'with --from: restore the state at this time: RFC 3339, or "10m ago"'),
 ];
 
 export const BACKUP_FLAGS: readonly FlagSpec[] = [
@@ -57,7 +57,7 @@ export function readTarget(flags: Flags): BackupTarget | undefined {
   const target = {
     ...(hasIncarnation ? { incarnation: flags.text("incarnation") } : {}),
     ...(hasRevision ? { revision: readDecimal(flags, "to-revision") } : {}),
-    ...(hasTime ? { timeMs: readTime(flags, "to-time") } : {}),
+    ...(hasTime ? { timeMs: readTime(flags, "to-time", systemClock.wallMs()) } : {}),
   };
   return { location: flags.text("from"), target };
 }

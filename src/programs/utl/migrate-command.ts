@@ -79,7 +79,7 @@ function readTarget(text: string): Minor {
   }
   for (const part of parts) {
     if (/^\d{1,9}$/.test(part)) continue;
-    const reason = `strconv.ParseInt: parsing ${JSON.stringify(part)}: invalid syntax`;
+    const reason = `${JSON.stringify(part)} is not a whole number`;
     throw badArgs(`failed to parse target version: ${reason}`);
   }
   const target = { major: Number(parts[0]), minor: Number(parts[1]) };

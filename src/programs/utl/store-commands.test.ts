@@ -152,11 +152,7 @@ test("utl migrate: gives etcdutl's errors, and says how to change the version (U
   const cases: [string, number, RegExp][] = [
     ["abc", 128, /^Error: wrong target version format, expected "X\.Y", got "abc"\n$/],
     ["3.6.0", 128, /^Error: wrong target version format, expected "X\.Y", got "3\.6\.0"\n$/],
-    [
-      "3.a",
-      128,
-      /^Error: failed to parse target version: strconv\.ParseInt: parsing "a": invalid syntax\n$/,
-    ],
+    ["3.a", 128, /^Error: failed to parse target version: "a" is not a whole number\n$/],
     ["3.4", 128, /^Error: target version "3\.4" not supported\. Minimal "3\.5"\n$/],
     ["3.6", 1, /storage version is 3\.7, wanted 3\.6: .* etcdctl downgrade enable 3\.6/],
     ["3.8", 1, /storage version is 3\.7, wanted 3\.8: .* rises automatically/],

@@ -1,5 +1,5 @@
 /** Flag types that cli/ does not provide. Each reader throws FlagError for an invalid value. */
-import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
+import { FlagError, type Flags, type FlagSpec, parseDuration, pathFlag, textFlag } from "#cli";
 
 export const DATA_DIR_FLAG: FlagSpec = {
   ...pathFlag("data-dir", "", "data directory of a stopped member"),
@@ -19,13 +19,28 @@ export function readDecimal(flags: Flags, name: string): number {
   throw invalid(name, text, "a non-negative integer");
 }
 
-/** RFC 3339 with a time zone, in milliseconds since the epoch. */
-export function readTime(flags: Flags, name: string): number {
+const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)((?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\d))$/;
+const TIME_FORMS = 'a time such as 2026-11-21T15:04:05Z, with its time zone, or "10m ago"';
+
+/** RFC 3339 with a time zone, or `10m ago`, in milliseconds since the epoch. */
+export function readTime(flags: Flags, name: string, nowMs: number): number {
   const text = flags.text(name);
-  const isTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.test(text);
-  const timeMs = isTime ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(timeMs)) return timeMs;
-  throw invalid(name, text, "a time such as 2026-11-21T15:04:05Z");
+  const ago = /^(\d\S*) +ago$/.exec(text)?.[1];
+  if (ago !== undefined) {
+    try {
+      return Math.floor(nowMs - parseDuration(ago));
+    } catch {
+      throw invalid(name, text, TIME_FORMS);
+    }
+  }
+  const [, date, time, rest] = TIME.exec(text.toUpperCase()) ?? [];
+  if (date === undefined) throw invalid(name, text, TIME_FORMS);
+  const timeMs = Date.parse(`${date}T${time}${rest}`);
+  // Date.parse takes February 30 for a day in March.
+  const exists =
+    !Number.isNaN(timeMs) && new Date(`${date}T${time}Z`).toISOString().startsWith(date);
+  if (exists) return timeMs;
+  throw invalid(name, text, "a date and time that exist");
 }
 
 function invalid(name: string, text: string, expected: string): FlagError {

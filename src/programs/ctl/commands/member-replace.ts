@@ -1,5 +1,13 @@
 /** `member replace`: replaces a lost member with a new one. */
-import { badArgs, durationFlag, type Flags, parseUint64, switchFlag, textFlag } from "#cli";
+import {
+  badArgs,
+  durationFlag,
+  type Flags,
+  parseUint64,
+  singleFlag,
+  switchFlag,
+  textFlag,
+} from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
@@ -31,7 +39,9 @@ export const memberReplace: Command = {
     },
   ],
   flags: [
-    textFlag("peer-urls", "", "comma-separated peer URLs of the new member (default: unchanged)"),
+    singleFlag(
+      textFlag("peer-urls", "", "comma-separated peer URLs of the new member (default: unchanged)"),
+    ),
     textFlag("name", "", "name of the new member (default: unchanged)"),
     switchFlag("voter", "add it as a voting member instead of a learner"),
     textFlag("exec", "", "local shell command that starts the member with an empty data directory"),

@@ -1,6 +1,6 @@
 /** `repair log`: prints the integrity and repair events from each member's journal. */
 import type { ClusterMember } from "#client";
-import { badArgs, CliError, CliExit, Exit, textFlag } from "#cli";
+import { badArgs, CliError, CliExit, Exit, singleFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import {
   type ClusterReader,
@@ -33,7 +33,7 @@ function logCommand(kindName: (kind: string) => string): Command {
         says: "events of one member, machine-readable",
       },
     ],
-    flags: [textFlag("member", "", "query only the member with this name or ID")],
+    flags: [singleFlag(textFlag("member", "", "query only the member with this name or ID"))],
     run: async (context, args, flags) => {
       if (args.length > 0) throw badArgs("repair log takes no arguments");
       const { format } = context;

@@ -1,7 +1,7 @@
 /** `quota set`, `quota list` and `quota delete`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseSize } from "#base";
-import { badArgs, CliError, countFlag, type Flags, switchFlag, textFlag } from "#cli";
+import { badArgs, CliError, countFlag, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
 import type { UnaryMethod } from "#client";
 import { AUTH } from "../auth/methods.ts";
 import { printDone } from "../auth/print.ts";
@@ -35,7 +35,14 @@ export const quotaSet: Command = {
       valueName: "size",
     },
     countFlag("keys", 0, "limit on the number of keys under a prefix"),
-    countFlag("rate", 0, "limit on a user's requests per second, on each member"),
+    {
+      ...textFlag(
+        "rate",
+        "",
+        "limit on a user's requests per second on each member, such as 100/s",
+      ),
+      valueName: "number",
+    },
     switchFlag("warn-only", "log and count requests over a limit, but do not refuse them"),
   ],
   run: async (context, args, flags) => {
@@ -48,6 +55,12 @@ export const quotaSet: Command = {
     context.print(printDone(answer, line, context));
     if (row.user === "" && !row.warnOnly && stateOf(row) !== "ok") {
       context.err("Warning: the prefix is already full, so writes that grow it are refused\n");
+    }
+    if (subject.prefix.toString().endsWith("*")) {
+      context.err(
+        "Warning: * is not a wildcard here, so the quota covers only keys that begin with " +
+          `${JSON.stringify(subject.prefix.toString())}; delete it and set it again without the *\n`,
+      );
     }
     if (row.user !== "") await warnOfUnknownUser(context, row.user);
   },
@@ -103,8 +116,20 @@ function limitsOf({ user }: Subject, flags: Flags) {
   return {
     maxBytes: limit("bytes", parseSize(flags.text("bytes")), size),
     maxKeys: limit("keys", flags.count("keys")),
-    maxRequestsPerSecond: limit("rate", flags.count("rate")),
+    maxRequestsPerSecond: limit(
+      "rate",
+      rateOf(flags.text("rate")),
+      "a whole number of requests per second above 0, such as 100 or 100/s",
+    ),
   };
+}
+
+function rateOf(text: string): number | undefined {
+  try {
+    return Number(parseInt64(text.replace(/\/s(ec(ond)?)?$/, ""), 0));
+  } catch {
+    return undefined;
+  }
 }
 
 /** The quota is kept all the same: the user may be added later. */

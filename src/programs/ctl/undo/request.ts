@@ -24,11 +24,7 @@ const FROM_FLAGS: readonly FlagSpec[] = [
 
 export const UNDO_FLAGS: readonly FlagSpec[] = [
   revisionFlag("to-revision", "go back to this revision: the last one before the mistake"),
-  textFlag(
-    "to-time",
-    "",
-    "with --from: go back to the last backup at or before this RFC 3339 time",
-  ),
+  textFlag("to-time", "", 'with --from: go back to the state at this time: RFC 3339, or "10m ago"'),
   pathFlag("from", "", "backup location or snapshot file, for a revision that is compacted"),
   ...FROM_FLAGS,
   revisionFlag("keep-after", "keep the writes after this revision; default the current one"),

@@ -7,6 +7,7 @@ import {
   type Flags,
   parseDuration,
   pathFlag,
+  singleFlag,
   switchFlag,
   textFlag,
 } from "#cli";
@@ -21,9 +22,9 @@ const CGROUP_MODES = ["auto", "require", "off"] as const;
 const CHANGE_ACTIONS = ["restart", "stop", "signal:HUP", "ignore"];
 
 export const RUN_FLAGS: readonly FlagSpec[] = [
-  textFlag("key", "", "the configuration key (required)"),
+  singleFlag(textFlag("key", "", "the configuration key (required)")),
   switchFlag("prefix", "guard all keys that start with --key"),
-  textFlag("equals", "", "run only while the key has this value"),
+  singleFlag(textFlag("equals", "", "run only while the key has this value")),
   {
     name: "require",
     kind: "repeated",
@@ -35,11 +36,11 @@ export const RUN_FLAGS: readonly FlagSpec[] = [
   textFlag("kill", "INT:5s,TERM:10s,KILL", "signals that stop the command, each with its wait"),
   textFlag("restart", "never", "never, on-fresh (after a stop by the guard) or always", RESTARTS),
   textFlag("on-change", "restart", "restart, stop, signal:NAME or ignore", CHANGE_ACTIONS),
-  textFlag("lock", "", "run only while holding this lock"),
+  singleFlag(textFlag("lock", "", "run only while holding this lock")),
   durationFlag("start-timeout", "0s", "limit on the wait for the first start, lock included"),
   textFlag("name", "", "name in 'guard list' (default: host/command/pid)"),
   pathFlag("config-file", "", "where to write the configuration (default: a temporary file)"),
-  pathFlag("touch", "", "file to touch after each fresh read"),
+  singleFlag(pathFlag("touch", "", "file to touch after each fresh read")),
   textFlag("listen-metrics", "", "[host]:port that serves /metrics"),
   textFlag("cgroup", "auto", "whether to use a cgroup: auto, require or off", CGROUP_MODES),
 ];

@@ -7,6 +7,7 @@ import {
   countFlag,
   durationFlag,
   type Flags,
+  singleFlag,
   textFlag,
 } from "#cli";
 import type { Switchover } from "#client/guard";
@@ -36,8 +37,8 @@ export const wait: Command = {
   ].join("\n"),
   examples: [{ line: "holdfast guard wait --revision 42", says: "after a put at revision 42" }],
   flags: [
-    countFlag("revision", 0, "the revision of the change (required)"),
-    textFlag("key", "", "wait only for the guards of this key"),
+    singleFlag(countFlag("revision", 0, "the revision of the change (required)")),
+    singleFlag(textFlag("key", "", "wait only for the guards of this key")),
     ...WAIT_FLAGS,
   ],
   arity: [0, 0],

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { badArgs, CliError, type Command, type Flags, pathFlag, textFlag } from "#cli";
+import { badArgs, CliError, type Command, type Flags, pathFlag, singleFlag, textFlag } from "#cli";
 import { readPem } from "#cli/open-client";
 import {
   Authority,
@@ -29,9 +29,11 @@ export const revoke: Command = {
   ],
   flags: [
     SECRET_FILE_FLAG,
-    textFlag("name", "", "revoke every certificate issued for this name so far"),
-    pathFlag("cert", "", "revoke the certificate in this file"),
-    textFlag("serial", "", 'revoke the certificate with this serial number, as in "pki status"'),
+    singleFlag(textFlag("name", "", "revoke every certificate issued for this name so far")),
+    singleFlag(pathFlag("cert", "", "revoke the certificate in this file")),
+    singleFlag(
+      textFlag("serial", "", 'revoke the certificate with this serial number, as in "pki status"'),
+    ),
   ],
   arity: [0, 0],
   run: async ({ io }, _args, flags) => {

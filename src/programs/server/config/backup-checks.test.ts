@@ -23,6 +23,9 @@ test("checkBackupFlags: a bad value is refused with the remedy, and a secret in 
     [`--backup-encrypt-to=${recipient.slice(0, -1)}`, /not a valid age recipient/],
     [`--initial-restore-identity=${identity}`, /path of a file/],
     ["--backup-location=s3://key:hunter2@bucket/prefix", /AWS_SECRET_ACCESS_KEY/],
+    ['--backup-location="s3://key:hunter2@bucket"', /^--backup-location: .*remove the quotes/],
+    ["--initial-restore-from= s3://bucket", /^--initial-restore-from: .*begins with a space/],
+    ["--backup-location=gs:/bucket", /looks like a URL/],
     ["--initial-restore-from=https://key:hunter2@host/bucket", /https:.. is not supported/],
   ] as const) {
     await assert.rejects(checkBackupFlags(flagsOf(arg)), (error: Error) => {

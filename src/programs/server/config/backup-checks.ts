@@ -11,9 +11,14 @@ export async function checkBackupFlags(flags: ServerConfig["flags"]): Promise<vo
       "--initial-restore-identity takes the path of a file, not the key itself",
     );
   }
+  for (const name of ["backup-location", "initial-restore-from"] as const) {
+    try {
+      checkLocation(flags[name]);
+    } catch (error) {
+      throw new ConfigError(`--${name}: ${errorText(error)}`);
+    }
+  }
   try {
-    checkLocation(flags["backup-location"]);
-    checkLocation(flags["initial-restore-from"]);
     await checkRecipients(flags["backup-encrypt-to"]);
   } catch (error) {
     throw new ConfigError(errorText(error));

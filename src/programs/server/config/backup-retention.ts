@@ -1,11 +1,10 @@
 /** Parses --backup-retention, such as `24h,hourly=7d,daily=30d`. */
 import type { RetentionPolicy, RetentionTier } from "#backup";
 import { ConfigError } from "./config-error.ts";
-import { readDurationMs } from "./flag-value.ts";
+import { readLongDurationMs } from "./flag-value.ts";
 
 const DIRECTORY_DEFAULT = "24h";
 const BUCKET_DEFAULT = "24h,hourly=7d,daily=30d";
-const HOURS_IN = { d: 24, w: 7 * 24, y: 365 * 24 } as const;
 /** The longest time for each tier, which keeps it below the limit on snapshots. */
 const TIER_MAX: Readonly<Record<RetentionTier["every"], string>> = {
   hourly: "40d",
@@ -49,11 +48,4 @@ export function readBackupRetention(
 
 function isTier(name: string): name is RetentionTier["every"] {
   return Object.hasOwn(TIER_MAX, name);
-}
-
-/** A Go duration in which d, w and y are units too. */
-function readLongDurationMs(text: string): number | undefined {
-  const inHours = (_: string, count: string, unit: keyof typeof HOURS_IN): string =>
-    `${Number(count) * HOURS_IN[unit]}h`;
-  return readDurationMs(text.replace(/(\d*\.?\d+)([dwy])/g, inHours));
 }

@@ -3,7 +3,9 @@ import { test } from "node:test";
 import { FlagError } from "#cli";
 import { readCommandLine, readEnvironment, type Settings, variableOf } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
+import { FLAGS, isOwn } from "./flag-table.ts";
 import { readBool, readDurationMs, readInteger, readList } from "./flag-value.ts";
+import { parseFlags } from "./parse-flags.ts";
 
 function read(...parts: string[]): Record<string, string> {
   return Object.fromEntries(readCommandLine(parts).settings);
@@ -43,13 +45,16 @@ test("readCommandLine: invalid syntax is rejected with Go's messages", () => {
   assert.equal(refused("--=x"), "bad flag syntax: --=x");
   assert.equal(
     refused("--heartbeat-interval=x"),
-    'invalid value "x" for flag -heartbeat-interval: parse error',
+    'invalid value "x" for flag -heartbeat-interval: parse error; expected a whole number, 0 or more',
   );
   assert.equal(
     refused("--auto-tls=maybe"),
-    'invalid boolean value "maybe" for flag -auto-tls: parse error',
+    'invalid boolean value "maybe" for flag -auto-tls: parse error; expected true or false',
   );
-  assert.equal(refused("--max-wals", "-1"), 'invalid value "-1" for flag -max-wals: parse error');
+  assert.equal(
+    refused("--max-wals", "-1"),
+    'invalid value "-1" for flag -max-wals: parse error; expected a whole number, 0 or more',
+  );
   assert.match(refused("--auto-tls", "true"), /^config: 'true' is not a valid flag/);
   assert.match(refused("gateway", "start"), /^config: 'etcd gateway' is not available/);
   assert.match(refused("restore", "x"), /^config: 'holdfast restore' is not available/);
@@ -157,4 +162,35 @@ test("readEnvironment: a value that ends with a carriage return → kept, with a
   assert.equal(settings.get("data-dir"), "/data\r");
   assert.equal(warned.length, 1);
   assert.match(warned[0] ?? "", /^ETCD_DATA_DIR: .*carriage return.*LF line ends/);
+});
+
+const flagsOf = (...parts: string[]) => parseFlags(readCommandLine(parts).settings, []).flags;
+
+test("readCommandLine: a repeated list of Holdfast's grows, and one of etcd's is replaced", () => {
+  const own = FLAGS.filter((flag) => flag.kind === "list" && isOwn(flag)).map(({ name }) => name);
+  for (const name of [...own, "tls-san"]) {
+    assert.deepEqual(read(`--${name}=a`, `--${name}=b,c`), { [name]: "a,b,c" });
+  }
+  assert.deepEqual(read("--cors=a", "--cors=b"), { cors: "b" });
+});
+
+test("readCommandLine: a repeated location overrides the earlier one, with a warning", () => {
+  const line = readCommandLine(["--backup-location=/a", "--backup-location=s3://b"]);
+  assert.equal(line.settings.get("backup-location"), "s3://b");
+  assert.match(line.warnings.join(), /^--backup-location takes one value .* the last one is used$/);
+  const quiet = ["--zone=a", "--zone=a", "--name=a", "--name=b", "--size=3", "--size=5"];
+  assert.deepEqual(readCommandLine(quiet).warnings, []);
+});
+
+test("server flags: Holdfast's durations take days, and etcd's only what etcd takes", () => {
+  const flags = flagsOf("--backup-period=1d", "--dead-after=2d12h", "--audit-log-maxage=30d");
+  assert.equal(flags["backup-period"], 24 * 3_600_000);
+  assert.equal(flags["dead-after"], 60 * 3_600_000);
+  assert.equal(flags["audit-log-maxage"], 30);
+  assert.throws(() => flagsOf("--grpc-keepalive-interval=1d"), /unit \(ms, s, m or h\)/);
+});
+
+test("server flags: a URL or a quoted value for a path that the member creates is refused", () => {
+  assert.throws(() => flagsOf("--witness-dir=nfs://host/w"), /--witness-dir takes a local path/);
+  assert.throws(() => flagsOf('--audit-log="/var/log/a"'), /--audit-log .* remove the quotes/);
 });

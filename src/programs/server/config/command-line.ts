@@ -1,8 +1,8 @@
 /** The command line and the environment, read as Go's flag package and etcd do. */
 import { FlagError, scanGoFlags, VERBS } from "#cli";
 import { ConfigError } from "./config-error.ts";
-import { FLAG_BY_NAME, type Flag, FLAGS, isRemoved } from "./flag-table.ts";
-import { readBool, readDurationMs, readInteger } from "./flag-value.ts";
+import { FLAG_BY_NAME, type Flag, FLAGS, isOwn, isRemoved } from "./flag-table.ts";
+import { readValue } from "./flag-value.ts";
 import { minorVersionOf } from "./versions.ts";
 
 /** Values by flag name, as text; checked against the flag's kind. */
@@ -16,21 +16,25 @@ const LATER_VERBS: ReadonlySet<string> = new Set(["restore"]);
 export interface CommandLine {
   readonly settings: Settings;
   readonly isHelpWanted: boolean;
+  /** For repeated flags such as --backup-location, where the user may have meant both values. */
+  readonly warnings: readonly string[];
 }
 
 /** A repeated flag has its last value, unless it accumulates. Throws FlagError or ConfigError. */
 export function readCommandLine(parts: readonly string[]): CommandLine {
   const settings: Settings = new Map();
+  const overridden = new Set<string>();
   const find = (name: string) => FLAG_BY_NAME.get(name);
   const { args, isHelpWanted } = scanGoFlags(parts, find, (flag, value) => {
     if (!isValue(flag, value)) {
       const what = flag.kind === "bool" ? "boolean value" : "value";
       throw new FlagError(
-        `invalid ${what} ${JSON.stringify(value)} for flag -${flag.name}: parse error`,
+        `invalid ${what} ${JSON.stringify(value)} for flag -${flag.name}: ${parseError(flag)}`,
       );
     }
-    const before = flag.accumulates ? settings.get(flag.name) : undefined;
-    settings.set(flag.name, before === undefined ? value : `${before},${value}`);
+    const isReplaced = !flag.accumulates && (settings.get(flag.name) || value) !== value;
+    if (isReplaced && isOwn(flag) && flag.kind === "string") overridden.add(flag.name);
+    addSetting(settings, flag, value);
   });
   const [rest] = args;
   if (rest !== undefined) {
@@ -47,25 +51,32 @@ export function readCommandLine(parts: readonly string[]): CommandLine {
     }
     throw new ConfigError(`'${rest}' is not a valid flag. See 'holdfast --help'`);
   }
-  return { settings, isHelpWanted };
+  const warnings = [...overridden].map(
+    (name) => `--${name} takes one value but is given several; only the last one is used`,
+  );
+  return { settings, isHelpWanted, warnings };
 }
 
 /** Whether `text` can be a value of the flag's kind. */
 export function isValue(flag: Flag, text: string): boolean {
-  switch (flag.kind) {
-    case "bool":
-      return readBool(text) !== undefined;
-    case "int":
-      return readInteger(text) !== undefined;
-    case "uint":
-      return (readInteger(text) ?? -1) >= 0;
-    case "duration":
-      return readDurationMs(text) !== undefined;
-    case "string":
-    case "list":
-    case "urls":
-      return true;
-  }
+  return readValue(flag, text) !== undefined;
+}
+
+/** Go's text for an invalid number, boolean or duration, and what to write instead. */
+function parseError(flag: Flag): string {
+  const expected =
+    flag.kind === "duration"
+      ? `a duration with a unit (ms, s, m${isOwn(flag) ? ", h or d" : " or h"})`
+      : flag.kind === "bool"
+        ? "true or false"
+        : `a whole number${flag.kind === "uint" ? ", 0 or more" : ""}`;
+  return `parse error; expected ${expected}`;
+}
+
+/** Sets a flag that may already have a value: a list that accumulates grows, others are replaced. */
+export function addSetting(settings: Settings, flag: Flag, value: string): void {
+  const before = flag.accumulates ? settings.get(flag.name) : undefined;
+  settings.set(flag.name, before === undefined ? value : `${before},${value}`);
 }
 
 /** ETCD_DATA_DIR for data-dir. */
@@ -113,7 +124,9 @@ export function readEnvironment(
     }
     if (value === "") continue;
     if (!isValue(flag, value)) {
-      throw new ConfigError(`invalid value ${JSON.stringify(value)} for ${variable}: parse error`);
+      throw new ConfigError(
+        `invalid value ${JSON.stringify(value)} for ${variable}: ${parseError(flag)}`,
+      );
     }
     // Keep a trailing CR, as etcd does: an existing data directory may have it in its name.
     if (value.endsWith("\r")) warn(CARRIAGE_RETURN, variable);

@@ -132,9 +132,16 @@ test("config file: a duplicate key → the last value wins, as in etcd, with a w
   );
   assert.deepEqual(settings, { name: "b", "key-file": "k" });
   assert.deepEqual(warned, [
-    "x.yml:2:1: duplicate key; the later value is used: client-transport-security",
     "x.yml:1:1: duplicate key; the later value is used: name",
+    "x.yml:2:1: duplicate key; the later value is used: client-transport-security",
   ]);
+});
+
+test("config file: a duplicate key of one of Holdfast's lists → both values count", () => {
+  assert.deepEqual(read("backup-encrypt-to: a\nname: m\nbackup-encrypt-to: [b, c]\n"), {
+    settings: { "backup-encrypt-to": "a,b,c", name: "m" },
+    warned: [],
+  });
 });
 
 test("config file: an experimental key → the current flag, unless that is set too", () => {

@@ -14,9 +14,9 @@ import {
   parseDocument,
   type YAMLMap,
 } from "yaml";
-import { isValue, type Settings } from "./command-line.ts";
+import { addSetting, isValue, type Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
-import { FLAG_BY_NAME, type Flag } from "./flag-table.ts";
+import { FLAG_BY_NAME, type Flag, isOwn } from "./flag-table.ts";
 
 /** A larger configuration file is rejected. */
 const FILE_BYTES_MAX = 1024 * 1024;
@@ -138,7 +138,7 @@ class Reader {
   }
 
   top(keys: Keys): void {
-    for (const [key, pair] of this.#lastOfEach(keys)) {
+    for (const [key, pair] of this.#effective(keys)) {
       const nested = Object.hasOwn(NESTED, key) ? NESTED[key] : undefined;
       const flag = NOT_IN_FILES.has(key) ? undefined : FLAG_BY_NAME.get(key);
       if (nested !== undefined) this.#inside(key, nested, pair);
@@ -151,25 +151,22 @@ class Reader {
     const value = outer.value;
     if (value === null || (isScalar(value) && value.value === null)) return;
     if (!isMap(value)) throw new ConfigError(`${this.#place(outer)}: "${key}" must be a mapping`);
-    for (const [inner, pair] of this.#lastOfEach(value as Keys)) {
+    for (const [inner, pair] of this.#effective(value as Keys)) {
       const name = Object.hasOwn(names, inner) ? names[inner] : undefined;
       if (name === undefined) this.#unknown(`${key}.${inner}`, pair);
       else this.#set(FLAG_BY_NAME.get(name) as Flag, `${key}.${inner}`, pair);
     }
   }
 
-  /** If a key is repeated, the last value wins, as in etcd. */
-  #lastOfEach({ items }: Keys): ReadonlyMap<string, KeyAndValue> {
-    const last = new Map<string, KeyAndValue>();
-    for (const pair of items) {
+  /** If a key is repeated, the last value wins, as in etcd, unless its flag accumulates. */
+  #effective({ items }: Keys): (readonly [key: string, pair: KeyAndValue])[] {
+    const last = new Map(items.map((pair) => [keyOf(pair), pair]));
+    return items.flatMap((pair) => {
       const key = keyOf(pair);
-      const earlier = last.get(key);
-      if (earlier !== undefined) {
-        this.#warn(`${this.#place(earlier)}: duplicate key; the later value is used`, key);
-      }
-      last.set(key, pair);
-    }
-    return last;
+      if (last.get(key) === pair || FLAG_BY_NAME.get(key)?.accumulates) return [[key, pair]];
+      this.#warn(`${this.#place(pair)}: duplicate key; the later value is used`, key);
+      return [];
+    });
   }
 
   #unknown(key: string, pair: KeyAndValue): void {
@@ -189,18 +186,18 @@ class Reader {
       throw new ConfigError(`${this.#place(pair)}: the value of "${key}" ${problem}`);
     }
     if (flag.kind === "duration" || flag.takesNanoseconds) this.#checkUnit(flag, key, pair);
-    this.#settings.set(flag.name, text);
+    addSetting(this.#settings, flag, text);
   }
 
   /**
    * A bare number counts nanoseconds, so a small one was meant in another unit. Taken literally,
    * `backup-retention: 86400` would delete the backups. A file that etcd accepts must still start.
    */
-  #checkUnit({ section }: Flag, key: string, pair: KeyAndValue): void {
+  #checkUnit(flag: Flag, key: string, pair: KeyAndValue): void {
     const value = isScalar(pair.value) ? pair.value.value : undefined;
     if (typeof value !== "number" || value <= 0) return;
     const problem = `a duration without a unit counts nanoseconds; write one, as in "${value}s"`;
-    if (section === "Holdfast" || section === "Agent") {
+    if (isOwn(flag)) {
       if (value >= OWN_BARE_NANOSECONDS_MIN) return;
       throw new ConfigError(`${this.#place(pair)}: "${key}" is too short: ${problem}`);
     }

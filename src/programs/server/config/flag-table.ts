@@ -124,6 +124,11 @@ export const FLAG_BY_NAME: ReadonlyMap<string, Flag> = new Map(
   FLAGS.map((flag) => [flag.name, flag]),
 );
 
+/** Whether the flag is in one of the groups that Holdfast adds to etcd's. */
+export function isOwn({ section }: Flag): boolean {
+  return section === "Holdfast" || section === "Agent" || section === "Audit log";
+}
+
 /** Whether etcd 3.`minorVersion` no longer has the flag. */
 export function isRemoved({ untilMinor }: Flag, minorVersion: number): boolean {
   return untilMinor !== undefined && minorVersion > untilMinor;

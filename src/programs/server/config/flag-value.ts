@@ -1,8 +1,37 @@
 /** Flag values as Go's flag package reads them. Each reader returns undefined for invalid text. */
-import { parseBool, parseDuration } from "#cli";
+import { parseBool, parseDuration, parseGoDuration } from "#cli";
+import { type Flag, isOwn } from "./flag-table.ts";
+import type { FlagValues } from "./flags/spec.ts";
+
+export type FlagValue = FlagValues[keyof FlagValues];
+
+/** etcd's flags take only what etcd takes, so that a configuration can move back to etcd. */
+export function readValue(flag: Flag, text: string): FlagValue | undefined {
+  switch (flag.kind) {
+    case "string":
+      return text;
+    case "bool":
+      return readBool(text);
+    case "int":
+    case "uint": {
+      const value = readInteger(flag.countsDays ? text.replace(/d$/, "") : text);
+      return flag.kind === "uint" && (value ?? 0) < 0 ? undefined : value;
+    }
+    case "duration":
+      return isOwn(flag) ? readLongDurationMs(text) : readDurationMs(text);
+    case "list":
+    case "urls":
+      return readList(text);
+  }
+}
 
 /** "1h30m", "5s", "-1.5ms", "0" in milliseconds. */
 export function readDurationMs(text: string): number | undefined {
+  return ifValid(parseGoDuration, text);
+}
+
+/** As readDurationMs, with the further units d, w and y. */
+export function readLongDurationMs(text: string): number | undefined {
   return ifValid(parseDuration, text);
 }
 

@@ -1,11 +1,9 @@
 /** Parses the flags' string values into typed values, by the rules in the flag table. */
+import { mistypedPath } from "#base";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag, type FlagName, FLAGS, type Flags } from "./flag-table.ts";
-import { readBool, readDurationMs, readInteger, readList } from "./flag-value.ts";
-import type { FlagValues } from "./flags/spec.ts";
-
-type Value = FlagValues[keyof FlagValues];
+import { type FlagValue, readValue } from "./flag-value.ts";
 
 export interface ParsedFlags {
   readonly flags: Flags;
@@ -16,7 +14,7 @@ export interface ParsedFlags {
 /** The texts in `given` must have passed `isValue`. Throws ConfigError. */
 export function parseFlags(given: Settings, warnings: string[]): ParsedFlags {
   const texts = underCurrentNames(given, warnings);
-  const flags: Record<string, Value> = {};
+  const flags: Record<string, FlagValue> = {};
   for (const flag of FLAGS) {
     const text = texts.get(flag.name);
     flags[flag.name] =
@@ -43,24 +41,11 @@ function underCurrentNames(given: Settings, warnings: string[]): Settings {
   return texts;
 }
 
-function parse({ kind }: Flag, text: string): Value {
-  switch (kind) {
-    case "string":
-      return text;
-    case "bool":
-      return readBool(text) === true;
-    case "int":
-    case "uint":
-      return readInteger(text) as number;
-    case "duration":
-      return readDurationMs(text) as number;
-    case "list":
-    case "urls":
-      return readList(text);
-  }
+function parse(flag: Flag, text: string): FlagValue {
+  return readValue(flag, text) as FlagValue;
 }
 
-function validate(flag: Flag, text: string, warnings: string[]): Value {
+function validate(flag: Flag, text: string, warnings: string[]): FlagValue {
   const { name, choices, ignored, unsupported } = flag;
   const value = parse(flag, text);
   if (text !== "" && String(value) !== String(parse(flag, flag.default))) {
@@ -72,6 +57,8 @@ function validate(flag: Flag, text: string, warnings: string[]): Value {
   if (choices?.includes(text) === false) {
     throw new ConfigError(`invalid --${name} "${text}": choose ${choices.join(" or ")}`);
   }
+  const mistake = flag.createsPath ? mistypedPath(text) : undefined;
+  if (mistake !== undefined) throw new ConfigError(`--${name} takes a local path, but ${mistake}`);
   if (typeof value !== "number") return value;
   if (value <= 0 && flag.positive) throw new ConfigError(`--${name} must be >0 (set to ${text})`);
   if (value <= 0 && flag.zeroIsDefault) return parse(flag, flag.default);

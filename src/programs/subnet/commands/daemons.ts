@@ -33,7 +33,7 @@ import {
   type Status,
   watchdogRoutes,
 } from "./reporting.ts";
-import { openStore } from "./store-flags.ts";
+import { endpointsOf, openStore } from "./store-flags.ts";
 
 type Worker = Omit<Status, "problems">;
 
@@ -102,7 +102,7 @@ function starterOf(flags: Flags, options: SubnetAgentOptions): Daemon["start"] {
   const store = openStore(flags);
   return async (ports, problems, events, stack) => {
     const datagrams = systemDatagrams(ports.log, ports.timers);
-    const resolver = systemResolver(flags.list("etcd-endpoints"));
+    const resolver = systemResolver(endpointsOf(flags));
     const agent = await SubnetAgent.start(
       { ...ports, store, datagrams, resolver },
       problems,

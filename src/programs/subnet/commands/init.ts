@@ -10,6 +10,7 @@ import {
   type Flags,
   type FlagSpec,
   pathFlag,
+  singleFlag,
   switchFlag,
   textFlag,
 } from "#cli";
@@ -33,12 +34,12 @@ import {
 import { isOverlayDevice } from "../kernel/kernel.ts";
 import type { SubnetCommand } from "./context.ts";
 import { systemResolver } from "./network-ports.ts";
-import { STORE_FLAGS, withStore } from "./store-flags.ts";
+import { endpointsOf, STORE_FLAGS, withStore } from "./store-flags.ts";
 
 const CONFIG_FLAGS: readonly FlagSpec[] = [
-  textFlag("network", "", "IPv4 network of all containers, such as 10.244.0.0/16"),
+  singleFlag(textFlag("network", "", "IPv4 network of all containers, such as 10.244.0.0/16")),
   countFlag("subnet-len", 0, "prefix length of each host's subnet; 0 means 24, if that fits"),
-  textFlag("ipv6-network", "", "IPv6 network of all containers; enables dual stack"),
+  singleFlag(textFlag("ipv6-network", "", "IPv6 network of all containers; enables dual stack")),
   textFlag("backend", "vxlan", "vxlan, host-gw or alloc", ["vxlan", "host-gw", "alloc"]),
 ];
 
@@ -78,7 +79,7 @@ async function warnOfOverlaps({ v4, v6 }: NetworkConfig, flags: Flags, io: CliIo
       `Warning: ${pool.network.text} overlaps ${name}; choose a network that no host is on\n`,
     );
   };
-  const { storeHosts, lookUp } = systemResolver(flags.list("etcd-endpoints"));
+  const { storeHosts, lookUp } = systemResolver(endpointsOf(flags));
   try {
     for (const [device, addresses = []] of Object.entries(networkInterfaces())) {
       if (isOverlayDevice(device) || device === "cni0") continue;
@@ -136,7 +137,7 @@ export const initCommand: SubnetCommand = {
   ],
   flags: [
     ...CONFIG_FLAGS,
-    pathFlag("file", "", "flannel's network configuration as JSON; - for stdin"),
+    singleFlag(pathFlag("file", "", "flannel's network configuration as JSON; - for stdin")),
     switchFlag("dry-run", "only validate; do not contact the store"),
     switchFlag("force", "replace a different configuration"),
     switchFlag("no-grace", "the network is new: let the first hosts in without a grace period"),

@@ -4,7 +4,8 @@ import type { FlagSpecs } from "./spec.ts";
 export const AGENT_FLAGS = {
   join: {
     kind: "list",
-    help: "Where to find the other hosts: peer URLs, host names or addresses with an optional port, or srv+NAME for DNS SRV records. Some may be down, or be this host.",
+    help: "Where to find the other hosts: peer URLs, host names or addresses with an optional port, or srv+NAME for DNS SRV records. Some may be down, or be this host. The flag may be repeated.",
+    accumulates: true,
   },
   size: {
     kind: "uint",
@@ -18,7 +19,8 @@ export const AGENT_FLAGS = {
   },
   "bootstrap-hosts": {
     kind: "list",
-    help: "Names (--name) of the only hosts that may create the cluster; all others only join. By default every host with --bootstrap-expect may.",
+    help: "Names (--name) of the only hosts that may create the cluster; all others only join. By default every host with --bootstrap-expect may. The flag may be repeated.",
+    accumulates: true,
   },
   "host-id": {
     kind: "string",

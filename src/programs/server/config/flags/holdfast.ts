@@ -84,6 +84,7 @@ export const HOLDFAST_FLAGS = {
   "witness-dir": {
     kind: "string",
     help: "Directory on another volume that records this member's progress, so that it can detect a disk rollback without peers.",
+    createsPath: true,
   },
   compat: {
     kind: "string",

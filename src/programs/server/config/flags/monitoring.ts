@@ -89,6 +89,7 @@ export const LOGGING_FLAGS = {
 
 export const AUDIT_FLAGS = {
   "audit-log": {
+    createsPath: true,
     kind: "string",
     help: "File that gets a JSON line for each change and each denial, or - for stdout. Empty turns the audit log off.",
   },
@@ -103,6 +104,7 @@ export const AUDIT_FLAGS = {
     help: "Number of rotated audit logs to retain. 0 retains all.",
   },
   "audit-log-maxage": {
+    countsDays: true,
     kind: "uint",
     default: "0",
     help: "At a rotation, delete rotated audit logs that are older than this many days. 0 sets no limit.",

@@ -21,8 +21,12 @@ export interface FlagSpec {
   /** The field of the member's settings that receives the value. */
   readonly setting?: keyof MemberSettings;
 
-  /** For a list: on the command line, a repeated flag adds to it instead of replacing it. */
+  /** For a list: a repeated flag, or key in the configuration file, adds to it instead of replacing it. */
   readonly accumulates?: true;
+  /** A path that the member creates: a value that looks like a URL or is quoted is rejected. */
+  readonly createsPath?: true;
+  /** A number of days, which may end in `d`. */
+  readonly countsDays?: true;
   /** The only values allowed. The consumer's type is their union. */
   readonly choices?: readonly string[];
   /** Zero and negative values are rejected. */

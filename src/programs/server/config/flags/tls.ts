@@ -8,7 +8,8 @@ export const TLS_FLAGS = {
   },
   "tls-san": {
     kind: "list",
-    help: "Further host names and IP addresses for the certificate from --cluster-secret-file, such as a load balancer's. The host's own, and those in its URLs, are always included.",
+    help: "Further host names and IP addresses for the certificate from --cluster-secret-file, such as a load balancer's. The host's own, and those in its URLs, are always included. The flag may be repeated.",
+    accumulates: true,
   },
   "tls-transition": {
     kind: "bool",
