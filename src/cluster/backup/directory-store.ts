@@ -77,11 +77,14 @@ export class DirectoryStore implements ObjectStore {
     return readChunks(this.disk, this.describe(name), offset);
   }
 
+  write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.writeVerified(name, chunks);
+  }
+
   /** `verify` gets the path of the synced temporary file, and replaces the default check. */
-  async write(
+  async writeVerified(
     name: string,
     chunks: AsyncIterable<Uint8Array>,
-    _expectedBytes?: number,
     verify?: (path: string) => Promise<void>,
   ): Promise<void> {
     const disk = this.disk;

@@ -60,12 +60,17 @@ export class SnapshotUploader {
           this.#paced(watchdog.guard(withChecksum(snapshot, digests))),
           sent,
         );
-        await local.write(path, chunks, snapshot.sizeBytes, async (written) =>
+        await local.writeVerified(path, chunks, async (written) =>
           this.#verify({ path: written, applied, revision, wanted: await hashing }),
         );
       } else {
         const encoded = location.encode(this.#paced(watchdog.guard(snapshot.read(0))), true);
-        await store.write(path, this.#counted(encoded, sent), snapshot.sizeBytes);
+        await store.write(
+          path,
+          this.#counted(encoded, sent),
+          snapshot.sizeBytes,
+          watchdog.progressed,
+        );
       }
     } catch (error) {
       throw this.#isStopped ? new BackupStopped() : error;
@@ -143,10 +148,13 @@ export class SnapshotUploader {
     };
     const wait = (): Timer => this.#parts.timers.after(STALLED_MS, end);
     let timer = wait();
+    const progressed = (): void => {
+      timer.cancel();
+      if (isOpen) timer = wait();
+    };
     const proceed = (): void => {
       if (!isOpen) throw new Error(`writes to the backup location stalled for ${STALLED_MS} ms`);
-      timer.cancel();
-      timer = wait();
+      progressed();
     };
     async function* guard(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       proceed();
@@ -156,6 +164,6 @@ export class SnapshotUploader {
       }
       end();
     }
-    return { guard, end };
+    return { guard, progressed, end };
   }
 }

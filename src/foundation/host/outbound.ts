@@ -7,6 +7,7 @@ export { systemClock } from "./clock.ts";
 export { connect, type ConnectOptions } from "./connect.ts";
 export { systemEntropy } from "./entropy.ts";
 export { NameLookup } from "./name-lookup.ts";
+export { bypassesProxy, isLoopback } from "./no-proxy.ts";
 export { lookupSrv } from "./srv-lookup.ts";
 export { holdingTimers, systemTimers } from "./timers.ts";
 export { trusting } from "./trust-store.ts";

@@ -18,8 +18,14 @@ export interface ObjectStore {
   /**
    * Stores `chunks` durably, with bounded memory. If `chunks` throws, no object appears. A chunk
    * is borrowed until the next one is requested. `expectedBytes` is an estimate of the total.
+   * A store that buffers megabytes calls `onProgress` as they leave, also while it takes no chunk.
    */
-  write(name: string, chunks: AsyncIterable<Uint8Array>, expectedBytes?: number): Promise<void>;
+  write(
+    name: string,
+    chunks: AsyncIterable<Uint8Array>,
+    expectedBytes?: number,
+    onProgress?: () => void,
+  ): Promise<void>;
   /** Removes an object. A missing one is no error. */
   remove(name: string): Promise<void>;
   /**

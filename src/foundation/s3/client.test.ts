@@ -230,7 +230,7 @@ test("TLS and proxies: a private CA, a tunnel, and a proxy's password kept out o
   assert.deepEqual(tunnels, []);
   await remove(`s3.localhost:${port}`, trusted);
   assert.deepEqual(tunnels, [`s3.localhost:${port}`]);
-  const refused = { ...trusted, HTTPS_PROXY: `http://user:wrong@127.0.0.1:${proxyPort}` };
+  const refused = { ...trusted, https_proxy: `http://user:wrong@127.0.0.1:${proxyPort}` };
   await assert.rejects(remove(`s3.localhost:${port}`, refused), /^(?!.*wrong).*407/);
 });
 
@@ -263,4 +263,53 @@ test("backoffMs: doubles with jitter up to 20 s, and obeys throttling and Retry-
     [3000, 1e9].map((retryAfterMs) => delay({ retryAfterMs }, 1, 0)),
     [3000, 20_000],
   );
+});
+
+test("write: a policy demands encryption → met by whole and multipart uploads, or else named", async (t) => {
+  const header = "x-amz-server-side-encryption";
+  const { url, requests } = await startMock(t, (request) => {
+    const isAsked = request.headers[header] !== undefined;
+    if (parameter(request, "uploadId") === null) {
+      if (!isAsked) return error(403, "AccessDenied");
+    } else if (isAsked) return error(400, "InvalidArgument");
+    // With KMS, an ETag is no MD5.
+    if (request.method === "PUT") return { headers: { etag: "opaque" } };
+    const root = `${isAsked ? "Initiate" : "Complete"}MultipartUploadResult`;
+    return { body: `<${root}><UploadId>u</UploadId></${root}>` };
+  });
+  const write = (env: object, bytes: number): Promise<void> =>
+    openStore(t, "s3://bucket", { env: { ...s3Env(url), ...env } }).write(
+      "o",
+      chunksOf(Buffer.alloc(bytes)),
+    );
+  await write({ AWS_S3_SSE: "AES256" }, 1);
+  await write({ AWS_S3_SSE_KMS_KEY_ID: "alias/k" }, 8 * MIB + 1);
+  assert.deepEqual(
+    requests.map(({ headers }) => [headers[header], headers[`${header}-aws-kms-key-id`]].join("")),
+    ["AES256", "aws:kmsalias/k", "", "", ""],
+  );
+  assert.match(requests[0]?.headers.authorization ?? "", /SignedHeaders=\S*server-side-encryption/);
+  await assert.rejects(write({}, 1), /AccessDenied.* set AWS_S3_SSE /);
+});
+
+test("write: the service reads for longer than the limit on silence → one attempt, with progress", {
+  skip: process.platform !== "linux",
+}, async (t) => {
+  let attempts = 0;
+  async function readSlowly(request: AsyncIterable<Buffer>): Promise<void> {
+    attempts += 1;
+    // Most of the body waits in the kernel, so that no write completes meanwhile.
+    for await (const chunk of request) await sleep(chunk.length / 600);
+  }
+  const server = createServer((request, response) => {
+    void readSlowly(request).then(() => response.writeHead(200, { etag: "e" }).end());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const env = s3Env(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const store = openStore(t, "s3://bucket", { env, timing: { stallMs: 3_000 } });
+  let reports = 0;
+  await store.write("o", chunksOf(Buffer.alloc(3 * MIB)), 0, () => (reports += 1));
+  assert.equal(attempts, 1);
+  assert.ok(reports > 0);
 });

@@ -55,6 +55,8 @@ export interface S3Request {
   readonly isLongTransfer?: boolean;
   /** The service may work on it silently for minutes. */
   readonly isSlow?: boolean;
+  /** Called whenever the network has taken more of the body. */
+  readonly onProgress?: (() => void) | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -78,6 +80,11 @@ export class S3Client {
   constructor(parts: ClientParts) {
     this.#parts = parts;
     this.#region = parts.settings.region;
+  }
+
+  /** The headers of a request that creates an object. Its parts must not have them. */
+  get encryptionHeaders(): Readonly<Record<string, string>> {
+    return this.#parts.settings.encryptionHeaders;
   }
 
   /** Sends a request whose response is a document or empty. `parse` may throw to cause a retry. */
@@ -116,14 +123,15 @@ export class S3Client {
     isStreamed: boolean,
   ): Promise<{ response: HttpResponse; root?: Element | undefined }> {
     const { bucket, settings, transport, clock, timing } = this.#parts;
-    const { method, body, permission, signal } = request;
+    const { method, body, permission, onProgress, signal } = request;
     const stallMs = timing.stallMs * (request.isSlow === true ? 10 : 1);
     for (let corrections = 0; ; corrections += 1) {
       const credentials = await unlessAborted(this.#parts.credentials.get(), signal);
       const signing = { credentials, region: this.#region, clockOffsetMs: this.#clockOffsetMs };
       const url = bucketUrl(settings, bucket, signing.region);
       const { path, headers, signature } = sign(request, bodyHeaders, url, signing, clock);
-      const response = await transport.send({ method, url, path, headers, body, stallMs, signal });
+      const sent = { method, url, path, headers, body, stallMs, onProgress, signal };
+      const response = await transport.send(sent);
       const isSuccess = response.status >= 200 && response.status < 300;
       if (isSuccess && isStreamed) return { response };
 

@@ -1,9 +1,10 @@
 /** Temporary credentials from STS, from a container's agent, and from EC2 instance metadata. */
 import { readFile } from "node:fs/promises";
 import { parseJsonObject } from "#base";
+import { isLoopback } from "#host/outbound";
 import type { Clock } from "#io";
 import { Failure, isTransient, isTransientStatus, sanitize } from "./failure.ts";
-import { type Env, isLoopback, parseEndpoint, variable } from "./settings.ts";
+import { type Env, parseEndpoint, variable } from "./settings.ts";
 import { unreadable } from "./shared-files.ts";
 import { readDocument, type Transport } from "./transport.ts";
 import { childrenOf, rootOf, textOf } from "./xml.ts";

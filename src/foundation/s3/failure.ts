@@ -75,6 +75,7 @@ export interface RequestContext {
   readonly origin: string;
 }
 
+const ENCRYPTION_VARIABLES = "AWS_S3_SSE or AWS_S3_SSE_KMS_KEY_ID";
 const BAD_KEY = /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidSecurity|Unauthorized)$/;
 const BAD_TOKEN = /^(ExpiredToken|InvalidToken|InvalidTokenId|TokenRefreshRequired)$/;
 const FULL = /QuotaExceeded|StorageFull|InsufficientCapacity/;
@@ -127,8 +128,14 @@ function classify(error: ServiceError, context: RequestContext): [string, Failur
   if (TRANSIENT.test(code) || isTransientStatus(status)) {
     return [`check the service at ${origin}, and try again`, { isTransient: true }];
   }
+  const isWrite = permission === "s3:PutObject";
   if (status === 403) {
-    return [`allow ${permission} for the credentials from ${credentialSource}`, { code: "EACCES" }];
+    const remedy = `allow ${permission} for the credentials from ${credentialSource}`;
+    const hint = `; if the bucket's policy demands encryption, set ${ENCRYPTION_VARIABLES}`;
+    return [isWrite ? remedy + hint : remedy, { code: "EACCES" }];
+  }
+  if (/kms|encrypt/i.test(`${code} ${error.message}`)) {
+    return [isWrite ? `check ${ENCRYPTION_VARIABLES}` : "check the object's KMS key", {}];
   }
   return [`check AWS_ENDPOINT_URL and AWS_REGION (the request went to ${origin})`, {}];
 }

@@ -148,3 +148,28 @@ test("credential URLs: a container's token goes over plain HTTP only to the host
   const overridden = instanceMetadataUrl({ AWS_EC2_METADATA_SERVICE_ENDPOINT: "http://[::1]:1" });
   assert.equal(overridden.host, "[::1]:1");
 });
+
+test("settingsOf: FIPS → the FIPS endpoints of S3 and STS, unless an endpoint is given", async () => {
+  const hosts = async (env: Env, config?: string): Promise<string> => {
+    const found = await settings(env, config);
+    return `${bucketUrl(found, "bkt", found.region).host} ${found.stsEndpoint.host}`;
+  };
+  const fips = { AWS_USE_FIPS_ENDPOINT: "True" };
+  assert.equal(
+    await hosts(fips),
+    "bkt.s3-fips.us-east-1.amazonaws.com sts-fips.us-east-1.amazonaws.com",
+  );
+  assert.equal(
+    await hosts({ AWS_REGION: "us-gov-west-1" }, "[default]\nuse_fips_endpoint = true"),
+    "bkt.s3-fips.us-gov-west-1.amazonaws.com sts.us-gov-west-1.amazonaws.com",
+  );
+  assert.equal(await hosts({ ...fips, AWS_ENDPOINT_URL: "https://own.test" }), "own.test own.test");
+  await assert.rejects(hosts({ ...fips, AWS_REGION: "cn-north-1" }), /unset AWS_USE_FIPS_ENDPOINT/);
+  await assert.rejects(hosts({ AWS_USE_FIPS_ENDPOINT: "1" }), /FIPS_ENDPOINT .* true or false/);
+});
+
+test("settingsOf: encryption settings that cannot work → an error that names the variable", async () => {
+  await assert.rejects(settings({ AWS_S3_SSE: "kms" }), /AWS_S3_SSE must be AES256, aws:kms/);
+  await assert.rejects(settings({ AWS_S3_SSE: "AES256", AWS_S3_SSE_KMS_KEY_ID: "k" }), /no KMS/);
+  await assert.rejects(settings({ AWS_S3_SSE_KMS_KEY_ID: "a\nb" }), /KMS_KEY_ID is not valid/);
+});

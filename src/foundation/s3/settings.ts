@@ -67,6 +67,10 @@ export interface Settings {
   /** Undefined means AWS. */
   readonly s3Endpoint: URL | undefined;
   readonly stsEndpoint: URL;
+  /** AWS is reached at its FIPS endpoints. */
+  readonly usesFips: boolean;
+  /** Ask the service to encrypt a new object. */
+  readonly encryptionHeaders: Readonly<Record<string, string>>;
   readonly addressingStyle: string;
   readonly attemptsMax: number;
   readonly caBundlePath: string | undefined;
@@ -102,15 +106,42 @@ export function settingsOf(env: Env, profile: Profile): Settings {
   if (!["auto", "path", "virtual"].includes(addressingStyle)) {
     throw new Failure("AWS_S3_ADDRESSING_STYLE (addressing_style) must be auto, path or virtual");
   }
+  const fips = (setting("AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint") ?? "false").toLowerCase();
+  // The AWS CLI takes "1" for false, which would silently leave the endpoints that were asked for.
+  if (!["true", "false", "0"].includes(fips)) {
+    throw new Failure("AWS_USE_FIPS_ENDPOINT (use_fips_endpoint) must be true or false");
+  }
+  const usesFips = fips === "true";
   const caBundle = setting("AWS_CA_BUNDLE", "ca_bundle");
   return {
     region,
     s3Endpoint: endpoint("s3"),
-    stsEndpoint: endpoint("sts") ?? awsEndpoint("sts", region),
+    stsEndpoint: endpoint("sts") ?? awsEndpoint("sts", region, usesFips),
+    usesFips,
+    encryptionHeaders: encryptionHeadersOf(env),
     addressingStyle,
     attemptsMax,
     caBundlePath: caBundle && expandHome(caBundle, env),
   };
+}
+
+/** The AWS CLI has these only as the options --sse and --sse-kms-key-id. */
+function encryptionHeadersOf(env: Env): Record<string, string> {
+  const keyId = variable(env, "AWS_S3_SSE_KMS_KEY_ID");
+  const method = variable(env, "AWS_S3_SSE") ?? (keyId && "aws:kms");
+  if (method === undefined) return {};
+  if (!["AES256", "aws:kms", "aws:kms:dsse"].includes(method)) {
+    throw new Failure("AWS_S3_SSE must be AES256, aws:kms or aws:kms:dsse");
+  }
+  const header = "x-amz-server-side-encryption";
+  if (keyId === undefined) return { [header]: method };
+  if (method === "AES256") {
+    throw new Failure("AWS_S3_SSE=AES256 uses no KMS key; unset it or AWS_S3_SSE_KMS_KEY_ID");
+  }
+  if (!/^[!-~]+$/.test(keyId)) {
+    throw new Failure("AWS_S3_SSE_KMS_KEY_ID is not valid; set it to the key's ARN");
+  }
+  return { [header]: method, [`${header}-aws-kms-key-id`]: keyId };
 }
 
 /** `source` names the setting. The error does not quote `text`, which may hold a password. */
@@ -120,13 +151,16 @@ export function parseEndpoint(text: string, source: string): URL {
   throw new Failure(`${source} is not valid; write https://HOST[:PORT], without credentials`);
 }
 
-function awsEndpoint(service: string, region: string): URL {
+function awsEndpoint(service: "s3" | "sts", region: string, usesFips: boolean): URL {
   const domain = PARTITION_DOMAINS.get(region.split("-")[0]) ?? "amazonaws.com";
-  return new URL(`https://${service}.${region}.${domain}`);
-}
-
-export function isLoopback({ hostname }: URL): boolean {
-  return /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/.test(hostname);
+  if (usesFips && service === "s3" && region.startsWith("cn-")) {
+    throw new Failure(
+      `S3 has no FIPS endpoint in ${region}; unset AWS_USE_FIPS_ENDPOINT (use_fips_endpoint)`,
+    );
+  }
+  // In GovCloud, the ordinary endpoint of STS is the FIPS one.
+  const hasSuffix = usesFips && !(service === "sts" && region.startsWith("us-gov-"));
+  return new URL(`https://${service}${hasSuffix ? "-fips" : ""}.${region}.${domain}`);
 }
 
 /**
@@ -134,8 +168,8 @@ export function isLoopback({ hostname }: URL): boolean {
  * wildcard certificate would not match. Other services get it in the path, which needs no DNS.
  */
 export function bucketUrl(settings: Settings, bucket: string, region: string): URL {
-  const { s3Endpoint, addressingStyle } = settings;
-  const { protocol, host, pathname } = s3Endpoint ?? awsEndpoint("s3", region);
+  const { s3Endpoint, usesFips, addressingStyle } = settings;
+  const { protocol, host, pathname } = s3Endpoint ?? awsEndpoint("s3", region, usesFips);
   const path = pathname.replace(/\/*$/, "/");
   const isVirtual =
     addressingStyle === "auto"

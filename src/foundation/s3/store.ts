@@ -78,9 +78,14 @@ class S3Store implements ObjectStore {
     }
   }
 
-  write(name: string, chunks: AsyncIterable<Uint8Array>, expectedBytes = 0): Promise<void> {
+  write(
+    name: string,
+    chunks: AsyncIterable<Uint8Array>,
+    expectedBytes = 0,
+    onProgress?: () => void,
+  ): Promise<void> {
     const written = this.#run("write", name, async (client, signal) => {
-      const upload = new Upload(client, this.#key(name), expectedBytes);
+      const upload = new Upload(client, this.#key(name), expectedBytes, onProgress);
       try {
         await unlessAborted(upload.run(chunks), signal);
       } catch (error) {

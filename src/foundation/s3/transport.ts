@@ -4,7 +4,9 @@ import { createSecureContext } from "node:tls";
 import { errorText } from "#base";
 import { NameLookup, trusting } from "#host/outbound";
 import { Failure, invalidResponse } from "./failure.ts";
-import { type Env, isLoopback, variable } from "./settings.ts";
+import { proxyVariables, TunnelAgent } from "./proxy.ts";
+import { sendQueueBytes } from "./send-queue.ts";
+import type { Env } from "./settings.ts";
 import { nextIteration, unlessAborted } from "./waiting.ts";
 
 // Importing node:http would load all of fetch.
@@ -12,7 +14,11 @@ const http = process.getBuiltinModule("node:http");
 const https = process.getBuiltinModule("node:https");
 
 /** A body is written in slices, so that TLS encrypts little at a time and progress is visible. */
-const SLICE_BYTES = 256 * 1024;
+const SLICE_BYTES = 64 * 1024;
+/** A larger body waits for "100 Continue". */
+const UNASKED_BYTES_MAX = 256 * 1024;
+/** How often the send queue is looked at within the limit on silence, if no write completes. */
+const QUEUE_CHECKS = 4;
 /** Above the largest page of a listing: 1 000 keys of 1 024 percent-encoded bytes. */
 const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
 /** Idle connections are closed before a server or a NAT gateway drops them silently. */
@@ -30,6 +36,8 @@ export interface HttpRequest {
   readonly body?: Uint8Array | undefined;
   /** The exchange fails if no byte moves for this long. */
   readonly stallMs: number;
+  /** Called whenever the network has taken more of the body. */
+  readonly onProgress?: (() => void) | undefined;
   /** Bypasses any proxy. */
   readonly isDirect?: boolean;
   readonly signal: AbortSignal;
@@ -62,7 +70,7 @@ export class Transport {
       ? { ...request.headers, expect: "100-continue" }
       : request.headers;
     signal.throwIfAborted();
-    const agent = this.#agentFor(url, request.isDirect === true || isLoopback(url));
+    const agent = this.#agentFor(request);
     const { request: open } = url.protocol === "https:" ? https : http;
     return new Exchange(open(url.origin, { method, path, headers, agent }), request).response();
   }
@@ -71,19 +79,16 @@ export class Transport {
     for (const agent of this.#agents.values()) agent.destroy();
   }
 
-  #agentFor({ protocol }: URL, isDirect: boolean): Agent {
-    const key = `${protocol}${isDirect}`;
+  #agentFor({ url, isDirect = false }: HttpRequest): Agent {
+    const proxyEnv = isDirect ? undefined : proxyVariables(this.#env, url);
+    const key = `${url.protocol}${proxyEnv === undefined}`;
     let agent = this.#agents.get(key);
     if (agent !== undefined) return agent;
-    const options = {
-      keepAlive: true,
-      timeout: IDLE_MS,
-      lookup: this.#names.lookup,
-      proxyEnv: isDirect ? undefined : proxyVariables(this.#env, protocol),
-    };
+    const options = { keepAlive: true, timeout: IDLE_MS, lookup: this.#names.lookup, proxyEnv };
+    const TlsAgent = proxyEnv === undefined ? https.Agent : TunnelAgent;
     agent =
-      protocol === "https:"
-        ? new https.Agent({ ...options, secureContext: createSecureContext(trusting(this.#ca)) })
+      url.protocol === "https:"
+        ? new TlsAgent({ ...options, secureContext: createSecureContext(trusting(this.#ca)) })
         : new http.Agent(options);
     this.#agents.set(key, agent);
     return agent;
@@ -95,21 +100,7 @@ export class Transport {
  * and its response would be lost if a large body were still being written.
  */
 function needsConsent({ body }: HttpRequest): boolean {
-  return (body?.length ?? 0) > SLICE_BYTES;
-}
-
-/** The proxy for `protocol`, in the form that Node.js takes. As in Go, the scheme is optional. */
-function proxyVariables(env: Env, protocol: string): Record<string, string> | undefined {
-  const either = (name: string): string | undefined =>
-    variable(env, name) ?? variable(env, name.toLowerCase());
-  const name = protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
-  const value = either(name);
-  if (value === undefined) return undefined;
-  const url = URL.parse(value.includes("://") ? value : `http://${value}`);
-  if (url === null || !/^https?:$/.test(url.protocol)) {
-    throw new Failure(`${name} is not valid; set it to http://HOST:PORT`);
-  }
-  return { [name]: url.href, NO_PROXY: either("NO_PROXY") ?? "" };
+  return (body?.length ?? 0) > UNASKED_BYTES_MAX;
 }
 
 class Exchange {
@@ -118,6 +109,8 @@ class Exchange {
   /** Aborted with the first reason for which the exchange cannot go on. */
   readonly #failed = new AbortController();
   #stall: NodeJS.Timeout | undefined;
+  #queueCheck: NodeJS.Timeout | undefined;
+  #queuedBytes: number | undefined;
   #hasResponse = false;
 
   constructor(call: ClientRequest, request: HttpRequest) {
@@ -131,7 +124,14 @@ class Exchange {
   async response(): Promise<HttpResponse> {
     const arrived = new Promise<IncomingMessage>((resolve) => this.#call.on("response", resolve));
     this.#writeBody().catch((error: unknown) => this.#failed.abort(error));
-    const message = await this.#wait(arrived);
+    const { body, stallMs } = this.#request;
+    if (body !== undefined) {
+      this.#queueCheck = setInterval(() => void this.#checkQueue(), stallMs / QUEUE_CHECKS);
+    }
+    const message = await this.#wait(arrived).finally(() => {
+      clearInterval(this.#queueCheck);
+      this.#queueCheck = undefined;
+    });
     this.#hasResponse = true;
     return {
       status: message.statusCode ?? 0,
@@ -150,9 +150,26 @@ class Exchange {
       const slice = body.subarray(at, at + SLICE_BYTES);
       await new Promise((resolve) => this.#call.write(slice, resolve));
       await nextIteration();
-      this.#stall?.refresh();
+      this.#progressed();
     }
     if (!this.#isOver) this.#call.end(body.length === 0 ? undefined : body.subarray(at));
+  }
+
+  /** The kernel buffers megabytes, which a slow network may need minutes for. */
+  async #checkQueue(): Promise<void> {
+    const { socket } = this.#call;
+    const before = this.#queuedBytes ?? 0;
+    const bytes = socket === null ? undefined : await sendQueueBytes(socket);
+    if (bytes !== undefined && bytes < before) this.#progressed();
+    this.#queuedBytes = bytes;
+  }
+
+  #progressed(): void {
+    if (this.#isOver) return;
+    this.#queuedBytes = undefined;
+    this.#stall?.refresh();
+    this.#queueCheck?.refresh();
+    this.#request.onProgress?.();
   }
 
   /** A server may reject a request before it has read the body. */

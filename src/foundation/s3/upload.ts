@@ -17,7 +17,6 @@ const FIRST_BUFFER_BYTES = 64 * 1024;
 /** Copied in one iteration of the event loop. */
 const COPY_BYTES = 512 * 1024;
 const XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/";
-const OBJECT_TYPE = { "content-type": "application/octet-stream" };
 
 /** R2 requires parts of equal size, so it is fixed at the start, for twice the estimate. */
 export function partBytesFor(expectedBytes: number): number {
@@ -28,6 +27,8 @@ export class Upload {
   readonly #client: S3Client;
   readonly #key: string;
   readonly #partBytes: number;
+  readonly #objectHeaders: Readonly<Record<string, string>>;
+  readonly #onProgress: (() => void) | undefined;
   readonly #cancelled = new AbortController();
   readonly #etags: string[] = [];
   /** The parts being sent, oldest first. Each resolves to its buffer, and never rejects. */
@@ -35,8 +36,13 @@ export class Upload {
   #uploadId: string | undefined;
   #parts = 0;
 
-  constructor(client: S3Client, key: string, expectedBytes: number) {
+  constructor(client: S3Client, key: string, expectedBytes: number, onProgress?: () => void) {
     this.#client = client;
+    this.#objectHeaders = {
+      "content-type": "application/octet-stream",
+      ...client.encryptionHeaders,
+    };
+    this.#onProgress = onProgress;
     this.#key = key;
     this.#partBytes = partBytesFor(expectedBytes);
     setMaxListeners(0, this.#cancelled.signal);
@@ -68,7 +74,7 @@ export class Upload {
     }
     const body = buffer.subarray(0, filled);
     if (this.#uploadId === undefined) {
-      await this.#call({ method: "PUT", headers: OBJECT_TYPE, body }, etagOf);
+      await this.#call({ method: "PUT", headers: this.#objectHeaders, body }, etagOf);
       return;
     }
     const totalBytes = this.#parts * this.#partBytes + filled;
@@ -99,7 +105,8 @@ export class Upload {
   }
 
   #create(): Promise<string> {
-    return this.#call({ method: "POST", query: { uploads: "" }, headers: OBJECT_TYPE }, (reply) => {
+    const headers = this.#objectHeaders;
+    return this.#call({ method: "POST", query: { uploads: "" }, headers }, (reply) => {
       const uploadId = textOf(documentOf(reply, "InitiateMultipartUploadResult"), "UploadId");
       if (uploadId === "") throw invalidResponse("the upload has no ID");
       return uploadId;
@@ -149,7 +156,7 @@ export class Upload {
     parse: (reply: Reply) => T,
   ): Promise<T> {
     const common = { key: this.#key, permission: "s3:PutObject", signal: this.#cancelled.signal };
-    return this.#client.call({ ...request, ...common }, parse);
+    return this.#client.call({ ...request, ...common, onProgress: this.#onProgress }, parse);
   }
 }
 

@@ -1,0 +1,49 @@
+/** Which hosts are reached without the proxy that the environment names. */
+import { BlockList, isIP } from "node:net";
+
+export function isLoopback({ hostname }: URL): boolean {
+  return /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])$/.test(hostname);
+}
+
+/**
+ * Whether `url` is on this host, or in `noProxy`, the value of NO_PROXY. An entry is "*", a domain
+ * with its subdomains, or an address. As in curl it may be a CIDR block, as in the AWS CLI it may
+ * have a port, and as in Node.js it may be "*.DOMAIN" or "FIRST-LAST". Names are not resolved.
+ */
+export function bypassesProxy(url: URL, noProxy: string): boolean {
+  if (isLoopback(url)) return true;
+  const host = bare(url.hostname);
+  const port = url.port || (url.protocol === "https:" ? "443" : "80");
+  return (noProxy.toLowerCase().match(/[^\s,]+/g) ?? []).some((entry) => {
+    if (entry === "*") return true;
+    const [, name = entry, onlyPort = port] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? [];
+    if (onlyPort !== port) return false;
+    return isIP(host) === 0 ? isInDomain(host, bare(name)) : isInBlock(host, bare(name));
+  });
+}
+
+/** Without the brackets of an IPv6 address, or the last dot of a name. */
+function bare(host: string): string {
+  return host.replaceAll(/[[\]]|\.$/g, "");
+}
+
+function isInDomain(host: string, entry: string): boolean {
+  if (entry.startsWith("*.")) return host.endsWith(entry.slice(1));
+  return `.${host}`.endsWith(`.${entry.replace(/^\./, "")}`);
+}
+
+function isInBlock(address: string, entry: string): boolean {
+  const [family, bitsMax] =
+    isIP(address) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
+  const [, first = "", bits = bitsMax, last] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(entry) ?? [];
+  const isValid = [first, last ?? first].every((end) => isIP(end) === isIP(address));
+  if (!isValid || Number(bits) > bitsMax) return false;
+  if (last !== undefined) {
+    if (family === "ipv6") return false;
+    const number = (text: string): number => text.split(".").reduce((sum, n) => sum * 256 + +n, 0);
+    return number(first) <= number(address) && number(address) <= number(last);
+  }
+  const block = new BlockList();
+  block.addSubnet(first, Number(bits), family);
+  return block.check(address, family);
+}

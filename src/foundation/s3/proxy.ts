@@ -1,0 +1,66 @@
+/** The proxy variables, and an HTTPS agent that looks after its connections to a proxy. */
+import type { RequestOptions } from "node:https";
+import type { Duplex } from "node:stream";
+import { bypassesProxy } from "#host/outbound";
+import { Failure } from "./failure.ts";
+import { type Env, variable } from "./settings.ts";
+
+// Importing node:https would load all of fetch.
+const https = process.getBuiltinModule("node:https");
+
+/** For the connection, the tunnel and the TLS handshake together. */
+const OPEN_MS_MAX = 30_000;
+
+/**
+ * The proxy for `target` in the form that Node.js takes, or undefined if there is none. As in curl
+ * and the AWS CLI, a variable in lower case comes first, and the proxy's scheme is optional.
+ */
+export function proxyVariables(env: Env, target: URL): Record<string, string> | undefined {
+  const either = (name: string): string | undefined =>
+    variable(env, name.toLowerCase()) ?? variable(env, name);
+  const name = target.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
+  const [value, noProxy = ""] = [either(name), either("NO_PROXY")];
+  if (value === undefined || bypassesProxy(target, noProxy)) return undefined;
+  const url = URL.parse(value.includes("://") ? value : `http://${value}`);
+  if (url === null || !/^https?:$/.test(url.protocol) || /%(?![\da-f]{2})/i.test(url.href)) {
+    throw new Failure(
+      `${name} is not valid; set it to http://HOST:PORT, and percent-encode any password`,
+    );
+  }
+  return { [name]: url.href };
+}
+
+/**
+ * Node.js leaves the connection to a proxy that refused a tunnel open and without an error
+ * listener, so that a reset is an uncaught exception. It also never closes a tunnel in which the
+ * handshake hangs.
+ */
+export class TunnelAgent extends https.Agent {
+  readonly #opening = new Set<Duplex>();
+
+  override createConnection(
+    options: RequestOptions,
+    done?: (error: Error | null, stream: Duplex) => void,
+  ): Duplex {
+    const opened = (error: Error | null, stream: Duplex): void => {
+      settle();
+      if (error !== null) socket.destroy();
+      done?.(error, stream);
+    };
+    const socket = super.createConnection(options, opened) as Duplex;
+    const limit = setTimeout(() => socket.destroy(), OPEN_MS_MAX).unref();
+    const settle = (): void => {
+      clearTimeout(limit);
+      this.#opening.delete(socket);
+    };
+    this.#opening.add(socket);
+    // The request gets the error through `done`, or from the TLS socket inside the tunnel.
+    socket.on("error", settle).on("close", settle);
+    return socket;
+  }
+
+  override destroy(): void {
+    for (const socket of this.#opening) socket.destroy();
+    super.destroy();
+  }
+}
