@@ -30,6 +30,8 @@ async function start(t: TestContext, flags: number[], more: Partial<ClusterOptio
 
 const recordOf = (node: ClusterNode) => node.running.parts.state.current.machine.priorityRecord;
 
+const statesOf = (node: ClusterNode) => node.running.priorityFindings().map(({ state }) => state);
+
 function move(cluster: Cluster, from: ClusterNode, to: ClusterNode): Promise<void> {
   return cluster.settled(
     cluster.ask<void>(from, (member, waiter) => member.cluster.moveLeader(to.id, waiter)),
@@ -121,8 +123,44 @@ test("priority: the preferred member is cut off again and again → it waits lon
   await cutOff();
   await leads(m1);
   await cutOff();
-  await stays(m2, 10_000);
+  await stays(m2, 5_000);
+  const [found] = m2.running.priorityFindings();
+  assert.equal(found?.state, "preferred-leader-backoff");
+  assert.match(found.problem, /waits another \d+ s because it has lost leadership.* 2 times/);
+  assert.deepEqual(found.commands, ["holdfast ctl member priority --release"]);
+  await stays(m2, 5_000);
   await leads(m1);
+});
+
+test("priority: the preferred member cannot reach a member that the leader serves → it does not lead until it can", async (t) => {
+  const { cluster, m1, m2, m3, leads, stays } = await start(t, [3, 2, 1]);
+  await cluster.settled(m1.stop());
+  cluster.network.cut("m1", "m3");
+  await cluster.settled(m1.start());
+  await stays(m2, 10_000);
+  await cluster.settled(cluster.putOn(m3, "still", "served"));
+  const [found] = m2.running.priorityFindings();
+  assert.deepEqual([found?.state, found?.member], ["preferred-leader-disconnected", "m1"]);
+  assert.match(found?.problem ?? "", /no connection to m3/);
+  cluster.network.heal();
+  await cluster.until(() => statesOf(m2)[0] === "preferred-leader-waiting", "the short wait");
+  await leads(m1);
+  assert.deepEqual(cluster.nodes.flatMap(statesOf), []);
+});
+
+test("priority: a member is down for all → that does not keep the preferred member from leading", async (t) => {
+  const { m2, m3, leads, cluster, m1 } = await start(t, [2, 1, 1]);
+  m3.crash();
+  await cluster.settled(m1.running.priorities.set(m2.id, 9));
+  await leads(m2);
+});
+
+test("priority: the leader stops, and the next best cannot reach a member → another takes over", async (t) => {
+  const { cluster, m1, m3 } = await start(t, [9, 5, 3, 1, 1]);
+  cluster.network.cut("m2", "m5");
+  await cluster.run(2_000);
+  await cluster.settled(m1.stop());
+  assert.equal(cluster.leader()?.host, m3.host);
 });
 
 test("priority: a leader resigns and keeps running → it is not handed leadership again at once", async (t) => {
@@ -140,6 +178,7 @@ test("priority: move-leader holds through a restart of the preferred member, unt
   await cluster.settled(m1.stop());
   await cluster.settled(m1.start());
   await stays(m3, 8_000);
+  assert.deepEqual(statesOf(m3), ["leader-held"]);
   await cluster.settled(m2.running.priorities.release());
   await leads(m1);
   await move(cluster, m1, m3);

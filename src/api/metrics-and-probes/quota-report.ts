@@ -2,7 +2,7 @@
  * Prefix and user quotas as metrics and as findings. Anyone may read the metrics, so they name no
  * prefix or user. The findings do, and are for root only.
  */
-import { humanBytes } from "#base";
+import { humanBytes, shellWord } from "#base";
 import type { Member, QuotaStatus } from "#member";
 import type { MetricSource } from "#prometheus";
 import { describeQuota } from "#quotas";
@@ -64,8 +64,10 @@ export function quotaMetrics(quotas: Member["quotas"]): MetricSource[] {
 /** Findings about prefixes concern the cluster. Those about request rates concern this member. */
 export function quotaFindings({ quotas, name }: Pick<Member, "name" | "quotas">): Finding[] {
   const all = quotas.list();
-  const factsOf = ({ spec }: QuotaStatus, usage: string) => {
-    return { name: "", quota: describeQuota(spec), usage, isWarnOnly: spec.isWarnOnly };
+  const factsOf = (status: QuotaStatus, usage: string) => {
+    const { isWarnOnly } = status.spec;
+    const quota = describeQuota(status.spec);
+    return { name: "", quota, usage, isWarnOnly, raise: raiseCommands(status) };
   };
   const prefixes = all
     .filter((one) => fullnessOf(one) >= NEARLY_FULL)
@@ -82,6 +84,28 @@ export function quotaFindings({ quotas, name }: Pick<Member, "name" | "quotas">)
       return diagnose("rate-quota-exceeded", { ...factsOf(one, usage), name });
     });
   return [...prefixes.slice(0, FINDINGS_MAX), ...users.slice(0, FINDINGS_MAX)];
+}
+
+/** Raises each limit that is nearly reached to twice its use, and keeps the others. */
+function raiseCommands({ spec, bytes, keys, requestsPerSecond }: QuotaStatus): string[] {
+  const { user, prefix, isWarnOnly } = spec;
+  const name = user === "" ? prefix : user;
+  if (!/^[ -~]*$/.test(name)) return [];
+  const limits = [
+    ["bytes", bytes, spec.bytesMax],
+    ["keys", keys, spec.keysMax],
+    ["rate", requestsPerSecond, spec.requestsPerSecondMax],
+  ] as const;
+  const flags = limits
+    .filter(([, , limit]) => limit > 0)
+    .map(([flag, used, limit]) => {
+      return `--${flag}=${used / limit < NEARLY_FULL ? limit : 2 * Math.max(used, limit)}`;
+    });
+  if (isWarnOnly) flags.push("--warn-only");
+  const subject = `${user === "" ? "prefix" : "user"} ${shellWord(name)}`;
+  return [
+    `holdfast ctl quota set ${flags.join(" ")} ${name.startsWith("-") ? "-- " : ""}${subject}`,
+  ];
 }
 
 function usageOf({ spec, bytes, keys }: QuotaStatus): string {

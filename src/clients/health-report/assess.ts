@@ -1,7 +1,12 @@
 /** Interprets the status collected from a cluster: one row per member, and a list of findings. */
 import { quorumSize, type ZoneTolerance } from "#base";
 import { type Finding, findingText } from "#runbook";
-import { clusterFindings, memberFindings, withoutLaterSteps } from "./findings.ts";
+import {
+  clusterFindings,
+  ignoredPriorities,
+  memberFindings,
+  withoutLaterSteps,
+} from "./findings.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import { clusterVerdict } from "./member-check.ts";
 import { type MemberRow, type Role, rowOf } from "./member-row.ts";
@@ -61,6 +66,7 @@ export function assess(poll: ClusterPoll, minor: number, before?: ClusterPoll): 
       return memberFindings(one, rows[at] as MemberRow, context);
     }),
     ...timeoutFindings(poll),
+    ...ignoredPriorities(rows),
   ]);
   const isUnknown = unknownVoters > 0 && answeringVoters === 0 && failureTolerance >= 0;
   return {

@@ -20,7 +20,7 @@ function shareOf(metrics: MetricsPage | undefined, part: string, whole: string):
 
 /** With `hasNoSpace`, leaves out the warnings that the alarm's finding replaces. */
 export function capacityFindings(
-  name: string,
+  { name, revision }: { readonly name: string; readonly revision: number },
   metrics: MetricsPage,
   hasNoSpace: boolean,
 ): Finding[] {
@@ -33,7 +33,9 @@ export function capacityFindings(
   }
   const state = stateShareOf(metrics);
   if (state > STATE_SHARE_MAX && !hasNoSpace) {
-    found.push(diagnose("key-index-nearly-full", { name, percent: Math.round(state * 100) }));
+    found.push(
+      diagnose("key-index-nearly-full", { name, percent: Math.round(state * 100), revision }),
+    );
   }
   const freeBytes = bytesOf("holdfast_disk_free_bytes");
   const neededBytes =

@@ -1,4 +1,5 @@
 /** Diagnoses a cluster from its polled status, as findings that the runbook module defines. */
+import { PRIORITY_DEFAULT } from "#base";
 import { diagnose, type Finding, type StateName } from "#runbook";
 import { capacityFindings, STATE_SHARE_MAX, stateShareOf } from "./capacity.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
@@ -75,17 +76,31 @@ function quorumFindings({ failureTolerance, voters, hasMissing, hasLeader }: Vot
   ];
 }
 
+function revisionOf({ status, report }: MemberPoll): number {
+  return status?.header.revision ?? report?.revision ?? 0;
+}
+
 /** Alarms for all members, and those of removed members. */
 function ownerlessAlarms({ members, alarms }: ClusterPoll): Finding[] {
   const name = "";
+  const revision = Math.max(...members.map(revisionOf));
   return alarms
     .filter(({ memberId }) => !members.some(({ member }) => member.id === memberId))
     .map(({ memberId, alarm }) => {
       if (memberId === 0n && alarm === "corrupt") return diagnose("corrupt-cluster", { name });
-      if (memberId === 0n && alarm === "nospace") return diagnose("quota-exceeded", { name });
+      if (memberId === 0n && alarm === "nospace")
+        return diagnose("quota-exceeded", { name, revision });
       const facts = { name, alarm: alarm.toUpperCase(), id: memberId.toString(16) };
       return diagnose("alarm-of-removed-member", facts);
     });
+}
+
+/** A leader that reports no priority cannot say itself why a preferred member does not lead. */
+export function ignoredPriorities(rows: readonly MemberRow[]): Finding[] {
+  const leader = rows.find(({ role }) => role === "leader");
+  if (leader === undefined || leader.leaderPriority !== undefined) return [];
+  const isAnyPreferred = rows.some(({ leaderPriority = 0 }) => leaderPriority > PRIORITY_DEFAULT);
+  return isAnyPreferred ? [diagnose("leader-ignores-priorities", { name: leader.name })] : [];
 }
 
 /** The steps of a move to the cluster secret, in order. Each member reports the one it is at. */
@@ -128,13 +143,14 @@ export function memberFindings(
     ...(status?.errors.filter((error) => !COVERED_ERRORS.test(error)) ?? []),
   ];
   const percent = Math.round(quotaShare * 100);
+  const revision = revisionOf(poll);
   return [
     ...own,
     ...presenceFindings(poll, row),
     ...row.alarms.flatMap((alarm) => alarmFindings(alarm, poll, row, own)),
     ...details.map((detail) => diagnose("check-failed", { name, detail })),
     ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
-    ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
+    ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent, revision })] : []),
     ...resourceFindings(poll, row, context),
     ...(report?.warnings.filter((warning) => !isAboutPrefixQuota(warning)) ?? []),
   ];
@@ -170,12 +186,13 @@ function alarmFindings(
   own: readonly Finding[],
 ): Finding[] {
   const { name, quotaShare = 1 } = row;
+  const revision = revisionOf(poll);
   if (alarm === "NOSPACE" && stateShareOf(poll.metrics) > STATE_SHARE_MAX) {
-    return [diagnose("key-index-full", { name })];
+    return [diagnose("key-index-full", { name, revision })];
   }
   // NOSPACE well below the quota means that the disk is full, and compaction would not help.
   if (alarm === "NOSPACE") {
-    return [diagnose(quotaShare < SHARE_MAX ? "disk-full" : "quota-exceeded", { name })];
+    return [diagnose(quotaShare < SHARE_MAX ? "disk-full" : "quota-exceeded", { name, revision })];
   }
   if (own.length > 0) return [];
   if (alarm === "CORRUPT") return [diagnose("corrupt-member", { name })];
@@ -184,15 +201,16 @@ function alarmFindings(
   return [diagnose("check-failed", { name, detail: `alarm ${alarm}` })];
 }
 
-function resourceFindings(
-  { metrics }: MemberPoll,
-  row: MemberRow,
-  context: ClusterContext,
-): Finding[] {
+function resourceFindings(poll: MemberPoll, row: MemberRow, context: ClusterContext): Finding[] {
+  const { metrics } = poll;
   if (metrics === undefined) return [];
   const { name, fsyncSeconds = 0, clockSeconds = 0 } = row;
   const { names, present, before } = context;
-  const found = capacityFindings(name, metrics, row.alarms.includes("NOSPACE"));
+  const found = capacityFindings(
+    { name, revision: revisionOf(poll) },
+    metrics,
+    row.alarms.includes("NOSPACE"),
+  );
   if (fsyncSeconds > FSYNC_SECONDS_MAX) {
     found.push(diagnose("slow-disk", { name, p99: secondsText(fsyncSeconds) }));
   }

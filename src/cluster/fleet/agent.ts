@@ -5,6 +5,8 @@
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
 import type { Timer } from "#io";
+import type { Finding } from "#runbook";
+import { fleetFindings } from "./findings.ts";
 import { decideHost, type HostDecision } from "./host/decide.ts";
 import { Neighbors } from "./host/neighbors.ts";
 import { type HostState, HostStorage } from "./host/storage.ts";
@@ -151,6 +153,12 @@ export class Agent {
     const next = view.leader === undefined ? NO_LEADER : plan(view, this.#options.settings.size);
     const lagOf = (host: HostReport) => (local?.leaderTerm ? this.#observer.lag(host) : undefined);
     return statusOf(view, next, hosts, lagOf);
+  }
+
+  /** For `holdfast health`. Only the leader reports them, so that each is shown once. */
+  findings(): Finding[] {
+    if (this.#running?.local.leaderTerm === undefined) return [];
+    return fleetFindings(this.localStatus(), this.hosts(), this.#warnings.texts);
   }
 
   /** The fleet's status as the leader sees it, if the leader responds. */

@@ -18,6 +18,11 @@ export class HostWarnings {
     this.#delayMs = delayMs;
   }
 
+  /** The problems that have lasted long enough to be logged. */
+  get texts(): string[] {
+    return [...this.#problems].filter(([, { isLogged }]) => isLogged).map(([text]) => text);
+  }
+
   update(hosts: ObserverInput["hosts"], nowMs: number): void {
     const before = this.#problems;
     this.#problems = new Map();

@@ -227,6 +227,7 @@ export class MemberParts {
       isHeldBack: () => state.current.backend.overlayBytes > overlayBytesMax,
       isApplyHeld: () => stateRepair.isApplyHeld,
       isRead: () => watch.hub.hasWatchers || reads.isRecent,
+      disconnected: () => this.priorityTransfers.disconnected,
       digests: stateRepair.consistency,
       filter: {
         get mayCampaign() {
@@ -238,9 +239,9 @@ export class MemberParts {
       events: {
         leadershipChanged: () => this.#leadershipChanged(),
         evidence: (evidence) => this.#invariantViolated(evidence),
-        digestReported: (from, digest) => {
-          stateRepair.consistency.reported(from, digest);
-          this.priorityTransfers.answered(from, digest);
+        followerAnswered: (message) => {
+          stateRepair.consistency.reported(message.from, message.digest);
+          this.priorityTransfers.answered(message);
         },
         sendSnapshot: (message) => {
           if (fence.allows(message)) snapshots.send(message);

@@ -2,6 +2,7 @@
  * A running member: the `Member` interface over its components (parts.ts), their timers, and the
  * order in which they start and stop. startup/open-member.ts creates one.
  */
+import type { Finding } from "#runbook";
 import type { ApplyResponse, DowngradeInfo } from "#apply";
 import type { Caller } from "#auth";
 import type { AppliedPoint } from "#backend";
@@ -183,6 +184,11 @@ export class RaftMember implements Member {
 
   findings(): readonly MemberFinding[] {
     return this.parts.diagnosis.findings();
+  }
+
+  /** Why leader priorities do not move leadership. Unlike `findings`, these concern no probe. */
+  priorityFindings(): Finding[] {
+    return this.parts.priorityTransfers.findings();
   }
 
   get repairEvents(): readonly RepairEventRow[] {

@@ -1,7 +1,16 @@
 /** Problems that are diagnosed from the cluster's alarms. */
-import { error, type Facts, RAISE_MEMORY, warning } from "./row.ts";
+import {
+  compaction,
+  curedBy,
+  error,
+  type Facts,
+  IF_NOT_ENOUGH,
+  RAISE_MEMORY,
+  warning,
+} from "./row.ts";
 
-const DISARM = "`holdfast ctl alarm disarm`";
+const DISARM_COMMAND = "holdfast ctl alarm disarm";
+const DISARM = `\`${DISARM_COMMAND}\``;
 
 export const ALARM_STATES = {
   "corrupt-cluster": (_: Facts) =>
@@ -19,17 +28,27 @@ export const ALARM_STATES = {
       "`holdfast ctl repair log` shows what was found; without a healthy peer, copy its data " +
         "directory, then restore a backup with `holdfast utl snapshot restore`",
     ),
-  "quota-exceeded": (_: Facts) =>
-    error(
-      "alarm NOSPACE: the storage quota is used up",
-      "writes are rejected",
-      `delete keys and run \`holdfast ctl compaction\`, or raise --quota-backend-bytes; then ${DISARM}`,
+  "quota-exceeded": ({ revision }: Facts<{ revision: number }>) =>
+    curedBy(
+      error(
+        "alarm NOSPACE: the storage quota is used up",
+        "writes are rejected",
+        `discard the history with \`${compaction(revision)}\`, then ${DISARM}; ` +
+          `${IF_NOT_ENOUGH} raise --quota-backend-bytes`,
+      ),
+      compaction(revision),
+      DISARM_COMMAND,
     ),
-  "key-index-full": (_: Facts) =>
-    error(
-      "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit",
-      "writes are rejected",
-      `delete keys, run \`holdfast ctl compaction\` and then ${DISARM}; or ${RAISE_MEMORY}`,
+  "key-index-full": ({ revision }: Facts<{ revision: number }>) =>
+    curedBy(
+      error(
+        "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit",
+        "writes are rejected",
+        `discard the history with \`${compaction(revision)}\`, then ${DISARM}; ` +
+          `${IF_NOT_ENOUGH} ${RAISE_MEMORY}`,
+      ),
+      compaction(revision),
+      DISARM_COMMAND,
     ),
   "disk-full": (_: Facts) =>
     error(
@@ -39,12 +58,15 @@ export const ALARM_STATES = {
         `been larger than the rest of the quota: raise --quota-backend-bytes, then ${DISARM}`,
     ),
   "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
-    warning(
-      `alarm ${alarm} of removed member ${id}`,
-      // An alarm restored from a snapshot or raised manually may name an ID that was not removed.
-      alarm === "NOSPACE" || alarm === "CORRUPT"
-        ? "writes may be rejected while it stands"
-        : "none; the member is gone or is being replaced",
-      `if it stays for more than a minute, ${DISARM}`,
+    curedBy(
+      warning(
+        `alarm ${alarm} of removed member ${id}`,
+        // An alarm restored from a snapshot or raised manually may name an ID that was not removed.
+        alarm === "NOSPACE" || alarm === "CORRUPT"
+          ? "writes may be rejected while it stands"
+          : "none; the member is gone or is being replaced",
+        `if it stays for more than a minute, ${DISARM}`,
+      ),
+      DISARM_COMMAND,
     ),
 };

@@ -4,7 +4,7 @@
 export type Severity = "error" | "warning";
 
 export interface Finding {
-  /** The kind of problem, from states.ts. Any string, since a newer member may report new kinds. */
+  /** The problem's stable code. Any string, since a newer member may report new ones. */
   readonly state: string;
   readonly severity: Severity;
   /** The member's name; missing when the finding is about the cluster. */
@@ -15,6 +15,8 @@ export interface Finding {
   readonly risk: string;
   /** What to do next. */
   readonly action: string;
+  /** Shell commands that carry out `action`, in order. Missing if commands cannot do it. */
+  readonly commands?: readonly string[];
 }
 
 /** One line, the same in the log, in /readyz and in `holdfast health`. */
@@ -26,12 +28,14 @@ export function findingText({ member, problem, risk, action }: Finding): string 
 export function parseFindings(value: unknown): Finding[] {
   if (!Array.isArray(value)) return [];
   return value.flatMap((row: Partial<Record<keyof Finding, unknown>> | null) => {
-    const { state, severity, member, problem, risk, action } = row ?? {};
+    const { state, severity, member, problem, risk, action, commands } = row ?? {};
     const isText = [state, problem, risk, action, member ?? ""].every(
       (one) => typeof one === "string",
     );
     if (!isText || (severity !== "error" && severity !== "warning")) return [];
     const about = member === undefined ? {} : { member };
-    return [{ state, severity, ...about, problem, risk, action } as Finding];
+    const isList = Array.isArray(commands) && commands.every((one) => typeof one === "string");
+    const remedy = isList ? { action, commands } : { action };
+    return [{ state, severity, ...about, problem, risk, ...remedy } as Finding];
   });
 }

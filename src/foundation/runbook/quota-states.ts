@@ -1,29 +1,46 @@
 /** Problems of prefixes and users that have a quota. */
-import { type Facts, warning } from "./row.ts";
+import { curedBy, type Facts, warning } from "./row.ts";
 
-/** `quota` names the prefix or the user. `usage` is the share of the limit that is in use. */
-type QuotaFacts = Facts<{ quota: string; usage: string; isWarnOnly: boolean }>;
+/**
+ * `quota` names the prefix or the user, `usage` is the share of the limit that is in use, and `raise`
+ * is the command that raises it, if one can be typed.
+ */
+type QuotaFacts = Facts<{
+  quota: string;
+  usage: string;
+  isWarnOnly: boolean;
+  raise: readonly string[];
+}>;
 
 const RAISE_QUOTA = "raise the limit with `holdfast ctl quota set`";
 const WARN_ONLY_RISK = "nothing is refused while the quota is warn-only";
 
 export const QUOTA_STATES = {
-  "prefix-quota-nearly-full": ({ quota, usage, isWarnOnly }: QuotaFacts) =>
-    warning(
-      `the quota of ${quota} is nearly full: ${usage}`,
-      isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix will be refused at the limit",
-      `delete keys under the prefix, or ${RAISE_QUOTA}`,
+  "prefix-quota-nearly-full": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
+    curedBy(
+      warning(
+        `the quota of ${quota} is nearly full: ${usage}`,
+        isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix will be refused at the limit",
+        `delete keys under the prefix, or ${RAISE_QUOTA}`,
+      ),
+      ...raise,
     ),
-  "prefix-quota-full": ({ quota, usage, isWarnOnly }: QuotaFacts) =>
-    warning(
-      `the quota of ${quota} is used up: ${usage}`,
-      isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix are refused",
-      `delete keys under the prefix, or ${RAISE_QUOTA}`,
+  "prefix-quota-full": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
+    curedBy(
+      warning(
+        `the quota of ${quota} is used up: ${usage}`,
+        isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix are refused",
+        `delete keys under the prefix, or ${RAISE_QUOTA}`,
+      ),
+      ...raise,
     ),
-  "rate-quota-exceeded": ({ quota, usage, isWarnOnly }: QuotaFacts) =>
-    warning(
-      `${quota} recently went over its request rate quota: ${usage}`,
-      isWarnOnly ? WARN_ONLY_RISK : "the user's requests over the limit are refused",
-      `slow the client down, or ${RAISE_QUOTA}`,
+  "rate-quota-exceeded": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
+    curedBy(
+      warning(
+        `${quota} recently went over its request rate quota: ${usage}`,
+        isWarnOnly ? WARN_ONLY_RISK : "the user's requests over the limit are refused",
+        `slow the client down, or ${RAISE_QUOTA}`,
+      ),
+      ...raise,
     ),
 };

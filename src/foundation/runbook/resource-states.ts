@@ -1,5 +1,5 @@
 /** Problems that are diagnosed from a member's metrics. */
-import { type Facts, RAISE_MEMORY, warning } from "./row.ts";
+import { compaction, curedBy, type Facts, IF_NOT_ENOUGH, RAISE_MEMORY, warning } from "./row.ts";
 
 const SIZING_PAGE = "docs/operating/large-stores.md";
 
@@ -10,11 +10,15 @@ export const RESOURCE_STATES = {
       "its serializable reads are stale",
       "`holdfast health --watch` should show it catching up",
     ),
-  "quota-nearly-used": ({ percent }: Facts<{ percent: number }>) =>
-    warning(
-      `${percent} % of the storage quota is in use`,
-      "writes are rejected at 100 %",
-      "run `holdfast ctl compaction`, or raise --quota-backend-bytes",
+  "quota-nearly-used": ({ percent, revision }: Facts<{ percent: number; revision: number }>) =>
+    curedBy(
+      warning(
+        `${percent} % of the storage quota is in use`,
+        "writes are rejected at 100 %",
+        `discard the history with \`${compaction(revision)}\`; ` +
+          `${IF_NOT_ENOUGH} raise --quota-backend-bytes`,
+      ),
+      compaction(revision),
     ),
   "memory-nearly-used": ({ percent, limit }: Facts<{ percent: number; limit: string }>) =>
     warning(
@@ -22,11 +26,15 @@ export const RESOURCE_STATES = {
       "from 75 % it refuses writes and disconnects slow clients",
       `find heavy clients with \`holdfast ctl top --by client\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
     ),
-  "key-index-nearly-full": ({ percent }: Facts<{ percent: number }>) =>
-    warning(
-      `keys, revisions and leases use ${percent} % of their share of its memory limit`,
-      "writes are rejected at 100 %",
-      `delete keys and run \`holdfast ctl compaction\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
+  "key-index-nearly-full": ({ percent, revision }: Facts<{ percent: number; revision: number }>) =>
+    curedBy(
+      warning(
+        `keys, revisions and leases use ${percent} % of their share of its memory limit`,
+        "writes are rejected at 100 %",
+        `discard the history with \`${compaction(revision)}\`; ` +
+          `${IF_NOT_ENOUGH} ${RAISE_MEMORY} (${SIZING_PAGE})`,
+      ),
+      compaction(revision),
     ),
   "disk-nearly-full": ({ free, needed }: Facts<{ free: string; needed: string }>) =>
     warning(

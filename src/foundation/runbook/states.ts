@@ -7,6 +7,7 @@ import { CLUSTER_STATES } from "./cluster-states.ts";
 import { MEMBER_STATES } from "./member-states.ts";
 import { QUOTA_STATES } from "./quota-states.ts";
 import { RESOURCE_STATES } from "./resource-states.ts";
+import { RULE_STATES } from "./rule-states.ts";
 import { SETTING_STATES } from "./setting-states.ts";
 import type { Finding } from "./finding.ts";
 import type { Row } from "./row.ts";
@@ -18,11 +19,15 @@ const TABLE = {
   ...CLUSTER_STATES,
   ...RESOURCE_STATES,
   ...QUOTA_STATES,
+  ...RULE_STATES,
 };
 
 export type StateName = keyof typeof TABLE;
 type FactsOf = { [State in StateName]: Parameters<(typeof TABLE)[State]>[0] };
 const STATES: { [State in StateName]: (facts: FactsOf[State]) => Row } = TABLE;
+
+/** Every code, for the check of the reference. */
+export const STATE_NAMES = Object.keys(TABLE) as StateName[];
 
 /** Builds the finding for a state. A `name` of "" makes it a finding about the cluster. */
 export function diagnose<State extends StateName>(state: State, facts: FactsOf[State]): Finding {

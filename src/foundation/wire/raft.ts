@@ -289,6 +289,8 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 const UNREAD_TAG = 2004 << 3;
 /** Field 2005 of raftpb.Message, a string that etcd and Holdfast 0.1 skip. */
 const INCARNATION_TAG = (2005 << 3) | 2;
+/** Field 2006 of raftpb.Message, packed varints that etcd and Holdfast up to 0.3 skip. */
+const DISCONNECTED_TAG = (2006 << 3) | 2;
 
 export function emptyRaftMessage(): Message {
   return {
@@ -308,6 +310,7 @@ export function emptyRaftMessage(): Message {
     digest: undefined,
     note: undefined,
     isUnread: false,
+    disconnected: undefined,
     incarnation: undefined,
   };
 }
@@ -359,6 +362,12 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   if (message.incarnation !== undefined) {
     writer.uint(INCARNATION_TAG);
     writer.utf8(message.incarnation);
+  }
+  if (message.disconnected !== undefined) {
+    writer.uint(DISCONNECTED_TAG);
+    const mark = writer.beginMessage();
+    for (const id of message.disconnected) writer.big(id);
+    writer.endMessage(mark);
   }
 }
 
@@ -429,6 +438,12 @@ function readMessageField(reader: ByteReader, message: Message, tag: number): vo
     case INCARNATION_TAG:
       message.incarnation = reader.utf8();
       return;
+    case DISCONNECTED_TAG: {
+      const ids: bigint[] = [];
+      readIds(reader, tag, ids);
+      message.disconnected = ids;
+      return;
+    }
     case PEER_NOTE_TAG:
       message.note = reader.bytes();
       return;

@@ -31,12 +31,17 @@ export function chooseLeader(
 ): Candidate | undefined {
   // Wait for a better candidate that is about to be ready, so that leadership moves only once.
   const [best] = candidates
-    .filter((one) => one.priority > ownPriority && timeoutsLeft(one) <= SETTLE_TIMEOUTS)
+    .filter((one) => one.priority > ownPriority && !isInBackoff(one))
     .sort((a, b) => b.priority - a.priority || timeoutsLeft(a) - timeoutsLeft(b));
   return best !== undefined && timeoutsLeft(best) <= 0 ? best : undefined;
 }
 
-function timeoutsLeft({ healthyTimeouts, failures, hasResigned }: Candidate): number {
+/** The candidate waits for longer than every member does after it has become healthy. */
+export function isInBackoff(candidate: Candidate): boolean {
+  return timeoutsLeft(candidate) > SETTLE_TIMEOUTS;
+}
+
+export function timeoutsLeft({ healthyTimeouts, failures, hasResigned }: Candidate): number {
   const backoff = SETTLE_TIMEOUTS * BACKOFF_FACTOR ** Math.max(0, failures - 1);
   const wait = Math.min(backoff, BACKOFF_TIMEOUTS_MAX);
   return Math.max(wait, hasResigned ? RESIGNED_TIMEOUTS : 0) - healthyTimeouts;

@@ -5,12 +5,19 @@
 import { formatId } from "#datadir";
 import type { Logger, PeerNetwork } from "#io";
 import { NONE } from "#raft";
-import type { StateDigest } from "#wire";
+import { diagnose, type Finding } from "#runbook";
+import type { Message } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { MemberSettings } from "../settings.ts";
 import type { CurrentState } from "../store/state-ref.ts";
-import { type Candidate, chooseLeader, FORGET_TIMEOUTS } from "./choice.ts";
+import {
+  type Candidate,
+  chooseLeader,
+  FORGET_TIMEOUTS,
+  isInBackoff,
+  timeoutsLeft,
+} from "./choice.ts";
 import type { Priorities } from "./priorities.ts";
 import type { PriorityRecord } from "./record.ts";
 
@@ -18,7 +25,7 @@ export interface PriorityTransfersOptions {
   readonly id: bigint;
   readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
   readonly priorities: Pick<Priorities, "areEqual" | "isHeld" | "of" | "record">;
-  readonly state: CurrentState<"alarmSet" | "backend">;
+  readonly state: CurrentState<"alarmSet" | "backend" | "machine">;
   readonly driver: Pick<
     Driver,
     "committed" | "isLeader" | "leader" | "nowMs" | "progressOf" | "term" | "transferTerm"
@@ -36,15 +43,21 @@ interface Follower {
   answeredAtMs: number;
   /** Undefined if it reports no state digest, as etcd does not. */
   applied: number | undefined;
+  /** The members that it has no connection to. etcd and releases up to 0.3 report none. */
+  disconnected: readonly bigint[];
   /** Undefined while it is not healthy. */
   healthySinceMs: number | undefined;
 }
+
+const NOBODY: readonly bigint[] = [];
 
 export class PriorityTransfers {
   /** Transfers that priorities caused and that succeeded. */
   count = 0;
   /** Whether priorities may move leadership to a member now. The fleet agent replaces it. */
   allows: (id: bigint) => boolean = () => true;
+  /** What this member tells the leader: the members that it cannot reach, if priorities differ. */
+  disconnected: readonly bigint[] | undefined;
   readonly #options: PriorityTransfersOptions;
   readonly #followers = new Map<bigint, Follower>();
   /** The commit index at the ticks of the last election timeout, oldest first. */
@@ -77,11 +90,12 @@ export class PriorityTransfers {
   }
 
   /** A follower answered this leader. */
-  answered(from: bigint, digest: StateDigest | undefined): void {
+  answered({ from, digest, disconnected }: Message): void {
     if (this.#followers.size === 0) return;
     const follower = this.#followers.get(from);
     if (follower === undefined) return;
     follower.answeredAtMs = this.#options.driver.nowMs;
+    follower.disconnected = disconnected ?? NOBODY;
     // The response to an append reports an index that is rounded down.
     follower.applied = digest && Math.max(follower.applied ?? 0, digest.index);
   }
@@ -96,6 +110,7 @@ export class PriorityTransfers {
       .sort(
         (a, b) =>
           Number(this.allows(b)) - Number(this.allows(a)) ||
+          this.#strandedBy(a).length - this.#strandedBy(b).length ||
           priorities.of(b) - priorities.of(a) ||
           matchOf(b) - matchOf(a),
       )[0];
@@ -103,7 +118,9 @@ export class PriorityTransfers {
 
   tick(): void {
     const { id, driver, priorities, cluster, state } = this.#options;
-    if (!driver.isLeader || priorities.areEqual) return this.#forgetFollowers();
+    const { areEqual } = priorities;
+    this.disconnected = areEqual ? undefined : this.#ownDisconnected();
+    if (!driver.isLeader || areEqual) return this.#forgetFollowers();
     this.#forgetFailures();
     this.#sampleCommit();
     const candidates = cluster.voters.flatMap((one) => (one === id ? [] : this.#observe(one)));
@@ -112,6 +129,59 @@ export class PriorityTransfers {
     if (!isCurrent || priorities.isHeld || cluster.isTransferring) return;
     const target = chooseLeader(priorities.of(id), candidates);
     if (target !== undefined) this.#transfer(target);
+  }
+
+  /** On the leader: why each connected voter with a higher priority does not lead. */
+  findings(): Finding[] {
+    const { id: self, priorities, cluster } = this.#options;
+    const preferred = [...this.#followers].filter(
+      ([id, follower]) =>
+        cluster.voters.includes(id) &&
+        priorities.of(id) > priorities.of(self) &&
+        !this.#isSilent(follower),
+    );
+    if (preferred.length === 0) return [];
+    if (priorities.isHeld) return [diagnose("leader-held", { name: this.#nameOf(self) })];
+    return preferred.map(([id, follower]) => this.#explain(id, follower));
+  }
+
+  #explain(id: bigint, follower: Follower): Finding {
+    const name = this.#nameOf(id);
+    const waiting = (cause: string): Finding =>
+      diagnose("preferred-leader-waiting", { name, cause });
+    const peers = this.#strandedBy(id).map((peer) => this.#nameOf(peer));
+    if (peers.length > 0) return diagnose("preferred-leader-disconnected", { name, peers });
+    if (!this.allows(id)) return waiting("the fleet restarts or drains its host");
+    const candidate = this.#candidateOf(id, follower);
+    if (candidate === undefined) return waiting("it lags behind the leader or has an alarm");
+    if (!isInBackoff(candidate)) return waiting("it has been healthy for only a moment");
+    const { electionTimeoutMs } = this.#options.settings;
+    const seconds = Math.ceil((timeoutsLeft(candidate) * electionTimeoutMs) / 1_000);
+    const cause = candidate.hasResigned
+      ? "it gave up leadership and kept running, as a member with a slow disk does"
+      : `it has lost leadership, or failed to take it, ${candidate.failures} times`;
+    return diagnose("preferred-leader-backoff", { name, cause, seconds });
+  }
+
+  #nameOf(id: bigint): string {
+    const members = this.#options.state.current.machine.members();
+    return members.find((member) => member.id === id)?.name || formatId(id);
+  }
+
+  #ownDisconnected(): bigint[] | undefined {
+    const { id: self, state, network } = this.#options;
+    const ids = state.current.machine
+      .members()
+      .map(({ id }) => id)
+      .filter((id) => id !== self && network.connectedSinceMs(id) === undefined);
+    return ids.length === 0 ? undefined : ids;
+  }
+
+  /** The members that this leader serves, and that `id` could not serve as leader. */
+  #strandedBy(id: bigint): bigint[] {
+    const { network } = this.#options;
+    const disconnected = this.#followers.get(id)?.disconnected ?? NOBODY;
+    return disconnected.filter((peer) => network.connectedSinceMs(peer) !== undefined);
   }
 
   #forgetFollowers(): void {
@@ -153,12 +223,18 @@ export class PriorityTransfers {
 
   /** Updates what is known of a voter, and returns it if it is a candidate. */
   #observe(id: bigint): Candidate[] {
-    const { driver, network, priorities, settings } = this.#options;
+    const { driver, network } = this.#options;
     const { nowMs } = driver;
     const connectedSinceMs = network.connectedSinceMs(id);
     let follower = this.#followers.get(id);
     if (follower === undefined || follower.connectedSinceMs !== connectedSinceMs) {
-      follower = { connectedSinceMs, answeredAtMs: nowMs, applied: 0, healthySinceMs: undefined };
+      follower = {
+        connectedSinceMs,
+        answeredAtMs: nowMs,
+        applied: 0,
+        disconnected: NOBODY,
+        healthySinceMs: undefined,
+      };
       this.#followers.set(id, follower);
     }
     if (id === this.#resigned?.id) {
@@ -167,17 +243,22 @@ export class PriorityTransfers {
       if (hasStopped) this.#failures.delete(id);
       if (hasStopped || this.#isSilent(follower)) this.#resigned = undefined;
     }
-    const isHealthy = this.#isHealthy(id, follower);
+    const isHealthy = this.#isHealthy(id, follower) && this.#strandedBy(id).length === 0;
     follower.healthySinceMs = isHealthy ? (follower.healthySinceMs ?? nowMs) : undefined;
-    if (follower.healthySinceMs === undefined || !this.allows(id)) return [];
-    const candidate = {
+    const candidate = this.#candidateOf(id, follower);
+    return candidate !== undefined && this.allows(id) ? [candidate] : [];
+  }
+
+  #candidateOf(id: bigint, { healthySinceMs }: Follower): Candidate | undefined {
+    const { driver, priorities, settings } = this.#options;
+    if (healthySinceMs === undefined) return undefined;
+    return {
       id,
       priority: priorities.of(id),
-      healthyTimeouts: (nowMs - follower.healthySinceMs) / settings.electionTimeoutMs,
+      healthyTimeouts: (driver.nowMs - healthySinceMs) / settings.electionTimeoutMs,
       failures: this.#failures.get(id)?.count ?? 0,
       hasResigned: id === this.#resigned?.id,
     };
-    return [candidate];
   }
 
   #isSilent({ connectedSinceMs, answeredAtMs }: Follower): boolean {

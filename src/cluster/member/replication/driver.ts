@@ -68,8 +68,8 @@ export interface DriverEvents {
   /** The leader or this member's role changed. */
   leadershipChanged(): void;
   evidence(evidence: Evidence): void;
-  /** A follower's response carried its state digest, or said that it has none. */
-  digestReported(from: bigint, digest: StateDigest | undefined): void;
+  /** A follower responded to this leader, with its state digest if it has one. */
+  followerAnswered(message: Message): void;
   /** Raft wants this MsgSnap sent, with a snapshot of the store. */
   sendSnapshot(message: Message): void;
   /** Replaces the state with the received snapshot; see StorageQueue. */
@@ -104,6 +104,8 @@ export interface DriverHost {
   readonly isApplyHeld: () => boolean;
   /** Clients watch or read on this member, so the leader should not delay its appends. */
   readonly isRead: () => boolean;
+  /** The members that this one has no connection to, if the leader needs to know. */
+  disconnected(): readonly bigint[] | undefined;
   readonly digests: StateDigests;
   readonly filter: PeerFilter;
   readonly events: DriverEvents;
@@ -389,7 +391,7 @@ export class Driver {
     if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
     if (isAnswerToLeader(message.type) && message.term === this.term && this.isLeader) {
       this.#lazy.answered(message);
-      this.#host.events.digestReported(message.from, message.digest);
+      this.#host.events.followerAnswered(message);
     }
     if (message.type === MessageType.TIMEOUT_NOW) this.transferTerm = message.term + 1;
     if (message.type === MessageType.VOTE && message.context.equals(TRANSFER_CONTEXT)) {
@@ -632,6 +634,7 @@ export class Driver {
     if (isAnswerToLeader(type)) {
       message.digest = this.#host.digests.report(type);
       message.isUnread = !this.#host.isRead();
+      message.disconnected = this.#host.disconnected();
     }
     this.#options.network.send(message);
   }

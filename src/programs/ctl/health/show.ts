@@ -6,7 +6,6 @@ import { zoneTable } from "../zone-table.ts";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
 const MARK = "! ";
-const RELEASE_COMMAND = "holdfast ctl member priority --release";
 
 export interface ReportStyle {
   readonly hasColours: boolean;
@@ -53,13 +52,7 @@ function priorityLines({ rows }: Assessment): string[] {
   if (rows.every(({ leaderPriority = PRIORITY_DEFAULT }) => leaderPriority === PRIORITY_DEFAULT))
     return [];
   const priorities = rows.map(({ name, leaderPriority = "-" }) => `${name} ${leaderPriority}`);
-  const holds = rows
-    .filter(({ isLeaderHeld }) => isLeaderHeld)
-    .map(({ name }) => `move-leader holds ${name}; to end that: ${RELEASE_COMMAND}`);
-  const unaware = rows
-    .filter(({ role, leaderPriority }) => role === "leader" && leaderPriority === undefined)
-    .map(({ name }) => `${name} leads and ignores priorities; upgrade it, or use move-leader`);
-  return [`leader priorities: ${priorities.join(", ")}`, ...holds, ...unaware];
+  return [`leader priorities: ${priorities.join(", ")}`];
 }
 
 function cellsOf(row: MemberRow): string[] {

@@ -1,5 +1,5 @@
 /** What `undo` prints: text for people, or with `-w json` one object per line. */
-import { bytesFromLatin1 } from "#base";
+import { bytesFromLatin1, shellWord } from "#base";
 import { CliError, Exit } from "#cli";
 import { shown } from "#key-view";
 import { SKIP_REASONS, type SkipReason, type Step, Tally } from "#undo";
@@ -104,8 +104,4 @@ export class Report {
 
 function countsOf({ create, change, delete: deletes, skipped }: Tally) {
   return { create, change, delete: deletes, skipped };
-}
-
-function shellWord(word: string): string {
-  return /^[\w/.:=@+,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -94,6 +94,7 @@ export class ProcessHost implements MemberHost {
       routes: (next) => clientRoutes(agent, publicHostId, next),
       methods: fleetMethods(agent, publicHostId),
       metrics: fleetMetrics(agent),
+      findings: () => agent.findings(),
     });
     this.#serving = running.serving.then(onServing);
     const ended = running.failed.then((error) => {

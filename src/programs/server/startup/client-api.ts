@@ -44,6 +44,7 @@ export interface ApiExtension {
   readonly routes: (next: HttpHandler) => HttpHandler;
   readonly methods: MethodTable;
   readonly metrics: readonly MetricSource[];
+  readonly findings: () => Finding[];
 }
 
 export interface ClientApi {
@@ -108,6 +109,8 @@ export function serveClientApi(
     trustsCertificates: flags["client-cert-auth"],
     warnings: (isRoot) => [
       ...warnings(),
+      ...member.priorityFindings(),
+      ...(extension?.findings() ?? []),
       ...outputWarnings(member.name, parts),
       ...loadWarnings(member.name, load, isRoot),
     ],

@@ -1,0 +1,23 @@
+/** What `holdfast health` says about the fleet, as its leader sees it. Pure. */
+import { diagnose, type Finding } from "#runbook";
+import type { HostReport } from "./report.ts";
+import type { FleetStatus } from "./status.ts";
+
+/** `conflicts` are the texts about cloned hosts and hosts of other clusters. */
+export function fleetFindings(
+  { plan: { rule, text }, restart }: Pick<FleetStatus, "plan" | "restart">,
+  hosts: readonly Pick<HostReport, "boot">[],
+  conflicts: readonly string[],
+): Finding[] {
+  const name = "";
+  const found = conflicts.map((one) => diagnose("fleet-host-conflict", { name, text: one }));
+  // Under load a member often catches up for a moment. Lasting lag has a finding of its own.
+  if (rule !== undefined && rule !== "catching-up") {
+    found.push(diagnose("fleet-blocked", { name, rule, text }));
+  }
+  if (restart?.state !== "stopped") return found;
+  const left = restart.pending.filter(({ boot }) => hosts.some((host) => host.boot === boot));
+  if (left.length === 0) return found;
+  const facts = { name, reason: restart.reason ?? "", hosts: left.map((run) => run.name) };
+  return [...found, diagnose("fleet-restart-stopped", facts)];
+}

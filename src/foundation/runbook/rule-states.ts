@@ -1,0 +1,63 @@
+/** Something waits because of a rule of Holdfast's own: for leader priorities, or of the fleet. */
+import { curedBy, type Facts, list, warning } from "./row.ts";
+
+const RELEASE = "holdfast ctl member priority --release";
+const FLEET_RESTART = "holdfast ctl fleet restart";
+const PRIORITY_RISK = "a member with a lower priority leads";
+const PREFERRED = "it has a higher leader priority than the leader";
+
+export const RULE_STATES = {
+  "leader-held": ({ name }: Facts) =>
+    curedBy(
+      warning(
+        `move-leader holds ${name} as the leader, although another member has a higher priority`,
+        PRIORITY_RISK,
+        `to let priorities apply again, run \`${RELEASE}\``,
+      ),
+      RELEASE,
+    ),
+  "leader-ignores-priorities": ({ name }: Facts) =>
+    warning(
+      `${name} leads and ignores priorities, because it runs etcd or an older release`,
+      PRIORITY_RISK,
+      "upgrade it, or use `holdfast ctl move-leader`",
+    ),
+  "preferred-leader-backoff": ({ cause, seconds }: Facts<{ cause: string; seconds: number }>) =>
+    curedBy(
+      warning(
+        `${PREFERRED}, but waits another ${seconds} s because ${cause}`,
+        PRIORITY_RISK,
+        `wait, or end the wait with \`${RELEASE}\``,
+      ),
+      RELEASE,
+    ),
+  "preferred-leader-disconnected": ({ peers }: Facts<{ peers: readonly string[] }>) =>
+    warning(
+      `${PREFERRED}, but has no connection to ${list(peers)}, which would be left without a leader`,
+      PRIORITY_RISK,
+      "check the network and the firewall between their peer URLs; leadership then moves by itself",
+    ),
+  "preferred-leader-waiting": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `${PREFERRED}, but waits because ${cause}`,
+      PRIORITY_RISK,
+      "nothing; leadership moves by itself when that has ended",
+    ),
+  "fleet-blocked": ({ rule, text }: Facts<{ rule: string; text: string }>) =>
+    warning(
+      `the fleet waits (rule ${rule}): ${text}`,
+      "until then it replaces and restarts no host",
+      "do what the rule asks, if anything, and follow the fleet with `holdfast ctl fleet plan`",
+    ),
+  "fleet-restart-stopped": (facts: Facts<{ reason: string; hosts: readonly string[] }>) =>
+    curedBy(
+      warning(
+        `the fleet's restart has stopped before ${list(facts.hosts)}: ${facts.reason}`,
+        "the hosts may run different versions",
+        `start or replace the host that is down, then run \`${FLEET_RESTART}\` again`,
+      ),
+      FLEET_RESTART,
+    ),
+  "fleet-host-conflict": ({ text }: Facts<{ text: string }>) =>
+    warning(text, "the fleet cannot use one of these hosts", "see `holdfast ctl fleet status`"),
+};
