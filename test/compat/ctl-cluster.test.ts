@@ -13,6 +13,7 @@ import { ctl } from "../harness/ctl.ts";
 import { COMPARED_SERIES, etcdBinaries, type EtcdSeries } from "../harness/etcd-binaries.ts";
 import { freePort } from "../harness/ports.ts";
 import { compatFlags, poll, run, temporaryDirectory, UNDER_TEST } from "../harness/process.ts";
+import { goNumberErrors, ourNumberErrors } from "./number-errors.ts";
 
 const { etcdutl, skip } = etcdBinaries();
 const FORMATS = ["simple", "json", "fields", "protobuf", "table", "none"];
@@ -55,12 +56,15 @@ function seriesOf(api: string): EtcdSeries {
 
 async function theirs(endpoints: string, args: readonly string[], api = "3"): Promise<Printed> {
   const words = ["--endpoints", endpoints, ...args];
-  return mask(await run(etcdBinaries(seriesOf(api)).etcdctl, words, { env: { ETCDCTL_API: api } }));
+  const env = { ETCDCTL_API: api };
+  const printed = await run(etcdBinaries(seriesOf(api)).etcdctl, words, { env });
+  return mask({ ...printed, stderr: goNumberErrors(printed.stderr) });
 }
 
 async function ours(endpoints: string, args: readonly string[], api = "3"): Promise<Printed> {
   const words = [`--compat=${seriesOf(api)}`, "--endpoints", endpoints, ...args];
-  return mask(await ctl(words, { env: { ETCDCTL_API: api } }));
+  const printed = await ctl(words, { env: { ETCDCTL_API: api } });
+  return mask({ ...printed, stderr: ourNumberErrors(printed.stderr) });
 }
 
 /** Sorts lines whose order is nondeterministic. */

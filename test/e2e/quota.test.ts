@@ -211,7 +211,7 @@ test("quotas: etcd writes to a restored snapshot → a restore counts again, and
 
 test("ctl quota set: takes --rate 100/s, and warns of a prefix that ends in *", async (t) => {
   const server = await launch(t);
-  assert.match(await must(server, "quota set user ann --rate 100/s"), /0 \/ 100 /);
+  assert.match(await must(server, "quota set user ann --rate 100/s"), /set: 100 requests per/);
   assert.match((await at(server, "quota set user ann --rate 9/m")).stderr, /such as 100 or 100\/s/);
   assert.match((await at(server, "quota set prefix a/* --keys 1")).stderr, /\* is not a wildcard/);
   assert.equal((await at(server, "quota set prefix a*/ --keys 1")).stderr, "");

@@ -65,3 +65,13 @@ test("pki revoke: by name → says that the name is not checked, and where to se
   assert.match(stdout, /name was not checked.*"holdfast pki status" lists the names/s);
   assert.match((await revoke("--serial", "11".repeat(16))).stdout, /^Revoked (?!.*not checked)/s);
 });
+
+test("pki revoke: a second name or serial is refused, since the first would stay valid", async () => {
+  const { path } = await initialized();
+  for (const flag of ["name", "serial", "cert"]) {
+    const words = ["revoke", `--cluster-secret-file=${path}`, `--${flag}=a`, `--${flag}=b`];
+    const { code, stderr } = await pki(words);
+    assert.notEqual(code, 0);
+    assert.match(stderr, /already set to "a", and takes only one value/);
+  }
+});
