@@ -76,7 +76,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
   gateway: { only: ["base", "errors", "io", "scheduler", "grpc"] },
-  load: { only: ["base", "errors", "io", "grpc"] },
+  load: { only: ["base", "errors", "io", "runbook", "grpc"] },
   profiling: { only: ["base", "io"], ...PROCESS },
   tracing: { only: ["base", "errors", "io", "grpc"], touchesWorld: true },
   v2http: { uses: ["audit", "load"], never: API },

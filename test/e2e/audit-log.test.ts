@@ -192,8 +192,8 @@ test("audit log: a full disk → requests succeed, the loss is reported, and no 
   const server = await start("holdfast", { flags });
   t.after(() => server.dispose());
   const lost = await overflow(server.url);
-  const { stdout } = await ctl(["--endpoints", server.address, "health"]);
-  assert.match(stdout, /its audit log fails: ENOSPC/);
+  const { stdout } = await ctl(["--endpoints", server.address, "health", "-w", "json"]);
+  assert.match(stdout, /"state":"audit-log-failing".*its audit log fails: ENOSPC/);
   rmSync(join(directory, "ballast"));
   await server.says(/the audit log is being written again/);
   await server.stop();

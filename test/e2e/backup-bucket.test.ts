@@ -169,8 +169,11 @@ describe("backups in a bucket", {
       );
     await failing(1);
     const { program, args } = holdfastCommand();
-    const health = await run(program, [...args, "health", "--endpoints", server.address]);
-    assert.match(health.stdout, /its backups fail: cannot write s3:.*QuotaExceeded/s);
+    const health = await run(program, [...args, "health", "-wjson", "--endpoints", server.address]);
+    assert.match(
+      health.stdout,
+      /"state":"backup-failing".*its backups fail: cannot write s3:.*QuotaExceeded/s,
+    );
     assert.equal((await http(`${server.url}/readyz`)).status, 200);
     proxy.heal();
     await failing(0);

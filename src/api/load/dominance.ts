@@ -1,4 +1,5 @@
 /** Decides whether one client overloads a member at the expense of others. */
+import { diagnose, type Finding } from "#runbook";
 import type { ClientLoad } from "./client-load.ts";
 
 const PERIOD_SECONDS = 30;
@@ -28,4 +29,16 @@ export function dominantClientOf(load: Pick<ClientLoad, "report">): DominantClie
   const isAlone = heavy.keyRequests === total("keyRequests") && heavy.watches === total("watches");
   if (isAlone) return undefined;
   return { client: heavy.name, percent: Math.floor((100 * heavy.timeMs) / timeMs) };
+}
+
+/** Only root learns the client's name. */
+export function loadWarnings(
+  name: string,
+  load: Pick<ClientLoad, "report">,
+  isRoot: boolean,
+): Finding[] {
+  const dominant = dominantClientOf(load);
+  if (dominant === undefined) return [];
+  const { client, percent } = dominant;
+  return [diagnose("dominant-client", { name, percent, ...(isRoot && { client }) })];
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClientError, type MemberAlarm, type StatusResponse } from "#client";
 import { errors } from "#errors";
-import { diagnose } from "#runbook";
+import { diagnose, type Finding } from "#runbook";
 import {
   type ClusterReader,
   assess,
@@ -217,6 +217,39 @@ test("health: an alarm makes the cluster unavailable despite quorum, and gives a
   assert.deepEqual({ verdict, failureTolerance }, { verdict: "unavailable", failureTolerance: 1 });
   assert.deepEqual(rows[1]?.alarms, ["NOSPACE"]);
   assert.match(problems.join("\n"), /^b: alarm NOSPACE: the storage quota is used up.*compaction/);
+});
+
+test("health: NOSPACE at the quota → the commands compact to the current revision and disarm", async () => {
+  const full = but("b", { inUseBytes: 1_000_000 });
+  const { findings } = JSON.parse(
+    healthJson(await found(full, [{ memberId: 2n, alarm: "nospace" }])),
+  );
+  const compaction = "holdfast ctl compaction --physical 5";
+  assert.deepEqual(
+    findings.map(({ state, commands }: Finding) => [state, commands]),
+    [
+      ["quota-exceeded", [compaction, "holdfast ctl alarm disarm"]],
+      ["quota-nearly-used", [compaction]],
+    ],
+  );
+});
+
+test("health: each cause → its code", async () => {
+  const codes = async (fakes: readonly Fake[], ...alarms: MemberAlarm[]) =>
+    (await found(fakes, alarms)).findings.map(({ state }) => state);
+  assert.deepEqual(await codes(PLAIN, { memberId: 0n, alarm: "corrupt" }), ["corrupt-cluster"]);
+  assert.deepEqual(await codes(PLAIN, { memberId: 2n, alarm: "corrupt" }), ["corrupt-member"]);
+  assert.deepEqual(await codes(PLAIN, { memberId: 7n, alarm: "corrupt" }), [
+    "alarm-of-removed-member",
+  ]);
+  assert.ok((await codes(but("c", { state: "unstarted" }))).includes("never-started"));
+  assert.deepEqual(await codes(but("c", { tlsCode: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" })), [
+    "tls-rejected",
+  ]);
+  assert.deepEqual(await codes(but("b", { metrics: "holdfast_leader_priority 2\n" })), [
+    "leader-ignores-priorities",
+  ]);
+  assert.deepEqual(await codes(but("b", { metrics: "holdfast_leader_priority 1\n" })), []);
 });
 
 // Regression: other files had filled a member's disk. The advice was to compact and disarm, after
@@ -555,6 +588,8 @@ test("health: endpoints of different clusters → not healthy, and each cluster 
       all.map(({ name }) => `http://${name}:2379`),
     );
     const assessment = assess(poll, 7);
+    const codes = assessment.findings.map(({ state }) => state);
+    assert.ok(codes.every((code) => code === "different-clusters"));
     return [assessment.isHealthy, ...listedProblems(assessment)];
   };
   const twin = { id: 1n, name: "d" };

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { TlsMaterial, type TlsOptions } from "#host";
 import type { Logger } from "#io";
-import { peerExposure, type PortSettings } from "./peer-exposure.ts";
+import { agentExposure, peerExposure, type PortSettings } from "./peer-exposure.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-exposure-"));
 after(() => rmSync(directory, { recursive: true }));
@@ -40,6 +40,7 @@ async function problem(settings: Partial<PortSettings>): Promise<string> {
     isAuthEnabled: false,
     ...settings,
   });
+  if (finding !== undefined) assert.equal(finding.state, "peer-port-open");
   return finding?.problem ?? "none";
 }
 
@@ -66,4 +67,11 @@ test("peer exposure: the peer port does not verify callers → reported once cli
   assert.match(await problem({ ...open, isAuthEnabled: true }), /0:2380 does not use TLS/);
   const local = { ...plain, listenPeerUrls: ["http://localhost:2380"] };
   assert.equal(await problem({ ...local, isAuthEnabled: true }), "none");
+});
+
+test("agent exposure: a peer port without TLS → reported, unless it is on loopback", () => {
+  const states = (url: string) =>
+    agentExposure({ name: "m1", listenPeerUrls: [url] }).map(({ state }) => state);
+  assert.deepEqual(states("http://0.0.0.0:2380"), ["peer-port-plain"]);
+  assert.deepEqual([...states("http://127.0.0.1:2380"), ...states("https://0.0.0.0:2380")], []);
 });

@@ -5,7 +5,7 @@ import { diagnose, type Finding } from "#runbook";
 import { openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { type MethodTable, GrpcServer } from "#grpc";
 import { systemClock, systemTimers } from "#host";
-import { ClientLoad, dominantClientOf, meteredMethods } from "#load";
+import { ClientLoad, loadWarnings, meteredMethods } from "#load";
 import type { RaftMember } from "#member";
 import type { Peers } from "#peer";
 import { openRpc, type Rpc } from "#rpc";
@@ -141,14 +141,6 @@ function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[
     ["audit-log-failing", audit?.log.problem],
   ] as const;
   return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
-}
-
-/** Only root learns the client's name. */
-function loadWarnings(name: string, load: ClientLoad, isRoot: boolean): Finding[] {
-  const dominant = dominantClientOf(load);
-  if (dominant === undefined) return [];
-  const { client, percent } = dominant;
-  return [diagnose("dominant-client", { name, percent, ...(isRoot && { client }) })];
 }
 
 function processMetrics(

@@ -19,5 +19,6 @@ test("secretFileWarnings: the file becomes world-readable → a warning until it
       .join();
   };
   assert.match(await warningsAt(0o644), /^warning m1: cluster secret file .*chmod 600/);
+  assert.equal(secretFileWarnings("m1", secret)[0]?.state, "secret-file-unusable");
   assert.equal(await warningsAt(0o600), "");
 });
