@@ -1,9 +1,10 @@
 /** Keeps the self-signed certificate of `--auto-tls` (TL-05) in a directory. */
 import { X509Certificate } from "node:crypto";
-import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "#io";
 import type { SelfSignedOptions } from "./pki/x509.ts";
+import { replaceFile } from "./replace-file.ts";
 
 const RENEWAL_MARGIN_MS = 2 * 3_600_000;
 
@@ -34,8 +35,8 @@ export async function keepSelfSigned(
   const { makeSelfSigned } = await import("./pki/x509.ts");
   const { cert, key } = makeSelfSigned(options);
   // Write the certificate after the key: if it is missing, the next start regenerates both.
-  await writeWhole(files.keyFile, key);
-  await writeWhole(files.certFile, cert);
+  replaceFile(files.keyFile, key, { mode: 0o600 });
+  replaceFile(files.certFile, cert, { mode: 0o600 });
   return files;
 }
 
@@ -46,9 +47,4 @@ function expiresBefore(pem: Buffer, timeMs: number): boolean {
     // A damaged file is left alone. Loading it reports the damage with the file's name.
     return false;
   }
-}
-
-async function writeWhole(path: string, text: string): Promise<void> {
-  await writeFile(`${path}.tmp`, text, { mode: 0o600, flush: true });
-  await rename(`${path}.tmp`, path);
 }

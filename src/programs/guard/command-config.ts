@@ -1,7 +1,7 @@
 /** How the command receives its configuration: environment variables and a JSON file. */
 import { isUtf8 } from "node:buffer";
-import { renameSync, rmSync, writeFileSync } from "node:fs";
 import type { Permit } from "#client/guard";
+import { replaceFile } from "#host/replace-file";
 import type { Clock } from "#io";
 
 const PREFIX = "HOLDFAST_GUARD_";
@@ -69,9 +69,5 @@ export function writeConfigFile(path: string, permit: Permit, clock: Clock): voi
     values: encoded(true, "utf8"),
     base64Values: encoded(false, "base64"),
   };
-  const temporary = `${path}.tmp`;
-  // Exclusive creation does not follow a link that someone left in a shared directory.
-  rmSync(temporary, { force: true });
-  writeFileSync(temporary, `${JSON.stringify(content)}\n`, { mode: 0o600, flag: "wx" });
-  renameSync(temporary, path);
+  replaceFile(path, `${JSON.stringify(content)}\n`, { mode: 0o600, isSynced: false });
 }

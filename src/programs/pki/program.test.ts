@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { chmodSync, chownSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pki } from "../../../test/fixtures/pki.ts";
@@ -43,6 +43,21 @@ test("pki client: the files pass strict verification as a client, and not as a s
     );
   assert.equal(verify("sslclient"), "cert.pem: OK\n");
   assert.throws(() => verify("sslserver"), /certificate purpose/);
+});
+
+test("pki client: a renewal → the files keep their mode and owner", async () => {
+  const { directory, path } = await initialized();
+  const issue = () => pki(["client", "app", "--out", directory, `--cluster-secret-file=${path}`]);
+  const key = join(directory, "key.pem");
+  await issue();
+  chmodSync(key, 0o640);
+  if (process.getuid?.() === 0) chownSync(key, 65_534, 4);
+  const [before, text] = [statSync(key), readFileSync(key, "utf8")];
+  assert.equal((await issue()).code, 0);
+  assert.notEqual(readFileSync(key, "utf8"), text);
+  const after = statSync(key);
+  assert.deepEqual([after.mode, after.uid, after.gid], [before.mode, before.uid, before.gid]);
+  assert.deepEqual(readdirSync(directory), ["ca.pem", "cert.pem", "key.pem", "secret"]);
 });
 
 test("pki client: bad arguments → an error, and no files", async () => {

@@ -1,8 +1,9 @@
 /** Reads and writes the cluster secret file, and checks who else can. */
-import { link, open, readFile, realpath, rename, rm, stat } from "node:fs/promises";
+import { lstat, readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { userText } from "#base";
 import { failureOf, HostError } from "../host-error.ts";
+import { FileDraft } from "../replace-file.ts";
 import { formatSecretFile, parseSecretFile, type SecretFile } from "./secret-format.ts";
 
 /** The limit of a Kubernetes Secret, and enough for 20 000 revocations. */
@@ -60,14 +61,14 @@ export async function readSecretFile(path: string): Promise<SecretFile> {
 
 /** Creates the file with mode 0600. Never overwrites one. Throws HostError. */
 export async function createSecretFile(path: string, file: SecretFile): Promise<void> {
-  const moveUnlessTaken = (from: string, to: string): Promise<void> =>
-    link(from, to).then(() => rm(from));
-  await writeThrough(path, file, { mode: 0o600 }, moveUnlessTaken).catch((error: unknown) => {
-    if (failureOf(error) !== "EEXIST") return unwritable(path, error);
-    throw new HostError(
-      `${path} already exists and is left unchanged; to replace a secret, run "holdfast pki rotate"`,
+  const isTaken = (): Promise<boolean> =>
+    lstat(path).then(
+      () => true,
+      (error: unknown) => (failureOf(error) === "ENOENT" ? false : unwritable(path, error)),
     );
-  });
+  const refusal = `${path} already exists and is left unchanged; to replace a secret, run "holdfast pki rotate"`;
+  if (await isTaken()) throw new HostError(refusal);
+  await writeLocked(path, file, async () => !(await isTaken()));
 }
 
 /**
@@ -79,59 +80,43 @@ export async function replaceSecretFile(
   before: SecretFile,
   after: SecretFile,
 ): Promise<void> {
-  try {
-    const target = await realpath(path);
-    await writeThrough(target, after, await stat(target), async (from, to) => {
-      if (formatSecretFile(await readSecretFile(path)) !== formatSecretFile(before)) {
-        throw new Error("another command has just changed it; try again");
-      }
-      await rename(from, to);
-    });
-  } catch (error) {
-    unwritable(path, error);
-  }
+  const expected = formatSecretFile(before);
+  await writeLocked(
+    path,
+    after,
+    async () => formatSecretFile(await readSecretFile(path)) === expected,
+  );
 }
 
 function unwritable(path: string, error: unknown): never {
   const reasons: Readonly<Record<string, string>> = {
     ENOENT: `the directory ${dirname(path)} does not exist`,
     EACCES: `permission denied in ${dirname(path)}`,
+    EEXIST: `another command is changing it; if none is running, remove ${(error as NodeJS.ErrnoException).path}`,
     EROFS: "it is mounted read-only; change the file that it was made from",
   };
   const reason = reasons[failureOf(error)] ?? (error as Error).message;
   throw new HostError(`cluster secret file ${path} cannot be written: ${reason}`, error);
 }
 
-/** Writes and syncs a temporary file, which also locks out other writers. `publish` moves it. */
-async function writeThrough(
+/** `isAsExpected` is asked while other commands are locked out. */
+async function writeLocked(
   path: string,
   file: SecretFile,
-  { mode, uid = -1, gid = -1 }: { mode: number; uid?: number; gid?: number },
-  publish: (from: string, to: string) => Promise<void>,
+  isAsExpected: () => Promise<boolean>,
 ): Promise<void> {
   const text = formatSecretFile(file);
-  if (Buffer.byteLength(text) > FILE_BYTES_MAX) throw new Error("it would be larger than 1 MiB");
-  const temporary = `${path}.lock`;
-  const handle = await open(temporary, "wx", 0o600).catch((error: unknown) => {
-    if (failureOf(error) !== "EEXIST") throw error;
-    throw new Error(`another command is changing it; if none is running, remove ${temporary}`);
-  });
+  let draft: FileDraft | undefined;
   try {
-    await handle.writeFile(text);
-    await handle.chown(uid, gid);
-    await handle.chmod(mode & 0o777);
-    await handle.sync();
-    await publish(temporary, path);
+    if (Buffer.byteLength(text) > FILE_BYTES_MAX) throw new Error("it would be larger than 1 MiB");
+    draft = new FileDraft(path, { mode: 0o600, suffix: ".lock", isLock: true });
+    if (draft.ownerProblem !== undefined) throw new Error(`${draft.ownerProblem}; use sudo`);
+    draft.write(text);
+    if (!(await isAsExpected())) throw new Error("another command has just changed it; try again");
+    draft.commit();
   } catch (error) {
-    await rm(temporary);
-    throw error;
+    unwritable(path, error);
   } finally {
-    await handle.close();
-  }
-  const directory = await open(dirname(path));
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
+    draft?.[Symbol.dispose]();
   }
 }

@@ -1,9 +1,10 @@
 /** `snapshot save` (CT-20). */
 import { createHash, type Hash } from "node:crypto";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { appendFile } from "node:fs";
+import { promisify } from "node:util";
 import type { MemberClient, SnapshotChunk } from "#client";
 import { humanBytes } from "#base";
+import { FileDraft } from "#host/replace-file";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { badArgs, CliError, Exit } from "#cli";
@@ -46,27 +47,26 @@ export const snapshotSave: Command = {
 };
 
 async function save(context: Context, member: MemberClient, path: string): Promise<string> {
-  const part = `${path}.part`;
-  const file = await openPart(part);
+  const draft = openDraft(path);
   try {
-    const version = await fetchInto(context, member, file);
-    await file.sync();
-    await file.close();
-    await rename(part, path);
-    await syncDirectory(dirname(path));
+    const version = await fetchInto(context, member, draft.descriptor);
+    draft.commit();
+    if (draft.ownerProblem !== undefined) context.io.stderr(`warning: ${draft.ownerProblem}\n`);
     return version;
   } catch (error) {
-    await file.close().catch(() => undefined);
-    await rm(part, { force: true });
     throw error instanceof CliError ? error : failed((error as Error).message);
+  } finally {
+    draft[Symbol.dispose]();
   }
 }
 
-async function openPart(part: string): Promise<FileHandle> {
+function openDraft(path: string): FileDraft {
   try {
-    return await open(part, "w", FILE_MODE);
-  } catch (error) {
-    throw failed(`could not open ${part} (${goText(error as NodeJS.ErrnoException)})`);
+    return new FileDraft(path, { mode: FILE_MODE, suffix: ".part" });
+  } catch (thrown) {
+    const error = thrown as NodeJS.ErrnoException;
+    if (error.syscall === undefined) throw failed(error.message);
+    throw failed(`could not open ${path}.part (${goText(error)})`);
   }
 }
 
@@ -80,7 +80,7 @@ function goText(error: NodeJS.ErrnoException): string {
 async function fetchInto(
   context: Context,
   member: MemberClient,
-  file: FileHandle,
+  descriptor: number,
 ): Promise<string> {
   const { io, flags } = context;
   // The transfer has no timeout by default, but an unreachable member fails at once.
@@ -92,7 +92,7 @@ async function fetchInto(
   let version = "";
   try {
     for await (const chunk of await member.snapshot(options)) {
-      await file.appendFile(chunk.blob);
+      await promisify(appendFile)(descriptor, chunk.blob);
       check.take(chunk.blob);
       version = chunk.version || version;
       bar.show(check.bytes, totalOf(check.bytes, chunk));
@@ -134,16 +134,6 @@ export class TrailingDigest {
       `the snapshot of ${humanBytes(this.bytes)} was corrupted in transit: its SHA-256 is ` +
         `${found.toString("hex")}, expected ${this.#tail.toString("hex")}; try again`,
     );
-  }
-}
-
-/** Makes the rename durable. */
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await open(path, "r");
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
   }
 }
 

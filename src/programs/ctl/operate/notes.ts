@@ -2,10 +2,11 @@
  * A local state file that lets `member replace` and `rolling-restart` resume after an interruption.
  * It records only what the cluster no longer reports, so losing it loses no cluster data.
  */
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { CliError, type CliIo, Exit, type Flags, type FlagSpec, textFlag } from "#cli";
+import { replaceFile } from "#host/replace-file";
 import { matches, type Schema } from "#schema";
 
 export const STATE_FLAG: FlagSpec = textFlag(
@@ -41,9 +42,7 @@ export class Notes<T> {
   write(value: T): void {
     try {
       mkdirSync(dirname(this.path), { recursive: true });
-      const draft = `${this.path}.tmp`;
-      writeFileSync(draft, `${JSON.stringify(value)}\n`, { flush: true });
-      renameSync(draft, this.path);
+      replaceFile(this.path, `${JSON.stringify(value)}\n`, { mode: 0o666 });
     } catch (error) {
       throw this.#failed("cannot be written", error as Error);
     }

@@ -1,16 +1,17 @@
 import { X509Certificate } from "node:crypto";
-import { mkdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { badArgs, CliError, type Command, durationFlag, Exit, pathFlag } from "#cli";
 import { Authority, readSecretFile } from "#host/pki";
+import { FileDraft } from "#host/replace-file";
 import { checkUserName, SECRET_FILE_FLAG, secretPathOf } from "./shared.ts";
 
 export const client: Command = {
   usage: "<name> --cluster-secret-file <file> --out <directory> [options]",
   description: [
     "Writes ca.pem, cert.pem and key.pem for etcdctl, kube-apiserver or any other client, replacing",
-    "files of those names. With authentication on, <name> is the etcd user. The certificate works",
-    "only on the client port.",
+    "files of those names, whose owner and mode it keeps. With authentication on, <name> is the etcd",
+    "user. The certificate works only on the client port.",
   ].join("\n"),
   examples: [
     {
@@ -50,16 +51,20 @@ export const client: Command = {
 
 /** Replaces no file until all are written, so that a full disk leaves the old ones usable. */
 async function writeFiles(directory: string, files: Record<string, string>): Promise<void> {
-  const temporary = (name: string): string => join(directory, `.${name}.tmp`);
+  const stack = new DisposableStack();
   try {
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    for (const [name, text] of Object.entries(files)) {
+    const drafts = Object.entries(files).map(([name, text]) => {
       const mode = name === "key.pem" ? 0o600 : 0o644;
-      await rm(temporary(name), { force: true });
-      await writeFile(temporary(name), text, { mode, flag: "wx", flush: true });
-    }
-    for (const name of Object.keys(files)) await rename(temporary(name), join(directory, name));
+      const draft = stack.use(new FileDraft(join(directory, name), { mode }));
+      if (draft.ownerProblem !== undefined) throw new Error(`${draft.ownerProblem}; use sudo`);
+      draft.write(text);
+      return draft;
+    });
+    for (const draft of drafts) draft.commit();
   } catch (error) {
     throw new CliError(`cannot write to ${directory}: ${(error as Error).message}`, Exit.ERROR);
+  } finally {
+    stack.dispose();
   }
 }

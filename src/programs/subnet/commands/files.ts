@@ -1,17 +1,7 @@
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { mkdir, readFile, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { replaceFile } from "#host/replace-file";
 import type { Files } from "../agent/ports.ts";
-
-/** Syncs a file after writing `text` to it, or a directory. */
-async function sync(path: string, text?: string): Promise<void> {
-  const handle = await open(path, text === undefined ? "r" : "w", 0o644);
-  try {
-    if (text !== undefined) await handle.writeFile(text);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-}
 
 export const systemFiles: Files = {
   async read(path) {
@@ -23,12 +13,8 @@ export const systemFiles: Files = {
     }
   },
   async write(path, text) {
-    const directory = dirname(path);
-    const temporary = join(directory, `.${basename(path)}`);
-    await mkdir(directory, { recursive: true });
-    await sync(temporary, text);
-    await rename(temporary, path);
-    await sync(directory);
+    await mkdir(dirname(path), { recursive: true });
+    replaceFile(path, text, { mode: 0o644 });
   },
   remove: (path) => rm(path, { force: true }),
 };
