@@ -9,6 +9,8 @@ const DENIAL_PERIOD_MS = 60_000;
 const KIB = 1024;
 /** How long `problem` reports a loss after it has ended. */
 const LOSS_SHOWN_MS = 3_600_000;
+/** An output that takes no line for this long counts as failing. */
+const STALL_MS = 20_000;
 const CLOSE_WAIT_MS = 1_000;
 /** JSON allows these unescaped, but some tools take them for line breaks or terminal commands. */
 const UNSAFE = /[\u007f-\u009f\u2028\u2029]/g;
@@ -34,10 +36,14 @@ export class AuditLog {
   #gap: { count: number; readonly since: string } | undefined;
   #lostAtMs = Number.NEGATIVE_INFINITY;
   #loggedError: string | undefined;
+  /** When the output last took a line, or had none waiting. */
+  #progress: { readonly writtenBytes: number; readonly atMs: number };
+  #isStalled = false;
   #stamp = { ms: Number.NaN, text: "" };
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
+    this.#progress = { writtenBytes: 0, atMs: options.clock.monotonicMs() };
     this.#timers = [
       options.timers.every(TICK_MS, () => this.#tick()),
       options.timers.every(DENIAL_PERIOD_MS, () => this.#summarizeDenials()),
@@ -66,10 +72,19 @@ export class AuditLog {
 
   /** What is wrong now, or was in the last hour. */
   get problem(): string | undefined {
-    const { sink, clock } = this.#options;
-    const isRecent = clock.monotonicMs() - this.#lostAtMs < LOSS_SHOWN_MS;
+    const isRecent = this.#options.clock.monotonicMs() - this.#lostAtMs < LOSS_SHOWN_MS;
     const loss = isRecent ? `${this.#lost} lines were lost since the member started` : undefined;
-    return [sink.error?.message, loss].filter(Boolean).join("; ") || undefined;
+    return [this.#failure, loss].filter(Boolean).join("; ") || undefined;
+  }
+
+  get rotationProblem(): string | undefined {
+    return this.#options.sink.rotationError?.message;
+  }
+
+  /** Why no lines are being written. */
+  get #failure(): string | undefined {
+    const stall = `its output has taken no line for over ${STALL_MS / 1000} s`;
+    return this.#options.sink.error?.message ?? (this.#isStalled ? stall : undefined);
   }
 
   metrics(): MetricSource[] {
@@ -85,8 +100,8 @@ export class AuditLog {
         "Denials that the audit log counted, but gave no line of their own.",
         () => this.#suppressed,
       ),
-      gauge("holdfast_audit_failing", "1 if the last write to the audit log failed.", () =>
-        Number(this.#options.sink.error !== undefined),
+      gauge("holdfast_audit_failing", "1 if the audit log cannot be written or rotated.", () =>
+        Number((this.#failure ?? this.rotationProblem) !== undefined),
       ),
     ];
   }
@@ -135,8 +150,13 @@ export class AuditLog {
   }
 
   #tick(): void {
-    const { sink, logger } = this.#options;
-    const error = sink.error?.message;
+    const { sink, clock, logger } = this.#options;
+    const { writtenBytes, pendingBytes } = sink;
+    if (pendingBytes === 0 || writtenBytes !== this.#progress.writtenBytes) {
+      this.#progress = { writtenBytes, atMs: clock.monotonicMs() };
+    }
+    this.#isStalled = clock.monotonicMs() - this.#progress.atMs > STALL_MS;
+    const error = this.#failure;
     if (error !== this.#loggedError) {
       if (error === undefined) logger.info("the audit log is being written again");
       else logger.error("cannot write the audit log; retrying", { error });

@@ -31,6 +31,9 @@ function setUp() {
   const sink = {
     text: "",
     isFull: false,
+    pendingBytes: 0,
+    writtenBytes: 0,
+    rotationError: undefined as Error | undefined,
     error: undefined as Error | undefined,
     write: (lines: string) => !sink.isFull && Boolean((sink.text += lines)),
     close: () => Promise.resolve(0),
@@ -256,4 +259,28 @@ test("audit: lines that do not fit → counted, reported, and marked where the g
   lose(1);
   await audit.log.close();
   assert.equal(errorsLogged.at(-1), "audit lines were lost at shutdown");
+});
+
+function failingOf({ log }: Audit): unknown {
+  const metric = log.metrics().find(({ name }) => name === "holdfast_audit_failing");
+  return metric?.type === "gauge" && [...metric.samples()][0]?.value;
+}
+
+test("audit: an output that takes no line → failing; one that is idle or slow is not", () => {
+  const { audit, time, sink } = setUp();
+  time.advance(60_000);
+  sink.pendingBytes = 100;
+  for (let step = 0; step < 6; step += 1) {
+    time.advance(10_000);
+    assert.equal(audit.log.problem, undefined);
+    sink.writtenBytes += 1;
+  }
+  time.advance(30_000);
+  assert.match(audit.log.problem ?? "", /has taken no line/);
+  assert.equal(failingOf(audit), 1);
+  sink.pendingBytes = 0;
+  time.advance(1_000);
+  assert.deepEqual([audit.log.problem, failingOf(audit)], [undefined, 0]);
+  sink.rotationError = new Error("EROFS");
+  assert.deepEqual([audit.log.rotationProblem, failingOf(audit)], ["EROFS", 1]);
 });

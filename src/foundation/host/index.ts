@@ -14,10 +14,12 @@ export { lockEtcdWal } from "./etcd-lock.ts";
 export { explainFileError } from "./file-error.ts";
 export { failureOf, HostError } from "./host-error.ts";
 export { type HttpClientOptions, openHttpClient } from "./http-stream-client.ts";
-export { LineWriter } from "./line-writer.ts";
+export { LineWriter, reopenLogsAtHangup } from "./line-writer.ts";
 export { listen, type ListenOptions } from "./listen.ts";
 export { boundHost, parseListenUrl } from "./listen-url.ts";
 export { type HostLogger, LOG_LEVELS, type LogOptions, openLog } from "./log.ts";
+export { LogFile } from "./log-file.ts";
+export type { LogRotation } from "./log-rotation.ts";
 export {
   checkMemberAccess,
   lockMemberDirectories,
@@ -30,7 +32,6 @@ export { giveOwner } from "./owner.ts";
 export { IS_LINUX } from "./platform.ts";
 export { openProcessMemory } from "./process-memory.ts";
 export { openDescriptors, virtualMemoryBytes } from "./process-stats.ts";
-export { type LogRotation, RotatingFile } from "./rotating-file.ts";
 export { withSocketPath } from "./socket-path.ts";
 export { keepSelfSigned } from "./self-signed.ts";
 export { TlsMaterial, type TlsOptions } from "./tls-material.ts";

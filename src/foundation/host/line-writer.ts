@@ -1,10 +1,26 @@
-import { fstat, ftruncate, openSync, write } from "node:fs";
+import { fstat, ftruncate, write } from "node:fs";
 import { promisify } from "node:util";
 import type { LineSink } from "#io";
-import type { RotatingFile } from "./rotating-file.ts";
+import type { LogFile } from "./log-file.ts";
+import { unblockOutput } from "./print.ts";
 
 const NEWLINE = 0x0a;
 const EAGAIN_WAIT_MS = 10;
+
+/** Those that write to a LogFile, until they are closed. */
+const fileWriters = new Set<LineWriter>();
+
+/**
+ * Makes SIGHUP reopen every log file of this process instead of ending it, until the returned
+ * function is called.
+ */
+export function reopenLogsAtHangup(): () => void {
+  const reopen = (): void => {
+    for (const writer of fileWriters) writer.reopen();
+  };
+  process.on("SIGHUP", reopen);
+  return () => void process.off("SIGHUP", reopen);
+}
 
 export interface LineWriterOptions {
   /** How long lines are collected for one write. Without it, for one event-loop iteration. */
@@ -14,15 +30,16 @@ export interface LineWriterOptions {
 }
 
 /**
- * Appends lines to a descriptor or a rotating file without blocking the event loop. One write is in
+ * Appends lines to a descriptor or a log file without blocking the event loop. One write is in
  * flight at a time, and lines that arrive meanwhile are batched into the next, in order.
  * Lines beyond `backlogBytesMax` are dropped and counted, because a stuck log reader must not stall
  * the member.
  */
 export class LineWriter implements LineSink {
   droppedLines = 0;
+  writtenBytes = 0;
   error: Error | undefined;
-  readonly #target: number | RotatingFile;
+  readonly #target: number | LogFile;
   readonly #backlogBytesMax: number;
   readonly #options: LineWriterOptions;
   #waiting = "";
@@ -31,25 +48,32 @@ export class LineWriter implements LineSink {
   /** Settles when nothing is left to write. Undefined while idle. */
   #writing: Promise<void> | undefined;
   #isClosed = false;
+  #isReopenDue = false;
 
-  constructor(
-    target: number | RotatingFile,
-    backlogBytesMax: number,
-    options: LineWriterOptions = {},
-  ) {
+  constructor(target: number | LogFile, backlogBytesMax: number, options: LineWriterOptions = {}) {
     this.#target = target;
     this.#backlogBytesMax = backlogBytesMax;
     this.#options = options;
+    if (typeof target === "number") unblockOutput(target);
+    else fileWriters.add(this);
   }
 
-  /** Opens the file at `path` for appending, creating it with mode 0600. */
-  static open(path: string, backlogBytesMax: number): LineWriter {
-    return new LineWriter(openSync(path, "a", 0o600), backlogBytesMax);
+  get pendingBytes(): number {
+    return this.#batch.length + this.#waiting.length;
+  }
+
+  get rotationError(): Error | undefined {
+    return typeof this.#target === "number" ? undefined : this.#target.rotationError;
+  }
+
+  /** Lets go of a file that was moved away now, and not only at the next line. */
+  reopen(): void {
+    this.#isReopenDue = true;
+    this.#writing ??= this.#drain();
   }
 
   write(lines: string): boolean {
-    const backlog = this.#batch.length + this.#waiting.length + lines.length;
-    if (this.#isClosed || backlog > this.#backlogBytesMax) {
+    if (this.#isClosed || this.pendingBytes + lines.length > this.#backlogBytesMax) {
       this.droppedLines += 1;
       return false;
     }
@@ -69,6 +93,7 @@ export class LineWriter implements LineSink {
   async close(limitMs: number): Promise<number> {
     await this.flush(limitMs);
     this.#isClosed = true;
+    fileWriters.delete(this);
     const target = this.#target;
     // A write that is stuck still uses the descriptor.
     if (typeof target !== "number") void Promise.resolve(this.#writing).then(() => target.close());
@@ -83,6 +108,7 @@ export class LineWriter implements LineSink {
         this.#batch = Buffer.from(this.#waiting);
         this.#waiting = "";
       }
+      this.#isReopenDue = false;
       try {
         await this.#send();
         this.error = undefined;
@@ -91,7 +117,7 @@ export class LineWriter implements LineSink {
         if (retryMs === undefined) this.#batch = Buffer.alloc(0);
         else await pause(retryMs);
       }
-    } while (!this.#isClosed && (this.#batch.length > 0 || this.#waiting !== ""));
+    } while (!this.#isClosed && (this.pendingBytes > 0 || this.#isReopenDue));
     this.#writing = undefined;
   }
 
@@ -114,6 +140,7 @@ export class LineWriter implements LineSink {
       const isAll = partial === this.#batch.length;
       const whole = isAll ? partial : this.#batch.subarray(0, partial).lastIndexOf(NEWLINE) + 1;
       this.#batch = this.#batch.subarray(whole);
+      this.writtenBytes += whole;
       partial -= whole;
     }
   }
@@ -126,8 +153,9 @@ async function cutOff(descriptor: number, bytes: number): Promise<void> {
     await promisify(ftruncate)(descriptor, stats.size - bytes);
 }
 
+/** The timer does not keep the process alive, so that a stalled reader cannot hold up an exit. */
 function pause(ms: number | undefined): Promise<void> {
   return new Promise((resolve) =>
-    ms === undefined ? setImmediate(resolve) : setTimeout(resolve, ms),
+    ms === undefined ? setImmediate(resolve) : setTimeout(resolve, ms).unref(),
   );
 }

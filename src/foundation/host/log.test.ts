@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { LineWriter } from "./line-writer.ts";
+import { LogFile } from "./log-file.ts";
 import { openLog } from "./log.ts";
 
 async function logged(
@@ -50,7 +51,7 @@ test("log: the console format is tab-separated", async () => {
 test("LineWriter: lines beyond the backlog are dropped, and the rest stay in order", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-log-"));
   const path = join(directory, "out.log");
-  const writer = LineWriter.open(path, 25);
+  const writer = new LineWriter(new LogFile(path, undefined, assert.fail), 25);
   for (let line = 0; line < 5; line += 1) writer.write(`line ${line}...\n`);
   assert.equal(writer.droppedLines, 3);
   await writer.flush(1000);

@@ -6,7 +6,8 @@ import { createRequire } from "node:module";
 import type { pino } from "pino";
 import type { LogFields, Logger, LogLevel } from "#io";
 import { LineWriter } from "./line-writer.ts";
-import { type LogRotation, RotatingFile } from "./rotating-file.ts";
+import { LogFile } from "./log-file.ts";
+import type { LogRotation } from "./log-rotation.ts";
 
 /** Bytes that may be queued for one output. Further lines are dropped. */
 const LOG_BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
@@ -32,6 +33,8 @@ export interface HostLogger extends Logger {
 }
 
 const FLUSH_LIMIT_MS = 500;
+/** Lines wait for a named pipe's reader, or for space on the disk. */
+const FILE_RETRY_MS = 500;
 
 let anchorMs = Date.now() - performance.now();
 
@@ -59,8 +62,8 @@ function openOutput(
 ): LineWriter {
   if (name === "stdout") return new LineWriter(1, LOG_BACKLOG_BYTES_MAX);
   if (isStderr(name)) return new LineWriter(2, LOG_BACKLOG_BYTES_MAX);
-  if (rotation === undefined) return LineWriter.open(name, LOG_BACKLOG_BYTES_MAX);
-  return new LineWriter(new RotatingFile(name, rotation, onRotationError), LOG_BACKLOG_BYTES_MAX);
+  const file = new LogFile(name, rotation, onRotationError);
+  return new LineWriter(file, LOG_BACKLOG_BYTES_MAX, { retryMs: FILE_RETRY_MS });
 }
 
 /** `time<TAB>level<TAB>caller<TAB>message<TAB>{fields}`, for people. */

@@ -4,9 +4,19 @@ import { writeSync } from "node:fs";
 export const STDOUT = 1;
 export const STDERR = 2;
 
+/**
+ * Makes a write to a full pipe or socket on stdout or stderr fail instead of wait. Node sets that
+ * mode when it creates its stream for the descriptor, and restores the old one at the exit.
+ */
+export function unblockOutput(descriptor: number): void {
+  if (descriptor === STDOUT) void process.stdout;
+  if (descriptor === STDERR) void process.stderr;
+}
+
 /** Writes only what fits without waiting, so that a slow reader cannot stall the server. */
 export function print(descriptor: number, text: string): void {
   try {
+    unblockOutput(descriptor);
     writeSync(descriptor, text);
   } catch {
     // The pipe is full, or its reader is gone.

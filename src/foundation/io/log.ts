@@ -19,6 +19,11 @@ export interface LineSink {
   write(lines: string): boolean;
   /** Why the last attempt to write failed; undefined if it succeeded. */
   readonly error: Error | undefined;
+  /** Why the output's file is not rotated as it should be. Lines are still written. */
+  readonly rotationError: Error | undefined;
+  readonly pendingBytes: number;
+  /** Counts up whenever a whole line has left the process. */
+  readonly writtenBytes: number;
   /** Writes what is queued, for at most `limitMs`. Resolves to the number of lines left over. */
   close(limitMs: number): Promise<number>;
 }

@@ -95,7 +95,14 @@ export const RESOURCE_STATES = {
     warning(
       `its audit log fails: ${cause}`,
       "changes and denials go unrecorded on this member",
-      "free space on the audit log's disk, or speed up its reader; writing resumes by itself",
+      "free space on the audit log's disk, or start or speed up its reader; writing resumes by itself",
+    ),
+  "audit-log-not-rotated": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its audit log cannot be rotated: ${cause}`,
+      "the log grows until its disk is full",
+      "put the log in a directory in which the member may create and rename files, or set " +
+        "--audit-log-maxsize=0 and rotate it with another tool",
     ),
   "dominant-client": ({ client, percent }: Facts<{ client?: string; percent: number }>) =>
     warning(

@@ -3,6 +3,13 @@ import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
+  chmodSync,
+  closeSync,
+  constants,
+  openSync,
+  renameSync,
+  statSync,
+  writeSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -11,6 +18,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import * as http2 from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -18,6 +26,7 @@ import { join, resolve as resolvePath } from "node:path";
 import { test, type TestContext } from "node:test";
 import { IS_IDLE } from "../../../test/harness/long-suite.ts";
 import { listenAsSystemd, notifySocketMissing } from "../../../test/harness/notify-socket.ts";
+import { poll } from "../../../test/harness/process.ts";
 import { promisify } from "node:util";
 
 const run = promisify(execFile);
@@ -312,11 +321,61 @@ test("program: the main process tells systemd when it is ready", {
   assert.deepEqual(await systemd.until(1), [{ pid: program.child.pid, text: "READY=1" }]);
 });
 
-test("program: SIGHUP keeps its default action", async (t) => {
-  const program = start(t, temporary(t));
+test("program: SIGHUP → logs that were moved are created again with their mode, and it keeps running", async (t) => {
+  const directory = temporary(t);
+  const [log, audit] = [join(directory, "log"), join(directory, "audit")];
+  const program = start(t, directory, [`--log-outputs=stderr,${log}`, `--audit-log=${audit}`]);
   await program.url();
+  for (const path of [log, audit]) {
+    chmodSync(path, 0o640);
+    renameSync(path, `${path}.1`);
+  }
   program.child.kill("SIGHUP");
-  assert.equal(await program.exit(), "SIGHUP");
+  await poll("the new files", () => existsSync(log) && existsSync(audit));
+  program.child.kill("SIGTERM");
+  assert.equal(await program.exit(), 0);
+  assert.match(readFileSync(log, "utf8"), /closed Holdfast member/);
+  assert.match(readFileSync(audit, "utf8"), /AuditStop/);
+  for (const path of [log, audit]) assert.equal(statSync(path).mode & 0o777, 0o640);
+});
+
+test("program: logs to a pipe without a reader and to a full one → it starts, reports it, and stops", async (t) => {
+  const directory = temporary(t);
+  const [unread, full] = [join(directory, "unread"), join(directory, "full")];
+  await run("mkfifo", [unread, full]);
+  const held = openSync(full, constants.O_RDWR | constants.O_NONBLOCK);
+  t.after(() => closeSync(held));
+  writeSync(held, Buffer.alloc(2 * 1024 * 1024));
+  const command = ["sh", "-c", `exec "$@" >${full}`, "sh", process.execPath, MAIN];
+  const flags = [`--log-outputs=stderr,stdout,${full}`, `--audit-log=${unread}`];
+  const program = start(t, directory, flags, { command });
+  const url = await program.url();
+  await program.line("cannot write the audit log; retrying");
+  const details = await (await fetch(`${url}/health/details`)).text();
+  assert.match(details, /"audit-log-failing".*no process reads the named pipe/);
+  program.child.kill("SIGTERM");
+  assert.equal(await program.exit(), 0);
+});
+
+test("program: an audit log that cannot be rotated → audit-log-not-rotated", async (t) => {
+  const directory = temporary(t);
+  const audit = join(directory, "audit");
+  writeFileSync(audit, "\n".repeat(1024 * 1024));
+  mkdirSync(join(directory, ".audit.next"));
+  const program = start(t, directory, [`--audit-log=${audit}`, "--audit-log-maxsize=1"]);
+  const url = await program.url();
+  await program.line("cannot rotate the audit log");
+  assert.match(await (await fetch(`${url}/health/details`)).text(), /"audit-log-not-rotated"/);
+});
+
+test("program: SIGTERM while the configuration file is an empty pipe → it ends", async (t) => {
+  const pipe = join(temporary(t), "pipe");
+  await run("mkfifo", [pipe]);
+  const program = new Program(t, [`--config-file=${pipe}`]);
+  // Opening a pipe for writing waits for its reader.
+  await using _writer = await open(pipe, "w");
+  program.child.kill("SIGTERM");
+  assert.equal(await program.exit(), "SIGTERM");
 });
 
 test("program: after kill -9, the next start locks the directory and becomes healthy", async (t) => {

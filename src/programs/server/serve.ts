@@ -3,10 +3,10 @@
  * prints one line on stderr (a log line, if the log goes there) and exits with 1. A command line
  * that cannot be parsed prints the usage and exits with 2.
  */
-import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { FlagError } from "#cli";
 import { errorText, userText } from "#base";
-import { failureOf, type HostLogger, openLog, systemTimers } from "#host";
+import { failureOf, type HostLogger, openLog, reopenLogsAtHangup, systemTimers } from "#host";
 import type { Logger } from "#io";
 import { checkBackupFlags } from "./config/backup-checks.ts";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
@@ -28,6 +28,7 @@ import { AGENT_FLAGS } from "./config/flags/agent.ts";
 const STOP_MS_MAX = 4_500;
 /** Time for the exit itself after that deadline, to stay under five seconds in all. */
 const LAST_EXIT_SECONDS = 0.4;
+const STUCK_WRITE_SECONDS = 2;
 
 interface Plan {
   readonly config: ServerConfig;
@@ -68,7 +69,8 @@ async function allSettings(
   }
   let text: string;
   try {
-    text = userText(readFileSync(path), "it", { replacesInvalid: true });
+    // Not synchronously: it may be a pipe, and signals must be handled while it is empty.
+    text = userText(await readFile(path), "it", { replacesInvalid: true });
   } catch (error) {
     throw new TransientConfigError(`--config-file ${path} cannot be read: ${failureOf(error)}`);
   }
@@ -164,6 +166,9 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
     .then(async () => {
       logger.info("closed Holdfast member");
       await logger.flush();
+      // The exit waits for a write that is stuck, as on a stopped terminal or a hung file system.
+      const isWriting = process.getActiveResourcesInfo().some((kind) => kind.startsWith("FSReq"));
+      if (isWriting) endProcess(0, STUCK_WRITE_SECONDS);
       process.exit(0);
     })
     .catch(async (error: Error) => {
@@ -239,6 +244,7 @@ function endWithStdin(): void {
 export async function serve(parts: readonly string[], isAgent: boolean): Promise<void> {
   endAtSignal();
   ignoreUserSignals();
+  reopenLogsAtHangup();
   if (process.env["HOLDFAST_ENDS_WITH_STDIN"] === "1") endWithStdin();
   let planned: Plan;
   try {

@@ -302,8 +302,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot write its audit log, or has lost lines of it"
-          description: Run holdfast health, which shows the error. Free space on the log's disk.
+          summary: "{{ $labels.instance }} cannot write or rotate its audit log, or has lost lines of it"
+          description: Run holdfast health, which shows the error and what to do.
       - alert: HoldfastWalArchiveStalled
         expr: >-
           time() - holdfast_backup_log_timestamp_seconds > 300

@@ -4,7 +4,7 @@ import { stat } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import type { Audit } from "#audit";
 import { errorText } from "#base";
-import { LineWriter, RotatingFile, systemClock, systemTimers } from "#host";
+import { LineWriter, LogFile, systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
 import type { RaftMember } from "#member";
 import type { AuditSettings } from "../config/audit-config.ts";
@@ -64,10 +64,10 @@ async function endsMidLine(path: string, logger: Logger): Promise<boolean> {
   }
 }
 
-function targetOf({ path, rotation }: AuditSettings, logger: Logger): number | RotatingFile {
+function targetOf({ path, rotation }: AuditSettings, logger: Logger): number | LogFile {
   if (path === undefined) return STDOUT;
   try {
-    return new RotatingFile(path, rotation, ({ message }) =>
+    return new LogFile(path, rotation, ({ message }) =>
       logger.error("cannot rotate the audit log", { error: message }),
     );
   } catch (error) {

@@ -139,6 +139,7 @@ function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[
   const causes = [
     ["backup-failing", backups?.metrics.problem],
     ["audit-log-failing", audit?.log.problem],
+    ["audit-log-not-rotated", audit?.log.rotationProblem],
   ] as const;
   return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
 }

@@ -2,7 +2,15 @@
 import { mkdir } from "node:fs/promises";
 import { errorText } from "#base";
 import { CliError, type Flags } from "#cli";
-import { holdingTimers, IS_LINUX, lockDirectory, openLog, systemClock, systemEntropy } from "#host";
+import {
+  holdingTimers,
+  IS_LINUX,
+  lockDirectory,
+  openLog,
+  reopenLogsAtHangup,
+  systemClock,
+  systemEntropy,
+} from "#host";
 import { SubnetAgent, type SubnetAgentEvents, type SubnetAgentOptions } from "../agent/agent.ts";
 import { HostCheck } from "../agent/host-check.ts";
 import { Loop } from "../agent/loop.ts";
@@ -63,6 +71,7 @@ async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promi
   const failed = (error: unknown): void => end.resolve({ error });
   const stack = new AsyncDisposableStack();
   try {
+    stack.defer(reopenLogsAtHangup());
     stack.defer(() => root.flush());
     stack.defer(io.onInterrupt(() => end.resolve(undefined)));
     let worker: Worker | undefined = undefined;

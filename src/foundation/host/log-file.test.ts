@@ -1,5 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  closeSync,
+  constants,
+  lstatSync,
+  openSync,
+  symlinkSync,
+} from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, readSync, rmSync, utimesSync } from "node:fs";
 import { mkdirSync, renameSync, statSync, truncateSync, writeFileSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -7,7 +17,8 @@ import { test, type TestContext } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { LineWriter } from "./line-writer.ts";
 import { openLog } from "./log.ts";
-import { type LogRotation, RotatingFile } from "./rotating-file.ts";
+import { LogFile } from "./log-file.ts";
+import type { LogRotation } from "./log-rotation.ts";
 
 const KEEP_ALL: LogRotation = {
   sizeBytesMax: 10,
@@ -17,6 +28,9 @@ const KEEP_ALL: LogRotation = {
   isCompressed: false,
 };
 
+const NEEDS_ROOT = process.getuid?.() !== 0 && "needs root";
+const NOBODY = 65_534;
+
 function temporary(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-rotation-"));
   t.after(() => rmSync(directory, { recursive: true }));
@@ -25,11 +39,7 @@ function temporary(t: TestContext): string {
 
 /** The contents of the directory's files, in the order of their names, after writing `lines`. */
 async function written(directory: string, rotation: Partial<LogRotation>, lines: string[]) {
-  const file = new RotatingFile(
-    join(directory, "a.log"),
-    { ...KEEP_ALL, ...rotation },
-    assert.fail,
-  );
+  const file = new LogFile(join(directory, "a.log"), { ...KEEP_ALL, ...rotation }, assert.fail);
   for (const line of lines) {
     writeSync(await file.descriptorFor(line.length), line);
     await file.tidied;
@@ -86,7 +96,7 @@ test("rotation: the logger never splits a line across two files", async (t) => {
 
 test("rotation: a file that logrotate moves or truncates → writing follows it", async (t) => {
   const path = join(temporary(t), "a.log");
-  const writer = new LineWriter(new RotatingFile(path, KEEP_ALL, assert.fail), 100);
+  const writer = new LineWriter(new LogFile(path, KEEP_ALL, assert.fail), 100);
   const append = (line: string): Promise<void> => {
     writer.write(line);
     return writer.flush(30_000);
@@ -105,7 +115,7 @@ test("rotation: a file that logrotate moves or truncates → writing follows it"
 
 test("rotation: writes fail → lines wait up to the limit, and are written later", async (t) => {
   const directory = join(temporary(t), "logs");
-  const file = new RotatingFile(join(directory, "a.log"), KEEP_ALL, assert.fail);
+  const file = new LogFile(join(directory, "a.log"), KEEP_ALL, assert.fail);
   const writer = new LineWriter(file, 8, { retryMs: 1 });
   rmSync(directory, { recursive: true });
   assert.equal(writer.write("one\n"), true);
@@ -115,4 +125,86 @@ test("rotation: writes fail → lines wait up to the limit, and are written late
   assert.equal(await writer.close(30_000), 0);
   assert.equal(writer.error, undefined);
   assert.equal(readFileSync(join(directory, "a.log"), "utf8"), "one\ntwo\n");
+});
+
+function accessOf(path: string): string {
+  const { mode, uid, gid } = statSync(path);
+  return `${(mode & 0o777).toString(8)} ${uid}:${gid}`;
+}
+
+test("rotation: a linked file with its own mode and owner → the next one and the backups keep all three", async (t) => {
+  const [links, volume] = [temporary(t), temporary(t)];
+  const target = join(volume, "real.log");
+  writeFileSync(target, "");
+  chmodSync(target, 0o640);
+  if (!NEEDS_ROOT) chownSync(target, NOBODY, 4);
+  const access = accessOf(target);
+  symlinkSync(target, join(links, "a.log"));
+  const lines = ["111111", "222222", "333333"];
+  assert.deepEqual(await written(links, { isCompressed: true }, lines), ["333333"]);
+  assert.ok(lstatSync(join(links, "a.log")).isSymbolicLink());
+  const accesses = readdirSync(volume).map((name) => accessOf(join(volume, name)));
+  assert.deepEqual(accesses, [access, access, access]);
+});
+
+test("rotation: an owner that this user cannot give away → the file stays, and is copied", {
+  skip: NEEDS_ROOT,
+}, async (t) => {
+  const directory = temporary(t);
+  const path = join(directory, "a.log");
+  writeFileSync(path, "111111");
+  chmodSync(path, 0o666);
+  chownSync(directory, NOBODY, NOBODY);
+  process.seteuid?.(NOBODY);
+  try {
+    assert.deepEqual(await written(directory, {}, ["222222"]), ["111111", "222222"]);
+  } finally {
+    process.seteuid?.(0);
+  }
+  assert.equal(accessOf(path), "666 0:0");
+});
+
+test("rotation: a file that is a mount point → reported until it is small again, and no line is lost", async (t) => {
+  const directory = temporary(t);
+  const [path, onHost] = [join(directory, "a.log"), join(directory, "host")];
+  for (const name of [path, onHost]) writeFileSync(name, "");
+  if (spawnSync("mount", ["--bind", onHost, path]).status !== 0) return t.skip("cannot mount");
+  try {
+    const errors: Error[] = [];
+    const file = new LogFile(path, KEEP_ALL, (error) => errors.push(error));
+    for (const line of ["111111", "222222", "33"]) writeSync(await file.descriptorFor(6), line);
+    assert.equal(readFileSync(onHost, "utf8"), "11111122222233");
+    assert.match(String(file.rotationError), /is a mount point; mount its directory/);
+    assert.deepEqual([errors.length, readdirSync(directory)], [1, ["a.log", "host"]]);
+    truncateSync(path);
+    await file.descriptorFor(1);
+    assert.equal(file.rotationError, undefined);
+    file.close();
+  } finally {
+    execFileSync("umount", ["-l", path]);
+  }
+});
+
+test("log file: moved away, and no new one can be opened → lines go on to the old one", async (t) => {
+  const path = join(temporary(t), "a.log");
+  const file = new LogFile(path, undefined, () => undefined);
+  renameSync(path, `${path}.1`);
+  mkdirSync(path);
+  writeSync(await file.descriptorFor(4), "kept");
+  assert.equal(readFileSync(`${path}.1`, "utf8"), "kept");
+  assert.match(String(file.rotationError), /EISDIR/);
+});
+
+test("log file: a named pipe without a reader → lines wait for one", async (t) => {
+  const path = join(temporary(t), "pipe");
+  execFileSync("mkfifo", [path]);
+  const writer = new LineWriter(new LogFile(path, KEEP_ALL, assert.fail), 100, { retryMs: 1 });
+  writer.write("early\n");
+  while (writer.error === undefined) await writer.flush(1);
+  assert.match(writer.error.message, /no process reads the named pipe/);
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  t.after(() => closeSync(reader));
+  assert.equal(await writer.close(30_000), 0);
+  const bytes = Buffer.alloc(20);
+  assert.equal(bytes.toString("utf8", 0, readSync(reader, bytes)), "early\n");
 });
