@@ -46,13 +46,51 @@ test("docs: a missing file and a missing heading → both reported", () => {
   assert.deepEqual(broken, ["docs/x.md: limits.md#none", "docs/x.md: none.md"]);
 });
 
-test("docs: the README links every page under docs/", () => {
-  const linked = new Set(linksOf(pageAt("README.md")));
+test("docs: the index links every page under docs/, and the README links the index", () => {
+  const linked = new Set(linksOf(pageAt("docs/README.md")).map((link) => join("docs", link)));
+  assert.ok(linksOf(pageAt("README.md")).includes("docs/README.md"));
+  linked.add("docs/README.md");
   const paths = PAGES.map(({ path }) => path).filter((path) => path.startsWith("docs/"));
   assert.deepEqual(
     paths.filter((path) => !linked.has(path)),
     [],
   );
+});
+
+test("docs: the README links the start pages, restore, upgrade and member replacement", () => {
+  const linked = linksOf(pageAt("README.md"));
+  const wanted = [
+    ...PAGES.map(({ path }) => path).filter((path) => path.startsWith("docs/start/")),
+    "docs/operating/restore.md",
+    "docs/operating/upgrade.md",
+    "docs/operating/cluster.md#replace-a-lost-member",
+  ];
+  assert.deepEqual(
+    wanted.filter((path) => !linked.includes(path)),
+    [],
+  );
+});
+
+test("docs: the start pages name this version's package and image", () => {
+  const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  for (const path of ["docs/start/servers.md", "docs/start/kubernetes.md"]) {
+    const named = pageAt(path).text.match(/(?<=holdfast_|image:)\d+\.\d+\.\d+/g);
+    assert.deepEqual([...new Set(named)], [version], path);
+  }
+});
+
+test("docs: the reference lists every option of startMember, and all that it returns", () => {
+  const fieldsOf = (file: string, name: string): string[] => {
+    const source = readFileSync(join(ROOT, "src/programs/server", file), "utf8");
+    const body = source.split(`export interface ${name} {`)[1]?.split("\n}")[0] ?? "";
+    return body.match(/(?<=^ {2}(?:readonly )?)\w+(?=[?:(])/gm) ?? assert.fail(`no ${name}`);
+  };
+  const fields = [
+    ...fieldsOf("embed.ts", "StartMemberOptions"),
+    ...fieldsOf("startup/start-member.ts", "RunningMember"),
+  ];
+  const cells = pageAt("docs/reference/embedding.md").prose.match(/^\| `[^|]+/gm) ?? [];
+  assert.deepEqual(cells.join().match(/\w+/g)?.toSorted(), fields.toSorted());
 });
 
 test("docs: source paths that pages name exist", () => {
@@ -77,7 +115,7 @@ test("docs: pages that code and deployment files name exist", () => {
 
 test("docs: metrics that the operating pages and the alerts name are in the reference", () => {
   const reference = pageAt("docs/reference/metrics.md").text;
-  const pages = PAGES.filter(({ path }) => path.startsWith("docs/operating/"));
+  const pages = PAGES.filter(({ path }) => /^docs\/(?:operating|start)\//.test(path));
   const alerts = readFileSync(join(ROOT, "deploy/monitoring/alerts.yaml"), "utf8");
   const named = [...pages.map(({ prose }) => prose), alerts]
     .flatMap((text) => text.match(/\b(?:etcd|holdfast|os|process)_[a-z_]+\b/g) ?? [])
@@ -129,7 +167,9 @@ for (const { path, blocks } of PAGES) {
       code.replace(DEFAULT_ADDRESS, server.address).replaceAll(BACKUP_LOCATION, backups);
 
     const prelude = `set -ex\nexport ETCDCTL_ENDPOINTS=${server.address}\n`;
-    const result = await shell.run(prelude + localize(script), EXAMPLE_MS_MAX);
+    // The restore page starts from a snapshot that the reader already has.
+    const save = script.includes("restore snap.db") ? "holdfast ctl snapshot save snap.db\n" : "";
+    const result = await shell.run(prelude + save + localize(script), EXAMPLE_MS_MAX);
     assert.equal(result.code, 0, result.stdout + result.stderr);
 
     for (const { language, code, marker = "" } of marked) {

@@ -80,7 +80,7 @@ test("limits page: requests → the values in the code", () => {
     "Pending linearizable reads": [READS_WAITING_MAX, READS_SHED],
     "Request time": [timeoutMs(0), timeoutMs(1) - timeoutMs(0)],
     "HTTP request body ([more](http-api.md#limits))": [GRPC.httpBodyBytesMax, 413],
-    "[Quotas](operating/overload.md#quotas)": [QUOTAS_MAX, NAME_BYTES_MAX],
+    "[Quotas](operating/quotas.md)": [QUOTAS_MAX, NAME_BYTES_MAX],
     "Store size": [QUOTA_BYTES_DEFAULT],
   });
 });

@@ -34,7 +34,7 @@ export function renderManifest(): string {
   const output = execFileSync("helm", ["template", "holdfast", join(ROOT, CHART)], {
     encoding: "utf8",
   });
-  const usage = "# Create the cluster secret first: see docs/operating/kubernetes.md.\n";
+  const usage = "# Create the cluster secret first: see docs/start/kubernetes.md.\n";
   // Drop blank lines, since Helm versions differ in how many they put between documents.
   return header(CHART) + usage + output.replaceAll(/^(# Source: .*)?\n/gm, "");
 }

@@ -1,5 +1,5 @@
 # Generated from deploy/helm/holdfast by `npm run chart`.
-# Create the cluster secret first: see docs/operating/kubernetes.md.
+# Create the cluster secret first: see docs/start/kubernetes.md.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -126,7 +126,7 @@ spec:
               if [ -e /tls/server/tls.crt ] && [ -e /tls/peer/tls.crt ]; then exec holdfast "$@"; fi
               if [ ! -e /tls/cluster/cluster.secret ]; then
                 echo "the Secret holdfast-cluster-secret is missing or has no key cluster.secret;" \
-                  "create it as docs/operating/kubernetes.md shows, or restore it if the cluster had one" >&2
+                  "create it as docs/start/kubernetes.md shows, or restore it if the cluster had one" >&2
                 exit 1
               fi
               exec holdfast "$@" \

@@ -1,5 +1,5 @@
 /**
- * Checks the table "What a stranger gets" in docs/operating/auth.md against an agent with every API
+ * Checks the table "What a stranger gets" in docs/reference/permissions.md against an agent with every API
  * enabled. It requests every path that occurs in the sources, so an unlisted route fails.
  */
 import assert from "node:assert/strict";
@@ -26,7 +26,7 @@ interface Row {
 }
 
 function readTable(): Row[] {
-  const page = readFileSync(join(ROOT, "docs/operating/auth.md"), "utf8");
+  const page = readFileSync(join(ROOT, "docs/reference/permissions.md"), "utf8");
   const section = page.split(/^## /m).find((part) => part.startsWith("What a stranger gets"));
   return [...(section ?? "").matchAll(/^\| (`.*?) \| (.*?) \| (.*) \|$/gm)].flatMap(
     ([, routes = "", urls = "", gets = ""]) =>

@@ -1,5 +1,5 @@
 /** The three-host TLS fleet, 10.0.0.1 to 10.0.0.3, that the kubeadm and Patroni guides assume. */
-import { commandsOf } from "../packaging/manual.ts";
+import { commandsOf, START_PAGE } from "../packaging/manual.ts";
 import type { Host } from "./hosts.ts";
 import { readPages } from "./pages.ts";
 import { holdfastCommand } from "./process.ts";
@@ -22,7 +22,7 @@ export async function startTlsFleet(boot: (number: number) => Promise<Host>): Pr
     host.install("holdfast", `exec ${program} ${args.join(" ")} "$@"`);
   const first = await boot(1);
   await install(first);
-  await first.sh(commandsOf("Create the cluster secret").join(""));
+  await first.sh(commandsOf("Create the cluster secret", START_PAGE).join(""));
   const equip = async (host: Host): Promise<void> => {
     await install(host);
     await host.sh(`cp -p ${first.directory}/cluster.secret .`);

@@ -1,7 +1,7 @@
 /**
  * The commands of docs/operating/kubeadm.md create a Kubernetes cluster on a fleet, and those of
- * docs/operating/kubernetes.md then run the chart in it. Each step builds on the last.
- * Long suite only.
+ * docs/operating/kubernetes.md and docs/start/kubernetes.md then run the chart in it. Each step
+ * builds on the last. Long suite only.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -36,6 +36,10 @@ function kubeadmPage(heading: string): string {
 
 function page(heading: string): string {
   return commandsUnder("docs/operating/kubernetes.md", heading);
+}
+
+function startPage(heading: string): string {
+  return commandsUnder("docs/start/kubernetes.md", heading);
 }
 
 /** What the page says to use in `ctl` while the release has certificates of its own. */
@@ -143,12 +147,12 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
 
   await step("the release moves to a cluster secret of its own", async () => {
     await node.sh("mv cluster.secret store.secret");
-    await node.sh(page("Create the cluster secret"));
+    await node.sh(startPage("Create the cluster secret"));
     await node.sh(page("Move to the cluster secret"));
     hasCertificates = false;
     await settled(node, 3);
     assert.deepEqual(await members(), original);
-    await node.sh(page("Connect"));
+    await node.sh(startPage("Connect"));
     // The certificate must be valid for the name of the Service. There is no kube-proxy.
     await node.sh(`address=$(kubectl get pod holdfast-0 -o 'jsonpath={.status.podIP}')
       curl -fsS --cacert app/ca.pem --cert app/cert.pem --key app/key.pem \
@@ -158,7 +162,7 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
   await step("scaling up and down", async () => {
     for (const replicas of [4, 3]) {
       await setValues(node, replicas);
-      await node.sh(page("Install"));
+      await node.sh(page("Change values"));
       await settled(node, replicas);
     }
   });
@@ -182,6 +186,20 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
       sed -i 's/"certificates":\\[\\]//' values.yaml`);
     await node.sh(page("Restore a backup"));
     await settled(node, 3);
+  });
+
+  await step("the start page, from nothing", async () => {
+    await node.sh(`helm uninstall holdfast --wait
+      kubectl delete pvc -l app.kubernetes.io/name=holdfast
+      kubectl delete secret holdfast-cluster-secret app-holdfast
+      rm -r cluster.secret app`);
+    await node.sh(
+      "cat >values.yaml",
+      JSON.stringify({ antiAffinity: "preferred", resources: SMALL }),
+    );
+    await node.sh(startPage("Create the cluster secret") + startPage("Install"));
+    assert.equal(await node.sh(startPage("Check it")), "OK\ngreeting\nhello");
+    await node.sh(startPage("Connect"));
   });
 
   await step("Kubernetes loses the leader of its store", async () => {

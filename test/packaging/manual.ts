@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { parsePage } from "../harness/pages.ts";
 import { ROOT, run, temporaryDirectory } from "../harness/process.ts";
 
+export const START_PAGE = "docs/start/servers.md";
+
 /** The code blocks between a heading and the next one. */
 export function commandsOf(heading: string, page = "docs/operating/install.md"): string[] {
   const sections = readFileSync(join(ROOT, page), "utf8").split(/^#{2,} /m);

@@ -1,6 +1,7 @@
 /**
- * docs/operating/install.md, followed literally on three empty Debian hosts that boot systemd.
- * Two install the Debian package and one the archive. Each test builds on those before it.
+ * docs/start/servers.md and docs/operating/install.md, followed literally on three empty Debian
+ * hosts that boot systemd. Two install the Debian package and one the archive. Each test builds
+ * on those before it.
  */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync } from "node:fs";
@@ -8,7 +9,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { ROOT, temporaryDirectory } from "../harness/process.ts";
 import { Machine } from "./machine.ts";
-import { buildRelease, commandsOf } from "./manual.ts";
+import { buildRelease, commandsOf, START_PAGE } from "./manual.ts";
 import { skipWithout } from "./root-file-system.ts";
 import { IsolatedNetwork } from "./sandbox.ts";
 
@@ -18,7 +19,7 @@ const skip = skipWithout({
   ip: "iproute2",
 });
 
-const CHECK = commandsOf("Check the cluster").join("");
+const CHECK = commandsOf("Check the cluster", START_PAGE).join("");
 /** The manual's environment for `holdfast ctl`. */
 const AS_CLIENT = `${CHECK.match(/^export .*\n/gm)?.join("")}`;
 /** Where the subnet agent and the guard expect a client's files. /mnt stands in for scp. */
@@ -61,6 +62,10 @@ test("install.md: its commands name this version's files exactly, with no wildca
     assert.equal(/holdfast[-_]([\d.]*\d)/.exec(commands)?.[1], version, section);
     assert.doesNotMatch(commands, /\*/, section);
   }
+});
+
+test("servers.md: it installs the package as install.md does", () => {
+  assert.deepEqual(commandsOf("Install", START_PAGE), commandsOf("Debian package"));
 });
 
 test("install.md: the trial member does not use the unit's data directory", () => {
@@ -124,16 +129,19 @@ describe("install.md under systemd", { skip }, () => {
   );
 
   step("holdfast.service: one secret, then a start on each host → a cluster serves", async () => {
-    await hosts[0].sh(`cd /mnt\n${commandsOf("Create the cluster secret").join("")}`);
+    await hosts[0].sh(`cd /mnt\n${commandsOf("Create the cluster secret", START_PAGE).join("")}`);
     for (const host of hosts) {
       await host.sh("cp -p /mnt/cluster.secret .");
-      await host.sh(commandsOf("Start the fleet").join(""));
+      await host.sh(commandsOf("Start the fleet", START_PAGE).join(""));
     }
     await onEach((host) => host.eventually(IS_READY));
     const printed = await hosts[0].sh(CHECK);
     assert.equal(printed.match(/started \| +h[123] /g)?.length, 3, printed);
     await onEach(assertServes);
-    await hosts[0].sh(`cd /mnt\n${commandsOf("Connect a client").join("")}`);
+    const read = await hosts[0].sh(
+      `cd /mnt\n${commandsOf("Connect a client", START_PAGE).join("")}`,
+    );
+    assert.match(read, /^greeting\nhello$/m);
     const status = await hosts[0].sh(`cat /proc/${await property(hosts[0], "MainPID")}/status`);
     assert.match(status, /^Seccomp:\t2$/m);
     assert.equal(await hosts[0].sh("stat -c '%U %a' /var/lib/holdfast"), "holdfast 700");
@@ -267,14 +275,14 @@ describe("install.md under systemd", { skip }, () => {
     assert.equal(await host.sh(left), "");
     await host.sh("test -d /var/lib/holdfast/member; test -f /etc/holdfast/cluster.secret");
     await host.sh(`cd /mnt/release\n${commandsOf("Debian package").join("")}`);
-    await host.sh(commandsOf("Start the fleet").join(""));
+    await host.sh(commandsOf("Start the fleet", START_PAGE).join(""));
     await assertServes(host);
     assert.equal(await members(), before);
   });
 
   step("holdfast.service: without the agent → a static cluster serves", async () => {
     await onEach((host) => host.sh("systemctl stop 'holdfast*'; rm -r /var/lib/holdfast"));
-    const commands = commandsOf("Without the agent").join("");
+    const commands = commandsOf("Under systemd", "docs/operating/cluster.md").join("");
     await onEach((host) => {
       const own = `name=${host.name.replace("h", "m")} address=${host.address}`;
       return host.sh(commands.replace("name=m1 address=10.0.0.1", own));

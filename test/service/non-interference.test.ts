@@ -1,6 +1,6 @@
 /**
  * No information leaks without permission: two stores that differ only in what the caller may not
- * read must give it the same responses. docs/operating/auth.md lists what a user can still learn;
+ * read must give it the same responses. docs/reference/permissions.md lists what it can learn;
  * the stores are equal in that.
  */
 import assert from "node:assert/strict";

@@ -1,6 +1,6 @@
 /**
  * Plain HTTP on the client port: health, checks, version, metrics, variables. List a new route in
- * docs/operating/auth.md, with what it gives to a client without credentials.
+ * docs/reference/permissions.md, with what it gives to a client without credentials.
  */
 import type { Finding } from "#runbook";
 import { EtcdError, errors } from "#errors";

@@ -101,7 +101,7 @@ export interface Machine {
   readonly quotas: QuotaReader;
   /**
    * 16 random hex digits that distinguish clusters with the same ids and revisions. A restore gets
-   * a new one (docs/operating/backup.md). Undefined until decided.
+   * a new one (docs/concepts.md#incarnation). Undefined until decided.
    */
   readonly incarnation: string | undefined;
   /** Whether the store holds a key, lease, user, role or quota, or has ever held a key. */

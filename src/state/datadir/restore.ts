@@ -99,7 +99,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   try {
     await disk.makeDirectory(root, 0o700);
     await disk.syncDirectory(parentOf(root));
-    await writeWhole(disk, mark, Buffer.from("see docs/operating/backup.md\n"));
+    await writeWhole(disk, mark, Buffer.from("see docs/operating/restore.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
     const old = new OldCluster();
     const revision = await restoreStore(options, paths.store, members, old);

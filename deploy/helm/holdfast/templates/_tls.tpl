@@ -52,7 +52,7 @@ if [ -e /tls/server/tls.crt ] && [ -e /tls/peer/tls.crt ]; then exec holdfast "$
 {{ end -}}
 if [ ! -e /tls/cluster/cluster.secret ]; then
   echo "the Secret {{ include "holdfast.clusterSecret" . }} is missing or has no key cluster.secret;" \
-    "create it as docs/operating/kubernetes.md shows, or restore it if the cluster had one" >&2
+    "create it as docs/start/kubernetes.md shows, or restore it if the cluster had one" >&2
   exit 1
 fi
 exec holdfast "$@" \

@@ -1,4 +1,4 @@
-/** The text of a cluster secret file (docs/operating/cluster-secret.md#the-secret-file). */
+/** The text of a cluster secret file (docs/reference/tls.md#the-secret-file). */
 import { createHash, randomBytes } from "node:crypto";
 import { HostError } from "../host-error.ts";
 import { SECRET_BYTES, secretIdOf } from "./derivation.ts";
