@@ -3,6 +3,7 @@ import { CliError, type CliIo, Exit, exitCodeOfSignal } from "#cli";
 import { isRefusal } from "#client";
 import { checkSameHistory, positionOf, Spool, Tally, UndoWriter } from "#undo";
 import type { Command } from "../command.ts";
+import { connectionWords } from "../connection-words.ts";
 import { type Job, type Plan, planFromHistory } from "./plan.ts";
 import { Report } from "./report.ts";
 import { readRequest, UNDO_FLAGS } from "./request.ts";
@@ -124,6 +125,10 @@ async function write(job: Job, plan: Plan, report: Report): Promise<Tally> {
     const keepAfter = writer.lastRevision;
     const revert = keepAfter === undefined ? undefined : { toRevision: before.revision, keepAfter };
     const policy = leased === "skip" ? [] : ["--leased=live"];
-    report.outcome({ tally, isComplete, revert }, [...policy, ...job.selection]);
+    report.outcome({ tally, isComplete, revert }, [
+      ...connectionWords(context),
+      ...policy,
+      ...job.selection,
+    ]);
   }
 }

@@ -68,7 +68,7 @@ export class Report {
     this.#text(`  ${step.action.padEnd(6)}  ${name}${why}`);
   }
 
-  /** `words` select the same keys in another command. */
+  /** `words` select the same cluster and keys in another command. */
   outcome({ tally, isComplete, revert }: Outcome, words: readonly string[]): void {
     const { create, change, delete: deletes } = tally;
     const counts = `${create} created, ${change} changed, ${deletes} deleted.`;

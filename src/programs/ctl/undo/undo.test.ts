@@ -149,7 +149,8 @@ for (const kind of ["holdfast", "etcd"] as const) {
       }
       assert.match((await run(line)).stdout, /0 to create, 0 to change, 0 to delete/);
       const [, revert] = /To revert this: holdfast ctl undo (.*)/.exec(done.stdout) ?? [];
-      assert.equal((await run(`${revert} --yes`)).code, 0);
+      assert.ok(revert?.includes(` --endpoints=${server.address} `), revert);
+      assert.equal((await ctl(`undo ${revert} --yes`.split(" "))).code, 0);
       assert.deepEqual(await stored("a"), wrong);
     });
 
