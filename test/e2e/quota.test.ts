@@ -216,3 +216,17 @@ test("ctl quota set: takes --rate 100/s, and warns of a prefix that ends in *", 
   assert.match((await at(server, "quota set prefix a/* --keys 1")).stderr, /\* is not a wildcard/);
   assert.equal((await at(server, "quota set prefix a*/ --keys 1")).stderr, "");
 });
+
+test("ctl: a user's rate quota is used up → undo, tree and get wait and finish", async (t) => {
+  const server = await launch(t, { flags: ["--bcrypt-cost=4"] });
+  for (const line of ["put a/1 x", "put a/b/2 x", "del a/ --prefix", "user add root:r"]) {
+    await must(server, line);
+  }
+  for (const line of ["user grant-role root root", "quota set user root --rate 3", "auth enable"]) {
+    await must(server, line);
+  }
+  await must(server, "--user=root:r undo a/ --to-revision 3 --yes");
+  assert.match(await must(server, "--user=root:r tree a/"), /\b2 keys/);
+  const reads = Array.from({ length: 4 }, () => must(server, "--user=root:r get a/1 --stream"));
+  assert.deepEqual(await Promise.all(reads), Array(4).fill("a/1\nx\n"));
+});

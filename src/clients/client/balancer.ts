@@ -155,6 +155,14 @@ export class Balancer implements LinkEvents {
     this.#proximity.suspect(link);
   }
 
+  /** Whether an endpoint other than `link` may serve better: connected or connecting, not suspect. */
+  hasAlternativeTo(link: Link, nowMs: number): boolean {
+    for (const other of this.#links) {
+      if (other !== link && other.failure === "" && !other.isSuspect(nowMs)) return true;
+    }
+    return false;
+  }
+
   /** Queues a call until an endpoint connects. The call may be failed before this returns. */
   wait(waiter: Waiter): void {
     if (this.isClosed) return waiter.failed(closing());
@@ -167,7 +175,7 @@ export class Balancer implements LinkEvents {
     if (waiter.failFast) this.#failIfUnreachable(waiter);
   }
 
-  /** Registers a call that is backing off, so that `close` can fail it at once. */
+  /** Registers a call that is backing off or queued, so that `close` can fail it at once. */
   waitToRetry(waiter: Waiter): void {
     this.#backingOff.add(waiter);
   }

@@ -16,6 +16,7 @@ export interface CoreOptions {
   /** An auth token supplied by the user. It is not renewed. */
   readonly token: string | undefined;
   readonly requireLeader: boolean;
+  readonly waitsForQuota: boolean;
   /** Normalizes an endpoint to a URL with a scheme. */
   readonly endpointUrl: (endpoint: string) => string;
 }
@@ -27,7 +28,7 @@ export interface CallContext {
   readonly balancer: Balancer;
   readonly isClosed: boolean;
   readonly needsLogin: boolean;
-  metadata(options: CallOptions): HeaderList;
+  metadata(options: CallOptions, seeksLeader?: boolean): HeaderList;
   isTokenRefused(error: ClientError): boolean;
   login(connected?: string): Promise<void>;
   streamFailed(error: unknown, endpoint: string | undefined): ClientError;

@@ -67,6 +67,8 @@ export interface ClientOptions {
   /** Maximum response size in bytes. Default 2 GiB. */
   readonly receiveBytesMax?: number | undefined;
   readonly userAgent?: string | undefined;
+  /** @internal For the tools: time spent waiting for a rate quota does not count as a timeout. */
+  readonly waitsForQuota?: boolean | undefined;
 }
 
 export interface TlsOptions {
@@ -302,6 +304,7 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
     credentials: user === undefined ? undefined : { name: user.name, password: user.password },
     token: options.token,
     requireLeader: options.requireLeader ?? false,
+    waitsForQuota: options.waitsForQuota ?? false,
     endpointUrl,
   });
 }

@@ -7,7 +7,7 @@
  * and every delete compares the key's mod revision.
  */
 import { Code, errors } from "#errors";
-import { cancelled, ClientError, isRefusal } from "./error.ts";
+import { cancelled, ClientError, isOverRate, isRefusal } from "./error.ts";
 import { valueOf } from "./kv-messages.ts";
 import type { Kv } from "./kv.ts";
 import type { Session } from "./session.ts";
@@ -263,7 +263,7 @@ function pairAt({ responses }: TxnResponse, index: number): KeyValue | undefined
 
 function isTransient(error: unknown): boolean {
   const code = error instanceof ClientError ? error.code : undefined;
-  return code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED;
+  return code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED || isOverRate(error);
 }
 
 /**

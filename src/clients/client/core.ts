@@ -2,9 +2,11 @@
 import { Code } from "#errors";
 import type { HeaderList } from "#http2";
 import type { Clock, Timers } from "#io";
+import { Backoff } from "./backoff.ts";
 import type { Balancer } from "./balancer.ts";
 import type { CallContext, CoreOptions } from "./call-context.ts";
-import { ClientError, closing, isRefusal } from "./error.ts";
+import { ClientError, closing, isOverRate, isRefusal } from "./error.ts";
+import { QUOTA_WAIT_MS_MAX } from "./limits.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
 import { type DuplexCall, StreamOpener } from "./duplex.ts";
@@ -63,7 +65,7 @@ export class Core implements CallContext {
 
   /**
    * Sends one request on a new stream and waits for the first response, logging in again if the
-   * token is rejected. Without `timeoutMs`, it fails fast if no server can be reached.
+   * token is rejected, and waiting for a rate quota. Without `timeoutMs`, it fails fast if no server can be reached.
    */
   async ask<Q, R>(
     method: StreamMethod<Q, R>,
@@ -71,7 +73,11 @@ export class Core implements CallContext {
     options: CallOptions,
   ): Promise<DuplexCall<Q, R>> {
     const failFast = options.failFast ?? options.timeoutMs === undefined;
-    for (let logins = 0; ; logins += 1) {
+    const backoff = new Backoff(this.timers, this.options.jitter);
+    const timeoutMs = options.timeoutMs ?? this.options.timeoutMs;
+    const waitMs = this.options.waitsForQuota ? QUOTA_WAIT_MS_MAX : timeoutMs;
+    const quotaEndMs = this.clock.monotonicMs() + Math.min(waitMs, QUOTA_WAIT_MS_MAX);
+    for (let logins = 0; ; ) {
       const stream = await this.stream(method, { ...options, failFast });
       try {
         await stream.send(request);
@@ -79,15 +85,20 @@ export class Core implements CallContext {
         await stream.first();
         return stream;
       } catch (error) {
+        if (isOverRate(error) && this.clock.monotonicMs() < quotaEndMs) {
+          await backoff.take();
+          continue;
+        }
         if (!this.isTokenRefused(error as ClientError) || logins === 2) throw error;
       }
+      logins += 1;
       await this.login(stream.endpoint);
     }
   }
 
   /** The gRPC metadata for a call. */
-  metadata(options: CallOptions): HeaderList {
-    const needsLeader = options.requireLeader ?? this.options.requireLeader;
+  metadata(options: CallOptions, seeksLeader = false): HeaderList {
+    const needsLeader = seeksLeader || (options.requireLeader ?? this.options.requireLeader);
     return needsLeader ? this.#leaderFields : this.#fields;
   }
 

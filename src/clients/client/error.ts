@@ -1,4 +1,4 @@
-import { Code, codeName, type ErrorId, errors } from "#errors";
+import { Code, codeName, type ErrorId, errors, RATE_QUOTA_EXCEEDED } from "#errors";
 
 const idByText: ReadonlyMap<string, ErrorId> = new Map(
   Object.entries(errors).map(([id, row]) => [row.message, id as ErrorId]),
@@ -48,6 +48,11 @@ export class ClientError extends Error {
 /** Whether `error` is the etcd error named `id`: `isRefusal(error, "LeaseNotFound")`. */
 export function isRefusal(error: unknown, id: ErrorId): boolean {
   return error instanceof ClientError && error.message === errors[id].message;
+}
+
+/** Whether a request rate quota refused the call. It had no effect, and may be sent again. */
+export function isOverRate(error: unknown): boolean {
+  return error instanceof ClientError && error.message.startsWith(RATE_QUOTA_EXCEEDED);
 }
 
 export function cancelled(): ClientError {

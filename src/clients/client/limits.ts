@@ -34,7 +34,17 @@ export const ATTEMPTS_MAX = 100;
 /** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */
 export const RETRY_MS_MIN = 25;
 export const RETRY_MS_MAX = 1_000;
-/** Calls that wait for a connection. If exceeded: RESOURCE_EXHAUSTED. */
+/** A call's wait for a request rate quota, whatever its timeout. If exceeded: the quota's error. */
+export const QUOTA_WAIT_MS_MAX = 300_000;
+/** Rounds over all endpoints in search of a leader. If exceeded: any member gets the call. */
+export const LEADER_SEARCH_ROUNDS_MAX = 4;
+/**
+ * Bytes of unanswered requests on one connection. If exceeded: further calls wait in order, within
+ * their timeouts, unless their requests are small.
+ */
+export const SEND_BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024;
+export const SEND_BYTES_SMALL = 1024;
+/** Calls that wait for a connection, or for their turn on one. If exceeded: RESOURCE_EXHAUSTED. */
 export const WAITING_CALLS_MAX = 100_000;
 /**
  * Connections for calls that name an unconfigured endpoint. If exceeded: the least recently used is

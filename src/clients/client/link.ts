@@ -13,6 +13,7 @@ import {
   SILENT_MS,
   STABLE_MS,
 } from "./limits.ts";
+import { SendQueue } from "./send-queue.ts";
 
 export interface Keepalive {
   readonly timeMs: number;
@@ -56,6 +57,7 @@ export class Link {
   /** How long the last connection's HTTP/2 handshake took: one round trip, or more under load. */
   handshakeMs: number | undefined = undefined;
   isClosed = false;
+  readonly sendQueue = new SendQueue();
   readonly #options: LinkOptions;
   readonly #events: LinkEvents;
   /** Connections that received GOAWAY and are finishing their calls. */

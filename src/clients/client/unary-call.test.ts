@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code, errors } from "#errors";
+import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
 import { GRPC_LIMITS_DEFAULT } from "#grpc";
 import { ClientError } from "./error.ts";
+import { QUOTA_WAIT_MS_MAX, SEND_BYTES_IN_FLIGHT_MAX, SUSPECT_MS } from "./limits.ts";
+import type { CallOptions } from "./types.ts";
 import { type Behavior, headerAnswer, rangeAnswer, World } from "../../../test/fixtures/client.ts";
 
 const CHANGED: Behavior = errors.LeaderChanged;
@@ -50,7 +52,7 @@ test("UnaryCall: a read is retried with backoff until its deadline (FR-34)", asy
   world.client.close();
 });
 
-for (const refusal of [errors.LeaderChanged, errors.Timeout, errors.NoLeader]) {
+for (const refusal of [errors.LeaderChanged, errors.Timeout]) {
   test(`UnaryCall: a write is not retried after "${refusal.message}" (FR-34)`, async () => {
     const world = new World(3);
     for (const server of world.servers) server.behavior = () => refusal;
@@ -297,4 +299,141 @@ test("Client.close: fails waiting and in-flight calls, and closes all connection
   await world.settle();
   assert.equal(world.server(0).connections, 0);
   assert.equal((await failure(world.client.kv.get("k"))).code, Code.CANCELLED);
+});
+
+const OVER_RATE: Behavior = {
+  code: Code.RESOURCE_EXHAUSTED,
+  message: `${RATE_QUOTA_EXCEEDED}: ann`,
+};
+
+/** Refuses every request for `ms`, as a used-up rate quota does. */
+function limitFor(world: World, ms: number): void {
+  const endMs = world.time.monotonicMs() + ms;
+  world.server(0).behavior = () => (world.time.monotonicMs() < endMs ? OVER_RATE : headerAnswer());
+}
+
+test("UnaryCall: a rate quota refuses a write → it is sent again after a backoff", async () => {
+  const world = new World(1);
+  limitFor(world, 3_000);
+  await world.end(world.client.kv.put("k", "v"));
+  assert.ok(world.asked.length > 2 && world.asked.length < 12, `${world.asked.length} attempts`);
+  world.client.close();
+});
+
+test("UnaryCall: a rate quota outlasts the timeout → the quota's error, unprocessed", async () => {
+  const world = new World(1, { timeoutMs: 2_000 });
+  limitFor(world, 3_000);
+  const error = await world.end(failure(world.client.kv.put("k", "v")));
+  assert.deepEqual([error.code, error.isUnprocessed], [Code.RESOURCE_EXHAUSTED, true]);
+  assert.match(error.message, /request rate quota exceeded/);
+  world.client.close();
+});
+
+test("UnaryCall: a tool waits for a rate quota beyond its timeout, but not for ever", async () => {
+  const world = new World(1, { timeoutMs: 2_000, waitsForQuota: true });
+  limitFor(world, 30_000);
+  await world.end(world.client.kv.put("k", "v"));
+  limitFor(world, Number.POSITIVE_INFINITY);
+  const failed = failure(world.client.kv.put("k", "v"));
+  await world.pass(QUOTA_WAIT_MS_MAX);
+  assert.match((await world.end(failed)).message, /request rate quota exceeded/);
+  world.client.close();
+});
+
+test("Core: a rate quota refuses a streamed response → it is requested again", async () => {
+  const world = new World(1);
+  limitFor(world, 500);
+  await world.end(world.client.at("s0:1").snapshot());
+  assert.ok(world.asked.length > 2, `${world.asked.length} attempts`);
+  world.client.close();
+});
+
+test("UnaryCall: one member has no leader → reads and writes go to the others", async () => {
+  const world = new World(3);
+  await world.connectAll();
+  world.server(1).hasLeader = false;
+  world.server(1).behavior = () => "silence";
+  const { kv } = world.client;
+  for (const send of [() => kv.get("k"), () => kv.put("k", "v")]) {
+    for (const server of [world.server(0), world.server(2)]) server.behavior = () => headerAnswer();
+    for (let count = 0; count < 3; count += 1) await world.end<unknown>(send());
+    await world.pass(SUSPECT_MS);
+  }
+  assert.deepEqual(world.server(1).asked, ["Range", "Put"], "once refused, it is avoided");
+  assert.equal(world.asked.length, 6 + 2);
+  world.client.close();
+});
+
+test('UnaryCall: a write that required no leader is not retried after "no leader" (FR-34)', async () => {
+  const world = new World(3);
+  await world.connectAll();
+  for (const server of world.servers) server.behavior = () => errors.NoLeader;
+  const error = await world.end(failure(world.client.kv.put("k", "v", { endpoint: "s0:1" })));
+  assert.deepEqual([error.code, error.id], [Code.UNAVAILABLE, "NoLeader"]);
+  assert.equal(world.asked.length, 1);
+  // The last member is asked without the requirement, so its answer leaves the outcome open.
+  assert.equal((await world.end(failure(world.client.kv.put("k", "v")))).id, "NoLeader");
+  assert.deepEqual(
+    world.servers.map(({ asked }) => asked.length),
+    [1, 1, 1],
+  );
+  world.client.close();
+});
+
+test("UnaryCall: no member has a leader → a local read is still served", async () => {
+  const world = new World(3);
+  await world.connectAll();
+  for (const server of world.servers) server.hasLeader = false;
+  const { kvs } = await world.end(world.client.kv.get("k", { serializable: true }));
+  assert.equal(kvs[0]?.value.toString(), "v");
+  world.client.close();
+});
+
+const MIB = Buffer.alloc(1024 * 1024);
+const IN_FLIGHT = SEND_BYTES_IN_FLIGHT_MAX / MIB.length;
+
+/** Starts more puts than may be in flight, at servers that do not respond. */
+async function burst(world: World, count: number, options: CallOptions = {}) {
+  await world.connectAll();
+  for (const server of world.servers) server.behavior = () => "silence";
+  const puts = Array.from({ length: count }, () => world.client.kv.put("k", MIB, options));
+  const results = Promise.allSettled(puts);
+  await world.settle();
+  return { results };
+}
+
+const rejections = (results: PromiseSettledResult<unknown>[]): ClientError[] =>
+  results.flatMap((result) => (result.status === "rejected" ? [result.reason as ClientError] : []));
+
+test("UnaryCall: a burst waits in the client, lets small calls pass, and is sent whole", async () => {
+  const world = new World(1);
+  const { results } = await burst(world, IN_FLIGHT + 8);
+  assert.equal(world.asked.length, IN_FLIGHT);
+  world.server(0).behavior = () => headerAnswer();
+  await world.end(world.client.kv.get("k"));
+  world.server(0).answerHeld(headerAnswer());
+  assert.deepEqual(rejections(await world.end(results)), []);
+  assert.equal(world.asked.length, IN_FLIGHT + 9);
+  world.client.close();
+});
+
+test("UnaryCall: a connection breaks in a burst → the queued writes go to another member", async () => {
+  const world = new World(2);
+  const { results } = await burst(world, 2 * IN_FLIGHT + 8);
+  world.server(0).kill();
+  world.server(1).behavior = () => headerAnswer();
+  world.server(1).answerHeld(headerAnswer());
+  assert.equal(rejections(await world.end(results)).length, IN_FLIGHT);
+  assert.equal(world.server(1).asked.length, IN_FLIGHT + 8);
+  world.client.close();
+});
+
+test("UnaryCall: a queued call ends at its timeout or at close, and is never sent", async () => {
+  const world = new World(1);
+  const { results } = await burst(world, IN_FLIGHT + 1, { timeoutMs: Number.POSITIVE_INFINITY });
+  const late = await world.end(failure(world.client.kv.put("k", MIB, { timeoutMs: 100 })));
+  assert.match(late.detail ?? "", /still queued/);
+  world.client.close();
+  assert.equal(rejections(await world.end(results)).length, IN_FLIGHT + 1);
+  assert.equal(world.asked.length, IN_FLIGHT);
 });

@@ -2,17 +2,26 @@
  * One unary call with all its retries (FR-34). A read is retried on any UNAVAILABLE, a write only
  * if the server certainly did not process it. Retries go to the other endpoints first, then back
  * off, all within the deadline. DATA_LOSS concerns one member only, so a read tries each once.
+ * A call that a rate quota refuses is sent again, and a member without a leader is passed over
+ * while another may have one.
  */
-import { Code, errors } from "#errors";
+import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
 import { type ClientCall, INCARNATION_FIELD } from "#grpc";
 import type { Timer } from "#io";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";
-import { ATTEMPTS_MAX, RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
+import {
+  ATTEMPTS_MAX,
+  LEADER_SEARCH_ROUNDS_MAX,
+  QUOTA_WAIT_MS_MAX,
+  RETRY_MS_MAX,
+  RETRY_MS_MIN,
+} from "./limits.ts";
 import type { Link } from "./link.ts";
 import { METHODS } from "./methods.ts";
 import type { UnaryMethod } from "./method.ts";
+import type { Sender } from "./send-queue.ts";
 import type { CallOptions } from "./types.ts";
 
 /** gRPC balancer errors for a call that was never sent. etcd's clients retry on these two. */
@@ -28,6 +37,16 @@ const SUSPECT_CODES: ReadonlySet<Code> = new Set([
   Code.DATA_LOSS,
 ]);
 
+/** Writes that get "no leader" only on arrival. Others may get it after they were forwarded. */
+const UNFORWARDED_WRITES: ReadonlySet<string> = new Set([
+  "/etcdserverpb.KV/Put",
+  "/etcdserverpb.KV/DeleteRange",
+  "/etcdserverpb.KV/Txn",
+  "/etcdserverpb.KV/Compact",
+  "/etcdserverpb.Lease/LeaseGrant",
+  "/etcdserverpb.Lease/LeaseRevoke",
+]);
+
 export interface UnaryOptions extends CallOptions {
   /** Called with the monotonic start time of each attempt, including the one that succeeds. */
   readonly onSent?: ((nowMs: number) => void) | undefined;
@@ -35,7 +54,7 @@ export interface UnaryOptions extends CallOptions {
   readonly onIncarnation?: ((incarnation: string) => void) | undefined;
 }
 
-export class UnaryCall<Q, R> implements Waiter {
+export class UnaryCall<Q, R> implements Waiter, Sender {
   readonly endpoint: string | undefined;
   readonly failFast: boolean;
   readonly #core: CallContext;
@@ -44,8 +63,15 @@ export class UnaryCall<Q, R> implements Waiter {
   readonly #options: UnaryOptions;
   readonly #resolve: (response: R) => void;
   readonly #reject: (error: unknown) => void;
-  readonly #deadlineMs: number;
+  readonly #timeoutMs: number;
+  #deadlineMs: number;
+  /** Without those that a rate quota refused. */
   #attempts = 0;
+  #rateRefusals = 0;
+  #quotaEndMs = Number.POSITIVE_INFINITY;
+  /** The attempt in flight asks a member without a leader to refuse it. */
+  #seeksLeader = false;
+  #queuedOn: Link | undefined = undefined;
   #logins = 0;
   /** Consecutive DATA_LOSS errors. The call fails when there are as many as endpoints. */
   #dataLossCount = 0;
@@ -73,7 +99,16 @@ export class UnaryCall<Q, R> implements Waiter {
     this.#reject = reject;
     this.endpoint = endpoint === undefined ? undefined : core.options.endpointUrl(endpoint);
     this.failFast = options.failFast ?? false;
-    this.#deadlineMs = core.clock.monotonicMs() + (options.timeoutMs ?? core.options.timeoutMs);
+    this.#timeoutMs = options.timeoutMs ?? core.options.timeoutMs;
+    this.#deadlineMs = core.clock.monotonicMs() + this.#timeoutMs;
+  }
+
+  get bytes(): number {
+    return this.#bytes.length;
+  }
+
+  get isDone(): boolean {
+    return this.#isDone;
   }
 
   start(): void {
@@ -128,7 +163,26 @@ export class UnaryCall<Q, R> implements Waiter {
     this.#fail(error);
   }
 
-  #attempt(link: Link): void {
+  #queue(link: Link): void {
+    if (!link.sendQueue.add(this)) {
+      const text = "too many calls are waiting to be sent";
+      return this.#fail(new ClientError(Code.RESOURCE_EXHAUSTED, text, { isUnprocessed: true }));
+    }
+    this.#queuedOn = link;
+    this.#core.balancer.waitToRetry(this);
+    this.#startTimer();
+  }
+
+  resume(): void {
+    const link = this.#queuedOn as Link;
+    this.#queuedOn = undefined;
+    this.#stopTimer();
+    this.#core.balancer.stopWaiting(this);
+    if (link.client === undefined || link.isClosed) this.#go();
+    else this.#attempt(link, true);
+  }
+
+  #attempt(link: Link, hasTurn = false): void {
     const client = link.client;
     if (client === undefined) return this.#wait();
     const { clock, needsLogin } = this.#core;
@@ -136,12 +190,15 @@ export class UnaryCall<Q, R> implements Waiter {
     const nowMs = clock.monotonicMs();
     const leftMs = this.#deadlineMs - nowMs;
     if (leftMs <= 0) return this.#expire();
+    if (!hasTurn && !link.sendQueue.admits(this.bytes)) return this.#queue(link);
+    link.sendQueue.began(this.bytes);
     link.callBegan(nowMs);
+    this.#seeksLeader = this.#maySeekLeader(link, nowMs);
     this.#options.onSent?.(nowMs);
     this.#attempts += 1;
     this.#lastLink = link;
     const { onIncarnation } = this.#options;
-    const fields = this.#core.metadata(this.#options);
+    const fields = this.#core.metadata(this.#options, this.#seeksLeader);
     const metadata = onIncarnation === undefined ? fields : [...fields, INCARNATION_FIELD, "?"];
     const options =
       leftMs === Number.POSITIVE_INFINITY ? { metadata } : { metadata, timeoutMs: leftMs };
@@ -154,6 +211,7 @@ export class UnaryCall<Q, R> implements Waiter {
         this.#call = undefined;
         const isAbandoned = this.#isDone || code === Code.DEADLINE_EXCEEDED;
         link.callEnded(clock.monotonicMs(), !isAbandoned);
+        link.sendQueue.ended(this.bytes);
         if (this.#isDone) return;
         if (code !== Code.OK) return this.#refused(code, message, ended.isUnprocessed, link);
         const incarnation = onIncarnation && ended.headers?.get(INCARNATION_FIELD);
@@ -163,6 +221,21 @@ export class UnaryCall<Q, R> implements Waiter {
       options,
     );
     if (!isEnded) this.#call = call;
+  }
+
+  /** A member without a leader would hold the call until it times out, while others could serve. */
+  #maySeekLeader(link: Link, nowMs: number): boolean {
+    const { balancer } = this.#core;
+    return (
+      this.endpoint === undefined &&
+      this.#attempts < LEADER_SEARCH_ROUNDS_MAX * balancer.size &&
+      balancer.hasAlternativeTo(link, nowMs) &&
+      (this.#isRepeatable || UNFORWARDED_WRITES.has(this.#method.path))
+    );
+  }
+
+  get #isRepeatable(): boolean {
+    return this.#method.repeat === "read" || this.#options.isRepeatable === true;
   }
 
   #succeed(bytes: Buffer): void {
@@ -184,7 +257,8 @@ export class UnaryCall<Q, R> implements Waiter {
   }
 
   #refused(code: Code, text: string, isUnprocessed: boolean, link: Link): void {
-    const error = this.#error(code, text, isUnprocessed);
+    const isOverRate = text.startsWith(RATE_QUOTA_EXCEEDED);
+    const error = this.#error(code, text, isUnprocessed || isOverRate);
     const core = this.#core;
     if (core.isClosed) {
       this.#fail(error);
@@ -192,6 +266,10 @@ export class UnaryCall<Q, R> implements Waiter {
     }
     if (core.isTokenRefused(error) && this.#logins < 2) {
       this.#logIn(link);
+      return;
+    }
+    if (isOverRate) {
+      this.#waitForQuota(error);
       return;
     }
     const isLearner = text === errors.NotSupportedForLearner.message;
@@ -210,7 +288,8 @@ export class UnaryCall<Q, R> implements Waiter {
 
   #mayRetry(error: ClientError, isLearner: boolean): boolean {
     if (isLearner) return this.endpoint === undefined && this.#core.balancer.size > 1;
-    const isRepeatable = this.#method.repeat === "read" || this.#options.isRepeatable === true;
+    if (this.#seeksLeader && error.message === errors.NoLeader.message) return true;
+    const isRepeatable = this.#isRepeatable;
     if (error.code === Code.DATA_LOSS) return isRepeatable;
     // A member that has no leader may time out before the call's own deadline.
     if (error.code === Code.DEADLINE_EXCEEDED) {
@@ -220,9 +299,31 @@ export class UnaryCall<Q, R> implements Waiter {
     return isRepeatable || error.isUnprocessed || NOT_SENT_MESSAGES.has(error.message);
   }
 
+  /** If the wait would outlast the call, it fails with the quota's error, which names the cause. */
+  #waitForQuota(error: ClientError): void {
+    const { clock, options } = this.#core;
+    const nowMs = clock.monotonicMs();
+    const delayMs = this.#delayMsOf(this.#rateRefusals);
+    this.#attempts -= 1;
+    this.#rateRefusals += 1;
+    this.#lastError = error;
+    this.#quotaEndMs = Math.min(this.#quotaEndMs, nowMs + QUOTA_WAIT_MS_MAX);
+    if (options.waitsForQuota) this.#deadlineMs = nowMs + delayMs + this.#timeoutMs;
+    if (nowMs + delayMs >= Math.min(this.#deadlineMs, this.#quotaEndMs)) this.#fail(error);
+    else this.#retryAfter(delayMs);
+  }
+
+  #delayMsOf(round: number): number {
+    const delayMs = Math.min(RETRY_MS_MIN * 2 ** Math.min(round, 16), RETRY_MS_MAX);
+    return this.#core.options.jitter(delayMs);
+  }
+
   #backOff(round: number): void {
-    const { clock, timers, options } = this.#core;
-    const delayMs = options.jitter(Math.min(RETRY_MS_MIN * 2 ** Math.min(round, 16), RETRY_MS_MAX));
+    this.#retryAfter(this.#delayMsOf(round));
+  }
+
+  #retryAfter(delayMs: number): void {
+    const { clock, timers } = this.#core;
     const leftMs = this.#deadlineMs - clock.monotonicMs();
     this.#core.balancer.waitToRetry(this);
     this.#timer = timers.after(Math.max(0, Math.min(delayMs, leftMs)), () => {
@@ -255,6 +356,9 @@ export class UnaryCall<Q, R> implements Waiter {
   }
 
   #expire(): void {
+    if (this.#queuedOn !== undefined) {
+      return this.#fail(deadlineExceeded("the call was still queued behind earlier requests"));
+    }
     const detail = this.#lastError?.message ?? this.#core.balancer.failureOf(this);
     this.#fail(deadlineExceeded(detail === "" ? undefined : detail));
   }

@@ -5,6 +5,7 @@ import {
   FORGOTTEN_BOUND_MS_DEFAULT,
   type GuardRuntime,
   isBehind,
+  isOverRate,
   rangesOf,
   readRegistry,
   type RegisteredGuard,
@@ -164,9 +165,11 @@ export class Switcher {
           isRepeatable: true,
         });
       } catch (error) {
-        if (!(error instanceof ClientError && TRANSIENT.has(error.code))) throw error;
+        const isTransient = error instanceof ClientError && TRANSIENT.has(error.code);
+        if (!isTransient && !isOverRate(error)) throw error;
         if (clock.monotonicMs() >= giveUpAtMs) {
-          const cause = `no quorum is reachable (${describeFailure(error)})`;
+          const failure = describeFailure(error);
+          const cause = isTransient ? `no quorum is reachable (${failure})` : failure;
           throw new SwitchError(`${cause}; the switchover is not complete, run it again`);
         }
       }

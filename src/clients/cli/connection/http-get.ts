@@ -4,6 +4,8 @@ import type { TlsOptions } from "#client";
 
 /** The default response limit. A member's status pages are far smaller. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
+/** About 24 days. Node treats a longer delay as 1 ms. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
 
 export interface HttpGetOptions {
   readonly tls: TlsOptions | undefined;
@@ -66,7 +68,7 @@ function send(url: string, given: HttpGetOptions): Promise<HttpPage> {
       reject(new HttpGetError(goText(target, error), error.code ?? ""));
     };
     const limit = Number.isFinite(timeoutMs)
-      ? setTimeout(() => fail(new TimedOut()), timeoutMs)
+      ? setTimeout(() => fail(new TimedOut()), Math.min(timeoutMs, DELAY_MS_MAX))
       : undefined;
     call.on("error", fail);
     call.on("response", (response) => {

@@ -123,6 +123,7 @@ async function openDestination(context: Context, flags: Flags, endpoint: string)
     tls: isTls ? tls : undefined,
     user,
     connectTimeoutMs: dialTimeoutOf(context.flags),
+    waitsForQuota: true,
   });
 }
 

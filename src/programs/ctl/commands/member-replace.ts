@@ -44,7 +44,13 @@ export const memberReplace: Command = {
     ),
     textFlag("name", "", "name of the new member (default: unchanged)"),
     switchFlag("voter", "add it as a voting member instead of a learner"),
-    textFlag("exec", "", "local shell command that starts the member with an empty data directory"),
+    singleFlag(
+      textFlag(
+        "exec",
+        "",
+        "local shell command that starts the member with an empty data directory",
+      ),
+    ),
     switchFlag("dry-run", "print the steps without running them"),
     durationFlag("timeout", "30m", "timeout for the new member to start, and to catch up"),
     STATE_FLAG,

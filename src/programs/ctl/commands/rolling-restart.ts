@@ -1,5 +1,5 @@
 /** `rolling-restart`: restarts or upgrades one member at a time, without downtime. */
-import { badArgs, durationFlag, type Flags, switchFlag, textFlag } from "#cli";
+import { badArgs, durationFlag, type Flags, singleFlag, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
@@ -32,7 +32,7 @@ export const rollingRestart: Command = {
     },
   ],
   flags: [
-    textFlag("exec", "", "local shell command that restarts a member"),
+    singleFlag(textFlag("exec", "", "local shell command that restarts a member")),
     textFlag(
       "expect-version",
       "",

@@ -26,11 +26,12 @@ export const list: Command = {
       throw usageError(`--write-out must be simple or json, not ${JSON.stringify(format)}`);
     }
     const registryPrefix = registryPrefixOf(flags);
-    const { revision, rows } = await withRuntime(flags, io, async ({ client }) => {
+    const read = async ({ client }: { readonly client: Client }) => {
       const { header, guards } = await readRegistry(client, { registryPrefix });
       const seen = await Promise.all(guards.map((guard) => withLastSeen(client, guard)));
       return { revision: header.revision, rows: seen.toSorted(byName) };
-    }).catch((error: unknown) => {
+    };
+    const { revision, rows } = await withRuntime(flags, io, read, true).catch((error: unknown) => {
       if (!(error instanceof ClientError)) throw error;
       throw new CliError(`cannot list the guards: ${describeFailure(error)}`, GuardExit.STALE);
     });

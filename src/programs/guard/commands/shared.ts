@@ -34,11 +34,15 @@ export function registryPrefixOf(flags: Flags): string {
   return prefix.endsWith("/") ? prefix : `${prefix}/`;
 }
 
-/** Connects as ctl does, ETCDCTL_* variables included, and closes the client afterwards. */
+/**
+ * Connects as ctl does, ETCDCTL_* variables included, and closes the client afterwards. Commands
+ * that repeat their own requests leave `waitsForQuota` off, so that each ends at its timeout.
+ */
 export async function withRuntime<T>(
   flags: Flags,
   io: CliIo,
   use: (runtime: GuardRuntime & { readonly client: Client }) => Promise<T>,
+  waitsForQuota = false,
 ): Promise<T> {
   const connection = new Flags(CONNECTION_FLAGS);
   for (const spec of CONNECTION_FLAGS) {
@@ -47,7 +51,7 @@ export async function withRuntime<T>(
     connection.set(spec, spec.kind === "list" ? flags.list(own.name).join(",") : flags.shown(own));
   }
   applyEnvironment(connection, io.env, "ETCDCTL");
-  const client = await openClient(connection, io, { userAgent: "holdfast-guard" });
+  const client = await openClient(connection, io, { userAgent: "holdfast-guard", waitsForQuota });
   try {
     return await use({ client, clock: bootClock, timers: holdingTimers });
   } finally {

@@ -1,0 +1,54 @@
+/**
+ * Limits the request bytes in flight on one connection. A burst waits here, in order, because
+ * HTTP/2 closes a connection that has too much data blocked by flow control.
+ */
+import { SEND_BYTES_IN_FLIGHT_MAX, SEND_BYTES_SMALL, WAITING_CALLS_MAX } from "./limits.ts";
+
+export interface Sender {
+  readonly bytes: number;
+  /** A call that has ended in the queue is skipped. */
+  readonly isDone: boolean;
+  /** Its turn has come. Unless it calls `began` before it returns, it gives up that turn. */
+  resume(): void;
+}
+
+export class SendQueue {
+  #bytesInFlight = 0;
+  #waiting: (Sender | undefined)[] = [];
+  #head = 0;
+  #isDraining = false;
+
+  /** Small requests never wait, so that a burst cannot hold up locks, leases and guards. */
+  admits(bytes: number): boolean {
+    if (bytes <= SEND_BYTES_SMALL) return true;
+    return this.#head === this.#waiting.length && this.#bytesInFlight < SEND_BYTES_IN_FLIGHT_MAX;
+  }
+
+  /** Queues a call that was not admitted. Returns false if the queue is full. */
+  add(sender: Sender): boolean {
+    if (this.#waiting.length - this.#head >= WAITING_CALLS_MAX) return false;
+    this.#waiting.push(sender);
+    return true;
+  }
+
+  began(bytes: number): void {
+    this.#bytesInFlight += bytes;
+  }
+
+  ended(bytes: number): void {
+    this.#bytesInFlight -= bytes;
+    // On a closed connection a resumed call ends at once, which must not nest.
+    if (this.#isDraining || this.#waiting.length === 0) return;
+    this.#isDraining = true;
+    while (this.#head < this.#waiting.length && this.#bytesInFlight < SEND_BYTES_IN_FLIGHT_MAX) {
+      const sender = this.#waiting[this.#head] as Sender;
+      this.#waiting[this.#head] = undefined;
+      this.#head += 1;
+      if (!sender.isDone) sender.resume();
+    }
+    this.#isDraining = false;
+    if (2 * this.#head < this.#waiting.length) return;
+    this.#waiting = this.#waiting.slice(this.#head);
+    this.#head = 0;
+  }
+}
