@@ -425,6 +425,17 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastCertificateExpiry", instance="h1"}', value: 1 }
 
+  - name: the certificate of a client that has just disconnected expires in six days
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_tls_client_certificate_expiry_seconds{job="a", instance="h1"}', values: 518400 stale }
+      - { series: 'holdfast_tls_client_certificate_expiry_seconds{job="a", instance="h2"}', values: 691200x5 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="HoldfastClientCertificateExpiry", instance="h1"}', value: 1 }
+
   - name: no member makes backups
     interval: 1m
     input_series:

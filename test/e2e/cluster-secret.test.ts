@@ -1,8 +1,12 @@
 /** One member with a cluster secret, in this process, and those who try its two ports. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { connect } from "node:tls";
 import { httpGet } from "#cli/http-get";
 import type { TlsOptions } from "#client";
 import { openHttpClient, systemClock, systemTimers, TlsMaterial } from "#host";
@@ -14,6 +18,7 @@ import {
   readSecretFile,
   toolCredentials,
 } from "#host/pki";
+import { parseFindings } from "#runbook";
 import { startMember } from "../../src/index.ts";
 import { RecordingLogger } from "../fixtures/peer.ts";
 import { pki } from "../fixtures/pki.ts";
@@ -48,8 +53,8 @@ async function setUp(t: TestContext, flags: Record<string, string> = {}) {
   t.after(() => member.close());
   const [url = ""] = member.clientUrls;
   const env = { ETCDCTL_CLUSTER_SECRET_FILE: path };
-  const issue = async (name: string, out = name) => {
-    assert.equal((await pki(["client", name, "--out", at(out)], env)).code, 0);
+  const issue = async (name: string, out = name, ...more: string[]) => {
+    assert.equal((await pki(["client", name, "--out", at(out), ...more], env)).code, 0);
     const [ca, cert, key] = ["ca", "cert", "key"].map((file) => at(`${out}/${file}.pem`)) as [
       string,
       string,
@@ -95,7 +100,7 @@ test("cluster secret: each port admits only its own, valid certificates", async 
 
   assert.equal((await etcdctl({ address: url }, [...app.flags, "put", "k", "v"])).stdout, "OK\n");
   const metrics = await httpGet(`${url}/metrics`, { tls: app.tls, timeoutMs: 30_000 });
-  assert.doesNotMatch(metrics.body, /certificate_expiry/);
+  assert.doesNotMatch(metrics.body, /holdfast_tls_certificate_expiry/);
   assert.deepEqual(logged("TLS certificate"), []);
 });
 
@@ -195,7 +200,7 @@ test("pki rotate: waits for hosts and clients, whose files work until the last s
   assert.match(await run("rotate"), /not safe yet.*\n {2}default has another file/);
   distribute();
   assert.match(await run("status"), /Ready for step 2 of 3/);
-  assert.match(await run("rotate"), /^Step 2 of 3/);
+  assert.match(await run("rotate"), /^Step 2 of 3.*Restart every client/s);
 
   // The member still has the file of step 1, and the new ca.pem has only the new CA.
   const other = await issue("other");
@@ -210,10 +215,100 @@ test("pki rotate: waits for hosts and clients, whose files work until the last s
 
   const renewed = await issue("app", "new");
   assert.equal(await statusAt(`${url}/version`, renewed.tls), 200);
+  assert.match(await run("status"), /Restart every client.*Ready for step 3/s);
   assert.match(await run("rotate"), /^Step 3 of 3/);
   distribute();
   assert.equal(await statusAt(`${url}/version`, { ...old.tls, ca: renewed.tls.ca }), 0);
   assert.equal(await statusAt(`${url}/version`, renewed.tls), 200);
   assert.match(await run("status"), /No rotation is in progress. Every host has this file/);
   assert.deepEqual(JSON.parse(await run("status", "-w", "json")).obstacles, []);
+});
+
+test("pki rotate: a client that read ca.pem only at its start → connects through three rotations, and the old secrets do not", async (t) => {
+  const { path, url, env, issue, distribute } = await setUp(t);
+  const first = await issue("app", "first");
+  const rotate = async () => {
+    const leaked = toolCredentials(await readSecretFile(path), "client", "root");
+    for (let step = 0; step < 3; step += 1) await pki(["rotate", "--force"], env);
+    await pki(["revoke", "--name", "other"], env);
+    distribute();
+    assert.equal(await statusAt(`${url}/version`, { ...leaked, insecureSkipVerify: true }), 0);
+    assert.ok(!readFileSync(path, "utf8").includes("previous"));
+    const renewed = await issue("app");
+    assert.equal(await statusAt(`${url}/version`, renewed.tls), 200);
+    return { ...renewed, flags: [first.flags[0] as string, ...renewed.flags.slice(1)] };
+  };
+  for (let count = 0; count < 3; count += 1) {
+    const { flags } = await rotate();
+    assert.equal((await etcdctl({ address: url }, [...flags, "put", "k", "v"])).stdout, "OK\n");
+  }
+  const { tls } = await rotate();
+  assert.equal(await statusAt(`${url}/version`, { ...tls, ca: first.tls.ca }), 0);
+});
+
+/** A self-signed certificate for 127.0.0.1, as the flags that name its files. */
+function ownCertificate(prefix = ""): Record<string, string> {
+  const directory = temporaryDirectory("own");
+  const [cert, key] = [join(directory, "cert.pem"), join(directory, "key.pem")];
+  const words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=own";
+  const files = ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", cert];
+  execFileSync("openssl", [...words.split(" "), ...files], { stdio: "ignore" });
+  return { [`${prefix}cert-file`]: cert, [`${prefix}key-file`]: key };
+}
+
+test("cluster secret: with a server certificate of its own, the client port still admits only the secret's clients", async (t) => {
+  const own = ownCertificate();
+  const [cert, key] = Object.values(own).map((file) => readFileSync(file)) as [Buffer, Buffer];
+  for (const flags of [own, { ...own, "client-cert-auth": "true" }, { "auto-tls": "true" }]) {
+    const { url, env, issue, distribute } = await setUp(t, flags);
+    const trust = "auto-tls" in flags ? { insecureSkipVerify: true } : { ca: cert };
+    const app = await issue("app");
+    const statusOf = (tls: TlsOptions) => statusAt(`${url}/version`, { ...tls, ...trust });
+    assert.deepEqual(await Promise.all([app.tls, {}, { cert, key }].map(statusOf)), [200, 0, 0]);
+    await pki(["revoke", "--name", "app"], env);
+    distribute();
+    assert.equal(await statusOf(app.tls), 0);
+  }
+  const { url, logged } = await setUp(t, { ...own, "client-cert-auth": "false" });
+  assert.equal(await statusAt(`${url}/version`, { ca: cert }), 200);
+  assert.equal(logged("the client port asks for no certificate").length, 1);
+});
+
+test("pki status: a host that is moving from its own CA → up to date", async (t) => {
+  const own = ownCertificate("peer-");
+  const trusted = { "peer-trusted-ca-file": own["peer-cert-file"] as string };
+  const { peerUrl, env } = await setUp(t, { ...own, ...trusted, "tls-transition": "true" });
+  const { code, stdout } = await pki(["status", "--hosts", peerUrl], env);
+  assert.match(stdout, /^default +\w{8} +up to date/m);
+  assert.equal(code, 0);
+});
+
+test("client certificates: one expires soon → a metric, and a finding that names it only to root", async (t) => {
+  const { path, url, env, issue } = await setUp(t);
+  const get = async (page: string, name: string): Promise<string> => {
+    const tls = toolCredentials(await readSecretFile(path), "client", name);
+    return (await httpGet(url + page, { tls, timeoutMs: 30_000 })).body;
+  };
+  const warningsFor = async (name: string) =>
+    parseFindings(JSON.parse(await get("/health/details", name)).warnings).filter(
+      ({ state }) => state === "client-certificate-expiring",
+    );
+  const run = (line: string) => ctl([`--endpoints=${url}`, ...line.split(" ")], { env });
+  const [soon, later] = [await issue("api", "api", "--valid-for=72h"), await issue("app")];
+  const port = Number(new URL(url).port);
+  const sockets = [soon, later].map(({ tls }) => connect({ ...tls, host: "127.0.0.1", port }));
+  t.after(() => sockets.forEach((socket) => socket.destroy()));
+  await Promise.all(sockets.map((socket) => once(socket.resume(), "secureConnect")));
+  const seconds = new X509Certificate(soon.tls.cert).validToDate.getTime() / 1000;
+  const sample = `\nholdfast_tls_client_certificate_expiry_seconds ${seconds}\n`;
+  await poll("the metric", async () => (await get("/metrics", "root")).includes(sample));
+  assert.match((await run("health")).stdout, /client expires on .* UTC: "api" at 127.0.0.1/);
+
+  for (const user of ["root", "app"]) await run(`user add ${user} --no-password`);
+  await run("user grant-role root root");
+  await run("auth enable");
+  assert.match((await warningsFor("root"))[0]?.problem ?? "", /"api"/);
+  assert.match((await warningsFor("app"))[0]?.problem ?? "", /expires on .* UTC$/);
+  sockets[0]?.destroy();
+  await poll("the warning to end", async () => (await warningsFor("root")).length === 0);
 });

@@ -6,6 +6,12 @@ const WARNING_PERIOD_MS_MAX = 30 * 24 * 3_600_000;
 /** Short-lived certificates are renewed late, so warn only in the last 10% of their validity. */
 const WARNING_SHARE = 0.1;
 
+/** How long before the certificate expires to start warning. */
+export function warningPeriodMs({ validFromDate, validToDate }: X509Certificate): number {
+  const validMs = validToDate.getTime() - validFromDate.getTime();
+  return Math.min(WARNING_PERIOD_MS_MAX, validMs * WARNING_SHARE);
+}
+
 /** Logs a warning if the certificate in `file` is not valid now, or soon will not be. */
 export function warnOfExpiry(
   certificate: X509Certificate,
@@ -24,7 +30,7 @@ export function warnOfExpiry(
     logger.warn("TLS certificate has expired; replace the file", fields);
   } else if (nowMs < fromMs) {
     logger.warn("TLS certificate is not valid yet; check the system clock", fields);
-  } else if (toMs - nowMs < Math.min(WARNING_PERIOD_MS_MAX, (toMs - fromMs) * WARNING_SHARE)) {
+  } else if (toMs - nowMs < warningPeriodMs(certificate)) {
     logger.warn("TLS certificate expires soon", fields);
   }
 }

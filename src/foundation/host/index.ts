@@ -1,5 +1,6 @@
 export * from "./outbound.ts";
 export { cgroupMemoryLimit } from "./cgroup-memory.ts";
+export { ClientCertificates } from "./client-certificates.ts";
 export { ConnectionGate, connectionsMaxOf, descriptorLimit } from "./connection-gate.ts";
 export {
   DirectoryInUse,

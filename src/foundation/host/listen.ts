@@ -7,6 +7,7 @@
 import { rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import type { Connection, HttpHandler, HttpStreamHandler, Listener, Logger } from "#io";
+import type { ClientCertificates } from "./client-certificates.ts";
 import { type ConnectionGate } from "./connection-gate.ts";
 import { failureOf, HostError } from "./host-error.ts";
 import type { AcceptedServer } from "./accepted-server.ts";
@@ -32,6 +33,8 @@ export interface ListenOptions {
   readonly tls?: TlsMaterial;
   /** Also accept the cluster secret, on http URLs too. */
   readonly transition?: PortTransition | undefined;
+  /** Learns the verified certificate of each connection. */
+  readonly certificates?: ClientCertificates;
   /** Takes HTTP/2 connections and sets their `events`; without it they are closed. */
   readonly onConnection?: (connection: Connection) => void;
   /** Answers HTTP/1.1; without it such connections are closed. */
@@ -161,6 +164,7 @@ class Acceptor {
       material,
       transition: material === transition?.secret ? undefined : transition,
       alpnProtocols: prefersHttp1 === true ? protocols.toReversed() : protocols,
+      certificates: this.#options.certificates,
       timeoutMs: this.#handshakeTimeoutMs,
       logger,
     });

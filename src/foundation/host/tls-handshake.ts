@@ -10,6 +10,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Logger } from "#io";
 import { addressMismatch, type NameResolver } from "./certificate-names.ts";
+import type { ClientCertificates } from "./client-certificates.ts";
 import { NameLookup } from "./name-lookup.ts";
 import { presentedChain, type TlsMaterial } from "./tls-material.ts";
 import type { PortTransition } from "./tls-transition.ts";
@@ -18,6 +19,7 @@ export interface HandshakeOptions {
   readonly material: TlsMaterial;
   /** Present `material`'s certificate, but accept clients of the cluster secret too. */
   readonly transition?: PortTransition | undefined;
+  readonly certificates?: ClientCertificates | undefined;
   readonly alpnProtocols: readonly string[];
   /** Timeout for the handshake and the checks of the client's certificate together. */
   readonly timeoutMs: number;
@@ -85,7 +87,7 @@ export async function acceptTls(
 /** Resolves to the reason for refusing the client, or undefined. */
 async function verifyClient(
   socket: TLSSocket,
-  { material: own, transition }: HandshakeOptions,
+  { material: own, transition, certificates }: HandshakeOptions,
   remoteAddress: string | undefined,
 ): Promise<string | undefined> {
   const internals = socket as unknown as TlsInternals;
@@ -95,13 +97,19 @@ async function verifyClient(
   if (!own.asksForCertificate && transition === undefined) return undefined;
   const failure = internals._handle.verifyError();
   const chain = presentedChain(socket);
+  const check = async (material: TlsMaterial): Promise<string | undefined> => {
+    const refusal = await refusalOf(socket, material, { chain, failure, remoteAddress });
+    const leaf = chain[0] as X509Certificate;
+    if (refusal === undefined && material.secret?.renewsItself(leaf) !== true) {
+      certificates?.add(socket, leaf);
+    }
+    return refusal;
+  };
   // The secret's checks, such as revocation, apply to exactly the certificates that it signed.
   if (transition !== undefined && chain[0] !== undefined && transition.secret.hasSigned(chain[0])) {
-    return await refusalOf(socket, transition.secret, { chain, failure, remoteAddress });
+    return await check(transition.secret);
   }
-  const refusal = own.asksForCertificate
-    ? await refusalOf(socket, own, { chain, failure, remoteAddress })
-    : undefined;
+  const refusal = own.asksForCertificate ? await check(own) : undefined;
   if (refusal === undefined) transition?.onWithoutSecret?.(socket);
   return refusal;
 }

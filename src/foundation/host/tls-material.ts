@@ -18,7 +18,7 @@ import {
 } from "node:tls";
 import { LogBudget, userPem } from "#base";
 import type { Logger } from "#io";
-import { warnOfExpiry } from "./certificate-expiry.ts";
+import { warningPeriodMs, warnOfExpiry } from "./certificate-expiry.ts";
 import { commonNameOf, isValidForHost } from "./certificate-names.ts";
 import { readPem } from "./der.ts";
 import { failureOf, HostError } from "./host-error.ts";
@@ -70,6 +70,8 @@ export class TlsMaterial {
   readonly #options: TlsOptions;
   readonly #logger: Logger;
   readonly #protocol: SecureContextOptions;
+  /** Its certificate is presented to clients instead of the cluster secret's. */
+  #presented: TlsMaterial | undefined;
   #loaded: Loaded;
   #refreshing: Promise<void> | undefined;
   /** The last reload failure that was logged, so that it is not logged at every handshake. */
@@ -102,15 +104,32 @@ export class TlsMaterial {
     return new TlsMaterial(options, logger, protocol, loaded);
   }
 
-  /** Mutual TLS from the cluster secret. Throws HostError if `options` are invalid. */
-  static ofSecret(secret: PortCredentials, options: TlsProtocol, logger: Logger): TlsMaterial {
+  /**
+   * Mutual TLS from the cluster secret. With `presented`, which must ask for no certificate, the
+   * secret only verifies clients. Throws HostError if `options` are invalid.
+   */
+  static ofSecret(
+    secret: PortCredentials,
+    options: TlsProtocol,
+    logger: Logger,
+    presented?: TlsMaterial,
+  ): TlsMaterial {
     const protocol = protocolOptions(options, logger);
     const loaded = loadedFrom(secret.credentials, protocol);
-    return new TlsMaterial({ certFile: "", keyFile: "" }, logger, protocol, loaded, secret);
+    const material = new TlsMaterial(
+      { certFile: "", keyFile: "" },
+      logger,
+      protocol,
+      loaded,
+      secret,
+    );
+    material.#presented = presented;
+    return material;
   }
 
   /** The TLS context for accepted connections. */
   get serverContext(): SecureContext {
+    if (this.#presented !== undefined) return this.#presented.alsoTrusting(this);
     const loaded = this.#loaded;
     // A resumed session has no certificate chain, so it would escape the revocation check.
     const secureOptions = this.#options.crlFile || this.secret ? constants.SSL_OP_NO_TICKET : 0;
@@ -165,8 +184,17 @@ export class TlsMaterial {
 
   /** When our own certificate expires, in Unix milliseconds. Undefined if it renews itself. */
   get expiresAtMs(): number | undefined {
-    if (this.secret !== undefined) return undefined;
+    if (this.secret !== undefined) return this.#presented?.expiresAtMs;
     return Date.parse((this.#loaded.chain[0] as X509Certificate).validTo);
+  }
+
+  /** Our own certificate, if it has expired or soon will. */
+  expiring(nowMs: number): { readonly file: string; readonly expiresAtMs: number } | undefined {
+    if (this.secret !== undefined) return this.#presented?.expiring(nowMs);
+    const leaf = this.#loaded.chain[0] as X509Certificate;
+    const expiresAtMs = leaf.validToDate.getTime();
+    const isDue = expiresAtMs - nowMs < warningPeriodMs(leaf);
+    return isDue ? { file: this.#options.certFile, expiresAtMs } : undefined;
   }
 
   /** Logs a warning for each certificate in the files that has expired or soon will. */
@@ -192,7 +220,7 @@ export class TlsMaterial {
 
   async #reload(): Promise<void> {
     if (this.secret !== undefined) {
-      await this.secret.refresh();
+      await Promise.all([this.secret.refresh(), this.#presented?.refresh()]);
       const { credentials } = this.secret;
       if (credentials !== this.#loaded.stamp)
         this.#loaded = loadedFrom(credentials, this.#protocol);

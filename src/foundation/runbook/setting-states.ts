@@ -25,6 +25,28 @@ export const SETTING_STATES = {
       "it runs on the file's last valid contents, misses revocations and rotations, and cannot restart",
       "repair the file, which needs no restart, and check with `holdfast pki status`",
     ),
+  "certificate-expiring": ({ file, expiry }: Facts<{ file: string; expiry: string }>) =>
+    warning(
+      `its certificate ${file} ${expiry}`,
+      "after that time nobody can open a new connection to that port",
+      "replace the certificate and its key, which needs no restart",
+    ),
+  "client-certificate-expiring": ({
+    count,
+    clients,
+    expiry,
+  }: Facts<{ count: number; clients: readonly string[]; expiry: string }>) => {
+    const more = count > clients.length ? ` and ${count - clients.length} more` : "";
+    const who = clients.length === 0 ? "" : `: ${clients.join(", ")}${more}`;
+    return warning(
+      count === 1
+        ? `the certificate of a connected client ${expiry}${who}`
+        : `${count} connected clients need new certificates, of which the first ${expiry}${who}`,
+      "after that time the client cannot connect again",
+      (clients.length === 0 ? "run `holdfast health` as root to see which; " : "") +
+        "renew the certificate, with `holdfast pki client` or your own CA, and restart the client",
+    );
+  },
   "tls-transition-hosts": ({ old, hosts }: Facts<{ old: string; hosts: readonly string[] }>) =>
     warning(
       `it still accepts ${old}, and cannot reach ${list(hosts)} with the cluster secret`,

@@ -1,9 +1,22 @@
 /** The steps of a rotation, and what must hold before each. No I/O. */
-import type { Caller, FileSummary, Secret, SecretFile, SecretReport } from "#host/pki";
+import {
+  Authority,
+  type Caller,
+  type FileSummary,
+  type Secret,
+  type SecretFile,
+  type SecretReport,
+} from "#host/pki";
 import type { HostAddress, Survey } from "./survey.ts";
 
 /** Hosts first accept the new secret, then use it, and at last refuse the old one. */
 export type Step = "add" | "switch" | "drop";
+
+/** No host can see which CA a client trusts, so the operator has to be told. */
+export const RESTART_ADVICE =
+  "Restart every client once it has its new files. Many, such as kube-apiserver, read ca.pem only\n" +
+  "when they start: until then they trust the old secret, and cannot connect to a 0.3.0 host after\n" +
+  "step 3.";
 
 export function nextStep({ next, previous }: FileSummary): Step {
   if (previous !== undefined) return "drop";
@@ -12,7 +25,7 @@ export function nextStep({ next, previous }: FileSummary): Step {
 
 export function afterStep(file: SecretFile, step: Step, newSecret: () => Secret): SecretFile {
   if (step === "add") return { ...file, next: newSecret() };
-  if (step === "drop") return { ...file, previous: undefined };
+  if (step === "drop") return new Authority(file, "client").withoutPrevious();
   return { ...file, current: file.next as Secret, next: undefined, previous: file.current };
 }
 

@@ -5,6 +5,7 @@ import { badArgs } from "#cli";
 import { httpGet, HttpGetError, type HttpPage } from "#cli/http-get";
 import {
   ownHosts,
+  SECRET_PROTOCOL,
   SECRET_REPORT_PATH,
   type SecretFile,
   type SecretReport,
@@ -151,13 +152,15 @@ function getterOf(file: SecretFile, timeoutMs: number): Get {
   }));
   // The agents' routes require this header, to keep browsers out.
   const headers = { "x-holdfast-agent": "" };
+  // A host that is moving from certificates of its own presents those unless it is asked.
+  const ALPNProtocols = ["http/1.1", SECRET_PROTOCOL];
   return async (url, path) => {
     // A member that is moving to TLS still advertises http, and serves both on one port.
     const base = url.replace(/^(http|unix):/, "$1s:").replace(/\/$/, "");
     let refusal: unknown;
     for (const tls of identities) {
       try {
-        return await httpGet(`${base}/`, { path, tls, timeoutMs, headers });
+        return await httpGet(`${base}/`, { path, tls, timeoutMs, headers, ALPNProtocols });
       } catch (error) {
         if (!(error instanceof HttpGetError) || !isClosed(error)) throw error;
         refusal = error;
@@ -197,7 +200,7 @@ async function hostsKnownTo(get: Get, url: string): Promise<HostAddress[]> {
 function reasonOf(error: unknown): string {
   if (!(error instanceof HttpGetError)) return errorText(error);
   if (/SELF_SIGNED|UNABLE_TO_/.test(error.code)) {
-    return "it has none of the secrets in this file, or this is not its peer port";
+    return "it has none of the secrets in this file, its peer port has a certificate of its own, or this is not its peer port";
   }
   return isClosed(error) ? "it closed the connection; see its log" : error.message;
 }

@@ -365,7 +365,9 @@ test("program: an audit log that cannot be rotated → audit-log-not-rotated", a
   const program = start(t, directory, [`--audit-log=${audit}`, "--audit-log-maxsize=1"]);
   const url = await program.url();
   await program.line("cannot rotate the audit log");
-  assert.match(await (await fetch(`${url}/health/details`)).text(), /"audit-log-not-rotated"/);
+  assert.ok(
+    (await (await fetch(`${url}/health/details`)).text()).includes("audit-log-not-rotated"),
+  );
 });
 
 test("program: SIGTERM while the configuration file is an empty pipe → it ends", async (t) => {

@@ -273,6 +273,13 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires within a week"
           description: Replace the files; no restart is needed.
+      - alert: HoldfastClientCertificateExpiry
+        expr: min_over_time(holdfast_tls_client_certificate_expiry_seconds[15m]) - time() < 7 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of a client of {{ $labels.instance }} expires within a week"
+          description: Run holdfast health, which names the client. Renew its certificate and restart it.
       # Members up to 0.3.0 do not report their period: 900 is their --backup-period in seconds.
       # Those up to 0.2.0 have only the "image" metrics.
       - alert: HoldfastBackupOld

@@ -16,6 +16,8 @@ export interface HttpGetOptions {
   readonly path?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
+  /** Offered in the TLS handshake. The request is HTTP/1.1 in any case. */
+  readonly ALPNProtocols?: readonly string[];
   readonly bodyBytesMax?: number;
   readonly signal?: AbortSignal;
   /** Called before the body is read. */

@@ -1,5 +1,5 @@
 /** One port's CAs, one for each secret in the file: issues certificates and checks them. */
-import { createPublicKey, type KeyObject, randomBytes, type X509Certificate } from "node:crypto";
+import { createPublicKey, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
 import { commonNameOf } from "../certificate-names.ts";
 import { authorityKeyOf, type Port } from "./derivation.ts";
 import { type SecretFile, secretsIn } from "./secret-format.ts";
@@ -17,6 +17,8 @@ const DAY_MS = 86_400_000;
 export const CLOCK_SKEW_MS_MAX = 7 * DAY_MS;
 /** A certificate in memory is replaced at this age. */
 export const RENEWAL_PERIOD_MS = 3_600_000;
+/** A client can sit through this many rotations without reading its ca.pem again. */
+const CROSS_SIGNED_MAX = 3;
 /** A CA is valid at any time. RFC 5280 reserves this end for "no expiry". */
 const CA_VALIDITY = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") };
 const CA_NAME = /^CN=holdfast (client|peer) CA ([\da-f]{8})$/m;
@@ -91,10 +93,10 @@ export class Authority {
   }
 
   /**
-   * A new key with a chain that the ca.pem of any secret in the file verifies: a certificate from
-   * the newest CA, then each CA's certificate signed by the CA before it. A CA must never sign an
-   * older one. Anyone could keep that certificate, and the older secret would stay trusted after it
-   * has been dropped.
+   * A new key with a chain that the ca.pem of any secret in the file verifies, and that of the last
+   * dropped ones: a certificate from the newest CA, then each CA's certificate signed by the CA
+   * before it. A CA must never sign an older one. Anyone could keep that certificate, and the older
+   * secret would stay trusted after it has been dropped.
    */
   issueChain(spec: LeafSpec): KeyPair {
     const { next, current, previous } = this.file;
@@ -104,7 +106,33 @@ export class Authority {
     const { cert, key } = this.#issueFrom(newestFirst[0] as Ca, spec);
     const signers = newestFirst.slice(1);
     const cross = signers.map((signer, at) => caCertificate(newestFirst[at] as Ca, signer));
-    return { cert: cert + cross.join(""), key };
+    return {
+      cert: [cert, ...cross, ...this.#crossSignedOf(newestFirst.at(-1) as Ca)].join(""),
+      key,
+    };
+  }
+
+  /**
+   * The file without its previous secret. Call it on the client port's authority. Programs such as
+   * kube-apiserver read ca.pem only when they start, so that secret first signs the current CA.
+   * Hosts present that certificate, and do not trust its signer.
+   */
+  withoutPrevious(): SecretFile {
+    const previous = this.#cas.find(({ secretId }) => secretId === this.file.previous?.id);
+    if (previous === undefined) return this.file;
+    const newest = new X509Certificate(caCertificate(this.#cas[0], previous));
+    const crossSigned = [newest, ...this.#crossSignedOf(previous)]
+      .slice(0, CROSS_SIGNED_MAX)
+      .map(({ raw }) => raw.toString("base64"));
+    return { ...this.file, previous: undefined, crossSigned };
+  }
+
+  /** The stored certificates, unless the secret that they lead to was replaced by hand. */
+  #crossSignedOf({ publicKey }: Ca): X509Certificate[] {
+    const stored = (this.file.crossSigned ?? []).map(
+      (base64) => new X509Certificate(Buffer.from(base64, "base64")),
+    );
+    return stored[0]?.publicKey.equals(publicKey) === true ? stored : [];
   }
 
   #issueFrom(issuer: Ca, spec: LeafSpec): KeyPair {

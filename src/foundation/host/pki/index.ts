@@ -1,4 +1,5 @@
 /** The entry point for the cluster secret. It loads the X.509 library, so import it on demand. */
+export { SECRET_PROTOCOL } from "../tls-transition.ts";
 export { Authority, isIssuedSerial } from "./authority.ts";
 export type { Caller } from "./callers.ts";
 export { ClusterSecret } from "./cluster-secret.ts";

@@ -5,7 +5,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Clock, Logger, Timer, Timers } from "#io";
-import { Authority, RENEWAL_PERIOD_MS } from "./authority.ts";
+import { Authority, isIssuedSerial, RENEWAL_PERIOD_MS } from "./authority.ts";
 import type { Callers } from "./callers.ts";
 import type { ClusterSecret } from "./cluster-secret.ts";
 import type { Port } from "./derivation.ts";
@@ -106,6 +106,11 @@ export class PortCredentials {
     const refusal = this.#authority.refusalOf(holder);
     if (refusal === undefined) this.#callers.add(socket, holder, this.#options.clock.wallMs());
     return refusal;
+  }
+
+  /** Whether an admitted certificate is one that a holder of the secret made for itself. */
+  renewsItself(leaf: X509Certificate): boolean {
+    return !isIssuedSerial(leaf.serialNumber.toLowerCase());
   }
 
   /** Explains a certificate of the other port or of another secret. Undefined for all others. */

@@ -58,6 +58,7 @@ test("secret file: damaged → an error with the line, and without the secret", 
     [`${DIGITS}\nrevoked-serial 12`, /32 hex digits/],
     [`${DIGITS}\nrevoked-name zo\ufffd 1`, /not percent-encoded/],
     [`\u001b[1m${DIGITS}`, /control characters/],
+    [`#cross-signed-ca MIIB\n${DIGITS}`, /line 1: the cross-signed certificate is damaged/],
     [`curent ${DIGITS}`, /expected "current"/],
   ];
   for (const [text, expected] of cases) {

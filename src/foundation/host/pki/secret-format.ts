@@ -1,5 +1,5 @@
 /** The text of a cluster secret file (docs/reference/tls.md#the-secret-file). */
-import { createHash, randomBytes } from "node:crypto";
+import { createHash, randomBytes, X509Certificate } from "node:crypto";
 import { HostError } from "../host-error.ts";
 import { SECRET_BYTES, secretIdOf } from "./derivation.ts";
 
@@ -20,12 +20,19 @@ export interface SecretFile {
    * is revoked once the count is higher. So a name can be issued again, and no clock is involved.
    */
   readonly revokedNames: ReadonlyMap<string, number>;
+  /**
+   * The client CAs of past rotations, each signed by the one that it replaced, the newest first, as
+   * DER in base64. They are public, and let a client that trusts a dropped CA verify the hosts.
+   */
+  readonly crossSigned?: readonly string[];
 }
 
 export const REVOCATIONS_PER_NAME_MAX = 0xffff;
 const SECRET_DIGITS = 2 * SECRET_BYTES;
 const SECRET = /^(?:([\da-f]{8})-)?([\da-f]+)$/;
 const SERIAL = /^[\da-f]{32}$/;
+/** A comment to release 0.3.0, which refuses a file with a line that it does not know. */
+const CROSS_SIGNED = "#cross-signed-ca ";
 const HEADER = `# Holdfast cluster secret. Whoever has this file has the cluster.
 # Keep the same file on every host. Change it with "holdfast pki".`;
 
@@ -49,7 +56,8 @@ export function formatSecretFile(file: SecretFile): string {
     const secret = file[role];
     return secret === undefined ? [] : `${role} ${secret.id}-${secret.bytes.toString("hex")}`;
   });
-  return `${[HEADER, ...revocationLines(file), ...secrets].join("\n")}\n`;
+  const crossSigned = (file.crossSigned ?? []).map((certificate) => CROSS_SIGNED + certificate);
+  return `${[HEADER, ...crossSigned, ...revocationLines(file), ...secrets].join("\n")}\n`;
 }
 
 function revocationLines({ revokedSerials, revokedNames }: SecretFile): string[] {
@@ -71,6 +79,7 @@ export function parseSecretFile(text: string, path: string): SecretFile {
   const secrets = new Map<string, Secret>();
   const revokedSerials = new Set<string>();
   const revokedNames = new Map<string, number>();
+  const crossSigned: string[] = [];
   const readLine = (words: readonly string[]): void => {
     // A line with nothing but a secret, as `openssl rand -hex 32` prints, is the current one.
     const [first = "", value = "", count = ""] = words.length === 1 ? ["current", ...words] : words;
@@ -102,6 +111,8 @@ export function parseSecretFile(text: string, path: string): SecretFile {
       .trim();
     try {
       if (/(?!\t)\p{Cc}/u.test(content)) throw new Error("it has control characters");
+      if (line.startsWith(CROSS_SIGNED))
+        crossSigned.push(certificateOf(line.slice(CROSS_SIGNED.length)));
       if (content !== "") readLine(content.split(/\s+/));
     } catch (error) {
       const { message } = error as Error;
@@ -112,7 +123,16 @@ export function parseSecretFile(text: string, path: string): SecretFile {
   if (current === undefined) {
     throw new HostError(`cluster secret file ${path} has no current secret; ${advice}`);
   }
-  return { current, next, previous, revokedSerials, revokedNames };
+  const file = { current, next, previous, revokedSerials, revokedNames };
+  return crossSigned.length === 0 ? file : { ...file, crossSigned };
+}
+
+function certificateOf(base64: string): string {
+  try {
+    return new X509Certificate(Buffer.from(base64, "base64")).raw.toString("base64");
+  } catch (cause) {
+    throw new Error("the cross-signed certificate is damaged", { cause });
+  }
 }
 
 function secretOf(word: string): Secret {

@@ -1,12 +1,12 @@
 import { CliError, type Command, switchFlag } from "#cli";
 import { newSecret, readSecretFile, replaceSecretFile, summaryOf } from "#host/pki";
-import { afterStep, nextStep, obstaclesOf, type Step } from "../rotation.ts";
+import { afterStep, nextStep, obstaclesOf, RESTART_ADVICE, type Step } from "../rotation.ts";
 import { indented, SECRET_FILE_FLAG, secretPathOf, SURVEY_FLAGS, surveyOf } from "./shared.ts";
 
 const REMEDIES = {
   hosts: "Give every host the same file and start those that are down, or use --force.",
   clients:
-    'Give these clients new files from "holdfast pki client" and reconnect them, or use --ignore-clients.',
+    'Give these clients new files from "holdfast pki client" and restart them, or use --ignore-clients.',
 };
 
 export const rotate: Command = {
@@ -53,11 +53,13 @@ export const rotate: Command = {
       add: `Step 1 of 3: added secret ${changed.next?.id}.\n${copy} Then run this command again.`,
       switch:
         `Step 2 of 3: switched to secret ${changed.current.id}; ${summary.current} is still accepted.\n` +
-        `${copy} Give every client new files from "holdfast pki client".\nThen run this command again.`,
+        `${copy} Give every client new files from "holdfast pki client".\n` +
+        `${RESTART_ADVICE} Then run this command again.`,
       drop:
         `Step 3 of 3: dropped secret ${summary.previous}.\n` +
         `${copy} Each then closes the connections that use the old secret.\n` +
-        'Check with "holdfast pki status".',
+        'Check with "holdfast pki status". If the old secret has leaked, its holder can pose as a host to\n' +
+        "a client until that client is restarted with its new ca.pem.",
     };
     io.stdout(`${texts[step]}\n`);
   },

@@ -7,6 +7,7 @@ import {
   nextStep,
   hostsBehind,
   obstaclesOf,
+  RESTART_ADVICE,
 } from "../rotation.ts";
 import type { Survey } from "../survey.ts";
 import { indented, SECRET_FILE_FLAG, secretPathOf, SURVEY_FLAGS, surveyOf } from "./shared.ts";
@@ -96,7 +97,8 @@ function adviceOf(survey: Survey, file: FileSummary): string {
       ? `2 of 3, switch to secret ${file.next}`
       : `3 of 3, drop secret ${file.previous}`;
   const obstacles = Object.values(obstaclesOf(survey, file)).flat() as string[];
+  const restart = step === "drop" ? `${RESTART_ADVICE}\n` : "";
   return obstacles.length === 0
-    ? `Ready for step ${next}: run "holdfast pki rotate".\n`
+    ? `${restart}Ready for step ${next}: run "holdfast pki rotate".\n`
     : `Not ready for step ${next}:\n${indented(obstacles)}`;
 }

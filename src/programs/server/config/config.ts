@@ -15,6 +15,8 @@ export interface TlsSide {
   readonly isAuto: boolean;
   /** The certificates come from --cluster-secret-file, since no flag gives this side others. */
   readonly usesSecret: boolean;
+  /** This side presents a certificate of its own, and the cluster secret verifies its callers. */
+  readonly verifiesBySecret: boolean;
   /** With --tls-transition: what this side accepts beside the cluster secret, if anything. */
   readonly movesFrom: "plain" | "certificates" | undefined;
   /** The name that a dialed member's certificate must have, instead of the host in its URL. */

@@ -25,13 +25,20 @@ export function withSecretDefaults(parsed: ParsedFlags): ParsedFlags {
     if (parsed.isSet(name) || flags["tls-transition"]) continue;
     flags[name] = flags[name].map((url) => url.replace("http:", "https:"));
   }
-  if (usesSecret(flags, "")) flags["client-cert-auth"] = true;
+  const staysClosed = lacksClientCa(flags) && !parsed.isSet("client-cert-auth");
+  if (usesSecret(flags, "") || staysClosed) flags["client-cert-auth"] = true;
   return { ...parsed, flags };
 }
 
 function usesSecret(flags: Flags, prefix: Prefix): boolean {
   const hasOwn = flags[`${prefix}cert-file`] !== "" || flags[`${prefix}auto-tls`];
   return flags["cluster-secret-file"] !== "" && !hasOwn;
+}
+
+/** Beside the secret, the client port has a certificate of its own, but no CA for its clients. */
+function lacksClientCa(flags: Flags): boolean {
+  if (flags["cluster-secret-file"] === "" || flags["tls-transition"]) return false;
+  return flags["cert-file"] === "" ? flags["auto-tls"] : flags["trusted-ca-file"] === "";
 }
 
 function movesFrom(flags: Flags, prefix: Prefix): TlsSide["movesFrom"] {
@@ -75,7 +82,7 @@ function checkSecretSide(flags: Flags, prefix: Prefix): void {
   if (given === undefined) return;
   throw new ConfigError(
     `--${given} does not apply to certificates from --cluster-secret-file; remove it, or give ` +
-      `the ${side} port its own certificate with --${prefix}cert-file and --${prefix}key-file`,
+      `the ${side} port your own CA with --${prefix}cert-file, --${prefix}key-file and --${prefix}trusted-ca-file`,
   );
 }
 
@@ -114,15 +121,16 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
   const common = {
     isAuto,
     usesSecret: usesSecret(flags, prefix),
+    verifiesBySecret: !isPeer && lacksClientCa(flags) && flags["client-cert-auth"],
     movesFrom: movesFrom(flags, prefix),
     protocol,
   };
-  if (common.usesSecret) checkSecretSide(flags, prefix);
+  if (common.usesSecret || common.verifiesBySecret) checkSecretSide(flags, prefix);
   if (serving === undefined) return { files: undefined, dialling: undefined, ...common };
   const files: TlsOptions = {
     ...serving,
     trustedCaFile: flags[`${prefix}trusted-ca-file`],
-    clientCertAuth: flags[`${prefix}client-cert-auth`],
+    clientCertAuth: flags[`${prefix}client-cert-auth`] && !common.verifiesBySecret,
     crlFile: flags[`${side}-crl-file`],
     allowedCommonNames,
     allowedHostnames,
@@ -153,6 +161,12 @@ export function checkTls(config: ServerConfig, warnings: string[]): void {
         "`holdfast health` says which step comes next",
     );
   }
+  if (lacksClientCa(config.flags) && !clientTls.verifiesBySecret) {
+    warnings.push(
+      "--client-cert-auth=false: the client port asks for no certificate, so " +
+        "--cluster-secret-file does not protect it; remove the flag, or enable authentication",
+    );
+  }
   checkSide("", clientUrls, config, warnings);
   checkSide("peer-", listenPeerUrls, config, warnings);
 }
@@ -172,7 +186,7 @@ function checkSide(
     `${what}-crl-file`,
   ] as const;
   for (const name of verifying) {
-    if (!tls.isAuto || tls.files !== undefined || !flags[name]) continue;
+    if (!tls.isAuto || tls.files !== undefined || tls.verifiesBySecret || !flags[name]) continue;
     warnings.push(
       `--${name} has no effect with --${prefix}auto-tls, as in etcd: ${what} certificates are not verified`,
     );

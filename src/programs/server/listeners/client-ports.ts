@@ -1,5 +1,6 @@
 /** Binds the client and metrics ports early in the start. Connections wait in a ClientListener. */
 import {
+  ClientCertificates,
   ConnectionGate,
   connectionsMaxOf,
   descriptorLimit,
@@ -27,6 +28,7 @@ export interface ClientPorts {
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
   readonly tls: TlsMaterial | undefined;
+  readonly certificates: ClientCertificates;
   /** Clients that connect without the cluster secret. Empty unless the port is in transition. */
   readonly oldClients: OldClients;
   stopAccepting(): Promise<void>;
@@ -52,6 +54,7 @@ export async function bindClientPorts(
   const next = await loadTransitionTls(config, "client", logger, { secret, pair });
   const oldClients = new OldClients(systemClock, logger);
   const transition = next && { secret: next.listening, onWithoutSecret: oldClients.add };
+  const certificates = new ClientCertificates();
   const clientListener = new ClientListener();
   const metricsListener = new ClientListener();
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
@@ -68,6 +71,7 @@ export async function bindClientPorts(
       reusePort: config.flags["socket-reuse-port"],
       prefersHttp1,
       transition,
+      certificates,
       ...(tls && { tls }),
       ...handlers,
     });
@@ -97,7 +101,7 @@ export async function bindClientPorts(
       transition: next && { secret: next.listening },
     });
     const served = { clientListener, metricsListener, clientUrls, metricsUrls };
-    return { ...served, gate, tls, oldClients, stopAccepting, close };
+    return { ...served, gate, tls, certificates, oldClients, stopAccepting, close };
   } catch (error) {
     await close();
     throw error;

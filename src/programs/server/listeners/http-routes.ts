@@ -36,6 +36,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
         hasCertificateUsers: () =>
           flags["client-cert-auth"] &&
           !config.clientTls.usesSecret &&
+          !config.clientTls.verifiesBySecret &&
           config.clientTls.movesFrom === undefined &&
           routes.isAuthEnabled(),
       })

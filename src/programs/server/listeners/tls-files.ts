@@ -52,8 +52,26 @@ export async function loadTls(
   logger: Logger,
   secret: ClusterSecret | undefined,
 ): Promise<TlsPair | undefined> {
-  const { files, dialling, isAuto, usesSecret, protocol } = config[`${side}Tls`];
+  const { usesSecret, verifiesBySecret } = config[`${side}Tls`];
   if (usesSecret && secret !== undefined) return await tlsOfSecret(config, side, logger, secret);
+  const own = await tlsOfFiles(config, side, logger);
+  if (!verifiesBySecret || secret === undefined) return own;
+  logger.info(
+    'clients need a certificate from "holdfast pki client"; to admit others, set ' +
+      "--trusted-ca-file or --client-cert-auth=false",
+  );
+  return await tlsOfSecret(config, side, logger, secret, own).catch((error: unknown) => {
+    own?.close();
+    throw error;
+  });
+}
+
+async function tlsOfFiles(
+  config: ServerConfig,
+  side: "client" | "peer",
+  logger: Logger,
+): Promise<TlsPair | undefined> {
+  const { files, dialling, isAuto, protocol } = config[`${side}Tls`];
   if (files === undefined && !isAuto) return undefined;
   const generate = (): ReturnType<typeof keepSelfSigned> =>
     keepSelfSigned(`${config.dataDirectory}/fixtures/${side}`, {
@@ -87,11 +105,13 @@ export async function loadTls(
   };
 }
 
+/** With `own`, that certificate is presented, and the result closes it. */
 async function tlsOfSecret(
   config: ServerConfig,
   port: "client" | "peer",
   logger: Logger,
   secret: ClusterSecret,
+  own?: TlsPair,
 ): Promise<TlsPair> {
   const { certificateHostOf, ownHosts, PortCredentials } = await import("#host/pki");
   const extra = config.flags["tls-san"];
@@ -113,8 +133,17 @@ async function tlsOfSecret(
     timers: systemTimers,
     logger,
   });
-  const tls = TlsMaterial.ofSecret(credentials, config[`${port}Tls`].protocol, logger);
-  return { listening: tls, dialling: tls, isSelfSigned: false, close: () => credentials.close() };
+  const tls = TlsMaterial.ofSecret(
+    credentials,
+    config[`${port}Tls`].protocol,
+    logger,
+    own?.listening,
+  );
+  const close = (): void => {
+    credentials.close();
+    own?.close();
+  };
+  return { listening: tls, dialling: tls, isSelfSigned: false, close };
 }
 
 function listenUrlsOf(config: ServerConfig, side: "client" | "peer"): readonly string[] {

@@ -11,6 +11,7 @@ import { ManualTime } from "#fakes";
 import type { BackupMetrics } from "#backup";
 import { backupMetrics } from "./backup-metrics.ts";
 import {
+  clientCertificateMetrics,
   connectionMetrics,
   debugVariables,
   hostMetrics,
@@ -155,6 +156,7 @@ async function metricsPage(): Promise<string> {
       { memory: { budgets: { limit: 2, state: 1 }, usedBytes: 1, refused: 0, reclaims: 0 } },
       () => 0,
     ),
+    ...clientCertificateMetrics({ firstExpiryMs: 0 }),
     ...tlsMetrics({ expiresAtMs: 1_800_000_000_000 }),
     ...backupMetrics(backupsAtRest()),
     ...v2Metrics({

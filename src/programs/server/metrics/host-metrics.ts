@@ -55,6 +55,23 @@ export function tlsMetrics(
   ];
 }
 
+/** It has no label for the client's name, because anyone may read the metrics. */
+export function clientCertificateMetrics(certificates: {
+  readonly firstExpiryMs: number | undefined;
+}): MetricSource[] {
+  return [
+    {
+      name: "holdfast_tls_client_certificate_expiry_seconds",
+      help: "Unix time at which the first certificate of a connected client expires.",
+      type: "gauge",
+      samples: () => {
+        const { firstExpiryMs } = certificates;
+        return firstExpiryMs === undefined ? [] : [{ value: firstExpiryMs / 1000 }];
+      },
+    },
+  ];
+}
+
 export function transportMetrics(stats: ServerStats): MetricSource[] {
   return [
     counter(

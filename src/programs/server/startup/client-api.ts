@@ -11,6 +11,7 @@ import type { Peers } from "#peer";
 import { openRpc, type Rpc } from "#rpc";
 import type { HttpHandler, Logger } from "#io";
 import { openV2Api, type V2Api } from "#v2http";
+import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import { gunzip } from "../listeners/gunzip.ts";
 import { ApplyObserver } from "../metrics/apply-observer.ts";
 import { CallObserver } from "../metrics/call-observer.ts";
@@ -22,6 +23,7 @@ import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import type { ClientListener } from "../listeners/client-listener.ts";
 import {
+  clientCertificateMetrics,
   connectionMetrics,
   debugVariables,
   hostMetrics,
@@ -71,7 +73,7 @@ export function serveClientApi(
   parts: ServedParts,
 ): ClientApi {
   const { clientListener, metricsListener } = ports;
-  const { warnings, audit, extension, profiles, tracing } = parts;
+  const { audit, extension, profiles, tracing } = parts;
   const { minorVersion, flags } = config;
   const rpc = startRpc(config, logger, member, parts);
   const http = config.listenClientHttpUrls.length > 0 ? undefined : clientListener.http;
@@ -107,13 +109,7 @@ export function serveClientApi(
     ],
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
-    warnings: (isRoot) => [
-      ...warnings(),
-      ...member.priorityFindings(),
-      ...(extension?.findings() ?? []),
-      ...outputWarnings(member.name, parts),
-      ...loadWarnings(member.name, load, isRoot),
-    ],
+    warnings: (isRoot) => warningsOf(member, ports, { ...parts, load }, isRoot),
     load,
     profiles: profiles?.answer,
   });
@@ -134,6 +130,22 @@ export function serveClientApi(
   };
 }
 
+function warningsOf(
+  member: RaftMember,
+  ports: ClientPorts,
+  parts: ServedParts & { readonly load: ClientLoad },
+  isRoot: boolean,
+): Finding[] {
+  return [
+    ...parts.warnings(),
+    ...member.priorityFindings(),
+    ...(parts.extension?.findings() ?? []),
+    ...outputWarnings(member.name, parts),
+    ...clientCertificateWarnings(member.name, ports.certificates, Date.now(), isRoot),
+    ...loadWarnings(member.name, parts.load, isRoot),
+  ];
+}
+
 /** Not findings of the member: those would show on /readyz, and the errors name paths. */
 function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[] {
   const causes = [
@@ -146,13 +158,14 @@ function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[
 
 function processMetrics(
   member: RaftMember,
-  { gate, tls }: ClientPorts,
+  { gate, tls, certificates }: ClientPorts,
   { peers, backups, audit, extension }: ServedParts,
 ): MetricSource[] {
   return [
     ...hostMetrics(),
     ...connectionMetrics(gate),
     ...tlsMetrics(tls),
+    ...(tls === undefined ? [] : clientCertificateMetrics(certificates)),
     ...peerMetrics(member.id, () => peers?.metrics() ?? []),
     ...backupMetrics(backups?.metrics),
     ...(audit?.log.metrics() ?? []),

@@ -3,6 +3,7 @@ import type { Logger } from "#io";
 import type { RaftMember } from "#member";
 import { diagnose, type Finding, findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
+import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import { agentExposure, peerExposure } from "../listeners/peer-exposure.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
@@ -43,6 +44,9 @@ export function checkSettings(parts: RunningParts): () => Finding[] {
     ...fromAgent,
     ...exposure(),
     ...secretFileWarnings(name, peerPorts.secret),
+    // A generated certificate renews itself.
+    ...ownCertificateWarnings(name, config.clientTls.files && ports.tls, Date.now()),
+    ...ownCertificateWarnings(name, config.peerTls.files && peerPorts.tls, Date.now()),
     ...transitionStep({
       config,
       peers: member.members().filter(({ id }) => id !== member.id),

@@ -4,7 +4,7 @@ import type { FlagSpecs } from "./spec.ts";
 export const TLS_FLAGS = {
   "cluster-secret-file": {
     kind: "string",
-    help: "Path of the secret from `holdfast pki init`. It turns on mutual TLS on the peer and client ports, except on one that has its own certificate flags, and makes the default URLs https. It is reread when it changes.",
+    help: "Path of the secret from `holdfast pki init`. It turns on mutual TLS on the peer and client ports, and makes the default URLs https. A port with its own certificate flags uses those, but the secret still verifies clients unless --trusted-ca-file or --client-cert-auth=false is set. It is reread when it changes.",
   },
   "tls-san": {
     kind: "list",
@@ -31,7 +31,7 @@ export const TLS_FLAGS = {
   "client-cert-auth": {
     kind: "bool",
     default: "false",
-    help: "Require a client certificate signed by a CA in --trusted-ca-file, or in the system's trust store if that is not set.",
+    help: "Require a client certificate signed by a CA in --trusted-ca-file. If that is not set, by --cluster-secret-file, which turns this flag on, or else by a CA in the system's trust store.",
   },
   "client-crl-file": {
     kind: "string",

@@ -1,0 +1,42 @@
+/** The findings about certificates that have expired or soon will. */
+import type { ClientCertificates, TlsMaterial } from "#host";
+import { diagnose, type Finding } from "#runbook";
+
+/** Most clients that a finding names. */
+const CLIENTS_NAMED_MAX = 8;
+
+function expiryText(expiresAtMs: number, nowMs: number): string {
+  const time = `${new Date(expiresAtMs).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  return `${expiresAtMs < nowMs ? "expired" : "expires"} on ${time}`;
+}
+
+/** Only root learns who the clients are. */
+export function clientCertificateWarnings(
+  name: string,
+  certificates: ClientCertificates,
+  nowMs: number,
+  isRoot: boolean,
+): Finding[] {
+  const due = certificates.expiring(nowMs);
+  const [first] = due;
+  if (first === undefined) return [];
+  const clients = due
+    .slice(0, isRoot ? CLIENTS_NAMED_MAX : 0)
+    .map((one) => `${JSON.stringify(one.name)} at ${one.address}`);
+  const expiry = expiryText(first.expiresAtMs, nowMs);
+  return [diagnose("client-certificate-expiring", { name, count: due.length, clients, expiry })];
+}
+
+/** `tls` is that of a port with certificate files. */
+export function ownCertificateWarnings(
+  name: string,
+  tls: TlsMaterial | undefined,
+  nowMs: number,
+): Finding[] {
+  const due = tls?.expiring(nowMs);
+  if (due === undefined) return [];
+  // Files are reread at a handshake, and a peer port can go without one for months.
+  void tls?.refresh();
+  const expiry = expiryText(due.expiresAtMs, nowMs);
+  return [diagnose("certificate-expiring", { name, file: due.file, expiry })];
+}
