@@ -75,9 +75,9 @@ export interface NodeImage {
 const DATA = "/data/member.etcd";
 /** Maximum number of records that `corruptStore` corrupts. */
 const CORRUPTED_RECORDS_MAX = 20;
-const STORAGE_FILE = "simulated-storage";
+export const STORAGE_FILE = "simulated-storage";
 /** The directory of the active store; other store directories hold pending replacements. */
-const STORE = `${DATA}/member/store`;
+export const STORE = `${DATA}/member/store`;
 
 export class ClusterNode {
   readonly host: string;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { IS_LONG } from "../harness/long-suite.ts";
 import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
-import type { ClusterNode } from "./node.ts";
+import { type ClusterNode, STORAGE_FILE, STORE } from "./node.ts";
 
 /** The long suite uses finer time steps. */
 const STEP = IS_LONG ? 1 : 4;
@@ -130,6 +130,49 @@ test("snapshot: a second one arrives while the first is being installed → it i
   await allWell(cluster, workload);
   assert.match(outcome, /another snapshot is being installed/);
 });
+
+for (const when of ["before", "during"]) {
+  test(`snapshot: a defragmentation begins ${when} the replacement of the store → the new store survives a restart`, async () => {
+    const { cluster, late, workload } = await lagging({ seed: 79 });
+    await cluster.settled(late.start());
+    const { snapshots, state } = late.running.parts;
+    const old = state.current;
+    const path = `${STORE}/${STORAGE_FILE}`;
+    const oldFile = await cluster.settled(late.disk.readFile(path));
+    // Like the real backend, this one takes a while, and then puts its copy at the store's path.
+    old.backend.defragment = async () => {
+      await late.process.sleep(2_000);
+      await late.disk.remove(path);
+      const file = await late.disk.open(path, "create");
+      await file.writeDurable(oldFile, 0);
+      await file.close();
+      await late.disk.syncDirectory(STORE);
+    };
+    let defragmented: Promise<void> | undefined;
+    const install = snapshots.install.bind(snapshots);
+    snapshots.install = (snapshot) => {
+      if (when === "before") defragmented = late.running.maintenance.defragment();
+      return install(snapshot);
+    };
+    const retire = old.retire.bind(old);
+    old.retire = async () => {
+      await retire();
+      if (when === "during") defragmented = late.running.maintenance.defragment();
+    };
+    await cluster.untilApplied();
+    assert.ok(defragmented !== undefined);
+    await cluster.settled(defragmented);
+    await cluster.run(5_000);
+    const { index } = state.current.backend.durable;
+    late.crash();
+    await cluster.settled(late.start());
+    assert.ok(
+      late.running.parts.state.current.backend.applied.index >= index,
+      "the old store is back",
+    );
+    await allWell(cluster, workload);
+  });
+}
 
 test("snapshot: leadership moves again and again → a follower with a slow disk catches up", async () => {
   const { cluster, late, workload } = await lagging({ seed: 78 });

@@ -94,6 +94,39 @@ export const MEMBER: readonly Mutant[] = [
     },
   },
   {
+    name: "20271-snapshot-during-defragmentation",
+    story:
+      "etcd: a snapshot was installed during a defragmentation, whose copy of the old store then replaced the new one.",
+    patches: [
+      {
+        file: "src/cluster/member/store/local-store.ts",
+        search: "await this.#defragmenting?.catch(() => undefined);",
+        replace: "",
+      },
+    ],
+    trial: {
+      kind: "test",
+      file: "test/cluster/snapshot.test.ts",
+      name: "^snapshot: a defragmentation begins before",
+    },
+  },
+  {
+    name: "20271-defragmentation-during-snapshot",
+    story: "The same race in the other order: the old store is defragmented while it is replaced.",
+    patches: [
+      {
+        file: "src/cluster/member/maintenance/maintenance.ts",
+        search: "await this.#options.snapshots.swapped();",
+        replace: "",
+      },
+    ],
+    trial: {
+      kind: "test",
+      file: "test/cluster/snapshot.test.ts",
+      name: "^snapshot: a defragmentation begins during",
+    },
+  },
+  {
     name: "13933-index-of-the-old-store",
     story:
       "etcd 3.5.0 to 3.5.2: the index that came with a snapshot was overwritten by the member's own older one.",

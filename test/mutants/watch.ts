@@ -36,6 +36,23 @@ export const WATCH: readonly Mutant[] = [
     trial: { kind: "simulate", members: 3, faults: SNAPSHOTS, settings: SHORT_LOGS },
   },
   {
+    name: "17247-buffered-record-read-twice",
+    story:
+      "etcd, before 3.6: a scan found a record both in the write buffer and in the store, so a watch that read history received its event twice.",
+    patches: [
+      {
+        file: "test/fakes/memory-backend.ts",
+        search:
+          "return scanTable(this.#visible, this.storage, { table, lo, hi, limit, bytesMax });",
+        replace: `const rows = scanTable(this.#visible, this.storage, { table, lo, hi, limit, bytesMax });
+    const isBuffered = table === "key" && this.overlayBytes > 0;
+    const stale = isBuffered ? tableOf(this.storage.tables, table).keys.at(-1) : undefined;
+    return rows.flatMap((row) => (row.key.latin1Slice() === stale ? [row, row] : [row]));`,
+      },
+    ],
+    trial: { kind: "simulate", members: 3, traffic: { profile: "kubernetes" } },
+  },
+  {
     name: "20221-future-watch-lowered-by-snapshot",
     story:
       "etcd: a watch of a future revision began too early when its member installed a snapshot.",
