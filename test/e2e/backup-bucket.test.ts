@@ -8,7 +8,6 @@ import { connect } from "#client";
 import { runUtl } from "#utl";
 import { Fleet } from "../fleet/harness.ts";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import {
   holdfastCommand,
   http,
@@ -22,7 +21,7 @@ import {
 import { type S3Server, SECRET_KEY, skipWithoutS3, startS3, startS3Proxy } from "../harness/s3.ts";
 
 describe("backups in a bucket", {
-  skip: SKIP_UNLESS_LONG || skipWithoutS3 || etcdBinaries().skip,
+  skip: skipWithoutS3 || etcdBinaries().skip,
 }, () => {
   let s3: S3Server;
   before(async () => {

@@ -57,9 +57,7 @@ test("signals: SIGUSR1 and SIGUSR2 → ignored, and no inspector is opened", asy
   assert.doesNotMatch(server.log, /Debugger|inspector/i);
 });
 
-test("leased keys: more than the V8 heap could hold → stored, restored and revoked", {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test("leased keys: more than the V8 heap could hold → stored, restored and revoked", async (t) => {
   const [count, heapMiB] = IS_LONG ? [10_000_000, 512] : [200_000, 48];
   const env = { NODE_OPTIONS: `--max-old-space-size=${heapMiB}` };
   const first = await started(t, { env });

@@ -15,7 +15,6 @@ import { Prng } from "#base";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { compressionFlagsOf } from "../harness/compression.ts";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { numberFromEnv, poll } from "../harness/process.ts";
 import { flipBit, storeFileOf } from "../harness/store-file.ts";
 
@@ -55,7 +54,7 @@ function pick(prng: Prng, member: ClusterMember): Flip {
   return { path: store, at: page * PAGE_BYTES + prng.below(headBytes), bit };
 }
 
-describe(`bit flips in a member's files, seed ${SEED}`, { skip: SKIP_UNLESS_LONG }, () => {
+describe(`bit flips in a member's files, seed ${SEED}`, () => {
   let cluster: Cluster;
   before(async () => {
     const [flags, flagsOf] = [["--snapshot-count", "200"], compressionFlagsOf("holdfast")];

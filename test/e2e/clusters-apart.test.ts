@@ -116,7 +116,7 @@ for (const token of [TOKEN, "restored"]) {
   });
 
   test(`snapshot restore with ${ids}: the restored member starts last → the empty cluster joins it`, {
-    skip,
+    skip: token === TOKEN ? false : skip,
   }, async (t) => {
     const three = await cluster(t);
     const [m1, m2, m3] = await restoreFirst(t, three, token);

@@ -13,7 +13,7 @@ import { CaughtUpWatch } from "../harness/caught-up-watch.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster, ClusterMember } from "../harness/cluster.ts";
 import { ctl, CtlRun } from "../harness/ctl.ts";
-import { IS_IDLE, SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { IS_IDLE } from "../harness/long-suite.ts";
 import { Background, holdfastCommand, temporaryDirectory } from "../harness/process.ts";
 
 const SAMPLE_MS = 10;
@@ -188,9 +188,7 @@ describe("ctl operations on three members", { timeout: 240_000 }, () => {
     await process.end("SIGKILL");
   }
 
-  test("rolling-restart: under 500 writes/s → no write fails or is lost, and two voters stay caught up throughout", {
-    skip: SKIP_UNLESS_LONG,
-  }, async (t) => {
+  test("rolling-restart: under 500 writes/s → no write fails or is lost, and two voters stay caught up throughout", async (t) => {
     const exec = hosts.command("");
     const plan = await run("rolling-restart", "--exec", exec, "--dry-run");
     assert.equal(plan.code, 0, plan.stderr);

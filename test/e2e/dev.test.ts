@@ -87,9 +87,7 @@ describe("holdfast dev", () => {
     assert.equal(existsSync(directory), false);
   });
 
-  test("--hosts 4 --size 3: the standby replaces a killed voter", {
-    skip: SKIP_UNLESS_LONG,
-  }, async () => {
+  test("--hosts 4 --size 3: the standby replaces a killed voter", async () => {
     const child = dev("--hosts", "4", "--size", "3", "--base-port", String(await basePort(8)));
     await child.until((text) => /^ready; pids: /m.test(text), 4 * START_MS_MAX);
     // The host with the lowest id creates the cluster, so it votes.

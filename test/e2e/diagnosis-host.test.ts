@@ -59,7 +59,7 @@ test("health: clock skew, a starved leader, few file descriptors, or a foreign m
 });
 
 test("health: network partitions → reported as isolated, lagging or disconnected members, and then as no leader", {
-  skip: IS_LONG ? namespacesMissing() : "in the long suite",
+  skip: namespacesMissing(),
 }, async (t) => {
   const network = new NamespaceNetwork();
   const three = await Cluster.start("holdfast", { members: 3, electionMs: 500, network });

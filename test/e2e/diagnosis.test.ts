@@ -26,9 +26,7 @@ async function states(members: readonly ClusterMember[]): Promise<string[]> {
   return findings.map(({ state, member = "cluster" }) => `${member} ${state}`);
 }
 
-test("diagnosis: two members are rolled back → reported as recovering, and the suggested command repairs the cluster", {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test("diagnosis: two members are rolled back → reported as recovering, and the suggested command repairs the cluster", async (t) => {
   const three = await cluster(t, 3);
   const [m1, m2, m3] = three.members as Three;
   await put(m1, "before");

@@ -153,9 +153,7 @@ test("a wiped member: rejoins twice with its original flags, but not after it wa
   assert.match(removed.log, /m3 was removed from cluster .* holdfast ctl member add m3/);
 });
 
-test("wiped members with an outdated --initial-cluster rejoin, even the one that lists only itself", {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test("wiped members with an outdated --initial-cluster rejoin, even the one that lists only itself", async (t) => {
   const grown = await cluster(t, 1);
   await grown.add();
   await grown.add();

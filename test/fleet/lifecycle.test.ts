@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import type { FleetStatus } from "#fleet";
 import { ctl } from "../harness/ctl.ts";
 import { freePort } from "../harness/ports.ts";
@@ -20,9 +19,7 @@ function disaster(directory: string, ...flags: string[]) {
   return run(program, [...args, "disaster", directory, ...flags]);
 }
 
-test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under load", {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under load", async (t) => {
   const fleet = await Fleet.create(t, 5, ["--size=5"]);
   const first = fleet.host(1).start({ flags: ["--bootstrap-expect=1"] });
   await fleet.settled(1);

@@ -2,14 +2,13 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { ClusterMember } from "../harness/cluster.ts";
 import { fetchJson, v2 } from "../harness/http-api.ts";
 import { LoopbackNetwork, type Place } from "../harness/network.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 
-const skip = SKIP_UNLESS_LONG || skipWithoutRelease("0.1.0");
+const skip = skipWithoutRelease("0.1.0");
 
 test("v2: writes are refused while a member runs Holdfast 0.1.0, both before its upgrade and after a downgrade", {
   skip,

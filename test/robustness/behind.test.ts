@@ -3,7 +3,6 @@
  * faults, chosen by SEED, with a short log so that snapshots are sometimes needed.
  */
 import { test } from "node:test";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import type { ClusterMember } from "../harness/cluster.ts";
 import { UNDER_TEST } from "../harness/process.ts";
 import { RUNS, SEED, type Scenario, runScenario } from "./scenario.ts";
@@ -26,9 +25,7 @@ async function sendStore({ cluster, load, random }: Scenario): Promise<void> {
   await member.server.says(RECEIVED);
 }
 
-test(`lagging member: down for ${WRITES_AWAY} writes, ${times} → it gets a snapshot, and its watch continues`, {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test(`lagging member: down for ${WRITES_AWAY} writes, ${times} → it gets a snapshot, and its watch continues`, async (t) => {
   // Use a new cluster each time, since the log is retained for 30 s after a snapshot is sent.
   for (let run = 0; run < RUNS; run += 1) await runScenario(t, { flags }, sendStore, 1);
 });
@@ -63,9 +60,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
 };
 
-test(`double fault: random faults on two members at once, ${times} → nothing is lost`, {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test(`double fault: random faults on two members at once, ${times} → nothing is lost`, async (t) => {
   await runScenario(t, { flags }, async (scenario, run) => {
     const { cluster, random, load } = scenario;
     const names = Object.keys(FAULTS);

@@ -5,7 +5,6 @@
  * ROBUSTNESS_RUNS sets how often each fault is injected, and SEED selects the members.
  */
 import { test } from "node:test";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { RUNS, SEED, runScenario } from "./scenario.ts";
 
 const FREEZE_MS = 5_000;
@@ -20,9 +19,7 @@ test(`kill: the leader, ${times} → writes go on, nothing acknowledged is lost`
   });
 });
 
-test(`kill: a follower, ${times} → writes go on, it catches up`, {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test(`kill: a follower, ${times} → writes go on, it catches up`, async (t) => {
   await runScenario(t, {}, async ({ cluster, load, random }) => {
     const follower = random.pick(await cluster.followers());
     await follower.kill();

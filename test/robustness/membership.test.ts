@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember } from "../harness/cluster.ts";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { RUNS, SEED, type Scenario, runScenario } from "./scenario.ts";
 
 const times = `${RUNS} times under load (seed ${SEED})`;
@@ -32,9 +31,7 @@ async function shrink(scenario: Scenario, member: ClusterMember): Promise<void> 
   await load.acknowledged(30);
 }
 
-test(`replace: a member's disk is lost, a learner takes its place, ${times} → nothing is lost (CL-08)`, {
-  skip: SKIP_UNLESS_LONG,
-}, async (t) => {
+test(`replace: a member's disk is lost, a learner takes its place, ${times} → nothing is lost (CL-08)`, async (t) => {
   await runScenario(t, {}, async (scenario) => {
     const { cluster, load, random } = scenario;
     const lost = random.pick(cluster.members);
@@ -60,11 +57,7 @@ async function growAndShrink(scenario: Scenario): Promise<void> {
   while (cluster.members.length > 1) await shrink(scenario, cluster.member(0));
 }
 
-const skip = SKIP_UNLESS_LONG;
-
-test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, {
-  skip,
-}, async (t) => {
+test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, async (t) => {
   // Use a new cluster for each run, since each new member's watch records the whole history.
   for (let run = 0; run < RUNS; run += 1) await runScenario(t, { members: 1 }, growAndShrink, 1);
 });

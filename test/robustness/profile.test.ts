@@ -1,7 +1,6 @@
 /** A short version of `npm run robustness`, and tests of `chronicleOf`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { UNDER_TEST } from "../harness/process.ts";
 import { type HistoryEvent, kv, range, Recorder } from "../model/history.ts";
 import { chronicleOf } from "./chronicle.ts";
@@ -18,9 +17,7 @@ const RUNS = [
 
 for (const { profile, faults, what } of RUNS) {
   const isMissing = UNDER_TEST === "etcd" && faults.includes("failpoint");
-  const skip = isMissing
-    ? "etcd is not built with failpoints"
-    : profile !== "put" && SKIP_UNLESS_LONG;
+  const skip = isMissing && "etcd is not built with failpoints";
   test(`profile: ${profile} on three members, ${what} one after the other (seed ${SEED}) → all checks pass`, {
     skip,
   }, async (t) => {

@@ -3,12 +3,11 @@
  * while the process and its network keep running. This models short hangs, not low IOPS.
  */
 import { test } from "node:test";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { FrozenDisk } from "../harness/frozen-disk.ts";
 import { poll } from "../harness/process.ts";
 import { RUNS, SEED, runScenario } from "./scenario.ts";
 
-const skip = SKIP_UNLESS_LONG || FrozenDisk.missing();
+const skip = FrozenDisk.missing();
 const times = `${RUNS} times under load (seed ${SEED})`;
 const STALLS = 8;
 const STALL_MS = 300;

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { SimWorker } from "./sim-worker.ts";
 import { FAULT_EFFECTS, type FaultKind, kindsFor, SITE_KINDS } from "./faults/kinds.ts";
 import { makePlan } from "./plan.ts";
@@ -15,7 +14,6 @@ const SEEDS_MAX = 6;
 /** Clock drift as on a virtual machine that is starved and then runs fast to catch up. */
 const DRIFT = 15;
 
-const skip = SKIP_UNLESS_LONG;
 const worker = new SimWorker();
 after(() => worker.close());
 
@@ -38,7 +36,7 @@ async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
 }
 
 for (const kind of [...kindsFor(3), ...SITE_KINDS]) {
-  test(`sim: the ${kind} fault → has an observable effect`, { skip }, async () => {
+  test(`sim: the ${kind} fault → has an observable effect`, async () => {
     for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
       if ((await effectsOf(kind, seed)).length > 0) return;
     }

@@ -10,7 +10,6 @@ import { type Client, connect, op } from "#client";
 import { checkSameHistory, positionOf, Spool, UndoWriter } from "#undo";
 import { AuthClient, grant, READ, READWRITE } from "../../../../test/harness/auth.ts";
 import { ctl, type CtlOptions, CtlRun } from "../../../../test/harness/ctl.ts";
-import { SKIP_UNLESS_LONG } from "../../../../test/harness/long-suite.ts";
 import {
   cleanEnv,
   hasEtcd,
@@ -347,7 +346,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
     });
 
     if (kind === "holdfast") {
-      test("undo: asks at a real terminal", { skip: SKIP_UNLESS_LONG }, async () => {
+      test("undo: asks at a real terminal", async () => {
         const good = await put("tty", "old");
         await remove("tty");
         const { program, args } = holdfastCommand();
