@@ -1,11 +1,60 @@
-/** Which test files `npm run test:unit` runs, and which of them share a process. */
+/** Which command runs which test files, and which of them share a process. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { filesBelow } from "./setup.mjs";
+
+const UNIT_PLACES = /^(src|test\/(fakes|model|service))\//;
+const IS_RANDOM = /\.(prop|fuzz)\.test\.ts$/;
+/** Unit tests that take over about 4 s each, and are left to `npm run test:full`. */
+export const SLOW = [
+  "src/programs/utl/command.test.ts",
+  "src/state/datadir/import-store.test.ts",
+  "src/state/datadir/take-store.test.ts",
+  "src/state/mvcc/restore.test.ts",
+  "src/storage/backend/bbolt-snapshot.test.ts",
+  "src/storage/backend/lmdb-cursor.test.ts",
+  "src/storage/backend/page-check.test.ts",
+  "src/storage/backend/verify.test.ts",
+  "src/storage/wal/segment-reader.test.ts",
+  "test/service/cold-store.test.ts",
+];
+/** What `npm test` runs beside the unit tests. These need neither root nor another program. */
+export const ALSO_QUICK = [
+  "test/client/docs.test.ts",
+  "test/console/server.test.ts",
+  "test/e2e/gateway.test.ts",
+  "test/e2e/programs.test.ts",
+  "test/e2e/services.test.ts",
+  "test/sim/quick.test.ts",
+  "tools/surface.test.ts",
+  "tools/test-files.test.ts",
+  "tools/tidy.test.ts",
+];
+/** `assertStopsGracefully` is the one helper that reads IS_IDLE. */
+const CHECKS_TIME = /\b(IS_IDLE|assertStopsGracefully)\b/;
 
 const STARTS_PROCESSES = /from "node:child_process"|\/harness\//;
 /** A top-level hook would apply to every file of a batch. */
 const HAS_HOOKS = /^(before|after)(Each)?\(/m;
 const BATCH_FILES = 16;
+
+export function allTests() {
+  return ["src", "test", "tools", "bench"]
+    .flatMap((directory) => filesBelow(directory))
+    .filter((path) => path.endsWith(".test.ts"));
+}
+
+/** "quick" if `npm test` runs the file, and "full" if `npm run test:full` does. */
+export function tierOf(path) {
+  if (ALSO_QUICK.includes(path)) return "quick";
+  const isUnit = UNIT_PLACES.test(path) && !IS_RANDOM.test(path) && runsInProcess(path);
+  return isUnit && !SLOW.includes(path) ? "quick" : "full";
+}
+
+/** Whether the file has time limits, which apply only on an idle machine. */
+export function checksTime(path) {
+  return !path.startsWith("tools/") && CHECKS_TIME.test(readFileSync(path, "utf8"));
+}
 
 function runsInProcess(path) {
   if (!/^(src|test\/(fakes|model|service|cluster))\//.test(path)) return false;
@@ -14,7 +63,7 @@ function runsInProcess(path) {
 
 /** Tests beside the code, apart from random tests and those that start other programs. */
 export function isUnitTest(path) {
-  if (!/^(src|test\/fakes)\//.test(path) || /\.(prop|fuzz)\.test\.ts$/.test(path)) return false;
+  if (!/^(src|test\/fakes)\//.test(path) || IS_RANDOM.test(path)) return false;
   return runsInProcess(path);
 }
 

@@ -1,27 +1,18 @@
 /**
- * `npm test [-- pattern ...]`: sets up, checks types, lint and format, and runs the tests.
+ * `npm test [-- pattern ...]`: sets up, checks types, lint and format, and runs the quick tier.
+ * `--full` runs the other test files instead, and `--long` all of them at full length.
  *
- * With patterns only the matching test files run, without the checks; a pattern that is in no
- * file's path selects tests by name instead. docs/testing.md describes the options.
+ * With patterns only the matching test files of either tier run, without the checks; a pattern that
+ * is in no file's path selects tests by name instead. docs/testing.md describes the options.
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import {
-  bin,
-  fail,
-  filesBelow,
-  nodePath,
-  ROOT,
-  runInForeground,
-  say,
-  setUp,
-  setUpPackages,
-} from "./setup.mjs";
+import { bin, fail, nodePath, ROOT, runInForeground, say, setUp, setUpPackages } from "./setup.mjs";
 import { summarizeSkips } from "./skips.mjs";
-import { batchTests, isUnitTest } from "./test-files.mjs";
+import { allTests, batchTests, checksTime, isUnitTest, tierOf } from "./test-files.mjs";
 
 /** Numbers of random runs in the long suite, which `--scale` multiplies. */
 const LONG_RUNS = {
@@ -49,6 +40,8 @@ function parse() {
     return parseArgs({
       allowPositionals: true,
       options: {
+        full: { type: "boolean", default: false },
+        idle: { type: "boolean", default: false },
         long: { type: "boolean", default: false },
         scale: { type: "string", default: "1" },
         unit: { type: "boolean", default: false },
@@ -61,7 +54,8 @@ function parse() {
     });
   } catch (error) {
     const options =
-      "--unit, --long, --scale F, --strict, --seed N, --passed PATH, --minutes N, --check-only";
+      "--unit, --full, --long, --idle, --scale F, --strict, --seed N, --passed PATH, " +
+      "--minutes N, --check-only";
     return fail(`${error.message}; the options are ${options}`, 2);
   }
 }
@@ -89,10 +83,13 @@ function check() {
 
 /** The files to run, and the arguments that select tests by name. */
 function select(patterns) {
-  const all = ["src", "test", "tools", "bench"]
-    .flatMap((directory) => filesBelow(directory))
-    .filter((path) => path.endsWith(".test.ts") && (!values.unit || isUnitTest(path)));
-  if (patterns.length === 0) return { files: all, names: [] };
+  const all = allTests()
+    .filter((path) => !values.unit || isUnitTest(path))
+    .filter((path) => !values.idle || checksTime(path));
+  if (patterns.length === 0) {
+    const isTier = suite === "quick" || suite === "full";
+    return { files: isTier ? all.filter((path) => tierOf(path) === suite) : all, names: [] };
+  }
   const files = all.filter((path) => patterns.some((pattern) => path.includes(pattern)));
   if (files.length > 0) return { files, names: [] };
   return { files: all, names: patterns.map((pattern) => `--test-name-pattern=${pattern}`) };
@@ -116,6 +113,7 @@ async function runFiles(args, paths, moreEnv, suffix) {
 }
 
 const { values, positionals } = parse();
+const suite = ["unit", "idle", "long", "full"].find((name) => values[name]) ?? "quick";
 if (values.passed !== undefined && !values.long) fail("--passed needs --long", 2);
 const passedPath = values.passed === undefined ? undefined : resolve(values.passed);
 process.chdir(ROOT);
@@ -135,6 +133,7 @@ if (values.long) {
   // An odd stride reaches every position within a word.
   env.BYTES_STRIDE ??= `${Math.ceil(1 / scale) | 1}`;
 }
+if (values.idle) env.IDLE_MACHINE = "1";
 if (values.seed !== undefined) env.SEED = values.seed;
 else if (values.long) env.SEED ??= String(randomInt(2 ** 31));
 const shown = [...Object.keys({ ...LONG_RUNS, ...LONG_SETTINGS }), "SEED"].filter(
@@ -143,31 +142,38 @@ const shown = [...Object.keys({ ...LONG_RUNS, ...LONG_SETTINGS }), "SEED"].filte
 if (shown.length > 0) say(shown.map((name) => `${name}=${env[name]}`).join(" "));
 
 const narrowed = values.unit || positionals.length > 0;
-const passed = narrowed || (check() && built);
+const isChecked = !narrowed && (suite === "quick" || suite === "long");
+const passed = narrowed || ((!isChecked || check()) && built);
 if (values["check-only"]) process.exit(passed ? 0 : 1);
 
-// A partial run uses only cached etcd binaries; a full run builds the missing releases.
-if (!narrowed) {
-  const series = values.long ? ["3.5", "3.6", "3.7"] : ["3.7"];
+// The quick tier and partial runs use only cached etcd binaries; the others build the missing ones.
+if (!narrowed && suite !== "quick") {
+  const series = suite === "long" ? ["3.5", "3.6", "3.7"] : ["3.7"];
   spawnSync(nodePath(), ["test/etcd/build.ts", "--if-possible", ...series], { stdio: "inherit" });
 }
 
 const { files, names } = select(positionals);
 if (passedPath !== undefined && names.length > 0) fail("--passed needs whole test files", 2);
 const timeoutMs = (values.long ? FILE_MINUTES_MAX.long : FILE_MINUTES_MAX.short) * 60_000;
-const limits = [`--test-concurrency=${CONCURRENCY}`, `--test-timeout=${timeoutMs}`];
+const concurrency = values.idle ? "1" : CONCURRENCY;
+const limits = [`--test-concurrency=${concurrency}`, `--test-timeout=${timeoutMs}`];
 const skipFile = join(ROOT, ".cache", `skips-${process.pid}.jsonl`);
-mkdirSync(join(ROOT, ".cache"), { recursive: true });
+const timesFile = join(".cache", "times", `${positionals.length > 0 ? "selected" : suite}.txt`);
+mkdirSync(dirname(timesFile), { recursive: true });
 const reporter = (name, to) => [`--test-reporter=${name}`, `--test-reporter-destination=${to}`];
 const shownReporters = [
   ...reporter("spec", "stdout"),
   // The long suite takes hours, so its failures are also printed at once.
   ...(values.long ? reporter("./tools/progress-reporter.mjs", "stdout") : []),
 ];
-const reporters = [...shownReporters, ...reporter("./tools/skip-reporter.mjs", skipFile)];
+const reporters = [
+  ...shownReporters,
+  ...reporter("./tools/skip-reporter.mjs", skipFile),
+  ...reporter("./tools/time-reporter.mjs", timesFile),
+];
 const batches = join(".cache", `batches-${process.pid}`);
 // In the long suite a single file can take minutes.
-const runnerFiles = values.long ? files : batchTests(files, batches);
+const runnerFiles = values.long || values.idle ? files : batchTests(files, batches);
 let timer;
 if (values.minutes !== undefined) {
   const minutes = Number(values.minutes);
@@ -180,7 +186,7 @@ if (values.minutes !== undefined) {
 let code = await runFiles([...limits, ...reporters, ...names], runnerFiles, {}, "");
 // The long suite repeats the differential tests with Debian's etcd 3.4 and `--compat 3.4`.
 const compared = files.filter((path) => COMPARED_WITH_34.test(path));
-if (code === 0 && values.long && env.COMPARE_WITH === undefined && compared.length > 0) {
+if (code === 0 && suite === "long" && env.COMPARE_WITH === undefined && compared.length > 0) {
   say("COMPARE_WITH=3.4");
   const again = [...limits, ...shownReporters, ...names];
   code = await runFiles(again, compared, { COMPARE_WITH: "3.4" }, "-3.4");
@@ -196,4 +202,6 @@ for (const line of expected) say(line);
 for (const line of unexpected) say(values.strict ? `unexpected: ${line}` : line);
 const isComplete = !values.strict || unexpected.length === 0;
 if (!isComplete) say("with --strict these tests must run; .ci/install installs what they need");
+say(`took ${Math.round(performance.now() / 1_000)} s; ${timesFile} has the time of each file`);
+if (suite === "quick" && !narrowed) say("npm run test:full runs the other tests");
 process.exitCode = code !== 0 ? code : passed && isComplete ? 0 : 1;

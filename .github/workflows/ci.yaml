@@ -6,6 +6,16 @@ on:
 permissions:
   contents: read
 jobs:
+  # What a newcomer runs first: without root, and with nothing installed but the oldest Node.js.
+  quick:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    container:
+      image: node:20-slim
+      options: --init --user 1001
+    steps:
+      - uses: actions/checkout@v4
+      - run: npm test
   ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
