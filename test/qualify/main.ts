@@ -117,8 +117,16 @@ const SIMULATED_STAGES: readonly Stage[] = [
     failure: /^seed /,
   },
 ];
+/** These demand the speed of an idle machine, so they run after all others, one at a time. */
+const IDLE_STAGES: readonly Stage[] = [
+  {
+    name: "time-limits",
+    command: `tools/test.mjs --idle --long --strict --scale ${scale} --seed ${seed}`,
+    ...TESTS,
+  },
+];
 
-const names = [...STAGES, ...SIMULATED_STAGES, SOAK].map(({ name }) => name);
+const names = [...STAGES, ...SIMULATED_STAGES, SOAK, ...IDLE_STAGES].map(({ name }) => name);
 const chosen = flags.only?.split(",") ?? names;
 if (!chosen.every((name) => names.includes(name)))
   misused(`the stages are ${names.join(", ")}`, USAGE);
@@ -195,6 +203,7 @@ async function runInTurn(stages: readonly Stage[]): Promise<void> {
 }
 
 await Promise.all([STAGES, SIMULATED_STAGES, [SOAK]].map(runInTurn));
+await runInTurn(IDLE_STAGES);
 
 const results = names.map((name) => attemptsAt(name).at(-1)?.result);
 const verdict = results.includes("FAILED")
