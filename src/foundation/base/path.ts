@@ -17,6 +17,7 @@ export function mistypedPath(text: string): string | undefined {
 
 function problemOf(text: string): string | undefined {
   if (/^\.{0,2}\//.test(text)) return undefined;
+  if (text.startsWith("--")) return "its value is missing, and the next flag was taken for it";
   if (/^[\s\p{Cf}]/u.test(text)) return "it begins with a space or an invisible character";
   if (/^\\?["'`\p{Pi}\p{Pf}„]/u.test(text)) return "it begins with a quote; remove the quotes";
   if (/^(\$|~\/)/.test(text)) return `it begins with a ${text[0]} that nothing has expanded`;

@@ -22,7 +22,7 @@ export const client: Command = {
   flags: [
     SECRET_FILE_FLAG,
     { ...pathFlag("out", "", "directory for the three files"), isRequired: true },
-    durationFlag("valid-for", "8760h", "time until the certificate expires"),
+    durationFlag("valid-for", "365d", "time until the certificate expires"),
   ],
   arity: [1, 1],
   run: async ({ io }, [name = ""], flags) => {

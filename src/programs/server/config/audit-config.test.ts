@@ -28,7 +28,7 @@ test("--audit-log: the output of the server's own log → refused", () => {
 });
 
 test("--audit-log: a forgotten path → refused; rotation flags without it → a warning", () => {
-  assert.throws(() => auditOf("--audit-log", "--audit-log-compress"), /needs a path/);
+  assert.throws(() => auditOf("--audit-log", "--audit-log-compress"), /its value is missing/);
   const { warnings } = resolveConfig(readCommandLine(["--audit-log-maxsize=5"]).settings);
   assert.deepEqual(warnings, ["--audit-log-maxsize has no effect without --audit-log"]);
 });

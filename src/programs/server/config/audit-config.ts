@@ -24,9 +24,6 @@ export function auditOf(parsed: ParsedFlags, warnings: string[]): AuditSettings 
     if (idle !== undefined) warnings.push(`--${idle} has no effect without --audit-log`);
     return undefined;
   }
-  if (given.startsWith("--")) {
-    throw new ConfigError(`--audit-log needs a path, but is followed by ${given}`);
-  }
   const pathOf = (name: string) => (STDOUT.includes(name) ? undefined : resolve(name));
   if (STDERR.includes(given) || flags["log-outputs"].map(pathOf).includes(pathOf(given))) {
     throw new ConfigError(

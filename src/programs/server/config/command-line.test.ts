@@ -164,6 +164,21 @@ test("readEnvironment: a value that ends with a carriage return → kept, with a
   assert.match(warned[0] ?? "", /^ETCD_DATA_DIR: .*carriage return.*LF line ends/);
 });
 
+test("readEnvironment: quotes, a comment or a space from an environment file → kept, with a warning", () => {
+  const warningOf = (value: string): string => {
+    const warned: string[] = [];
+    const settings: Settings = new Map();
+    readEnvironment({ ETCD_DATA_DIR: value }, settings, (message) => warned.push(message));
+    assert.equal(settings.get("data-dir"), value);
+    return warned.join();
+  };
+  assert.match(warningOf('"/data"'), /has quotes/);
+  assert.match(warningOf("/data  # the SSD"), /has a comment/);
+  assert.match(warningOf("/data "), /ends with a space/);
+  assert.match(warningOf("/data\rETCD_NAME=a"), /carriage return/);
+  assert.equal(warningOf("/my data#1"), "");
+});
+
 const flagsOf = (...parts: string[]) => parseFlags(readCommandLine(parts).settings, []).flags;
 
 test("readCommandLine: a repeated list of Holdfast's grows, and one of etcd's is replaced", () => {
@@ -191,6 +206,7 @@ test("server flags: Holdfast's durations take days, and etcd's only what etcd ta
 });
 
 test("server flags: a URL or a quoted value for a path that the member creates is refused", () => {
+  assert.throws(() => flagsOf("--witness-dir", "--zone=a"), /its value is missing/);
   assert.throws(() => flagsOf("--witness-dir=nfs://host/w"), /--witness-dir takes a local path/);
   assert.throws(() => flagsOf('--audit-log="/var/log/a"'), /--audit-log .* remove the quotes/);
 });

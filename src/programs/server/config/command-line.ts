@@ -87,9 +87,13 @@ export function variableOf(flagName: string): string {
 /** Variables that are read elsewhere, or that etcd reads although they are not flags. */
 const FOREIGN_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|VERSION)$/;
 
-const CARRIAGE_RETURN =
-  "environment variable ends with a carriage return, which becomes part of the name or path; " +
-  "save the file that sets it with LF line ends";
+/** Syntax that a shell removes from an environment file, and that Docker or systemd passes on. */
+const LEFTOVERS: readonly (readonly [pattern: RegExp, what: string, remedy: string])[] = [
+  [/\r/, "has a carriage return", "save the file that sets it with LF line ends"],
+  [/^(["']).*\1$/s, "has quotes", "remove them"],
+  [/[ \t]#/, "has a comment after its value", "move it to a line of its own"],
+  [/^[ \t]|[ \t]$/, "begins or ends with a space", "remove it"],
+];
 
 /**
  * Adds the ETCD_* variables to `settings`. Setting an option both by flag and by variable is fatal,
@@ -128,8 +132,11 @@ export function readEnvironment(
         `invalid value ${JSON.stringify(value)} for ${variable}: ${parseError(flag)}`,
       );
     }
-    // Keep a trailing CR, as etcd does: an existing data directory may have it in its name.
-    if (value.endsWith("\r")) warn(CARRIAGE_RETURN, variable);
+    // Keep the value whole, as etcd does: an existing data directory may have such a name.
+    const [, what, remedy] = LEFTOVERS.find(([pattern]) => pattern.test(value)) ?? [];
+    if (what !== undefined) {
+      warn(`environment variable ${what}, taken as part of the name or path; ${remedy}`, variable);
+    }
     settings.set(flag.name, value);
   }
 }

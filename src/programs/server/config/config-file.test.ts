@@ -137,6 +137,13 @@ test("config file: a duplicate key → the last value wins, as in etcd, with a w
   ]);
 });
 
+test("config file: keys after a second --- are ignored as in etcd, with a warning", () => {
+  assert.deepEqual(read("---\nname: a\n---\nbackup-location: /b\n"), {
+    settings: { name: "a" },
+    warned: ["x.yml:3:1: as in etcd, the file is ignored from this separator on: ---"],
+  });
+});
+
 test("config file: a duplicate key of one of Holdfast's lists → both values count", () => {
   assert.deepEqual(read("backup-encrypt-to: a\nname: m\nbackup-encrypt-to: [b, c]\n"), {
     settings: { "backup-encrypt-to": "a,b,c", name: "m" },

@@ -90,7 +90,8 @@ export function readConfigFile(
   // YAML also ends a line at a lone CR. The parser does not, and would see one long comment.
   const document = parseDocument(text.replaceAll(/\r\n?/g, "\n"), {
     lineCounter,
-    logLevel: "silent",
+    // With "silent", a second document would be dropped without an error.
+    logLevel: "error",
     // As in etcd: yes, no, on and off are booleans, and duplicate keys are allowed.
     version: "1.1",
     uniqueKeys: false,
@@ -99,7 +100,11 @@ export function readConfigFile(
     const { line, col } = lineCounter.linePos(offset);
     return `${path}:${line}:${col}`;
   };
-  const mistake = document.errors[0];
+  const second = document.errors.find(({ code }) => code === "MULTIPLE_DOCS");
+  if (second !== undefined) {
+    warn(`${at(second.pos[0])}: as in etcd, the file is ignored from this separator on`, "---");
+  }
+  const mistake = document.errors.find((error) => error !== second);
   if (mistake !== undefined) {
     const isTooDeep = document.errors.some(({ code }) => code === "RESOURCE_EXHAUSTION");
     const reason = isTooDeep
