@@ -8,7 +8,8 @@
  */
 import { errorText } from "#base";
 import type { Timer } from "#io";
-import { type Chain, readChain } from "./chain.ts";
+import type { Chain } from "./chain.ts";
+import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
 import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
 import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
@@ -17,20 +18,29 @@ import {
   CLOSE_MS,
   collectMsFor,
   GAP_SNAPSHOT_MS,
-  INCARNATION_WAIT_MS,
   RETRIES_MAX,
   RETRY_MS,
   STALLED_MS,
 } from "./limits.ts";
 import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
-import { ownDirectory } from "./own-directory.ts";
+import { OwnDirectory } from "./own-directory.ts";
 import { Pruner } from "./prune.ts";
 import { SnapshotMismatch } from "./snapshot-file.ts";
 import { snapshotDelayMs, snapshotPeriodMs } from "./snapshot-period.ts";
 import { SnapshotUploader } from "./snapshot-upload.ts";
+import { Timeline } from "./timeline.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 import { UploadRole } from "./upload-role.ts";
+
+/** Where the member's backups go. It is replaced when the member moves to another directory. */
+interface Place {
+  readonly own: OwnDirectory;
+  readonly directory: string;
+  /** Undefined if this member always uploads. */
+  readonly role: UploadRole | undefined;
+  readonly check: ChainCheck;
+}
 
 export class BackupService {
   readonly metrics: BackupMetrics = {
@@ -50,18 +60,16 @@ export class BackupService {
     isUploading: false,
     restorable: undefined,
     problem: undefined,
+    divergence: undefined,
   };
   readonly #parts: BackupParts;
   readonly #uploader: SnapshotUploader;
   readonly #pruner: Pruner;
-  /** Undefined if this member always uploads. */
-  readonly #role: UploadRole | undefined;
+  readonly #timeline: Timeline;
   readonly #collector: Timer;
-  /** Applied index, revision and time when the member published its attributes; else undefined. */
-  #published:
-    | { readonly index: number; readonly revision: number; readonly atMs: number }
-    | undefined;
-  #directory: string | undefined;
+  /** Undefined until the member has published its attributes, and so knows its incarnation. */
+  #own: OwnDirectory | undefined;
+  #place: Place | undefined;
   #lock: { release(): Promise<void> } | undefined;
   #archiver: LogArchiver | undefined;
   #snapshotTimer: Timer | undefined;
@@ -86,15 +94,11 @@ export class BackupService {
     this.#uploader = new SnapshotUploader(parts);
     this.metrics.periodMs = snapshotPeriodMs(parts.settings, this.#storeBytes);
     this.#pruner = new Pruner(parts);
-    if (parts.settings.hasOneUploader === true) {
-      this.#role = new UploadRole(parts, this.metrics, () => this.#snapshotting !== undefined);
-    }
+    this.#timeline = new Timeline(parts.settings.logPeriodMs);
     const collectMs = collectMsFor(parts.settings.logPeriodMs);
     this.#collector = parts.timers.every(collectMs, () => this.#tick());
     void parts.source.published.then((isPublished) => {
-      const { applied, revision } = parts.source.position;
-      const atMs = parts.clock.monotonicMs();
-      if (isPublished) this.#published = { index: applied.index, revision, atMs };
+      if (isPublished) this.#own = new OwnDirectory(parts, this.metrics);
       this.#tick();
     });
   }
@@ -146,11 +150,19 @@ export class BackupService {
   #tick(): void {
     if (!this.#isClosed)
       this.metrics.periodMs = snapshotPeriodMs(this.#parts.settings, this.#storeBytes);
-    this.#role?.tick();
-    const nowMs = this.#parts.clock.monotonicMs();
+    this.#place?.role?.tick();
+    const { clock, source } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    if (this.#isClosed || source.isQuarantined) this.#timeline.clear();
+    else if (this.#own !== undefined) {
+      const { applied, revision } = source.position;
+      const mark = { ...applied, revision, timeMs: clock.wallMs(), atMs: nowMs };
+      this.#timeline.record(mark, this.metrics.archivedIndex);
+    }
     const isStalled = this.#collecting !== undefined && nowMs - this.#collectStartedMs > STALLED_MS;
     const stall = isStalled ? `archiving the WAL takes over ${STALLED_MS / 1000} s` : undefined;
-    this.metrics.problem = this.#collectError ?? this.#snapshotError ?? stall;
+    this.metrics.problem =
+      this.#collectError ?? this.#snapshotError ?? stall ?? this.#place?.check.damage;
     if (this.#isClosed || this.#collecting !== undefined || nowMs < this.#collectFromMs) return;
     this.#collectStartedMs = nowMs;
     this.#collecting = this.#collect().finally(() => {
@@ -162,14 +174,16 @@ export class BackupService {
   async #collect(): Promise<void> {
     try {
       if (this.#parts.source.isQuarantined) throw new MemberQuarantined();
-      const directory = await this.#chooseDirectory();
-      if (directory === undefined) return;
-      const listed = await this.#role?.update(directory, this.#collectError !== undefined);
-      this.metrics.isUploading = this.#role?.isUploading ?? true;
+      const place = await this.#updatePlace();
+      if (place === undefined) return;
+      const { own, directory, role } = place;
+      const listed = await role?.update(own, directory, this.#collectError !== undefined);
+      this.metrics.isUploading = role?.isUploading ?? true;
       if (this.metrics.isUploading) {
-        this.#archiver ??= await this.#begin(directory, listed);
+        this.#archiver ??= await this.#begin(place, listed);
         if (this.#archiver === undefined) return;
         await this.#archiver.collect();
+        await this.#checkChain(place);
       } else {
         this.#standBy();
       }
@@ -204,12 +218,24 @@ export class BackupService {
     this.#retries = 0;
     this.#snapshotError = undefined;
     this.metrics.restorable = undefined;
+    if (this.#place !== undefined) this.#place.check.damage = undefined;
+  }
+
+  async #checkChain(place: Place): Promise<void> {
+    const damaged = await place.check.run(place.own, place.directory);
+    if (damaged === undefined) return;
+    this.#reportRestorable(damaged);
+    // The check is repeated after a snapshot, and one that failed is retried.
+    if (this.#snapshotting === undefined && this.#snapshotError === undefined)
+      this.#gapFound(place);
   }
 
   /** Starts archiving and schedules the first snapshot. Returns undefined if it is too early. */
-  async #begin(directory: string, listed: Chain | undefined): Promise<LogArchiver | undefined> {
+  async #begin(place: Place, listed: Chain | undefined): Promise<LogArchiver | undefined> {
     if (this.#snapshotting !== undefined) return undefined;
     const { clock, location, settings, logger } = this.#parts;
+    const { own, directory } = place;
+    const chain = listed ?? (await this.#readChain(place));
     await this.#makeDirectory(directory);
     // A killed process may have left a partial snapshot, and the next one may be hours away.
     const onRemoved = (path: string): void => logger.info("removed an incomplete backup", { path });
@@ -218,22 +244,24 @@ export class BackupService {
         error: errorText(error),
       });
     });
-    const chain = listed ?? (await this.#readChain(directory));
+    await own.linkToEarlier(directory);
     this.#reportRestorable(chain);
     this.#checkEncryption([chain]);
     const archiver = new LogArchiver({
       ...this.#parts,
+      own,
       directory,
+      timeline: this.#timeline,
       isAbandoned: () => this.#isAbandoned,
       periodMs: settings.logPeriodMs,
       budgetBytes: settings.budgetBytes,
       metrics: this.metrics,
-      onGap: () => this.#gapFound(directory),
+      onGap: () => this.#gapFound(place),
     });
     const newest = chain.snapshots.at(-1);
     if (newest !== undefined) this.metrics.lastSnapshot = newest;
-    if (newest === undefined) this.#scheduleSnapshot(directory, 0);
-    else this.#scheduleRegular(directory, Math.max(0, clock.wallMs() - newest.timeMs));
+    if (newest === undefined) this.#scheduleSnapshot(place, 0);
+    else this.#scheduleRegular(place, Math.max(0, clock.wallMs() - newest.timeMs));
     logger.info("scheduled backups started", {
       directory: location.store.describe(directory),
       "period-ms": this.metrics.periodMs,
@@ -247,29 +275,41 @@ export class BackupService {
   }
 
   /** The backups that this member continues. */
-  async #readChain(directory: string): Promise<Chain> {
-    const { store } = this.#parts.location;
-    if (this.#role === undefined) return readChain(store, directory);
-    return joinChains((await readHistory(store, directory)).map(({ chain }) => chain));
+  async #readChain({ own, directory, role }: Place): Promise<Chain> {
+    const found = await readHistory(this.#parts.location.store, directory);
+    await own.compare(directory, found);
+    const chains = found.map(({ chain }) => chain);
+    return joinChains(role === undefined ? chains.slice(0, 1) : chains);
   }
 
-  /**
-   * Chooses the backup directory once: the member's log can be rolled back only at a restart.
-   * Returns undefined if it is too early.
-   */
-  async #chooseDirectory(): Promise<string | undefined> {
-    const published = this.#published;
-    // Until it has published its attributes, the member may not know the cluster's incarnation ID.
-    if (this.#directory !== undefined || published === undefined) return this.#directory;
-    const { source, clock, location, settings } = this.#parts;
-    const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
-    if (source.incarnation === undefined && isWaiting) return undefined;
-    const { hasOneUploader } = settings;
-    const knownIndex = published.index;
-    this.#directory = await ownDirectory({ source, location, knownIndex, hasOneUploader });
-    const found = await warnOfForeignBackups(this.#parts, this.#directory, published.revision);
-    this.#checkEncryption(found);
-    return this.#directory;
+  /** Starts over if the member has moved to another directory. Undefined if it is too early. */
+  async #updatePlace(): Promise<Place | undefined> {
+    const own = this.#own;
+    const directory = await own?.update();
+    if (own === undefined || directory === undefined) return undefined;
+    if (directory === this.#place?.directory) return this.#place;
+    // A snapshot for the former directory is about to be canceled.
+    if (this.#snapshotting !== undefined) return undefined;
+    const parts = this.#parts;
+    const { metrics } = this;
+    this.#standBy();
+    metrics.lastSnapshot = undefined;
+    metrics.archivedIndex = 0;
+    await this.#unlock();
+    this.#checkEncryption(
+      await warnOfForeignBackups(
+        parts,
+        directory,
+        this.#place === undefined ? own.startRevision : parts.source.position.revision,
+      ),
+    );
+    const isSnapshotting = (): boolean => this.#snapshotting !== undefined;
+    const role = parts.settings.hasOneUploader
+      ? new UploadRole(parts, metrics, isSnapshotting)
+      : undefined;
+    role?.tick();
+    this.#place = { own, directory, role, check: new ChainCheck(parts, metrics) };
+    return this.#place;
   }
 
   /** Warns once if this member's files would be the first plain ones after encrypted ones. */
@@ -309,59 +349,60 @@ export class BackupService {
   /* Snapshots */
 
   /** Schedules the snapshot that follows one of `ageMs`. The store's size may change meanwhile. */
-  #scheduleRegular(directory: string, ageMs: number): void {
+  #scheduleRegular(place: Place, ageMs: number): void {
     if (this.#isClosed) return;
     const { settings, timers, clock } = this.#parts;
     const logBytes = this.#archiver?.bytesSinceSnapshot ?? 0;
     const storeBytes = this.#storeBytes;
     const delayMs = snapshotDelayMs(settings, { ageMs, logBytes, storeBytes });
     if (delayMs === 0 || settings.isPeriodBySize !== true) {
-      return this.#scheduleSnapshot(directory, delayMs);
+      return this.#scheduleSnapshot(place, delayMs);
     }
     this.#snapshotTimer?.cancel();
     this.#snapshotDueMs = Infinity;
     const startMs = clock.monotonicMs();
     this.#snapshotTimer = timers.after(delayMs, () => {
-      this.#scheduleRegular(directory, ageMs + Math.max(delayMs, clock.monotonicMs() - startMs));
+      this.#scheduleRegular(place, ageMs + Math.max(delayMs, clock.monotonicMs() - startMs));
     });
   }
 
-  #scheduleSnapshot(directory: string, delayMs: number): void {
+  #scheduleSnapshot(place: Place, delayMs: number): void {
     if (this.#isClosed) return;
     this.#snapshotTimer?.cancel();
     this.#snapshotDueMs = this.#parts.clock.monotonicMs() + delayMs;
     this.#snapshotTimer = this.#parts.timers.after(delayMs, () => {
       this.#isGapOpen = false;
-      this.#snapshotting = this.#snapshot(directory).finally(() => {
+      this.#snapshotting = this.#snapshot(place).finally(() => {
         this.#snapshotting = undefined;
       });
     });
   }
 
   /** Schedules an early snapshot: only one that starts after a gap in the archive closes it. */
-  #gapFound(directory: string): void {
+  #gapFound(place: Place): void {
     if (this.#isGapOpen) return;
     this.#isGapOpen = true;
     // A running snapshot schedules the next one when it finishes.
     if (this.#snapshotting !== undefined) return;
     const nowMs = this.#parts.clock.monotonicMs();
     const soonMs = Math.max(0, this.#snapshotStartedMs + GAP_SNAPSHOT_MS - nowMs);
-    this.#scheduleSnapshot(directory, Math.min(soonMs, this.#snapshotDueMs - nowMs));
+    this.#scheduleSnapshot(place, Math.min(soonMs, this.#snapshotDueMs - nowMs));
   }
 
   /** Takes a snapshot and schedules the next one. Never rejects. */
-  async #snapshot(directory: string): Promise<void> {
+  async #snapshot(place: Place): Promise<void> {
     const { settings, logger } = this.#parts;
     let nextMs = settings.periodMs;
     try {
+      place.own.require(place.directory);
       // The disk may have been replaced by an empty one.
-      await this.#makeDirectory(directory);
+      await this.#makeDirectory(place.directory);
       // Prune first: the new snapshot may need the space of expired files.
-      await this.#prune(directory);
-      await this.#takeSnapshot(directory);
+      await this.#prune(place);
+      await this.#takeSnapshot(place);
       this.#retries = 0;
       this.#snapshotError = undefined;
-      await this.#prune(directory);
+      await this.#prune(place);
     } catch (error) {
       if (error instanceof BackupStopped || this.#isClosed) return;
       this.#snapshotError = errorText(error);
@@ -370,22 +411,22 @@ export class BackupService {
       this.#retries = this.#retries >= RETRIES_MAX ? 0 : this.#retries + 1;
       if (this.#retries > 0) nextMs = Math.min(nextMs, RETRY_MS);
       logger.error("cannot back up the store", {
-        directory: this.#parts.location.store.describe(directory),
+        directory: this.#parts.location.store.describe(place.directory),
         error: errorText(error),
         "next-attempt-ms": nextMs,
       });
     } finally {
-      if (this.#isGapOpen) this.#scheduleSnapshot(directory, Math.min(nextMs, GAP_SNAPSHOT_MS));
-      else if (this.#snapshotError !== undefined) this.#scheduleSnapshot(directory, nextMs);
-      else this.#scheduleRegular(directory, 0);
+      if (this.#isGapOpen) this.#scheduleSnapshot(place, Math.min(nextMs, GAP_SNAPSHOT_MS));
+      else if (this.#snapshotError !== undefined) this.#scheduleSnapshot(place, nextMs);
+      else this.#scheduleRegular(place, 0);
     }
   }
 
-  async #takeSnapshot(directory: string): Promise<void> {
+  async #takeSnapshot(place: Place): Promise<void> {
     const { location, clock, logger } = this.#parts;
     const startMs = clock.monotonicMs();
     this.#snapshotStartedMs = startMs;
-    const { file, bytes, isVerified } = await this.#uploader.upload(directory);
+    const { file, bytes, isVerified } = await this.#uploader.upload(place.own, place.directory);
     this.#archiver?.snapshotTaken();
     this.metrics.snapshots += 1;
     this.metrics.bytesWritten += bytes;
@@ -393,15 +434,15 @@ export class BackupService {
     this.metrics.lastSnapshotBytes = bytes;
     this.metrics.lastSnapshotSeconds = (clock.monotonicMs() - startMs) / 1000;
     logger.info(isVerified ? "created and verified a backup" : "created a backup", {
-      path: location.store.describe(pathIn(directory, file.name)),
+      path: location.store.describe(pathIn(place.directory, file.name)),
       revision: file.revision,
       "size-bytes": bytes,
       "took-ms": Math.round(clock.monotonicMs() - startMs),
     });
   }
 
-  async #prune(directory: string): Promise<void> {
-    const left = await this.#pruner.prune(directory, this.metrics.periodMs);
+  async #prune(place: Place): Promise<void> {
+    const left = await this.#pruner.prune(place.own, place.directory, this.metrics.periodMs);
     if (left !== undefined) this.#reportRestorable(left);
   }
 

@@ -5,6 +5,7 @@
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
 import type { ObjectListing, ObjectStore } from "#io";
+import { readContinuation } from "./directory-names.ts";
 import { BackupGap, BackupRefused } from "./errors.ts";
 import { pathIn } from "./location.ts";
 import {
@@ -34,11 +35,18 @@ export interface Chain {
   readonly segments: readonly SegmentFile[];
   /** Backup files that were compressed afterwards (such as `.gz`), which a restore cannot read. */
   readonly compressed?: readonly (SnapshotFileName | SegmentFileName)[];
+  /** The histories that hold this log from before the cluster had an incarnation. */
+  readonly continues?: readonly string[];
+  /** The name of the history that continues this directory, if it is one of those. */
+  readonly continuedBy?: string;
 }
 
 /** The state to restore. Without a revision or a time, the latest one available. */
 export interface RestoreTarget {
-  /** The cluster incarnation to restore; required if the location holds unrelated ones. */
+  /**
+   * The cluster incarnation to restore; required if the location holds unrelated ones. With
+   * `.<n>`, one of its histories; required if it has several.
+   */
   readonly incarnation?: string;
   readonly revision?: number;
   readonly timeMs?: number;
@@ -53,6 +61,8 @@ export interface RestorePlan {
   readonly newestRevision: number;
   /** Set by `locatePlan` if the newest state was asked for, and later writes cannot be restored. */
   readonly lost?: string;
+  /** Set by `locatePlan` if a time was asked for, and writes from well before it may be missing. */
+  readonly shortfall?: string;
 }
 
 /** Lists the backups in `directory`, a name in `store`. A missing directory has none. */
@@ -82,6 +92,7 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     return named && Object.assign(named, object, { path: pathIn(directory, object.name) });
   });
   const compressed = objects.flatMap(({ name }) => readCompressedName(name) ?? []);
+  const continues = objects.flatMap(({ name }) => readContinuation(name) ?? []);
   const snapshots = found.filter((file) => file?.kind === "snapshot");
   const segments = found.filter((file) => file?.kind === "segment");
   snapshots.sort(compareSnapshots);
@@ -91,6 +102,7 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     snapshots,
     segments,
     ...(compressed.length > 0 && { compressed }),
+    ...(continues.length > 0 && { continues }),
   };
 }
 

@@ -25,6 +25,11 @@ export class BackupStopped extends Error {
   }
 }
 
+/** The member no longer uses the directory of the backup in progress. Not a failure either. */
+export class DirectoryLeft extends BackupStopped {
+  override readonly message = "backup canceled: the member continues in another directory";
+}
+
 /** The `code` of a disk or bucket error, such as "ENOENT". */
 export function codeOf(error: unknown): string | undefined {
   return (error as { readonly code?: string } | undefined)?.code;

@@ -1,7 +1,7 @@
 /** Warns when a member's state or settings do not fit the backups that it finds. */
 import { errorText } from "#base";
 import type { Chain } from "./chain.ts";
-import { incarnationOf } from "./incarnations.ts";
+import { historyOf, readHistoryName } from "./directory-names.ts";
 import { listIncarnations } from "./locate.ts";
 import { encodingOf } from "./names.ts";
 import type { BackupParts } from "./types.ts";
@@ -30,7 +30,8 @@ export async function warnOfForeignBackups(
     if ((await opened.store.list("")).directories.includes(directory)) return [];
     const incarnations = await listIncarnations(opened);
     for (const { id, lastRevision, lastMs } of incarnations) {
-      if (id === incarnationOf(directory) || lastRevision <= revision) continue;
+      if (id === readHistoryName(historyOf(directory)).incarnation || lastRevision <= revision)
+        continue;
       logger.warn(
         "this cluster started without the data in its backup location; if it lost its data, stop it and restore",
         {

@@ -16,13 +16,9 @@ import {
   type RestoreTarget,
   type SnapshotFile,
 } from "./chain.ts";
+import { historyOf, memberIdOf } from "./directory-names.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import { BackupRefused, codeOf } from "./errors.ts";
-
-/** A directory's name or path without `-<member>`: `<incarnation>` or `<incarnation>.<n>`. */
-export function historyOf(directory: string): string {
-  return directory.replace(/-[^-/]*$/, "");
-}
 
 export interface MemberChain {
   readonly memberId: bigint;
@@ -43,9 +39,8 @@ export async function readHistory(
 ): Promise<MemberChain[]> {
   const found: MemberChain[] = [];
   for (const name of new Set([own, ...(await store.list("")).directories])) {
-    const id = /-([0-9a-f]{1,16})$/.exec(name)?.[1];
-    if (id === undefined || historyOf(name) !== historyOf(own)) continue;
-    const memberId = BigInt(`0x${id}`);
+    const memberId = memberIdOf(name);
+    if (memberId === undefined || historyOf(name) !== historyOf(own)) continue;
     if (name !== own && !isWanted(memberId)) continue;
     try {
       found.push({ memberId, name, chain: await readChain(store, name, after) });

@@ -8,6 +8,7 @@
 import type { Disk } from "#io";
 import { snapshotStatus } from "#snapshot";
 import { type Chain, newestRevisionOf } from "./chain.ts";
+import { type HistoryId, historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
 
@@ -28,7 +29,16 @@ const REPLACED_AFTER_MS = 24 * 3_600_000;
 
 /** Oldest first. Each chain must hold a file. */
 export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
-  const groups = [...Map.groupBy(chains, ({ directory }) => incarnationOf(directory))];
+  return groupBy(chains, (chain) => historyIdOf(chain).incarnation);
+}
+
+/** Like `groupByIncarnation`, but by Raft log. Each `id` selects its history in `--incarnation`. */
+export function groupByHistory(chains: readonly Chain[]): Incarnation[] {
+  return groupBy(chains, (chain) => selectorOf(historyIdOf(chain)));
+}
+
+function groupBy(chains: readonly Chain[], idOf: (chain: Chain) => string): Incarnation[] {
+  const groups = [...Map.groupBy(chains, idOf)];
   const incarnations = groups.map(([id, own]): Incarnation => {
     const files = own.flatMap(({ snapshots, segments }) => [...snapshots, ...segments]);
     const times = files.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
@@ -50,11 +60,27 @@ export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
   return incarnations.sort((a, b) => a.firstMs - b.firstMs);
 }
 
-/** A member's directory is named `<incarnation>-<member>` or `<incarnation>.<n>-<member>`. */
-export function incarnationOf(directory: string): string {
-  const name = directory.split("/").findLast((part) => part !== "") ?? "";
-  return name.replace(/(\.\d+)?-[^-]*$/, "");
+export function historyIdOf({ continuedBy, directory }: Chain): HistoryId {
+  return readHistoryName(continuedBy ?? historyNameOf(directory));
 }
+
+/** Assigns the backups from before a cluster had an incarnation to the history that continues them. */
+export function linkContinued(chains: readonly Chain[]): Chain[] {
+  const linking = chains.filter(({ continues }) => continues !== undefined);
+  return chains.map((chain) => {
+    const name = historyNameOf(chain.directory);
+    const later = linking
+      .filter(({ continues }) => continues?.includes(name))
+      .map(({ directory }) => historyNameOf(directory))
+      .sort();
+    const incarnations = new Set(later.map((one) => readHistoryName(one).incarnation));
+    return incarnations.size === 1 ? { ...chain, continuedBy: later[0] as string } : chain;
+  });
+}
+
+/** Describes an incarnation with several histories, among which a restore cannot choose. */
+export const DIVERGED =
+  "diverging histories of one cluster, as after a machine was cloned or a data directory was put back from a copy";
 
 /**
  * Describes the incarnations if a restore cannot choose among them; else undefined. `revision` is

@@ -1,18 +1,20 @@
 /** What a location can restore, from a listing alone. It reads no file, so it needs no identity. */
 import { type Coverage, coverageOf } from "./coverage.ts";
-import { historyOf, joinChains } from "./history.ts";
-import { ambiguityOf, groupByIncarnation } from "./incarnations.ts";
+import { joinChains } from "./history.ts";
+import { ambiguityOf, DIVERGED, groupByHistory, groupByIncarnation } from "./incarnations.ts";
 import { chainsIn } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
 
 export interface HistoryInventory extends Coverage {
   readonly incarnation: string;
+  /** What selects it in `--incarnation`: with `.<n>` if the incarnation has several histories. */
+  readonly id: string;
   /** The full paths or URLs of the members' directories. */
   readonly directories: readonly string[];
 }
 
 export interface Inventory {
-  /** Oldest first. An incarnation has several if it was put back from a copy of its data. */
+  /** Oldest first. An incarnation has several if copies of its data have diverged. */
   readonly histories: readonly HistoryInventory[];
   /** Describes the incarnations, if a restore must be told which one to use. */
   readonly ambiguity: string | undefined;
@@ -21,14 +23,17 @@ export interface Inventory {
 /** Rejects with BackupRefused if the location holds no backups or cannot be listed completely. */
 export async function readInventory(location: BackupLocation): Promise<Inventory> {
   const incarnations = groupByIncarnation(await chainsIn(location, {}));
-  const histories = incarnations.flatMap(({ id, chains }) =>
-    [...Map.groupBy(chains, ({ directory }) => historyOf(directory))]
-      .sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }))
-      .map(([, own]) => ({
-        incarnation: id,
+  const histories = incarnations.flatMap(({ id: incarnation, chains }) =>
+    groupByHistory(chains)
+      .sort((a, b) => a.id.localeCompare(b.id, "en", { numeric: true }))
+      .map(({ id, chains: own }, _, all) => ({
+        incarnation,
+        id: all.length === 1 ? incarnation : id,
         directories: own.map(({ directory }) => directory).sort(),
         ...coverageOf(joinChains(own)),
       })),
   );
-  return { histories, ambiguity: ambiguityOf(incarnations) };
+  const newest = histories.at(-1);
+  const diverged = newest?.id === newest?.incarnation ? undefined : DIVERGED;
+  return { histories, ambiguity: ambiguityOf(incarnations) ?? diverged };
 }

@@ -15,6 +15,16 @@ export const RETRY_MS = 15_000;
 export const RETRIES_MAX = 4;
 /** How long to wait for the cluster's incarnation before backups start under the cluster ID. */
 export const INCARNATION_WAIT_MS = 30_000;
+/** How often a member checks what the location lists. */
+export const CHECK_MS = 30_000;
+/** How often it compares whole histories, while the location has a new directory or a copy's. */
+export const SURVEY_MS = 120_000;
+/** A short listing starts this much earlier than needed, since clocks differ. */
+const CLOCK_MARGIN_MS = 60_000;
+/** The `after` of a listing that has the files from `timeMs` on. */
+export function listedAfter(timeMs: number): string {
+  return new Date(Math.max(0, timeMs - CLOCK_MARGIN_MS)).toISOString();
+}
 /** A gap in the archive triggers a snapshot at once, but at most this often. */
 export const GAP_SNAPSHOT_MS = 60_000;
 /**

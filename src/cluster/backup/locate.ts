@@ -1,6 +1,7 @@
 /**
  * Selects the backups that a restore uses. A location holds one directory for each member and
- * cluster incarnation (ID of a history). If incarnations are unrelated, the operator must choose.
+ * cluster incarnation. If incarnations are unrelated, or one has diverging
+ * histories, the operator must choose.
  */
 import type { ObjectStore } from "#io";
 import {
@@ -13,21 +14,29 @@ import {
   type RestorePlan,
   type RestoreTarget,
 } from "./chain.ts";
+import { historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
 import { DirectoryStore } from "./directory-store.ts";
 import { BackupGap, BackupRefused, codeOf } from "./errors.ts";
-import { historyOf, joinChains, planHistory } from "./history.ts";
+import { joinChains, planHistory } from "./history.ts";
 import {
   ambiguityOf,
   describeIncarnations,
+  DIVERGED,
+  groupByHistory,
   groupByIncarnation,
+  historyIdOf,
   type Incarnation,
-  incarnationOf,
+  linkContinued,
 } from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
+import { refuseMixedLogs } from "./loose-ends.ts";
 import type { SegmentFileName, SnapshotFileName } from "./names.ts";
+import { shortfallOf } from "./shortfall.ts";
 
 interface Candidate {
+  /** The directories of one history, and their combined files. */
+  readonly own: readonly Chain[];
   readonly chain: Chain;
   readonly plan: RestorePlan;
 }
@@ -43,20 +52,25 @@ export async function locatePlan(
 ): Promise<RestorePlan> {
   const chains = await chainsIn(location, target);
   const candidates: Candidate[] = [];
-  const refused: { readonly chain: Chain; readonly error: BackupRefused }[] = [];
+  const refused: (Omit<Candidate, "plan"> & { readonly error: BackupRefused })[] = [];
   const eligible = await eligibleChains(location, chains, target);
-  for (const own of Map.groupBy(eligible, ({ directory }) => historyOf(directory)).values()) {
+  for (const own of Map.groupBy(eligible, (one) => selectorOf(historyIdOf(one))).values()) {
     const chain = joinChains(own);
     try {
-      candidates.push({ chain, plan: planHistory(own, target) });
+      candidates.push({ own, chain, plan: planHistory(own, target) });
     } catch (error) {
       if (!(error instanceof BackupRefused)) throw error;
-      refused.push({ chain, error });
+      refused.push({ own, chain, error });
     }
   }
   const [latest] = refused;
-  if (candidates.length === 0 && latest !== undefined) throw latest.error;
-  const best = ofNewestHistory(candidates);
+  if (candidates.length === 0 && latest !== undefined) {
+    await refuseDiverged(location, eligible, latest.own);
+    throw latest.error;
+  }
+  const chosen = ofNewestHistory(candidates);
+  const best = chosen.plan;
+  await refuseDiverged(location, eligible, chosen.own);
   // A gap in a later history must not silently select an earlier one.
   const gap = refused.find(
     ({ chain, error }) =>
@@ -64,7 +78,12 @@ export async function locatePlan(
   );
   if (gap !== undefined && target.revision === undefined) throw gap.error;
   const plan = { ...best, newestRevision: Math.max(...chains.map(newestRevisionOf)) };
-  if (target.revision !== undefined || target.timeMs !== undefined) return plan;
+  await refuseMixedLogs(location, chosen.own, best);
+  if (target.timeMs !== undefined) {
+    const shortfall = shortfallOf(lastFileOf(best), chosen.chain, target.timeMs);
+    return shortfall === undefined ? plan : { ...plan, shortfall };
+  }
+  if (target.revision !== undefined) return plan;
   // Not an error: a cluster that is lost again before its first snapshot must still come back.
   const later = refused.find(({ chain }) => newestRevisionOf(chain) > best.newestRevision)?.chain;
   if (later === undefined || later.snapshots.length > 0) return plan;
@@ -72,6 +91,24 @@ export async function locatePlan(
     `${later.directory} holds later writes, up to revision ${newestRevisionOf(later)}, but no ` +
     "snapshot, so they cannot be restored";
   return { ...plan, lost };
+}
+
+/** Throws if the incarnation of `chosen` has another history among `eligible`. */
+async function refuseDiverged(
+  location: BackupLocation,
+  eligible: readonly Chain[],
+  chosen: readonly Chain[],
+): Promise<void> {
+  const { incarnation } = historyIdOf(chosen[0] as Chain);
+  const histories = groupByHistory(
+    eligible.filter((chain) => historyIdOf(chain).incarnation === incarnation),
+  );
+  if (histories.length === 1) return;
+  throw new BackupRefused(
+    `${location.store.describe("")} holds backups of ${DIVERGED}:\n` +
+      `${await describeIncarnations(location, histories)}\n` +
+      "Choose one with --incarnation <id>.<n>, or move the directories of the others out of the location",
+  );
 }
 
 async function eligibleChains(
@@ -89,11 +126,18 @@ async function eligibleChains(
         "Choose one with --incarnation <id>, or give its directory as --from or --initial-restore-from",
     );
   }
-  const chosen = chains.filter(({ directory }) => incarnationOf(directory) === incarnation);
+  const chosen = chains.filter((chain) => {
+    const named = readHistoryName(historyNameOf(chain.directory));
+    const id = historyIdOf(chain);
+    return [id.incarnation, selectorOf(id), named.incarnation].includes(incarnation);
+  });
   if (chosen.length > 0) return chosen;
   throw new BackupRefused(
     `${root} holds no backups of incarnation "${incarnation}". It holds:\n` +
-      (await describeIncarnations(location, all)),
+      (await describeIncarnations(
+        location,
+        incarnation.includes(".") ? groupByHistory(chains) : all,
+      )),
   );
 }
 
@@ -117,7 +161,7 @@ async function allChains(store: ObjectStore): Promise<Chain[]> {
   const root = await store.list("");
   const chains = [chainOf(store, "", root)];
   for (const name of root.directories) chains.push(await readSubdirectory(store, name));
-  return chains;
+  return linkContinued(chains);
 }
 
 /** The backups of each member directory that holds any, most recently written first. */
@@ -174,15 +218,15 @@ function newestMs({ snapshots, segments }: Chain): number {
 }
 
 /**
- * Picks the plan of the newest history. Restore and recovery bump the revision, so the
+ * Picks the newest history. Restore and recovery bump the revision, so the
  * highest revision wins. Without a bump, the time at which the last entry was first archived
  * decides; the newest file's time would not do, as a member without quorum keeps taking snapshots.
  */
-function ofNewestHistory(candidates: readonly Candidate[]): RestorePlan {
+function ofNewestHistory(candidates: readonly Candidate[]): Candidate {
   const highest = Math.max(...candidates.map(({ plan }) => plan.newestRevision));
   const bumped = candidates.filter(({ plan }) => plan.newestRevision > highest - SAFE_BUMP / 2);
   const [newest] = bumped.toSorted((a, b) => endMs(b) - endMs(a)) as [Candidate];
-  return newest.plan;
+  return newest;
 }
 
 /** When the plan's last entry was first backed up. */

@@ -6,7 +6,8 @@
  * are archived, the archive has a gap that only a new snapshot closes.
  *
  * The open file waits in memory, since its name depends on its last entry. A backlog that exceeds
- * ARCHIVE_BUFFER_BYTES is streamed from the log into one file.
+ * ARCHIVE_BUFFER_BYTES is streamed from the log. A backlog of several periods is cut into one file
+ * for each (timeline.ts).
  */
 import type { Clock, Logger, Timers } from "#io";
 import { type LogPoint, ArchiveWriter } from "#wal";
@@ -15,9 +16,14 @@ import { type Chain, endOf, reachOf } from "./chain.ts";
 import { BackupStopped } from "./errors.ts";
 import { ARCHIVE_BUFFER_BYTES, COLLECT_BYTES, collectMsFor, SEGMENTS_MAX } from "./limits.ts";
 import { type BackupLocation, pathIn } from "./location.ts";
-import { nameSegmentFile, type SegmentFileName } from "./names.ts";
+import { isPlain, nameSegmentFile, type SegmentFileName } from "./names.ts";
+import type { OwnDirectory } from "./own-directory.ts";
 import { encodeNote, fingerprintOf } from "./segment-note.ts";
+import type { Mark, Timeline } from "./timeline.ts";
 import type { BackupMetrics, BackupSource } from "./types.ts";
+
+/** One call archives a backlog for about this long, so that slow progress is not taken for a stall. */
+const BACKLOG_MS = 5_000;
 
 export interface LogArchiverOptions {
   readonly source: BackupSource;
@@ -27,7 +33,9 @@ export interface LogArchiverOptions {
   readonly logger: Logger;
   /** Whether shutdown has stopped waiting for the file that is being written. */
   readonly isAbandoned: () => boolean;
+  readonly own: OwnDirectory;
   readonly directory: string;
+  readonly timeline: Timeline;
   readonly periodMs: number;
   readonly budgetBytes?: number | undefined;
   readonly metrics: BackupMetrics;
@@ -43,13 +51,11 @@ interface Archived extends LogPoint {
 interface OpenSegment {
   readonly writer: ArchiveWriter;
   readonly first: number;
-  /** The monotonic time at which `end` was read. */
-  endedMs: number;
   /** The encoded entries up to `writer.last`. */
   readonly chunks: Buffer[];
   bufferedBytes: number;
   /** Where the file ends: the entry that was the last applied one at `timeMs`. */
-  end: Archived & { readonly timeMs: number };
+  end: Mark;
 }
 
 /** The log released entries before they were archived. */
@@ -110,6 +116,7 @@ export class LogArchiver {
    */
   async collect(): Promise<void> {
     try {
+      if (!(await this.#archiveBacklog())) return;
       await this.#collect();
       if (this.#isDue) await this.finish();
     } catch (error) {
@@ -124,14 +131,18 @@ export class LogArchiver {
     const open = this.#open;
     if (open === undefined) return;
     this.#open = undefined;
-    const { location, directory, isAbandoned, metrics, clock } = this.#options;
+    const { location, own, directory, isAbandoned, metrics, clock } = this.#options;
     const startMs = clock.monotonicMs();
-    const { timeMs, ...last } = open.end;
+    const { timeMs, atMs, ...last } = open.end;
     const { revision, index } = last;
     const { encoding } = location;
-    const mark = encoding.isEncrypted && { fingerprint: await this.#fingerprintAt(last) };
+    // Release 0.2.0 reads only plain files in a directory, and ignores names with a fingerprint.
+    const isReadInPlace = location.local !== undefined && isPlain(encoding);
+    const mark = !isReadInPlace && { fingerprint: await this.#fingerprintAt(last) };
     const range = { first: open.first, last: index };
     const { name } = nameSegmentFile({ timeMs, revision, ...range, ...mark }, encoding);
+    const path = pathIn(directory, name);
+    await own.claim(directory, path, index);
     const chunks = location.encode(this.#chunksOf(open));
     let bytes = 0;
     async function* counted(): AsyncGenerator<Uint8Array> {
@@ -141,14 +152,29 @@ export class LogArchiver {
         if (isAbandoned()) throw new BackupStopped();
       }
     }
-    await location.store.write(pathIn(directory, name), counted());
+    await location.store.write(path, counted());
     this.#writeMs = clock.monotonicMs() - startMs;
-    this.#completeMs = open.endedMs;
+    this.#completeMs = atMs;
     this.#count += 1;
     this.bytesSinceSnapshot += open.bufferedBytes;
     metrics.segments += 1;
     metrics.bytesWritten += bytes;
     this.#setArchived(last, timeMs);
+  }
+
+  /** Archives overdue entries under the times at which they were applied. False if more remain. */
+  async #archiveBacklog(): Promise<boolean> {
+    const { clock, timeline } = this.#options;
+    const startMs = clock.monotonicMs();
+    while (this.#open === undefined && this.#archived !== undefined) {
+      const end = timeline.overdueAfter(this.#archived.index, startMs);
+      if (end === undefined) break;
+      if (clock.monotonicMs() - startMs > BACKLOG_MS) return false;
+      this.#open = this.#begin(this.#archived, end);
+      await this.#fill(this.#open);
+      await this.finish();
+    }
+    return true;
   }
 
   async #collect(): Promise<void> {
@@ -160,12 +186,14 @@ export class LogArchiver {
       this.#completeMs = clock.monotonicMs();
       return;
     }
-    const end = { ...applied, revision, timeMs: clock.wallMs() };
+    const end = { ...applied, revision, timeMs: clock.wallMs(), atMs: clock.monotonicMs() };
     this.#open ??= this.#begin(this.#archived, end);
-    const open = this.#open;
-    open.end = end;
-    open.endedMs = clock.monotonicMs();
-    while (open.writer.last.index < end.index && open.bufferedBytes < this.#bufferBytesMax) {
+    this.#open.end = end;
+    await this.#fill(this.#open);
+  }
+
+  async #fill(open: OpenSegment): Promise<void> {
+    while (open.writer.last.index < open.end.index && open.bufferedBytes < this.#bufferBytesMax) {
       const chunk = await this.#encodeNext(open);
       open.chunks.push(chunk);
       open.bufferedBytes += chunk.length;
@@ -222,8 +250,8 @@ export class LogArchiver {
     onGap();
   }
 
-  #begin({ index, term, revision }: Archived, end: OpenSegment["end"]): OpenSegment {
-    const { clock, source } = this.#options;
+  #begin({ index, term, revision }: Archived, end: Mark): OpenSegment {
+    const { source } = this.#options;
     if (this.#count >= SEGMENTS_MAX) {
       throw new Error(
         `reached the limit of ${this.#count} archived WAL files without a newer snapshot`,
@@ -236,8 +264,7 @@ export class LogArchiver {
       after: { index, term },
       note: encodeNote({ incarnation, revision }),
     });
-    const endedMs = clock.monotonicMs();
-    return { writer, first: index + 1, endedMs, chunks: [], bufferedBytes: 0, end };
+    return { writer, first: index + 1, chunks: [], bufferedBytes: 0, end };
   }
 
   /** Whether the next poll would store the oldest waiting entry later than the period allows. */

@@ -1,18 +1,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "#fakes";
+import { ManualTime, SimulatedDisk } from "#fakes";
 import {
   DIRECTORY,
   FakeMember,
   Fixture,
+  INCARNATION,
   locationAt,
+  recordingLogger,
   SETTINGS,
 } from "../../../test/fixtures/backup.ts";
+import { endOf, lastFileOf } from "./chain.ts";
+import { readInventory } from "./inventory.ts";
 import { locatePlan } from "./locate.ts";
 import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
-import { ownDirectory } from "./own-directory.ts";
+import { OwnDirectory } from "./own-directory.ts";
 
 const SECOND = "/backups/00112233445566aa.2-8e9e";
+const IN_FIRST = { incarnation: `${INCARNATION}.1` };
+const IN_SECOND = { incarnation: `${INCARNATION}.2` };
+const ASKS = /diverging histories[^]*incarnation \w+\.1: [^]*incarnation \w+\.2: [^]*--incarnation/;
 
 /** A member with 20 writes that are the same for every `seed`, then `count` that depend on it. */
 async function grown(seed: number, count: number): Promise<FakeMember> {
@@ -32,7 +39,7 @@ async function grown(seed: number, count: number): Promise<FakeMember> {
  * the old directory, whose log was longer, so the next restore brought the change back and lost the
  * later writes.
  */
-test("ownDirectory: a member restored from a disk copy gets a new directory, which restores prefer", async () => {
+test("OwnDirectory: a member restored from a disk copy gets a new directory, and a restore asks", async () => {
   for (const countSince of [5, 40]) {
     const undone = new Fixture(await grown(1, 20), SETTINGS);
     await undone.pass(2_000);
@@ -45,7 +52,8 @@ test("ownDirectory: a member restored from a disk copy gets a new directory, whi
     await back.member.write(3);
     await back.pass(12_000);
     assert.deepEqual(await back.disk.list("/backups"), [DIRECTORY, SECOND].map(nameOf));
-    assert.equal((await locatePlan(locationAt(back.disk, "/backups"), {})).directory, SECOND);
+    await assert.rejects(locatePlan(back.location, {}), ASKS);
+    assert.equal((await locatePlan(back.location, IN_SECOND)).directory, SECOND);
     back.killService();
     back.start();
     await back.pass(12_000);
@@ -57,7 +65,7 @@ test("ownDirectory: a member restored from a disk copy gets a new directory, whi
  * Regression: all members were restored from disk copies, one by one. The first waited long for
  * quorum, and then archived its new history into the old directory.
  */
-test("ownDirectory: a restored member gets a new directory even if quorum returns much later", async () => {
+test("OwnDirectory: a restored member gets a new directory even if quorum returns much later", async () => {
   const undone = new Fixture(await grown(1, 20), SETTINGS);
   await undone.pass(2_000);
   await undone.member.apply({ kind: "leaseCheckpoint", checkpoints: [] });
@@ -76,13 +84,13 @@ test("ownDirectory: a restored member gets a new directory even if quorum return
   met.resolve(true);
   await member.write(3);
   await back.pass(24_000);
-  const plan = await locatePlan(locationAt(back.disk, "/backups"), {});
+  const plan = await locatePlan(back.location, IN_SECOND);
   assert.equal(plan.directory, SECOND);
   assert.equal(plan.segments.at(-1)?.last ?? plan.snapshot.index, member.position.applied.index);
 });
 
 /** Regression: a member that joined a rolled-back cluster archived into the old log's directory. */
-test("ownDirectory: a member that joins members restored from disk copies uses the same numbered directory suffix", async () => {
+test("OwnDirectory: a member that joins members restored from disk copies uses the same numbered directory suffix", async () => {
   const disk = new SimulatedDisk();
   const put = async (directory: string, names: readonly { readonly name: string }[]) => {
     await disk.makeDirectory(directory);
@@ -96,10 +104,179 @@ test("ownDirectory: a member that joins members restored from disk copies uses t
   await put(SECOND, [snapshot(100, 600), segment(101, 300, 700)]);
   const source = Object.assign(await FakeMember.open(), { id: 0x4n });
   const location = locationAt(disk, "/backups");
-  const own = `/backups/${await ownDirectory({ source, location, knownIndex: 250 })}`;
+  await source.write(309);
+  const parts = { source, location, clock: new ManualTime(0), logger: recordingLogger([]) };
+  const own = `/backups/${await new OwnDirectory(parts, { divergence: undefined }).update()}`;
   await put(own, [snapshot(250, 650), segment(251, 310, 710)]);
-  const { directory, segments } = await locatePlan(locationAt(disk, "/backups"), {});
+  const { directory, segments } = await locatePlan(location, IN_SECOND);
   assert.deepEqual([directory, segments.at(-1)?.last], [own, 310]);
+});
+
+/** An idle member whose writes are all archived. */
+async function archived(settings = {}, coding: Fixture["coding"] = {}): Promise<Fixture> {
+  const fixture = await Fixture.open(settings);
+  fixture.coding = coding;
+  await fixture.pass(2_000);
+  await fixture.member.write(20);
+  await fixture.pass(12_000);
+  return fixture;
+}
+
+async function cloneOf(original: Fixture): Promise<Fixture> {
+  const clone = new Fixture(await original.member.clone(7), original.settings, original.disk);
+  clone.coding = original.coding;
+  clone.time.advance(original.time.wallMs() - clone.time.wallMs());
+  return clone;
+}
+
+async function passTogether(fixtures: readonly Fixture[], seconds: number, writes = 0) {
+  for (let second = 0; second < seconds; second += 1) {
+    for (const fixture of fixtures) await fixture.member.write(writes);
+    await Promise.all(fixtures.map((fixture) => fixture.pass(1_000)));
+  }
+}
+
+/** Restores from the history that the member reports as its own, or from the only one. */
+async function assertRestoresOwn(fixture: Fixture): Promise<void> {
+  const own = /(\w+)(\.\d+)?-\*$/.exec(fixture.service.metrics.divergence?.own ?? "");
+  const target = own === null ? {} : { incarnation: `${own[1]}${own[2] ?? ".1"}` };
+  const plan = await locatePlan(fixture.location, target);
+  assert.equal(endOf(lastFileOf(plan)), fixture.member.position.applied.index);
+  assert.equal((await fixture.restore({}, plan)).revision, fixture.member.position.revision);
+}
+
+for (const isCompressed of [false, true]) {
+  test(`OwnDirectory: a clone continues the member's directory → the member moves, and retention spares both (compressed: ${isCompressed})`, async () => {
+    const real = await archived({ periodMs: 20_000, retentionMs: 20_000 }, { isCompressed });
+    const clone = await cloneOf(real);
+    await clone.pass(1_000);
+    await clone.member.write(30);
+    await clone.pass(12_000);
+    const clones = await real.disk.list(DIRECTORY);
+    await real.member.write(2);
+    await real.pass(100_000);
+    assert.deepEqual(await real.disk.list(DIRECTORY), clones);
+    for (const target of [{}, { incarnation: INCARNATION }, { revision: 5 }, { revision: 1e6 }]) {
+      await assert.rejects(locatePlan(real.location, target), ASKS);
+    }
+    const { histories, ambiguity } = await readInventory(real.location);
+    assert.deepEqual(
+      histories.map(({ id }) => ({ incarnation: id })),
+      [IN_FIRST, IN_SECOND],
+    );
+    assert.match(ambiguity ?? "", /diverging/);
+    await assertRestoresOwn(real);
+    const plan = await locatePlan(real.location, IN_FIRST);
+    assert.equal((await real.restore({}, plan)).revision, clone.member.position.revision);
+    await real.disk.remove(DIRECTORY);
+    await real.pass(31_000);
+    assert.equal(real.service.metrics.divergence, undefined, "the remedy works");
+    await assertRestoresOwn(real);
+  });
+}
+
+test("OwnDirectory: a clone of an older image → the idle member reports it, and keeps its directory at a restart", async () => {
+  const real = await archived();
+  const clone = await cloneOf(real);
+  await real.member.write(5);
+  await real.pass(12_000);
+  await clone.pass(1_000);
+  await clone.member.write(30);
+  await clone.pass(12_000);
+  const expected = { own: `/backups/${INCARNATION}-*`, others: [`/backups/${INCARNATION}.2-*`] };
+  await real.pass(31_000);
+  assert.deepEqual(real.service.metrics.divergence, expected);
+  real.killService();
+  await real.member.write(50);
+  await real.pass(12_000);
+  assert.deepEqual(real.service.metrics.divergence, expected);
+  await assertRestoresOwn(real);
+});
+
+test("OwnDirectory: two copies run in lockstep → each ends up with a history of its own", async () => {
+  const real = await archived({}, { isCompressed: true });
+  const clone = await cloneOf(real);
+  clone.time.advance(3);
+  await passTogether([real, clone], 60, 1);
+  await passTogether([real, clone], 40);
+  assert.notEqual(real.service.metrics.divergence?.own, clone.service.metrics.divergence?.own);
+  for (const fixture of [real, clone]) await assertRestoresOwn(fixture);
+});
+
+test("locatePlan: two copies wrote to one directory unnoticed, as releases up to 0.3.0 did → the restore names both files", async () => {
+  const real = await archived();
+  const clone = new Fixture(
+    await real.member.clone(7),
+    { ...SETTINGS, location: "/clone" },
+    real.disk,
+  );
+  clone.time.advance(20_000);
+  await clone.pass(2_000);
+  for (const [fixture, count] of [
+    [clone, 30],
+    [real, 3],
+  ] as const) {
+    await fixture.member.write(count);
+    await fixture.pass(30_000);
+  }
+  const from = DIRECTORY.replace("/backups", "/clone");
+  const name = (await real.disk.list(from)).find((one) => one.includes("_log_"));
+  await real.location.store.write(
+    `${nameOf(DIRECTORY)}/${name}`,
+    clone.location.store.read(`${nameOf(DIRECTORY)}/${name}`),
+  );
+  const message = /differ at entry 24:\n.*_i22-24\.wal.*\n.*_i22-51\.wal/;
+  await assert.rejects(locatePlan(real.location, {}), message);
+  await locatePlan(real.location, { revision: 5 });
+  await real.disk.remove(`${DIRECTORY}/${name}`);
+  await assertRestoresOwn(real);
+});
+
+test("OwnDirectory: a restored copy backs up beside the running cluster → the cluster reports it", async () => {
+  const real = await archived();
+  const directory = "/backups/ffff-1";
+  const { name } = nameSnapshotFile({ timeMs: real.time.wallMs(), revision: 1e9, index: 5 });
+  await real.disk.makeDirectory(directory);
+  await (await real.disk.open(`${directory}/${name}`, "create")).close();
+  await real.pass(31_000);
+  assert.deepEqual(real.service.metrics.divergence?.others, ["/backups/ffff-*"]);
+});
+
+for (const isRestarted of [false, true]) {
+  test(`OwnDirectory: the cluster gets its incarnation after the first backups → they are one history (restarted: ${isRestarted})`, async () => {
+    const fixture = new Fixture(await FakeMember.empty(), SETTINGS);
+    const { member } = fixture;
+    member.incarnation = undefined;
+    await member.write(5);
+    await fixture.pass(35_000);
+    await member.write(10);
+    const early = member.position.revision;
+    await fixture.pass(12_000);
+    if (isRestarted) fixture.killService();
+    await member.apply({ kind: "clusterVersionSet", version: "3.7.0", incarnation: INCARNATION });
+    member.incarnation = INCARNATION;
+    await member.write(10);
+    await fixture.pass(40_000);
+    assert.deepEqual(await fixture.disk.list("/backups"), [nameOf(DIRECTORY), "cdf8-8e9e"]);
+    assert.equal(fixture.service.metrics.divergence, undefined);
+    const { histories, ambiguity } = await readInventory(fixture.location);
+    assert.deepEqual([histories.map(({ id }) => id), ambiguity], [[INCARNATION], undefined]);
+    await assertRestoresOwn(fixture);
+    const target = { revision: early - 1 };
+    const plan = await locatePlan(fixture.location, target);
+    assert.equal((await fixture.restore(target, plan)).revision, early - 1);
+  });
+}
+
+test("OwnDirectory: a cluster with the same cluster ID that started empty is not linked to the backups from before", async () => {
+  const before = new Fixture(await FakeMember.empty(), SETTINGS);
+  before.member.incarnation = undefined;
+  await before.member.write(30);
+  await before.pass(35_000);
+  const empty = new Fixture(await FakeMember.open(2), SETTINGS, before.disk);
+  empty.time.advance(60_000);
+  await empty.pass(2_000);
+  await assert.rejects(locatePlan(empty.location, {}), /unrelated cluster incarnations/);
 });
 
 function nameOf(path: string): string {

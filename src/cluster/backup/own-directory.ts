@@ -1,110 +1,256 @@
 /**
- * Chooses a member's backup directory: `<incarnation>-<member>`.
+ * Chooses a member's backup directory, and leaves it when a copy of the cluster writes there too.
  *
- * A member restored from a copy of its data directory diverges from the archived history. The two
- * histories must never form one chain, so it continues in `<incarnation>.2-<member>` (then `.3`,
- * and so on), which a restore treats as a separate, later history.
+ * A cloned machine, or a data directory that was put back from a copy, has the same incarnation and
+ * member ID as the original but diverges from its log. The two logs must never form one chain, nor
+ * expire each other's files. So a member compares what it lists with its own log: at startup, before
+ * it writes or removes a file, and regularly. Whichever process finds the other's files continues in
+ * a new history (directory-names.ts), and a restore asks which history to use.
  */
-import { buffer } from "node:stream/consumers";
+import { errorText } from "#base";
 import { formatId } from "#datadir";
-import type { ObjectStore, OpenFile } from "#io";
-import { ArchiveReader, WalCorrupt } from "#wal";
-import type { Entry } from "#wire";
-import { type Chain, endOf, newestFileOf, readChain } from "./chain.ts";
-import { joinChains, readHistory } from "./history.ts";
-import type { BackupLocation } from "./location.ts";
-import { BackupRefused } from "./errors.ts";
-import { MemoryFile } from "./memory-file.ts";
-import { fingerprintOf } from "./segment-note.ts";
-import type { BackupSource } from "./types.ts";
+import { newestRevisionOf, readChain } from "./chain.ts";
+import {
+  type HistoryId,
+  historyOf,
+  memberIdOf,
+  nameContinuation,
+  nameHistory,
+  readHistoryName,
+} from "./directory-names.ts";
+import { DirectoryLeft } from "./errors.ts";
+import { type MemberChain, readHistory } from "./history.ts";
+import { type FoundHistory, historyAfter, historyAtStart } from "./history-choice.ts";
+import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SURVEY_MS } from "./limits.ts";
+import { pathIn } from "./location.ts";
+import { lastIndexOf, LogMatcher } from "./log-match.ts";
+import type { BackupMetrics, BackupParts } from "./types.ts";
 
-export interface OwnDirectoryOptions {
-  readonly source: BackupSource;
-  readonly hasOneUploader?: boolean | undefined;
-  readonly location: BackupLocation;
-  /** The applied index after startup replay: at least what this data directory applied before. */
-  readonly knownIndex: number;
+/** Two copies that met in a new directory skip up to this many numbers. */
+const SKIP_MAX = 97;
+/** After this long without a write, the next one is preceded by a listing of all members' files. */
+const PAUSE_MS = 15_000;
+
+type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger">;
+
+interface Current extends HistoryId {
+  readonly directory: string;
+  /** It was chosen because the one before had diverged. */
+  readonly isRefuge: boolean;
+  hasDiverged: boolean;
 }
 
-/** The name of the member's directory in the location. It may not exist yet. */
-export async function ownDirectory(options: OwnDirectoryOptions): Promise<string> {
-  const { source, location, knownIndex } = options;
-  const incarnation = source.incarnation ?? formatId(source.clusterId);
-  const nth = (n: number): string =>
-    `${incarnation}${n === 1 ? "" : `.${n}`}-${formatId(source.id)}`;
-  const newest = await newestNth(location.store, incarnation);
-  const chain = await readChain(location.store, nth(newest));
-  const isOwn =
-    (await isOwnHistory(chain, options, knownIndex)) &&
-    (options.hasOneUploader !== true || (await isSharedHistory(nth(newest), options)));
-  return nth(isOwn ? newest : newest + 1);
+interface Listed extends FoundHistory {
+  readonly chains: readonly MemberChain[];
 }
 
-/** Checks the other members' files too, since this member is going to continue them. */
-async function isSharedHistory(directory: string, options: OwnDirectoryOptions): Promise<boolean> {
-  const { source, location } = options;
-  const found = await readHistory(location.store, directory);
-  const chain = joinChains(found.map((one) => one.chain));
-  if (lastIndexOf(chain) > source.position.applied.index) {
-    // Another member may merely be ahead. After this read, only another history can be.
-    await new Promise<void>((done, refused) => source.readIndex({ done, refused }));
+export class OwnDirectory {
+  /** The member's revision when it had started. */
+  readonly startRevision: number;
+  readonly #parts: Parts;
+  readonly #metrics: Pick<BackupMetrics, "divergence">;
+  readonly #matcher: LogMatcher;
+  readonly #startMs: number;
+  #current: Current | undefined;
+  /** The last listing of the location's root. */
+  #root = { names: "", atMs: Number.NEGATIVE_INFINITY };
+  #surveyDueMs = Infinity;
+  #claimedMs = Number.NEGATIVE_INFINITY;
+
+  /** Create it when the member has published its attributes, and so has replayed its log. */
+  constructor(parts: Parts, metrics: Pick<BackupMetrics, "divergence">) {
+    const { applied, revision } = parts.source.position;
+    this.startRevision = revision;
+    this.#parts = parts;
+    this.#metrics = metrics;
+    this.#matcher = new LogMatcher(parts.source, parts.location, applied.index);
+    this.#startMs = parts.clock.monotonicMs();
   }
-  return isOwnHistory(chain, options, source.position.applied.index);
-}
 
-function lastIndexOf(chain: Chain): number {
-  const file = newestFileOf(chain);
-  return file === undefined ? 0 : endOf(file);
-}
-
-/** The highest `<n>` in directory names `<incarnation>.<n>-<member>`, which a new member adopts. */
-async function newestNth(store: ObjectStore, incarnation: string): Promise<number> {
-  let newest = 1;
-  for (const name of (await store.list("")).directories) {
-    const [, found, number] = /^(\w+)\.(\d+)-/.exec(name) ?? [];
-    if (found === incarnation) newest = Math.max(newest, Number(number));
+  /**
+   * The name of the directory to use now, which may not exist yet. Undefined if it is too early to
+   * tell. Call it about once a second.
+   */
+  async update(): Promise<string | undefined> {
+    const { source, clock, location } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const isWaiting = nowMs - this.#startMs < INCARNATION_WAIT_MS;
+    if (source.incarnation === undefined && isWaiting) return undefined;
+    const incarnation = source.incarnation ?? formatId(source.clusterId);
+    if (this.#current?.incarnation !== incarnation) this.#current = undefined;
+    if (!this.#isUsable || nowMs - this.#root.atMs >= CHECK_MS) {
+      const { directories } = await location.store.list("");
+      const isChanged = directories.join() !== this.#root.names;
+      if (!this.#isUsable || isChanged || nowMs >= this.#surveyDueMs) {
+        const isDone = await this.#survey(incarnation, directories);
+        // A new directory gets its files later.
+        const isOpen = isChanged || !isDone || this.#metrics.divergence !== undefined;
+        this.#surveyDueMs = isOpen ? nowMs + SURVEY_MS : Infinity;
+      }
+      this.#root = { names: directories.join(), atMs: nowMs };
+    }
+    return this.#isUsable ? this.#current?.directory : undefined;
   }
-  return newest;
-}
 
-async function isOwnHistory(
-  chain: Chain,
-  { location, source }: OwnDirectoryOptions,
-  knownIndex: number,
-): Promise<boolean> {
-  if (lastIndexOf(chain) > knownIndex) return false;
-  const last = chain.segments.toSorted((a, b) => a.last - b.last).at(-1);
-  if (last === undefined) return true;
-  const { appliedLog } = source;
-  const own = await appliedLog.read(last.last, last.last + 1, 1);
-  if (own === "released") return true;
-  const [entry] = own;
-  if (entry === undefined) return true;
-  if (last.fingerprint !== undefined) return last.fingerprint === fingerprintOf(entry);
-  const archived = await lastEntry(location, last.path);
-  if (archived === undefined) return true;
-  return archived.term === entry.term && archived.data.equals(entry.data);
-}
+  /** Throws DirectoryLeft unless the member may still use `directory`. */
+  require(directory: string): void {
+    if (!this.#isUsable || this.#current?.directory !== directory) throw new DirectoryLeft();
+  }
 
-/** The last entry of an archived WAL file; undefined if it is corrupt, which a restore reports. */
-async function lastEntry(location: BackupLocation, path: string): Promise<Entry | undefined> {
-  let file: OpenFile | undefined;
-  try {
-    file = await openPlain(location, path);
-    const reader = await ArchiveReader.open(file);
-    let last: Entry | undefined;
-    for await (const entries of reader.batches()) last = entries.at(-1) ?? last;
-    return last;
-  } catch (error) {
-    if (error instanceof WalCorrupt || error instanceof BackupRefused) return undefined;
-    throw error;
-  } finally {
-    await file?.close();
+  /** Rejects with DirectoryLeft if `found`, a listing of the history of `directory`, has diverged. */
+  async compare(directory: string, found: readonly MemberChain[]): Promise<void> {
+    const match = await this.#matcher.match(found);
+    const current = this.#current;
+    if (match === "diverged" && current?.directory === directory) current.hasDiverged = true;
+    this.require(directory);
+  }
+
+  /**
+   * Call it before writing the file at `path`, which ends at `lastIndex`. Lists the
+   * recent files, and rejects with DirectoryLeft if some are a copy's.
+   */
+  async claim(directory: string, path: string, lastIndex: number): Promise<void> {
+    const { source, location, clock } = this.#parts;
+    this.require(directory);
+    const after = listedAfter(clock.wallMs() - CHECK_MS);
+    const { store } = location;
+    const nowMs = clock.monotonicMs();
+    // Only a history that stood still can have been continued by a copy of another member.
+    const found =
+      nowMs - this.#claimedMs > PAUSE_MS
+        ? await readHistory(store, directory, undefined, after)
+        : [
+            {
+              memberId: source.id,
+              name: directory,
+              chain: await readChain(store, directory, after),
+            },
+          ];
+    await this.compare(directory, found);
+    this.#claimedMs = nowMs;
+    this.#matcher.willWrite(path, lastIndex);
+  }
+
+  /**
+   * If the cluster was backed up before it had an incarnation, records in `directory` that it
+   * continues those backups. A restore would otherwise take them for another cluster's.
+   */
+  async linkToEarlier(directory: string): Promise<void> {
+    const { source, location } = this.#parts;
+    if (source.incarnation === undefined) return;
+    const incarnation = formatId(source.clusterId);
+    const found = await this.#list(incarnation, (await location.store.list("")).directories);
+    for (const { number, match } of found ?? []) {
+      if (match !== "same" && match !== "plausible") continue;
+      const history = nameHistory({ incarnation, number });
+      const path = pathIn(directory, nameContinuation(history));
+      if ((await readChain(location.store, directory)).continues?.includes(history)) continue;
+      await location.store.write(path, textOf(`These backups continue those in ${history}-*.\n`));
+    }
+  }
+
+  get #isUsable(): boolean {
+    return this.#current?.hasDiverged === false;
+  }
+
+  /** Chooses the history, and reports the others. Returns false if it cannot tell yet. */
+  async #survey(incarnation: string, directories: readonly string[]): Promise<boolean> {
+    const { clock, logger, location } = this.#parts;
+    const found = await this.#list(incarnation, directories);
+    if (found === undefined) return false;
+    const before = this.#current;
+    if (before !== undefined) {
+      before.hasDiverged ||= found.some(
+        ({ number, match }) => number === before.number && match === "diverged",
+      );
+    }
+    const skip = before?.isRefuge === true ? Math.floor(clock.wallMs()) % SKIP_MAX : 0;
+    const number = before === undefined ? historyAtStart(found) : historyAfter(found, before, skip);
+    const directory = this.#directoryIn(nameHistory({ incarnation, number }));
+    if (number !== before?.number) {
+      const isRefuge = before !== undefined;
+      this.#current = { incarnation, number, directory, isRefuge, hasDiverged: false };
+    }
+    const others = [
+      ...found
+        .filter((one) => one.number !== number)
+        .map((one) => nameHistory({ incarnation, number: one.number })),
+      ...(await this.#laterIncarnations(incarnation, found, directories)),
+    ].map((history) => `${location.store.describe(history)}-*`);
+    const own = `${location.store.describe(historyOf(directory))}-*`;
+    const divergence = others.length === 0 ? undefined : { own, others };
+    if (divergence && JSON.stringify(divergence) !== JSON.stringify(this.#metrics.divergence)) {
+      logger.warn(
+        "another copy of this cluster has written to the backup location; stop it, and move its backups out of the location",
+        { "own-backups": own, "other-backups": others.join(", ") },
+      );
+    }
+    this.#metrics.divergence = divergence;
+    return true;
+  }
+
+  /** The histories of `incarnation` that have files. Undefined if one cannot be compared with the log yet. */
+  async #list(incarnation: string, directories: readonly string[]): Promise<Listed[] | undefined> {
+    const { source, location } = this.#parts;
+    const found: Listed[] = [];
+    for (const history of historiesIn(directories)) {
+      const id = readHistoryName(history);
+      if (id.incarnation !== incarnation) continue;
+      const chains = await readHistory(location.store, this.#directoryIn(history));
+      const lastIndex = lastIndexOf(chains);
+      if (lastIndex === 0) continue;
+      const match = await this.#matcher.match(chains);
+      if (match === undefined) return undefined;
+      const hasOwnFiles = lastIndexOf(chains.filter(({ memberId }) => memberId === source.id)) > 0;
+      found.push({ number: id.number, match, lastIndex, hasOwnFiles, chains });
+    }
+    return found;
+  }
+
+  /**
+   * The histories of other incarnations that were written beside this one and have a higher
+   * revision, such as that of a restored copy. A restore would prefer them, or ask.
+   */
+  async #laterIncarnations(
+    incarnation: string,
+    own: readonly Listed[],
+    directories: readonly string[],
+  ): Promise<string[]> {
+    const { source, location, logger } = this.#parts;
+    const snapshots = own.flatMap(({ chains }) => chains.flatMap(({ chain }) => chain.snapshots));
+    if (snapshots.length === 0) return [];
+    const firstMs = snapshots.reduce((least, { timeMs }) => Math.min(least, timeMs), Infinity);
+    const after = new Date(firstMs).toISOString();
+    const later: string[] = [];
+    for (const history of historiesIn(directories)) {
+      const other = readHistoryName(history).incarnation;
+      if (other === incarnation || other === formatId(source.clusterId)) continue;
+      try {
+        const found = await readHistory(
+          location.store,
+          this.#directoryIn(history),
+          undefined,
+          after,
+        );
+        const { revision } = source.position;
+        if (found.some(({ chain }) => newestRevisionOf(chain) > revision)) later.push(history);
+      } catch (error) {
+        const fields = { directory: location.store.describe(history), error: errorText(error) };
+        logger.warn("cannot check the backups of another cluster incarnation", fields);
+      }
+    }
+    return later;
+  }
+
+  #directoryIn(history: string): string {
+    return `${history}-${formatId(this.#parts.source.id)}`;
   }
 }
 
-async function openPlain(location: BackupLocation, path: string): Promise<OpenFile> {
-  const inPlace = location.plainPathOf(path);
-  if (location.local && inPlace !== undefined) return location.local.disk.open(inPlace, "read");
-  return new MemoryFile(path, await buffer(location.read(path)));
+function historiesIn(directories: readonly string[]): Set<string> {
+  return new Set(directories.filter((name) => memberIdOf(name) !== undefined).map(historyOf));
+}
+
+async function* textOf(text: string): AsyncGenerator<Uint8Array> {
+  yield Buffer.from(text);
 }

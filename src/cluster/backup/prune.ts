@@ -7,6 +7,7 @@ import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.
 import { codeOf } from "./errors.ts";
 import { joinChains, type MemberChain, readHistory } from "./history.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
+import type { OwnDirectory } from "./own-directory.ts";
 import { expiredFiles } from "./retention.ts";
 import type { BackupParts } from "./types.ts";
 
@@ -25,15 +26,21 @@ export class Pruner {
 
   /**
    * Resolves with the files that remain in the member's chain, or with undefined while pruning is
-   * paused. `directory` is the member's own. Rejects if listing fails, or the location is closed.
+   * paused. `directory` is the member's own. Rejects if listing fails or the location is closed,
+   * and with DirectoryLeft, before it removes anything, if a copy of the cluster wrote some files.
    */
-  async prune(directory: string, periodMs: number): Promise<Chain | undefined> {
+  async prune(
+    owner: OwnDirectory,
+    directory: string,
+    periodMs: number,
+  ): Promise<Chain | undefined> {
     const { source, location, clock } = this.#parts;
     const settings = { ...this.#parts.settings, periodMs };
     if (clock.monotonicMs() < this.#pausedUntilMs) return undefined;
     const isShared = settings.hasOneUploader === true;
     const isWanted = (id: bigint): boolean => isShared || source.isRemovedMember(id);
     const found = await readHistory(location.store, directory, isWanted);
+    await owner.compare(directory, found);
     const chains = found.map(({ chain }) => chain);
     const [own] = chains as [Chain];
     const nowMs = clock.wallMs();

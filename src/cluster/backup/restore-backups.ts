@@ -58,13 +58,16 @@ export function loggedRestore(
 ): Pick<RestoreBackupsOptions, "revisionBump" | "onPlan" | "onState"> {
   return {
     revisionBump: givenBump,
-    onPlan: ({ directory, snapshot, segments, lost }) => {
+    onPlan: ({ directory, snapshot, segments, lost, shortfall }) => {
+      const last = segments.at(-1) ?? snapshot;
       if (lost !== undefined) logger.warn("restoring an earlier state", { reason: lost });
+      if (shortfall !== undefined) logger.warn("restoring an earlier state", { reason: shortfall });
       logger.info("restoring from backups", {
         directory,
         snapshot: snapshot.name,
         "log-files": segments.length,
-        "last-file": (segments.at(-1) ?? snapshot).name,
+        "last-file": last.name,
+        "state-time": new Date(last.timeMs).toISOString(),
       });
     },
     onState: ({ revision, entries, digestsCompared, revisionBump }) => {

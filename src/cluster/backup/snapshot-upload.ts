@@ -11,6 +11,7 @@ import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { STALLED_MS } from "./limits.ts";
 import { pathIn } from "./location.ts";
 import { isPlain, nameSnapshotFile, type SnapshotFileName } from "./names.ts";
+import type { OwnDirectory } from "./own-directory.ts";
 import { checkSnapshotFile, type CheckSnapshotOptions, withChecksum } from "./snapshot-file.ts";
 import type { BackupParts } from "./types.ts";
 
@@ -39,7 +40,7 @@ export class SnapshotUploader {
   }
 
   /** If it rejects, no file has appeared. */
-  async upload(directory: string): Promise<Uploaded> {
+  async upload(own: OwnDirectory, directory: string): Promise<Uploaded> {
     const { source, location, digests, clock } = this.#parts;
     const { local, store, encoding } = location;
     this.#refuseQuarantined();
@@ -51,6 +52,14 @@ export class SnapshotUploader {
     const path = pathIn(directory, file.name);
     const isVerified = local !== undefined && isPlain(encoding);
     const sent = { bytes: 0 };
+    // A copy of the cluster may turn up in the directory at any time during a long upload.
+    async function* owned(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for await (const chunk of chunks) {
+        own.require(directory);
+        yield chunk;
+      }
+      await own.claim(directory, path, applied.index);
+    }
     const watchdog = this.#watch(snapshot);
     // Start hashing now: by the time the file is verified, the revision may be compacted.
     const hashing = isVerified ? this.#hash(revisionBefore) : undefined;
@@ -60,14 +69,14 @@ export class SnapshotUploader {
           this.#paced(watchdog.guard(withChecksum(snapshot, digests))),
           sent,
         );
-        await local.writeVerified(path, chunks, async (written) =>
+        await local.writeVerified(path, owned(chunks), async (written) =>
           this.#verify({ path: written, applied, revision, wanted: await hashing }),
         );
       } else {
         const encoded = location.encode(this.#paced(watchdog.guard(snapshot.read(0))), true);
         await store.write(
           path,
-          this.#counted(encoded, sent),
+          owned(this.#counted(encoded, sent)),
           snapshot.sizeBytes,
           watchdog.progressed,
         );

@@ -14,7 +14,7 @@ import {
   SETTINGS,
 } from "../../../test/fixtures/backup.ts";
 import { BackupService } from "./backup-service.ts";
-import { endOf, lastFileOf } from "./chain.ts";
+import { endOf, lastFileOf, type RestoreTarget } from "./chain.ts";
 import { locatePlan } from "./locate.ts";
 import { FileSnapshotReader } from "./snapshot-reader.ts";
 import type { BackupSettings, BackupSource } from "./types.ts";
@@ -29,21 +29,22 @@ class Host {
   /** Calls to the location, and those that it refused. */
   readonly calls = { list: 0, remove: 0 };
   forbidsRemoval = false;
-  /** Set while the member is partitioned from the others. */
+  isPartitioned = false;
+  /** Set while the member is behind the others. */
   frozenAt: BackupSource["position"] | undefined;
 
   constructor(cluster: Cluster, id: bigint, settings: BackupSettings) {
     const { member, disk } = cluster;
     this.time.advance(cluster.elapsedMs);
     const location = locationAt(disk.session(), settings.location);
-    const { store } = location;
-    const [list, write, remove] = [store.list, store.write, store.remove];
+    const store = location.local ?? assert.fail();
+    const [list, write, remove] = [store.list, store.writeVerified, store.remove];
     const refuse = () => Promise.reject(Object.assign(new Error("denied"), { code: "EIO" }));
     store.list = (...call) => {
       this.calls.list += 1;
       return this.isCutOff ? refuse() : list.apply(store, call);
     };
-    store.write = (...call) =>
+    store.writeVerified = (...call) =>
       this.isCutOff || (this.failsSnapshots && call[0].includes("_etcd_"))
         ? refuse()
         : write.apply(store, call);
@@ -60,6 +61,7 @@ class Host {
       members: () => [...member.peers].map((peer) => ({ id: peer })),
       isRemovedMember: (peer) => member.isRemovedMember(peer),
       readIndex: (waiter) => {
+        if (this.isPartitioned) return waiter.refused(new Error("request timed out"));
         this.frozenAt = undefined;
         waiter.done();
       },
@@ -137,10 +139,10 @@ class Cluster {
   }
 
   /** Waits for the last write to be archived, and restores it. */
-  async assertRestorable(): Promise<void> {
+  async assertRestorable(target: RestoreTarget = {}): Promise<void> {
     await this.pass(11, Infinity);
     const fixture = new Fixture(this.member, this.settings, this.disk);
-    const plan = await locatePlan(fixture.location, {});
+    const plan = await locatePlan(fixture.location, target);
     assert.equal(endOf(lastFileOf(plan)), this.member.position.applied.index);
     assert.equal((await fixture.restore({}, plan)).revision, this.member.position.revision);
   }
@@ -167,8 +169,10 @@ const FAULTS: Record<string, (cluster: Cluster, host: Host, isOn: boolean) => un
   "is down": (cluster, _host, isOn) => (isOn ? cluster.hosts.delete(1n) : cluster.start(1n)),
   "is quarantined": (_cluster, host, isOn) => (host.isQuarantined = isOn),
   "cannot reach the location": (_cluster, host, isOn) => (host.isCutOff = isOn),
-  "is partitioned": ({ member }, host, isOn) =>
-    (host.frozenAt = isOn ? member.position : undefined),
+  "is partitioned": ({ member }, host, isOn) => {
+    host.isPartitioned = isOn;
+    host.frozenAt = isOn ? member.position : undefined;
+  },
 };
 
 for (const [fault, set] of Object.entries(FAULTS)) {
@@ -239,7 +243,70 @@ test("takeover: a member that is behind the archive joins it, but a rolled-back 
   back.start(2n);
   await back.pass(3);
   assert.ok((await back.files(2n, `${INCARNATION}.2`)).some((name) => name.includes("_etcd_")));
-  await back.assertRestorable();
+  await back.assertRestorable({ incarnation: `${INCARNATION}.2` });
+});
+
+test("takeover: a cloned cluster uploads under another member's ID → all members move to one new history", async () => {
+  const cluster = await Cluster.running();
+  await cluster.pass(11, Infinity);
+  const clone = new Cluster(await cluster.member.clone(7), {}, cluster.disk);
+  clone.elapsedMs = cluster.elapsedMs;
+  clone.start(2n);
+  for (let second = 0; second < 20; second += 1) {
+    await clone.pass(1);
+    for (const host of cluster.hosts.values()) await host.passSecond();
+  }
+  assert.notDeepEqual(await clone.files(2n), []);
+  await cluster.pass(120);
+  assert.equal(cluster.uploaders.length, 1);
+  for (const { service } of cluster.hosts.values()) {
+    const others = [`/backups/${INCARNATION}-*`];
+    assert.deepEqual(service.metrics.divergence, { own: `/backups/${INCARNATION}.2-*`, others });
+  }
+  await cluster.assertRestorable({ incarnation: `${INCARNATION}.2` });
+  await clone.assertRestorable({ incarnation: `${INCARNATION}.1` });
+});
+
+for (const hasOneUploader of [true, false]) {
+  test(`OwnDirectory: restarts, elections and replaced members leave one history (one uploader: ${hasOneUploader})`, async () => {
+    const cluster = await Cluster.running({ hasOneUploader });
+    const { member, hosts } = cluster;
+    for (const id of [1n, 2n, 3n]) {
+      hosts.delete(id);
+      member.term += 1;
+      await cluster.pass(20, 5);
+      if (id === 2n) {
+        member.peers.delete(id);
+        member.removed.add(id);
+        member.firstIndex = member.entries.length + 1;
+      }
+      cluster.start(id === 2n ? 4n : id);
+      await cluster.pass(20, 5);
+    }
+    await cluster.pass(60, 20);
+    for (const name of await cluster.disk.list("/backups")) assert.doesNotMatch(name, /\./);
+    for (const { service } of hosts.values()) {
+      assert.deepEqual(
+        [service.metrics.divergence, service.metrics.problem],
+        [undefined, undefined],
+      );
+    }
+    await cluster.assertRestorable();
+  });
+}
+
+test("takeover: the entries that waited for the takeover keep the times at which they were applied", async () => {
+  const cluster = await Cluster.running();
+  for (const host of cluster.hosts.values()) host.isCutOff = true;
+  await cluster.pass(60);
+  const { time } = cluster.host(2n);
+  const timeMs = time.wallMs();
+  await cluster.pass(60);
+  cluster.hosts.delete(1n);
+  cluster.host(2n).isCutOff = false;
+  await cluster.pass(30);
+  const plan = await locatePlan(locationAt(cluster.disk, "/backups"), { timeMs });
+  assert.ok(timeMs - lastFileOf(plan).timeMs <= 11_000, lastFileOf(plan).name);
 });
 
 for (const hasOneUploader of [true, false]) {

@@ -97,6 +97,8 @@ export interface BackupMetrics {
   archivedTimeMs: number;
   /** Why backups fail or stall at present; undefined if they work. */
   problem: string | undefined;
+  /** Set while the location has backups of a copy of the cluster. Each is a pattern of paths. */
+  divergence: { readonly own: string; readonly others: readonly string[] } | undefined;
   /** False while another member uploads. The newest snapshot and archived entry are then its. */
   isUploading: boolean;
   /** What the location could restore at the last full listing. Undefined unless uploading. */

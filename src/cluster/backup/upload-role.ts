@@ -2,11 +2,10 @@
 import { errorText } from "#base";
 import { type Chain, compareSnapshots, endOf, newestFileOf, type SnapshotFile } from "./chain.ts";
 import { joinChains, type MemberChain, readHistory } from "./history.ts";
+import { listedAfter } from "./limits.ts";
+import type { OwnDirectory } from "./own-directory.ts";
 import { type DirectoryEnd, type LocationView, type Situation, Takeover } from "./takeover.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
-
-/** A short listing starts this long before the newest snapshot, since clocks differ. */
-const CLOCK_MARGIN_MS = 60_000;
 
 export class UploadRole {
   readonly #parts: BackupParts;
@@ -41,9 +40,13 @@ export class UploadRole {
   /**
    * Updates `isUploading` if that is due, or if backups have just failed: another member may have
    * taken over. `directory` is the member's own. Resolves with the whole chain if it was listed.
-   * Rejects if a member that stands by cannot list the location.
+   * Rejects if a member that stands by cannot list the location, and with DirectoryLeft.
    */
-  async update(directory: string, hasFailed: boolean): Promise<Chain | undefined> {
+  async update(
+    own: OwnDirectory,
+    directory: string,
+    hasFailed: boolean,
+  ): Promise<Chain | undefined> {
     if (!this.#isListDue && !hasFailed) return undefined;
     const { location, source, logger } = this.#parts;
     const wasUploading = this.isUploading;
@@ -59,6 +62,8 @@ export class UploadRole {
       whole = joinChains(found.map(({ chain }) => chain));
       this.#snapshot = undefined;
     }
+    // A copy of the cluster must not pass for a member that keeps the backups up to date.
+    await own.compare(directory, found);
     this.#takeover.decide(this.#viewOf(found), this.#situation());
     this.#hasListed = true;
     if (!this.isUploading) this.#report(found);
@@ -76,15 +81,10 @@ export class UploadRole {
   /** Lists the current members' files from the newest snapshot on: usually one page each. */
   async #listRecent(directory: string): Promise<MemberChain[]> {
     const { location, source, logger } = this.#parts;
-    const sinceMs = Math.max(0, (this.#snapshot?.timeMs ?? 0) - CLOCK_MARGIN_MS);
+    const after = listedAfter(this.#snapshot?.timeMs ?? 0);
     const isCurrent = (id: bigint): boolean => !source.isRemovedMember(id);
     try {
-      return await readHistory(
-        location.store,
-        directory,
-        isCurrent,
-        new Date(sinceMs).toISOString(),
-      );
+      return await readHistory(location.store, directory, isCurrent, after);
     } catch (error) {
       if (!this.isUploading) throw error;
       // Keep uploading. If the location is down, the uploads report it.

@@ -91,6 +91,14 @@ export const RESOURCE_STATES = {
       "a restore would lack the writes since the last backup",
       "fix the backup location; backups resume by themselves",
     ),
+  "backup-diverged": ({ own, others }: Facts<{ own: string; others: readonly string[] }>) =>
+    warning(
+      `it backs up to ${own}, and a copy of the cluster has written to ${others.join(", ")}`,
+      "a restore cannot tell which backups are right, so an unattended one stops or takes the copy's",
+      "stop the copy (a cloned machine, a copied data directory or a test restore) or give it " +
+        `another --backup-location; then move ${others.join(", ")} out of the location. Keep ` +
+        "those files if you may need a state from before the copy was made",
+    ),
   "audit-log-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(
       `its audit log fails: ${cause}`,

@@ -15,6 +15,8 @@ interface Point {
 /** The JSON form of one history. A gap lies between its two points, which are not part of it. */
 interface Listed {
   readonly incarnation: string;
+  /** The value of `--incarnation` that selects it. */
+  readonly id: string;
   readonly directories: readonly string[];
   readonly ranges: readonly {
     readonly from: Point;
@@ -49,7 +51,7 @@ export const backupList: UtlCommand = {
   },
 };
 
-function listedOf({ incarnation, directories, ranges, stranded }: HistoryInventory): Listed {
+function listedOf({ incarnation, id, directories, ranges, stranded }: HistoryInventory): Listed {
   const listed = ranges.map(({ first, last, snapshots }) => ({
     from: pointOf(first),
     to: pointOf(last),
@@ -60,7 +62,7 @@ function listedOf({ incarnation, directories, ranges, stranded }: HistoryInvento
     return before === undefined ? [] : [{ after: before.to, before: from }];
   });
   const unreachable = stranded === undefined ? null : pointOf(stranded);
-  return { incarnation, directories, ranges: listed, gaps, unreachable };
+  return { incarnation, id, directories, ranges: listed, gaps, unreachable };
 }
 
 function pointOf(file: { readonly timeMs: number; readonly revision: number }): Point {
@@ -68,9 +70,9 @@ function pointOf(file: { readonly timeMs: number; readonly revision: number }): 
 }
 
 /** The gaps between single snapshots get no rows: retention leaves them on purpose. */
-function rowsOf({ incarnation, ranges, unreachable }: Listed): string[][] {
+function rowsOf({ id, ranges, unreachable }: Listed): string[][] {
   const row = (from: Point | undefined, to: Point, restores: string): string[] => [
-    incarnation,
+    id,
     ...[from, to].flatMap((point) => [point?.time ?? "", String(point?.revision ?? "")]),
     restores,
   ];

@@ -11,7 +11,11 @@ export const LOCATION_FLAG: FlagSpec = {
 };
 
 export const TARGET_FLAGS: readonly FlagSpec[] = [
-  textFlag("incarnation", "", "with --from: the cluster incarnation whose backups to use"),
+  textFlag(
+    "incarnation",
+    "",
+    "with --from: the cluster incarnation to use, as `backup list` shows it",
+  ),
   decimalFlag("to-revision", "with --from: restore the state at this revision"),
   textFlag("to-time", "", 'with --from: restore the state at this time: RFC 3339, or "10m ago"'),
 ];

@@ -25,6 +25,7 @@ interface Verified {
   readonly keys: number;
   readonly files: number;
   readonly digestsCompared: number;
+  readonly shortfall: string | undefined;
 }
 
 export const backupVerify: UtlCommand = {
@@ -63,6 +64,7 @@ export const backupVerify: UtlCommand = {
       withScratch(scratchPlace, (scratch) => restoreInto(scratch, location, target)),
     );
     if (maxAgeMs > 0) checkAge(verified, startMs, maxAgeMs);
+    if (verified.shortfall !== undefined) io.stderr(`Warning: ${verified.shortfall}\n`);
     io.stdout(format === "simple" ? sentenceOf(verified) : print(fieldsOf(verified)));
   },
 };
@@ -74,6 +76,7 @@ async function restoreInto(
   target: RestoreTarget,
 ): Promise<Verified> {
   const seen = { revision: 0, timeMs: 0, files: 0, digestsCompared: 0 };
+  let shortfall: string | undefined;
   const { keys } = await restoreBackups({
     location,
     target,
@@ -89,7 +92,9 @@ async function restoreInto(
     timers: systemTimers,
     digests: systemDigests,
     openBackend: (directory) => openLmdbBackend({ directory }),
-    onPlan: ({ snapshot, segments, lost }) => {
+    onPlan: (plan) => {
+      const { snapshot, segments, lost } = plan;
+      shortfall = plan.shortfall;
       if (lost !== undefined) {
         throw new CliError(`${lost}; wait for the first snapshot, or check "holdfast health"`);
       }
@@ -101,7 +106,7 @@ async function restoreInto(
       seen.digestsCompared = digestsCompared;
     },
   });
-  return { ...seen, keys };
+  return { ...seen, keys, shortfall };
 }
 
 function checkAge({ revision, timeMs }: Verified, nowMs: number, maxAgeMs: number): void {

@@ -122,7 +122,7 @@ export const restore: UtlCommand = {
             (location) =>
               restoreBackups({
                 ...member,
-                ...loggedRestore({ info: log, warn: log }, revisionBump),
+                ...loggedRestore({ info: log, warn: lineWriter(io, "warn") }, revisionBump),
                 location,
                 target: backups.target,
                 skipDigests: skipHashCheck,

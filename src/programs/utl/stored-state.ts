@@ -109,20 +109,22 @@ export class Backups {
   }
 
   /**
-   * Oldest first, each with its newest file. An incarnation has several if it was put back from a
-   * copy of its data. Rejects if there are no backups.
+   * Oldest first, each with its newest file. An incarnation has several if copies of its data have
+   * diverged, and `id` selects one. Rejects if there are no backups.
    */
-  async histories(): Promise<{ incarnation: string; last: Archived | undefined }[]> {
+  async histories(): Promise<{ incarnation: string; id: string; last: Archived | undefined }[]> {
     const { histories } = await readInventory(this.#location);
-    return histories.map(({ incarnation, ranges, stranded }) => ({
+    return histories.map(({ incarnation, id, ranges, stranded }) => ({
       incarnation,
+      id,
       last: stranded ?? ranges.at(-1)?.last,
     }));
   }
 
-  /** The last state that was archived at or before the target's time. Reads only file names. */
+  /** The last state that was archived at or before the target's time. Warns if it is much older. */
   async resolve(target: RestoreTarget): Promise<Archived> {
-    const { snapshot, segments } = await locatePlan(this.#location, target);
+    const { snapshot, segments, shortfall } = await locatePlan(this.#location, target);
+    if (shortfall !== undefined) this.#access.io.stderr(`Warning: ${shortfall}\n`);
     return segments.at(-1) ?? snapshot;
   }
 

@@ -40,10 +40,15 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
   const all = await backups.histories();
   const own = all.find((one) => one.incarnation === job.start.incarnation)?.incarnation;
   const incarnation = given.incarnation ?? (job.allowsOtherCluster ? undefined : own);
-  const isOwn = incarnation !== undefined && incarnation === own;
   const target = incarnation === undefined ? given : { ...given, incarnation };
-  const chosen = all.filter((one) => incarnation === undefined || one.incarnation === incarnation);
-  const end = chosen.at(-1)?.last;
+  const chosen = all.filter(
+    (one) => incarnation === undefined || one.incarnation === incarnation || one.id === incarnation,
+  );
+  const isOwn = incarnation !== undefined && own !== undefined && chosen[0]?.incarnation === own;
+  // Copies of a cluster that diverged have used the same revisions for different writes.
+  const hasDiverged = chosen.some((one) => one.id !== one.incarnation);
+  const isUndecided = hasDiverged && chosen.length > 1;
+  const end = isUndecided ? undefined : chosen.at(-1)?.last;
   if (end !== undefined && (target.timeMs ?? 0) > end.timeMs) {
     throw new CliError(
       `the backups in ${backups.name} end at ${new Date(end.timeMs).toISOString()}, before ` +
@@ -56,8 +61,7 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
       target.revision === undefined
         ? await backups.resolve(target)
         : { revision: target.revision, timeMs: undefined };
-    // A cluster that was put back from a copy has used revisions twice, so a time may name either.
-    const isUnique = timeMs === undefined || chosen.length === 1;
+    const isUnique = !hasDiverged || (timeMs === undefined && given.incarnation === undefined);
     const mayBeInHistory = isOwn && isUnique && revision <= job.start.revision;
     const plan =
       (mayBeInHistory ? await planFromHistory(job, revision) : undefined) ??
@@ -67,7 +71,8 @@ async function planFromBackups(job: Job, backups: Backups, given: Target): Promi
     return { ...plan, timeMs };
   } catch (error) {
     const others = [...new Set(all.map((one) => one.incarnation))].filter((id) => id !== own);
-    if (!isOwn || others.length === 0 || (error as Error).name !== "BackupRefused") throw error;
+    if (!isOwn || isUndecided || others.length === 0 || (error as Error).name !== "BackupRefused")
+      throw error;
     throw new CliError(
       `${(error as Error).message}\nOnly this cluster's incarnation was searched. For another ` +
         `(${others.join(", ")}), give --incarnation and --allow-other-cluster`,

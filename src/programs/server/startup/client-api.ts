@@ -153,7 +153,11 @@ function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[
     ["audit-log-failing", audit?.log.problem],
     ["audit-log-not-rotated", audit?.log.rotationProblem],
   ] as const;
-  return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
+  const divergence = backups?.metrics.divergence;
+  return [
+    ...causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : [])),
+    ...(divergence ? [diagnose("backup-diverged", { name, ...divergence })] : []),
+  ];
 }
 
 function processMetrics(

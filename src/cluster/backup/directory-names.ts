@@ -1,0 +1,56 @@
+/**
+ * Names of the directories in a backup location: `<history>-<member>`.
+ *
+ * A history is one Raft log. It is named `<incarnation>`, or `<incarnation>.<n>` if a copy of the
+ * cluster's data has diverged from the histories that were there before. While a cluster has etcd
+ * members it has no incarnation, and its cluster ID stands in.
+ */
+
+/** A directory's name or path without `-<member>`. */
+export function historyOf(directory: string): string {
+  return directory.replace(/-[^-/]*\/*$/, "");
+}
+
+/** The name of the history, from the name or path of one of its directories. */
+export function historyNameOf(directory: string): string {
+  return historyOf(directory.split("/").findLast((part) => part !== "") ?? "");
+}
+
+/** Undefined if the name is not that of a member's directory. */
+export function memberIdOf(directory: string): bigint | undefined {
+  const id = /-([0-9a-f]{1,16})$/.exec(directory)?.[1];
+  return id === undefined ? undefined : BigInt(`0x${id}`);
+}
+
+export interface HistoryId {
+  readonly incarnation: string;
+  /** 1 for the first history of the incarnation. */
+  readonly number: number;
+}
+
+export function readHistoryName(name: string): HistoryId {
+  const [, incarnation = name, number = "1"] = /^(.*)\.(\d{1,15})$/.exec(name) ?? [];
+  return { incarnation, number: Number(number) };
+}
+
+export function nameHistory({ incarnation, number }: HistoryId): string {
+  return number === 1 ? incarnation : `${incarnation}.${number}`;
+}
+
+/** What `--incarnation` takes to select one history. The first has a number too. */
+export function selectorOf({ incarnation, number }: HistoryId): string {
+  return `${incarnation}.${number}`;
+}
+
+/**
+ * The name of a file that says that its directory continues the log of `history`, which was backed
+ * up before the cluster had an incarnation. Releases up to 0.3.0 ignore the file.
+ */
+export function nameContinuation(history: string): string {
+  return `continues_${history}`;
+}
+
+/** The history that a file of this name refers to; undefined for any other file. */
+export function readContinuation(name: string): string | undefined {
+  return /^continues_([0-9a-f]+(?:\.\d+)?)$/.exec(name)?.[1];
+}

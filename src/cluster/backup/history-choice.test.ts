@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type FoundHistory, historyAfter, historyAtStart, type Match } from "./history-choice.ts";
+
+/** Histories 1, 2 and so on. Earlier ones reach further. */
+function found(...matches: Match[]): FoundHistory[] {
+  return matches.map((match, at) => ({
+    number: at + 1,
+    match,
+    lastIndex: 100 - at,
+    hasOwnFiles: false,
+  }));
+}
+
+test("historyAtStart: continues the history with the best evidence, and never guesses beside a copy", () => {
+  const rows: [Match[], number][] = [
+    [[], 1],
+    [["unknown"], 1],
+    [["diverged"], 2],
+    [["same", "diverged"], 1],
+    [["same", "plausible"], 1],
+    [["same", "same"], 2],
+    [["diverged", "plausible"], 2],
+    [["unknown", "unknown"], 1],
+    [["diverged", "unknown"], 3],
+  ];
+  for (const [matches, number] of rows) {
+    assert.equal(historyAtStart(found(...matches)), number, matches.join());
+  }
+});
+
+test("historyAfter: stays unless the history has diverged or other members have moved on", () => {
+  const rows: [Match[], boolean, number][] = [
+    [["same", "diverged"], false, 1],
+    [["same", "plausible"], false, 1],
+    [["same", "same"], false, 2],
+    [["diverged"], true, 2],
+    [[], true, 2],
+    [["diverged", "plausible"], true, 2],
+    [["diverged", "unknown"], true, 3],
+  ];
+  for (const [matches, hasDiverged, number] of rows) {
+    assert.equal(
+      historyAfter(found(...matches), { number: 1, hasDiverged }),
+      number,
+      matches.join(),
+    );
+  }
+});
+
+test("historyAfter: never goes back, nor into a directory that a copy has written to", () => {
+  assert.equal(historyAfter(found("same", "diverged"), { number: 2, hasDiverged: true }, 5), 8);
+  const taken = found("diverged", "plausible").map((one) => ({ ...one, hasOwnFiles: true }));
+  assert.equal(historyAfter(taken, { number: 1, hasDiverged: true }), 3);
+});

@@ -1,0 +1,56 @@
+/** Decides which of an incarnation's histories a member's backups belong to. Pure. */
+
+/** How the files of a history compare with the member's log. */
+export type Match =
+  /** An archived entry is also in the log, and none differs. */
+  | "same"
+  /** Nothing to compare: the files end in the retained log, but show no entry. */
+  | "plausible"
+  /** The files end before the retained log. */
+  | "unknown"
+  | "diverged";
+
+export interface FoundHistory {
+  readonly number: number;
+  readonly match: Match;
+  /** The highest log index in its files. A history without files does not count as found. */
+  readonly lastIndex: number;
+  /** Whether it has files in the directory of this member's ID. */
+  readonly hasOwnFiles: boolean;
+}
+
+/** At startup: the history that the member's log continues, or else the number of a new one. */
+export function historyAtStart(found: readonly FoundHistory[]): number {
+  const proven = newest(found, "same") ?? newest(found, "plausible");
+  if (proven !== undefined) return proven;
+  // A copy of the cluster exists, so a history that cannot be compared may be a copy's too.
+  if (found.some(({ match }) => match === "diverged")) return highest(found) + 1;
+  return found.toSorted((a, b) => b.lastIndex - a.lastIndex)[0]?.number ?? 1;
+}
+
+/**
+ * While the member uses history `current`. It follows members that have moved on, so that one log
+ * does not stay in two histories. If `current` has diverged, it skips `skip` unused numbers: two
+ * copies that keep meeting in the same new directory must come to different ones.
+ */
+export function historyAfter(
+  found: readonly FoundHistory[],
+  current: { readonly number: number; readonly hasDiverged: boolean },
+  skip = 0,
+): number {
+  // Files under this member's ID in a later history can only be a copy's.
+  const later = found.filter(({ number, hasOwnFiles }) => number > current.number && !hasOwnFiles);
+  const followed = newest(later, "same");
+  if (followed !== undefined) return followed;
+  if (!current.hasDiverged) return current.number;
+  return newest(later, "plausible") ?? Math.max(highest(found), current.number) + 1 + skip;
+}
+
+function newest(found: readonly FoundHistory[], wanted: Match): number | undefined {
+  const matching = found.filter(({ match }) => match === wanted);
+  return matching.length === 0 ? undefined : highest(matching);
+}
+
+function highest(found: readonly FoundHistory[]): number {
+  return Math.max(0, ...found.map(({ number }) => number));
+}

@@ -1,0 +1,99 @@
+/** Finds and reads the places in a history's files at which two diverging logs would show. */
+import { buffer } from "node:stream/consumers";
+import type { OpenFile } from "#io";
+import { ArchiveReader, WalCorrupt } from "#wal";
+import type { Entry } from "#wire";
+import { type Chain, endOf, lastFileOf, type RestorePlan, type SegmentFile } from "./chain.ts";
+import { BackupRefused, codeOf } from "./errors.ts";
+import type { BackupLocation } from "./location.ts";
+import { MemoryFile } from "./memory-file.ts";
+
+/** Each one may cost a download. Older ones are left by takeovers, and were checked before. */
+const LOOSE_ENDS_MAX = 8;
+
+/**
+ * The WAL files after which a writer stopped: no file in the same directory continues them, or
+ * another one ends at the same entry. Newest first. Whoever wrote to a directory has left one, so
+ * if all of them belong to a log, so do the other files.
+ */
+export function looseEndsOf(chains: readonly Pick<Chain, "segments">[]): SegmentFile[] {
+  const loose = chains.flatMap(({ segments }) => {
+    const firsts = new Set(segments.map(({ first }) => first));
+    const endings = new Map<number, number>();
+    for (const { last } of segments) endings.set(last, (endings.get(last) ?? 0) + 1);
+    return segments.filter(({ last }) => !firsts.has(last + 1) || endings.get(last) !== 1);
+  });
+  return loose.sort((a, b) => b.last - a.last).slice(0, LOOSE_ENDS_MAX);
+}
+
+/**
+ * Entry `index` of an archived WAL file. Undefined if the file is gone, or cannot be read or
+ * decoded, which a restore reports if it needs the file.
+ */
+export async function archivedEntry(
+  location: BackupLocation,
+  { path }: SegmentFile,
+  index: number,
+): Promise<Entry | undefined> {
+  let file: OpenFile | undefined;
+  try {
+    file = await openPlain(location, path);
+    for await (const entries of (await ArchiveReader.open(file)).batches()) {
+      const entry = entries.find((one) => one.index === index);
+      if (entry !== undefined) return entry;
+    }
+    return undefined;
+  } catch (error) {
+    if (error instanceof WalCorrupt || error instanceof BackupRefused) return undefined;
+    if (codeOf(error) === "ENOENT" || codeOf(error) === "EACCES") return undefined;
+    throw error;
+  } finally {
+    await file?.close();
+  }
+}
+
+export function isSameEntry(a: Entry, b: Entry): boolean {
+  return a.term === b.term && a.data.equals(b.data);
+}
+
+/**
+ * Throws BackupRefused if the files of one history hold two logs where `plan` needs one.
+ * That takes two writers that stopped before either noticed the other, or an earlier release.
+ */
+export async function refuseMixedLogs(
+  location: BackupLocation,
+  chains: readonly Chain[],
+  plan: RestorePlan,
+): Promise<void> {
+  const segments = chains.flatMap((chain) => chain.segments);
+  for (const end of looseEndsOf(chains)) {
+    const index = end.last;
+    if (end.first > endOf(lastFileOf(plan))) continue;
+    // A copy that stopped before the snapshot matters only if it was the last to write.
+    if (index < plan.snapshot.index && end.timeMs < lastFileOf(plan).timeMs) continue;
+    const covering = segments.filter(
+      (file) => file !== end && file.first <= index && index <= file.last,
+    );
+    if (covering.length === 0) continue;
+    const entry = await archivedEntry(location, end, index);
+    if (entry === undefined) continue;
+    for (const file of covering) {
+      const other = await archivedEntry(location, file, index);
+      if (other === undefined || isSameEntry(entry, other)) continue;
+      const lines = [end, file].map(
+        ({ path, revision }) => `  ${location.store.describe(path)}, up to revision ${revision}`,
+      );
+      throw new BackupRefused(
+        `two copies of the cluster wrote diverging histories to the same backups, as after a ` +
+          `machine was cloned. These files differ at entry ${index}:\n${lines.join("\n")}\n` +
+          "Move the unwanted one out of the location, with the WAL files and snapshots that continue it",
+      );
+    }
+  }
+}
+
+async function openPlain(location: BackupLocation, path: string): Promise<OpenFile> {
+  const inPlace = location.plainPathOf(path);
+  if (location.local && inPlace !== undefined) return location.local.disk.open(inPlace, "read");
+  return new MemoryFile(path, await buffer(location.read(path)));
+}

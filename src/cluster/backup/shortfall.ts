@@ -1,0 +1,30 @@
+/** Tells when a restore to a time stops well before that time. Pure. */
+import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
+
+/** A restore may always stop one log period early. This allows for the default one. */
+const EXPECTED_MS = 15_000;
+
+type BackupFile = SnapshotFile | SegmentFile;
+
+/** What the state at the end of `reached`, a file of `chain`, may lack of the one at `timeMs`. */
+export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): string | undefined {
+  const later = [...chain.snapshots, ...chain.segments]
+    .filter((file) => endOf(file) >= endOf(reached))
+    .sort((a, b) => a.timeMs - b.timeMs);
+  // An idle cluster's snapshots show for how long the state stayed the same.
+  const unchanged = later.findLast(({ revision }) => revision === reached.revision) ?? reached;
+  if (timeMs - unchanged.timeMs <= EXPECTED_MS) return undefined;
+  const state =
+    `the state is that of ${textOf(unchanged.timeMs)} (revision ${reached.revision}), ` +
+    `${Math.round((timeMs - unchanged.timeMs) / 1000)} s before --to-time`;
+  const next = later.find(({ revision }) => revision > reached.revision);
+  if (next === undefined) return `${state}: the backups end there`;
+  return (
+    `${state}. The next backup is of ${textOf(next.timeMs)} (revision ${next.revision}), and does ` +
+    "not tell which of its writes came before that time"
+  );
+}
+
+function textOf(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}

@@ -1,0 +1,71 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Fixture } from "../../../test/fixtures/backup.ts";
+import { segmentAt, snapshotAt } from "../../../test/fixtures/backup-files.ts";
+import { lastFileOf } from "./chain.ts";
+import { locatePlan } from "./locate.ts";
+import { shortfallOf } from "./shortfall.ts";
+import { type Mark, Timeline } from "./timeline.ts";
+
+function markAt(second: number): Mark {
+  return { index: second, term: 1, revision: second, timeMs: second * 1000, atMs: second * 1000 };
+}
+
+test("Timeline: a backlog of any length is cut into a bounded number of evenly spaced files", () => {
+  const timeline = new Timeline(10_000);
+  for (let second = 1; second <= 100_000; second += 1) timeline.record(markAt(second), 0);
+  const steps: number[] = [];
+  for (let index = 0; ; ) {
+    const end = timeline.overdueAfter(index, Infinity);
+    if (end === undefined) break;
+    steps.push(end.index - index);
+    index = end.index;
+  }
+  assert.ok(steps.length > 500 && steps.length <= 1_024, `${steps.length} files`);
+  assert.equal(Math.max(...steps), 160);
+});
+
+test("Timeline: entries that are archived in time are not cut", () => {
+  const timeline = new Timeline(10_000);
+  for (let second = 1; second <= 100; second += 1) {
+    const archivedIndex = Math.max(0, second - 12);
+    timeline.record(markAt(second), archivedIndex);
+    assert.equal(timeline.overdueAfter(archivedIndex, second * 1000), undefined);
+  }
+});
+
+test("LogArchiver: the location was full for minutes → a restore to a time in between is at most a log period early", async () => {
+  const fixture = await Fixture.open();
+  await fixture.pass(2_000);
+  fixture.disk.capacityBytes = 0;
+  const states: { timeMs: number; revision: number }[] = [];
+  for (let round = 0; round < 12; round += 1) {
+    await fixture.member.write(10);
+    await fixture.pass(12_000);
+    states.push({ timeMs: fixture.time.wallMs(), revision: fixture.member.position.revision });
+  }
+  fixture.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
+  await fixture.pass(30_000);
+  for (const { timeMs, revision } of states) {
+    const plan = await locatePlan(fixture.location, { timeMs });
+    assert.deepEqual([lastFileOf(plan).revision, plan.shortfall], [revision, undefined]);
+    assert.equal((await fixture.restore({ timeMs }, plan)).revision, revision);
+  }
+});
+
+test("shortfallOf: names the time reached if writes from well before the target may be missing", () => {
+  const reached = segmentAt(101, 110);
+  const chain = {
+    directory: "/b/x-1",
+    snapshots: [snapshotAt(100)],
+    segments: [reached, segmentAt(111, 900)],
+  };
+  assert.equal(shortfallOf(reached, chain, 120_000), undefined);
+  assert.match(
+    shortfallOf(reached, chain, 800_000) ?? "",
+    /of 1970-01-01T00:01:50.000Z \(revision 110\), 690 s before --to-time.*00:15:00.000Z \(revision 900\)/,
+  );
+  assert.match(shortfallOf(reached, { ...chain, segments: [reached] }, 800_000) ?? "", /end there/);
+  const idle = { ...chain, snapshots: [snapshotAt(100), snapshotAt(110, 850_000)] };
+  assert.equal(shortfallOf(reached, idle, 800_000), undefined);
+});

@@ -1,0 +1,97 @@
+/** A member and a copy of its data directory back up to one location. */
+import assert from "node:assert/strict";
+import { cpSync, readdirSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { connect } from "#client";
+import { runUtl } from "#utl";
+import { ctl } from "../harness/ctl.ts";
+import {
+  holdfastCommand,
+  poll,
+  run,
+  type Server,
+  start,
+  temporaryDirectory,
+} from "../harness/process.ts";
+
+const ASKS = /diverging histories.*incarnation \w+\.1: .*incarnation \w+\.2: .*--incarnation/s;
+
+async function utl(...args: string[]) {
+  let output = "";
+  const collect = (text: string): void => void (output += text);
+  return { code: await runUtl(args, { stdout: collect, stderr: collect }), output };
+}
+
+async function findingsOf({ address }: Server): Promise<string> {
+  const { program, args } = holdfastCommand();
+  return (await run(program, [...args, "health", "-wjson", "--endpoints", address])).stdout;
+}
+
+test("backups: a clone writes to the member's location → health reports it, and every restore asks until its files are moved away", async (t) => {
+  const root = temporaryDirectory("backup-clone");
+  const location = join(root, "backups");
+  const from = `--from=${location}`;
+  const serve = async (name: string, flags: string[], isReadyAwaited = true): Promise<Server> => {
+    const dataDirectory = join(root, name);
+    const server = await start("holdfast", { dataDirectory, flags, isReadyAwaited });
+    t.after(() => server.dispose());
+    return server;
+  };
+  const backedUp = (name: string) =>
+    serve(name, [`--backup-location=${location}`, "--backup-log-period=100ms"]);
+  const put = async (server: Server, value: string): Promise<void> => {
+    using client = connect({ endpoints: [server.address] });
+    await client.kv.put("owner", value);
+  };
+
+  const first = await backedUp("real");
+  await first.says("created and verified a backup");
+  await put(first, "shared");
+  await first.stop();
+  cpSync(join(root, "real"), join(root, "clone"), { recursive: true });
+  const clone = await backedUp("clone");
+  await clone.says("scheduled backups started");
+  for (const value of ["clone", "clone again"]) await put(clone, value);
+  await clone.stop();
+  const real = await backedUp("real");
+  await real.says("created and verified a backup");
+  await put(real, "real");
+  const [shared = "", own = ""] = readdirSync(location).sort();
+  await poll("the write is archived", () =>
+    readdirSync(join(location, own)).some((name) => name.includes("_log_r3_")),
+  );
+  const state = "backup-diverged";
+  const incarnation = shared.split("-")[0];
+  assert.match(
+    await findingsOf(real),
+    new RegExp(`"${state}".*move ${location}/${incarnation}-`, "s"),
+  );
+
+  const restore = ["snapshot", "restore", "--data-dir", join(root, "restored")];
+  for (const command of [restore, ["backup", "verify"]]) {
+    const { code, output } = await utl(...command, from);
+    assert.equal(code, 1);
+    assert.match(output, ASKS);
+  }
+  assert.match((await utl("backup", "list", from)).output, /\.1 .*\.2 .*needs --incarnation/s);
+  const unattended = await serve("unattended", [`--initial-restore-from=${location}`], false);
+  assert.equal((await unattended.exited).code, 1);
+  assert.match(unattended.log, ASKS);
+
+  using client = connect({ endpoints: [real.address] });
+  await client.kv.compact((await client.kv.delete("owner")).header.revision);
+  const undo = [`--endpoints=${real.address}`, "undo", "owner", "--yes", "--to-revision=3", from];
+  assert.match((await ctl(undo)).stderr, ASKS);
+  const undone = await ctl([...undo, `--incarnation=${incarnation}.2`]);
+  assert.equal(undone.code, 0, undone.stderr);
+  assert.equal((await client.kv.get("owner")).kvs[0]?.value.toString(), "real");
+
+  await real.stop();
+  renameSync(join(location, shared), join(root, "aside"));
+  assert.match((await utl("backup", "verify", from)).output, /^Restored revision 5 /);
+  const cured = await backedUp("real");
+  await cured.says("scheduled backups started");
+  assert.doesNotMatch(await findingsOf(cured), new RegExp(state));
+  assert.deepEqual(readdirSync(location), [own]);
+});
