@@ -90,8 +90,8 @@ test("backups: a clone writes to the member's location → health reports it, an
   await real.stop();
   renameSync(join(location, shared), join(root, "aside"));
   assert.match((await utl("backup", "verify", from)).output, /^Restored revision 5 /);
-  const cured = await backedUp("real");
-  await cured.says("scheduled backups started");
-  assert.doesNotMatch(await findingsOf(cured), new RegExp(state));
+  const restarted = await backedUp("real");
+  await restarted.says("scheduled backups started");
+  assert.doesNotMatch(await findingsOf(restarted), new RegExp(state));
   assert.deepEqual(readdirSync(location), [own]);
 });

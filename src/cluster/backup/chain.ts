@@ -5,9 +5,9 @@
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
 import type { ObjectListing, ObjectStore } from "#io";
-import { readContinuation } from "./directory-names.ts";
 import { BackupGap, BackupRefused } from "./errors.ts";
 import { pathIn } from "./location.ts";
+import { type Marker, readMarker } from "./marker-files.ts";
 import {
   type SnapshotFileName,
   type SegmentFileName,
@@ -35,9 +35,8 @@ export interface Chain {
   readonly segments: readonly SegmentFile[];
   /** Backup files that were compressed afterwards (such as `.gz`), which a restore cannot read. */
   readonly compressed?: readonly (SnapshotFileName | SegmentFileName)[];
-  /** The histories that hold this log from before the cluster had an incarnation. */
-  readonly continues?: readonly string[];
-  /** The name of the history that continues this directory, if it is one of those. */
+  readonly markers?: readonly Marker[];
+  /** The history whose marker says that it continues this directory. */
   readonly continuedBy?: string;
 }
 
@@ -92,7 +91,7 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     return named && Object.assign(named, object, { path: pathIn(directory, object.name) });
   });
   const compressed = objects.flatMap(({ name }) => readCompressedName(name) ?? []);
-  const continues = objects.flatMap(({ name }) => readContinuation(name) ?? []);
+  const markers = objects.flatMap(({ name }) => readMarker(name) ?? []);
   const snapshots = found.filter((file) => file?.kind === "snapshot");
   const segments = found.filter((file) => file?.kind === "segment");
   snapshots.sort(compareSnapshots);
@@ -102,7 +101,7 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     snapshots,
     segments,
     ...(compressed.length > 0 && { compressed }),
-    ...(continues.length > 0 && { continues }),
+    ...(markers.length > 0 && { markers }),
   };
 }
 

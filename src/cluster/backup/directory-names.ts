@@ -41,16 +41,3 @@ export function nameHistory({ incarnation, number }: HistoryId): string {
 export function selectorOf({ incarnation, number }: HistoryId): string {
   return `${incarnation}.${number}`;
 }
-
-/**
- * The name of a file that says that its directory continues the log of `history`, which was backed
- * up before the cluster had an incarnation. Releases up to 0.3.0 ignore the file.
- */
-export function nameContinuation(history: string): string {
-  return `continues_${history}`;
-}
-
-/** The history that a file of this name refers to; undefined for any other file. */
-export function readContinuation(name: string): string | undefined {
-  return /^continues_([0-9a-f]+(?:\.\d+)?)$/.exec(name)?.[1];
-}

@@ -11,6 +11,7 @@ import { type Chain, newestRevisionOf } from "./chain.ts";
 import { type HistoryId, historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
+import type { Marker } from "./marker-files.ts";
 
 export interface Incarnation {
   readonly id: string;
@@ -64,13 +65,14 @@ export function historyIdOf({ continuedBy, directory }: Chain): HistoryId {
   return readHistoryName(continuedBy ?? historyNameOf(directory));
 }
 
-/** Assigns the backups from before a cluster had an incarnation to the history that continues them. */
+/** Assigns backups from before a cluster had an incarnation to the history that continues them. */
 export function linkContinued(chains: readonly Chain[]): Chain[] {
-  const linking = chains.filter(({ continues }) => continues !== undefined);
   return chains.map((chain) => {
     const name = historyNameOf(chain.directory);
-    const later = linking
-      .filter(({ continues }) => continues?.includes(name))
+    const later = chains
+      .filter(({ markers }) =>
+        markers?.some((one) => one.relation === "continues" && one.history === name),
+      )
       .map(({ directory }) => historyNameOf(directory))
       .sort();
     const incarnations = new Set(later.map((one) => readHistoryName(one).incarnation));
@@ -106,14 +108,22 @@ function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
 }
 
 /**
- * Whether an earlier incarnation took writes beside the newest one. The newest may then be a
- * rehearsal of a restore, and not the cluster in use.
+ * Whether an earlier incarnation took writes or had a quorum beside the newest one. The newest may
+ * then be a rehearsal of a restore, and not the cluster in use.
  */
 function ranSideBySide(oldestFirst: readonly Incarnation[]): boolean {
   const newest = oldestFirst.at(-1);
   if (newest === undefined) return false;
-  const sinceMs = Math.max(newest.firstMs, newest.lastMs - REPLACED_AFTER_MS);
-  return oldestFirst.slice(0, -1).some(({ lastWriteMs }) => lastWriteMs > sinceMs);
+  const replacedMs = newest.lastMs - REPLACED_AFTER_MS;
+  const namesNewest = ({ relation, history }: Marker): boolean =>
+    relation === "beside" && readHistoryName(history).incarnation === newest.id;
+  return oldestFirst
+    .slice(0, -1)
+    .some(
+      ({ chains, lastMs, lastWriteMs }) =>
+        lastWriteMs > Math.max(newest.firstMs, replacedMs) ||
+        (lastMs > replacedMs && chains.some(({ markers }) => markers?.some(namesNewest))),
+    );
 }
 
 /** Describes each cluster incarnation in two lines, so that an operator can pick one to restore. */

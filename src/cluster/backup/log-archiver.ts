@@ -22,7 +22,7 @@ import { encodeNote, fingerprintOf } from "./segment-note.ts";
 import type { Mark, Timeline } from "./timeline.ts";
 import type { BackupMetrics, BackupSource } from "./types.ts";
 
-/** One call archives a backlog for about this long, so that slow progress is not taken for a stall. */
+/** One call archives a backlog for about this long, so that slow progress is no stall. */
 const BACKLOG_MS = 5_000;
 
 export interface LogArchiverOptions {
@@ -166,11 +166,12 @@ export class LogArchiver {
   async #archiveBacklog(): Promise<boolean> {
     const { clock, timeline } = this.#options;
     const startMs = clock.monotonicMs();
-    while (this.#open === undefined && this.#archived !== undefined) {
-      const end = timeline.overdueAfter(this.#archived.index, startMs);
+    while (this.#archived !== undefined) {
+      const end = timeline.overdueAfter((this.#open?.end ?? this.#archived).index, startMs);
       if (end === undefined) break;
       if (clock.monotonicMs() - startMs > BACKLOG_MS) return false;
-      this.#open = this.#begin(this.#archived, end);
+      // A file that was open when the delay began keeps its end.
+      this.#open ??= this.#begin(this.#archived, end);
       await this.#fill(this.#open);
       await this.finish();
     }

@@ -46,10 +46,7 @@ export class LogMatcher {
     if (found.some((one) => this.#hasFilesOfCopy(one))) return "diverged";
     const lastIndex = lastIndexOf(found);
     if (lastIndex > source.position.applied.index) {
-      const isCurrent = await new Promise<boolean>((resolve) =>
-        source.readIndex({ done: () => resolve(true), refused: () => resolve(false) }),
-      );
-      if (!isCurrent) return undefined;
+      if (!(await catchUp(source))) return undefined;
       if (lastIndex > source.position.applied.index) return "diverged";
     }
     let isProven = false;
@@ -83,6 +80,13 @@ export class LogMatcher {
     this.#matching.add(file.path);
     return true;
   }
+}
+
+/** Waits until the member has applied all that is committed. False if it has no quorum. */
+export function catchUp(source: BackupSource): Promise<boolean> {
+  return new Promise((resolve) =>
+    source.readIndex({ done: () => resolve(true), refused: () => resolve(false) }),
+  );
 }
 
 /** The highest log index in the files; 0 without files. */

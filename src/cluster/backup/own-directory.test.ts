@@ -232,14 +232,30 @@ test("locatePlan: two copies wrote to one directory unnoticed, as releases up to
   await assertRestoresOwn(real);
 });
 
-test("OwnDirectory: a restored copy backs up beside the running cluster → the cluster reports it", async () => {
+/** Adds the first snapshot of a cluster that was restored from the backups. */
+async function addRestored({ disk, time }: Fixture, laterMs = 0): Promise<void> {
+  const { name } = nameSnapshotFile({ timeMs: time.wallMs() + laterMs, revision: 1e9, index: 5 });
+  await disk.makeDirectory("/backups/ffff-1");
+  await (await disk.open(`/backups/ffff-1/${name}`, "create")).close();
+}
+
+test("OwnDirectory: a restored copy backs up beside an idle cluster → reported, and a restore asks until the copy has run alone for a day", async () => {
   const real = await archived();
-  const directory = "/backups/ffff-1";
-  const { name } = nameSnapshotFile({ timeMs: real.time.wallMs(), revision: 1e9, index: 5 });
-  await real.disk.makeDirectory(directory);
-  await (await real.disk.open(`${directory}/${name}`, "create")).close();
+  await addRestored(real);
   await real.pass(31_000);
   assert.deepEqual(real.service.metrics.divergence?.others, ["/backups/ffff-*"]);
+  await assert.rejects(locatePlan(real.location, {}), /ran at the same time/);
+  await addRestored(real, 25 * 3_600_000);
+  assert.equal((await locatePlan(real.location, {})).directory, "/backups/ffff-1");
+});
+
+test("OwnDirectory: a member without a quorum does not take the cluster that replaced it for a copy", async () => {
+  const old = await archived();
+  old.member.readIndex = (waiter) => waiter.refused(new Error("no leader"));
+  await addRestored(old);
+  await old.pass(31_000);
+  assert.equal(old.service.metrics.divergence, undefined);
+  assert.equal((await locatePlan(old.location, {})).directory, "/backups/ffff-1");
 });
 
 for (const isRestarted of [false, true]) {

@@ -3,27 +3,26 @@
  *
  * A cloned machine, or a data directory that was put back from a copy, has the same incarnation and
  * member ID as the original but diverges from its log. The two logs must never form one chain, nor
- * expire each other's files. So a member compares what it lists with its own log: at startup, before
- * it writes or removes a file, and regularly. Whichever process finds the other's files continues in
- * a new history (directory-names.ts), and a restore asks which history to use.
+ * expire each other's files. So a member compares what it lists with its own log: at startup,
+ * before it writes or removes a file, and regularly. Whichever process finds the other's files
+ * continues in a new history (directory-names.ts), and a restore asks which history to use.
  */
-import { errorText } from "#base";
 import { formatId } from "#datadir";
-import { newestRevisionOf, readChain } from "./chain.ts";
+import { readChain } from "./chain.ts";
 import {
   type HistoryId,
   historyOf,
   memberIdOf,
-  nameContinuation,
   nameHistory,
   readHistoryName,
 } from "./directory-names.ts";
 import { DirectoryLeft } from "./errors.ts";
 import { type MemberChain, readHistory } from "./history.ts";
 import { type FoundHistory, historyAfter, historyAtStart } from "./history-choice.ts";
+import { findLaterIncarnations } from "./later-incarnations.ts";
 import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SURVEY_MS } from "./limits.ts";
-import { pathIn } from "./location.ts";
 import { lastIndexOf, LogMatcher } from "./log-match.ts";
+import { writeMarker } from "./marker-files.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 
 /** Two copies that met in a new directory skip up to this many numbers. */
@@ -97,7 +96,7 @@ export class OwnDirectory {
     if (!this.#isUsable || this.#current?.directory !== directory) throw new DirectoryLeft();
   }
 
-  /** Rejects with DirectoryLeft if `found`, a listing of the history of `directory`, has diverged. */
+  /** Rejects with DirectoryLeft if `found`, a listing of its history, has diverged. */
   async compare(directory: string, found: readonly MemberChain[]): Promise<void> {
     const match = await this.#matcher.match(found);
     const current = this.#current;
@@ -143,9 +142,7 @@ export class OwnDirectory {
     for (const { number, match } of found ?? []) {
       if (match !== "same" && match !== "plausible") continue;
       const history = nameHistory({ incarnation, number });
-      const path = pathIn(directory, nameContinuation(history));
-      if ((await readChain(location.store, directory)).continues?.includes(history)) continue;
-      await location.store.write(path, textOf(`These backups continue those in ${history}-*.\n`));
+      await writeMarker(location.store, directory, { relation: "continues", history });
     }
   }
 
@@ -155,7 +152,7 @@ export class OwnDirectory {
 
   /** Chooses the history, and reports the others. Returns false if it cannot tell yet. */
   async #survey(incarnation: string, directories: readonly string[]): Promise<boolean> {
-    const { clock, logger, location } = this.#parts;
+    const { clock, source } = this.#parts;
     const found = await this.#list(incarnation, directories);
     if (found === undefined) return false;
     const before = this.#current;
@@ -171,25 +168,34 @@ export class OwnDirectory {
       const isRefuge = before !== undefined;
       this.#current = { incarnation, number, directory, isRefuge, hasDiverged: false };
     }
-    const others = [
-      ...found
-        .filter((one) => one.number !== number)
-        .map((one) => nameHistory({ incarnation, number: one.number })),
-      ...(await this.#laterIncarnations(incarnation, found, directories)),
-    ].map((history) => `${location.store.describe(history)}-*`);
-    const own = `${location.store.describe(historyOf(directory))}-*`;
+    const siblings = found
+      .filter((one) => one.number !== number)
+      .map((one) => nameHistory({ incarnation, number: one.number }));
+    const foreign = [...historiesIn(directories)].filter(
+      (name) =>
+        ![incarnation, formatId(source.clusterId)].includes(readHistoryName(name).incarnation),
+    );
+    const own = found.find((one) => one.number === number)?.chains ?? [];
+    const later = await findLaterIncarnations(this.#parts, own, foreign);
+    this.#report(historyOf(directory), [...siblings, ...later]);
+    return true;
+  }
+
+  #report(history: string, otherHistories: readonly string[]): void {
+    const { location, logger } = this.#parts;
+    const patternOf = (name: string): string => `${location.store.describe(name)}-*`;
+    const [own, others] = [patternOf(history), otherHistories.map(patternOf)];
     const divergence = others.length === 0 ? undefined : { own, others };
     if (divergence && JSON.stringify(divergence) !== JSON.stringify(this.#metrics.divergence)) {
       logger.warn(
-        "another copy of this cluster has written to the backup location; stop it, and move its backups out of the location",
+        "another copy of this cluster has written to the backup location; stop the copy that is not in use, and move its backups out of the location",
         { "own-backups": own, "other-backups": others.join(", ") },
       );
     }
     this.#metrics.divergence = divergence;
-    return true;
   }
 
-  /** The histories of `incarnation` that have files. Undefined if one cannot be compared with the log yet. */
+  /** The histories of `incarnation` that have files. Undefined if one cannot be compared yet. */
   async #list(incarnation: string, directories: readonly string[]): Promise<Listed[] | undefined> {
     const { source, location } = this.#parts;
     const found: Listed[] = [];
@@ -207,41 +213,6 @@ export class OwnDirectory {
     return found;
   }
 
-  /**
-   * The histories of other incarnations that were written beside this one and have a higher
-   * revision, such as that of a restored copy. A restore would prefer them, or ask.
-   */
-  async #laterIncarnations(
-    incarnation: string,
-    own: readonly Listed[],
-    directories: readonly string[],
-  ): Promise<string[]> {
-    const { source, location, logger } = this.#parts;
-    const snapshots = own.flatMap(({ chains }) => chains.flatMap(({ chain }) => chain.snapshots));
-    if (snapshots.length === 0) return [];
-    const firstMs = snapshots.reduce((least, { timeMs }) => Math.min(least, timeMs), Infinity);
-    const after = new Date(firstMs).toISOString();
-    const later: string[] = [];
-    for (const history of historiesIn(directories)) {
-      const other = readHistoryName(history).incarnation;
-      if (other === incarnation || other === formatId(source.clusterId)) continue;
-      try {
-        const found = await readHistory(
-          location.store,
-          this.#directoryIn(history),
-          undefined,
-          after,
-        );
-        const { revision } = source.position;
-        if (found.some(({ chain }) => newestRevisionOf(chain) > revision)) later.push(history);
-      } catch (error) {
-        const fields = { directory: location.store.describe(history), error: errorText(error) };
-        logger.warn("cannot check the backups of another cluster incarnation", fields);
-      }
-    }
-    return later;
-  }
-
   #directoryIn(history: string): string {
     return `${history}-${formatId(this.#parts.source.id)}`;
   }
@@ -249,8 +220,4 @@ export class OwnDirectory {
 
 function historiesIn(directories: readonly string[]): Set<string> {
   return new Set(directories.filter((name) => memberIdOf(name) !== undefined).map(historyOf));
-}
-
-async function* textOf(text: string): AsyncGenerator<Uint8Array> {
-  yield Buffer.from(text);
 }

@@ -34,24 +34,39 @@ test("Timeline: entries that are archived in time are not cut", () => {
   }
 });
 
-test("LogArchiver: the location was full for minutes → a restore to a time in between is at most a log period early", async () => {
-  const fixture = await Fixture.open();
-  await fixture.pass(2_000);
-  fixture.disk.capacityBytes = 0;
-  const states: { timeMs: number; revision: number }[] = [];
-  for (let round = 0; round < 12; round += 1) {
-    await fixture.member.write(10);
-    await fixture.pass(12_000);
-    states.push({ timeMs: fixture.time.wallMs(), revision: fixture.member.position.revision });
-  }
-  fixture.disk.capacityBytes = Number.MAX_SAFE_INTEGER;
-  await fixture.pass(30_000);
-  for (const { timeMs, revision } of states) {
-    const plan = await locatePlan(fixture.location, { timeMs });
-    assert.deepEqual([lastFileOf(plan).revision, plan.shortfall], [revision, undefined]);
-    assert.equal((await fixture.restore({ timeMs }, plan)).revision, revision);
-  }
-});
+const OUTAGES: Record<string, (fixture: Fixture) => () => unknown> = {
+  full: ({ disk }) => {
+    disk.capacityBytes = 0;
+    return () => (disk.capacityBytes = Number.MAX_SAFE_INTEGER);
+  },
+  unreachable: ({ disk }) => {
+    const { list } = disk;
+    disk.list = () => Promise.reject(new Error("the server does not respond"));
+    return () => (disk.list = list);
+  },
+};
+
+for (const [outage, begin] of Object.entries(OUTAGES)) {
+  test(`LogArchiver: the location was ${outage} for minutes → a restore to a time in between is at most a log period early`, async () => {
+    const fixture = await Fixture.open();
+    // The regular listing fails first, while a WAL file is open.
+    await fixture.pass(27_000);
+    const end = begin(fixture);
+    const states: { timeMs: number; revision: number }[] = [];
+    for (let round = 0; round < 12; round += 1) {
+      await fixture.member.write(10);
+      await fixture.pass(12_000);
+      states.push({ timeMs: fixture.time.wallMs(), revision: fixture.member.position.revision });
+    }
+    end();
+    await fixture.pass(30_000);
+    for (const { timeMs, revision } of states) {
+      const plan = await locatePlan(fixture.location, { timeMs });
+      assert.deepEqual([lastFileOf(plan).revision, plan.shortfall], [revision, undefined]);
+      assert.equal((await fixture.restore({ timeMs }, plan)).revision, revision);
+    }
+  });
+}
 
 test("shortfallOf: names the time reached if writes from well before the target may be missing", () => {
   const reached = segmentAt(101, 110);

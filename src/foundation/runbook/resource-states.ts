@@ -95,9 +95,9 @@ export const RESOURCE_STATES = {
     warning(
       `it backs up to ${own}, and a copy of the cluster has written to ${others.join(", ")}`,
       "a restore cannot tell which backups are right, so an unattended one stops or takes the copy's",
-      "stop the copy (a cloned machine, a copied data directory or a test restore) or give it " +
-        `another --backup-location; then move ${others.join(", ")} out of the location. Keep ` +
-        "those files if you may need a state from before the copy was made",
+      "if this is the cluster in use, stop the copy (a cloned machine, a copied data directory or " +
+        `a test restore) and move ${others.join(", ")} out of the location; keep those files if ` +
+        "you may need a state from before the copy was made",
     ),
   "audit-log-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(
