@@ -9,7 +9,7 @@ import { Cluster, ClusterMember } from "../harness/cluster.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
 import { holdfastCommand, run, temporaryDirectory } from "../harness/process.ts";
-import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../harness/release.ts";
+import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 import { storeFileOf } from "../harness/store-file.ts";
 
 const ON = ["--value-compression"];
@@ -110,7 +110,7 @@ for (const [flags, snapshot, format] of [
   });
 }
 
-for (const release of Object.keys(RELEASES) as Release[]) {
+for (const release of ["0.1.0", "0.2.0"] as const) {
   const skip = SKIP_UNLESS_LONG || skipWithoutRelease(release);
   test(`--value-compression: ${release} refuses the store, and opens it after utl defrag`, {
     skip,

@@ -160,8 +160,8 @@ export class TestClient {
   #isClosed = false;
 
   /** `address` is host:port. */
-  constructor(address: string) {
-    this.#client = new Client(address, credentials.createInsecure(), {
+  constructor(address: string, security = credentials.createInsecure()) {
+    this.#client = new Client(address, security, {
       "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
       "grpc.max_send_message_length": RECEIVE_BYTES_MAX,
       "grpc.use_local_subchannel_pool": 1,

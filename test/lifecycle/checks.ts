@@ -1,0 +1,141 @@
+/**
+ * The four checks that follow every step:
+ *
+ * 1. No acknowledged write is lost, and no member exits unasked.
+ * 2. If `holdfast health` is green, every promise holds.
+ * 3. If it is not, a finding names the mishap.
+ * 4. Doing what that finding says makes it green.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { errorText } from "#base";
+import { findingText } from "#runbook";
+import { has } from "./features.ts";
+import { type Marker, PROMISES } from "./promises.ts";
+import { type Health, type Site, Violation, WAIT_MS_MAX } from "./site.ts";
+
+const POLL_MS = 2_000;
+const GRACE_SECONDS = 60;
+
+/** A fault that is still in effect when the checks begin. */
+export interface Mishap {
+  /** The codes of the findings that name it. */
+  readonly codes: readonly string[];
+  /** How long it lasts at least, if health stays green and every promise holds. */
+  readonly seconds?: number;
+  /** Does what the finding says and its commands cannot do. Also ends a mishap that did no harm. */
+  readonly byHand?: () => Promise<unknown> | void;
+}
+
+/** These describe the machine that runs the test, not the cluster. */
+const BUSY_MACHINE = ["slow-disk", "late-heartbeats", "clock-skew", "timeouts-too-short"];
+
+/** Any change of leader can cause these, so their commands are run after every step. */
+const AFTER_ELECTIONS = ["leader-held", "preferred-leader-backoff"];
+
+/** Stands for the errors that health prints in place of findings if no member responds. */
+export const NO_ENDPOINT = "no endpoint responds";
+
+/** The findings that neither the machine nor the chosen features explain. */
+function findingsOf(site: Site, { findings = [] }: Health) {
+  const chosen = site.tls === undefined && has(site, "fleet", "auth");
+  const explained = [...BUSY_MACHINE, ...(chosen ? ["peer-port-plain", "peer-port-open"] : [])];
+  return findings.filter(({ state }) => !explained.includes(state));
+}
+
+let markers = 0;
+
+class Promises {
+  #marker: Marker | undefined;
+  #brokenSince = new Map<string, number>();
+  /** The number of the application's writes that came before the marker. */
+  writes = 0;
+
+  /** Throws if one has been broken for too long. */
+  async hold(site: Site, health: Health): Promise<boolean> {
+    let promise: { name: string; graceSeconds?: number } = { name: "each endpoint serves" };
+    try {
+      const marker = (this.#marker ??= await this.#mark(site));
+      for (const each of PROMISES) {
+        promise = each;
+        if (each.applies?.(site) ?? true) await each.check(site, { marker, health });
+        this.#brokenSince.delete(each.name);
+      }
+      return true;
+    } catch (error) {
+      const { name, graceSeconds = GRACE_SECONDS } = promise;
+      const since = this.#brokenSince.get(name) ?? performance.now();
+      this.#brokenSince.set(name, since);
+      site.note(`green, and not yet true: ${name}: ${errorText(error).split("\n")[0]}`);
+      if (performance.now() - since <= graceSeconds * 1_000) return false;
+      throw new Violation(`green: ${name}`, errorText(error));
+    }
+  }
+
+  async #mark(site: Site): Promise<Marker> {
+    using connection = site.connect(site.hosts[0]!);
+    markers += 1;
+    const key = `/marker/${markers}`;
+    this.writes = Math.max(0, site.application.writes - 1);
+    return { key, revision: await connection.put(key), atMs: performance.now() };
+  }
+}
+
+/** Returns false if a member did not respond. */
+async function checkWrites(site: Site): Promise<boolean> {
+  for (const host of site.hosts) {
+    using connection = site.connect(host);
+    const difference = await site.application.difference(connection).catch(() => null);
+    if (difference === null) return false;
+    if (difference !== undefined)
+      throw new Violation("no write is lost", `h${host}: ${difference}`);
+  }
+  return true;
+}
+
+/** Returns once health is green and every promise holds, with the codes that named the mishap. */
+export async function check(site: Site, caused?: Mishap): Promise<string[]> {
+  let mishap = caused;
+  let named: string[] = [];
+  let promises = new Promises();
+  let since = performance.now();
+  for (; ; await sleep(POLL_MS)) {
+    const health = await site.health();
+    site.checkExits();
+    const findings = findingsOf(site, health);
+    const codes = health.members === undefined ? [NO_ENDPOINT] : findings.map(({ state }) => state);
+    const naming = mishap?.codes.filter((code) => codes.includes(code)) ?? [];
+    const commandsOf = (wanted: readonly string[]) =>
+      new Set(
+        findings.flatMap(({ state, commands = [] }) => (wanted.includes(state) ? commands : [])),
+      );
+    const isGreen = health.isHealthy && findings.length === 0;
+    const isWell = isGreen && (await promises.hold(site, health)) && (await checkWrites(site));
+    const elapsedMs = performance.now() - since;
+    if (!isGreen) {
+      promises = new Promises();
+      site.note(`not green: ${codes.join(", ")}`);
+    }
+
+    if (mishap === undefined && isWell) {
+      site.checkExits();
+      site.safeWrites = promises.writes;
+      return named;
+    }
+    if (mishap && (naming.length > 0 || (isWell && elapsedMs >= (mishap.seconds ?? 0) * 1_000))) {
+      named = naming;
+      if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
+      await mishap.byHand?.();
+      await site.sh(...commandsOf(naming));
+      [mishap, promises, since] = [undefined, new Promises(), performance.now()];
+    } else if (elapsedMs > WAIT_MS_MAX * (isGreen ? 2 : 1)) {
+      const failed = mishap
+        ? "a finding names the mishap"
+        : named.length > 0
+          ? "the remedy makes health green"
+          : "health becomes green";
+      const lines = findings.map((finding) => `${finding.state}: ${findingText(finding)}`);
+      throw new Violation(failed, lines.join("\n") || JSON.stringify(health));
+    } else if (mishap === undefined)
+      for (const each of commandsOf(AFTER_ELECTIONS)) await site.retry(each);
+  }
+}

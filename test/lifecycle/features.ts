@@ -1,0 +1,157 @@
+/** What a cluster can be set up with. To test a new feature, add a row here and its promise. */
+import type { Prng } from "#base";
+import type { Site } from "./site.ts";
+
+/** What the members run, oldest first. `current` is the program under test. */
+export const PROGRAMS = ["etcd", "0.2.0", "0.3.0", "current"] as const;
+export type Program = (typeof PROGRAMS)[number];
+
+export interface Setup {
+  readonly program: Program;
+  readonly members: number;
+  /** A feature that the program lacks is dormant until an upgrade. */
+  readonly features: readonly string[];
+}
+
+interface Feature {
+  readonly since: Program;
+  /** A cluster has at most one feature of a group. */
+  readonly group?: string;
+  /** It needs one of these. */
+  readonly needs?: readonly string[];
+  /** It is never dormant, and only a procedure of its own changes it. */
+  readonly isBasic?: boolean;
+  /** Server flags, with paths relative to the host's directory. */
+  readonly flags?: (host: number) => string;
+  /** Commands to run once all members have the flags. */
+  readonly on?: readonly string[];
+  /** Commands to run once no member has the flags. */
+  readonly off?: readonly string[];
+}
+
+const SERVER_CERTIFICATE = "--cert-file=../member/cert.pem --key-file=../member/key.pem";
+export const LOG_PERIOD_SECONDS = 4;
+const LOG_PERIOD = `--backup-log-period=${LOG_PERIOD_SECONDS}s`;
+export const BUCKET = "s3://bucket-1/prod";
+
+export const FEATURES: Readonly<Record<string, Feature>> = {
+  fleet: { since: "0.2.0", isBasic: true },
+  "own-ca": {
+    since: "etcd",
+    group: "tls",
+    isBasic: true,
+    flags: () =>
+      `${SERVER_CERTIFICATE} --trusted-ca-file=../trusted.pem --client-cert-auth ` +
+      "--client-crl-file=../revoked.crl --peer-cert-file=../member/cert.pem " +
+      "--peer-key-file=../member/key.pem --peer-trusted-ca-file=../trusted.pem " +
+      "--peer-client-cert-auth --peer-cert-allowed-cn=member",
+  },
+  secret: {
+    since: "0.3.0",
+    group: "tls",
+    isBasic: true,
+    flags: () => "--cluster-secret-file=../secret",
+  },
+  "server-certificate": { since: "0.3.0", needs: ["secret"], flags: () => SERVER_CERTIFICATE },
+  auth: {
+    since: "etcd",
+    on: [
+      "holdfast ctl user add root:root",
+      "holdfast ctl user grant-role root root",
+      "holdfast ctl role add app",
+      "holdfast ctl role grant-permission app readwrite / --prefix",
+      "holdfast ctl user add app:app",
+      "holdfast ctl user grant-role app app",
+      "holdfast ctl auth enable",
+      "export ETCDCTL_USER=root:root",
+    ],
+    off: [
+      "holdfast ctl auth disable",
+      "unset ETCDCTL_USER",
+      "holdfast ctl user delete root",
+      "holdfast ctl user delete app",
+      "holdfast ctl role delete app",
+    ],
+  },
+  quotas: {
+    since: "0.3.0",
+    on: [
+      "holdfast ctl quota set prefix /limited/ --bytes 1kB",
+      "holdfast ctl quota set user app --rate 200",
+    ],
+    off: ["holdfast ctl quota delete prefix /limited/", "holdfast ctl quota delete user app"],
+  },
+  "storage-quota": { since: "etcd", flags: () => "--quota-backend-bytes=8000000" },
+  compression: {
+    since: "0.3.0",
+    flags: () => "--value-compression",
+    off: ["holdfast ctl defrag"],
+  },
+  "memory-limit": { since: "0.3.0", flags: () => "--memory-limit=320MiB" },
+  priorities: { since: "0.3.0", flags: (host) => `--leader-priority=${100 - host}` },
+  "audit-file": {
+    since: "0.3.0",
+    group: "audit",
+    flags: () => "--audit-log=audit.log --audit-log-maxsize=1",
+  },
+  "audit-pipe": { since: "0.3.0", group: "audit", flags: () => "--audit-log=-" },
+  directory: {
+    since: "0.2.0",
+    group: "backups",
+    flags: () => `--backup-location=../backups ${LOG_PERIOD}`,
+  },
+  bucket: {
+    since: "0.3.0",
+    group: "backups",
+    flags: () => `--backup-location=${BUCKET} ${LOG_PERIOD}`,
+  },
+  proxy: { since: "0.3.0", needs: ["bucket"], flags: () => "" },
+  encryption: {
+    since: "0.3.0",
+    needs: ["directory", "bucket"],
+    flags: () => "--backup-encrypt-to=$(age-keygen -y key.txt)",
+  },
+};
+
+export function supports(program: Program, feature: string): boolean {
+  return PROGRAMS.indexOf(program) >= PROGRAMS.indexOf(FEATURES[feature]!.since);
+}
+
+/** Whether one of the features is chosen and not dormant. */
+export function has(setup: Setup, ...features: string[]): boolean {
+  return features.some((name) => setup.features.includes(name) && supports(setup.program, name));
+}
+
+export function active(setup: Setup): string[] {
+  return setup.features.filter((name) => has(setup, name));
+}
+
+export function isPossible({ program, features }: Setup): boolean {
+  return features.every((name) => {
+    const { group, needs, isBasic } = FEATURES[name]!;
+    const rivals = features.filter((other) => group && FEATURES[other]!.group === group);
+    const hasNeeds = needs?.some((needed) => features.includes(needed)) ?? true;
+    return rivals.length <= 1 && hasNeeds && (!isBasic || supports(program, name));
+  });
+}
+
+/** Adds the feature, or removes it. */
+export function toggled(setup: Setup, feature: string): Setup {
+  const others = setup.features.filter((name) => name !== feature);
+  return { ...setup, features: setup.features.includes(feature) ? others : [...others, feature] };
+}
+
+/** Small clusters are likelier, because they take less CPU time. */
+export function randomSetup(random: Prng, programs: readonly Program[] = PROGRAMS): Setup {
+  const program = random.chance(0.4) ? "current" : random.pick(programs);
+  const members = random.pick([1, 1, 1, 2, 3, 3, 3, 3, 3, 4, 5]);
+  for (;;) {
+    const features = Object.keys(FEATURES).filter(() => random.chance(0.55));
+    if (isPossible({ program, members, features })) return { program, members, features };
+  }
+}
+
+/** Runs the `on` or `off` commands of the features. */
+export async function switchFeatures(site: Site, features: string[], way: "on" | "off") {
+  for (const name of features) await site.sh(...(FEATURES[name]![way] ?? []));
+}

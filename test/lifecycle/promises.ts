@@ -1,0 +1,130 @@
+/** What must hold while `holdfast health` is green. Each is checked from outside, by its result. */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { METHODS } from "../harness/client.ts";
+import { Connection } from "./application.ts";
+import { has, LOG_PERIOD_SECONDS } from "./features.ts";
+import type { Health, Site } from "./site.ts";
+
+/** A write that was made after the step. */
+export interface Marker {
+  readonly key: string;
+  readonly revision: bigint;
+  readonly atMs: number;
+}
+
+interface Promised {
+  readonly name: string;
+  readonly applies?: (site: Site) => boolean;
+  /** How long health may stay green while it is broken: the time to notice, or to catch up. */
+  readonly graceSeconds?: number;
+  /** Throws if it is broken. */
+  readonly check: (site: Site, seen: { marker: Marker; health: Health }) => Promise<void> | void;
+}
+
+/** Runs a command as a service's user, in the group that may read the audit log. */
+const AS_SERVICE = "setpriv --reuid nobody --regid 4 --clear-groups";
+const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
+const REFUSAL = /user name is empty|No connection established|Connection dropped|E(CONNRESET|PIPE)/;
+
+async function succeeds(site: Site, command: string): Promise<string> {
+  const { code, stdout, stderr } = await site.try(command);
+  assert.ok(code === 0, `${command}: ${stderr || "fails"}`);
+  return stdout;
+}
+
+async function isRefusedEverywhere(site: Site, name: string | undefined): Promise<void> {
+  for (const host of site.hosts) {
+    using connection = new Connection(host, { ...(name && { name }), ca: site.caOf("root") });
+    const outcome = await connection.put("/intruder").then(() => "it can write", String);
+    assert.ok(REFUSAL.test(outcome), `at h${host}: ${outcome}`);
+  }
+}
+
+export const PROMISES: readonly Promised[] = [
+  {
+    name: "the hosts are the voters",
+    check(site, { health }) {
+      const roles = health.members?.map(({ name, role }) => (role === "learner" ? role : name));
+      assert.deepEqual(roles?.sort(), site.hosts.map((host) => `h${host}`).sort());
+    },
+  },
+  {
+    name: "each endpoint serves",
+    async check(site) {
+      for (const host of site.hosts) {
+        using connection = site.connect(host);
+        await connection.put("/probe");
+      }
+    },
+  },
+  {
+    name: "a stranger is refused",
+    applies: (site) => has(site, "auth", "own-ca", "secret"),
+    graceSeconds: 10,
+    check: (site) => isRefusedEverywhere(site, undefined),
+  },
+  {
+    name: "a revoked client is refused",
+    graceSeconds: 20,
+    async check(site) {
+      for (const name of site.revoked) await isRefusedEverywhere(site, name);
+    },
+  },
+  {
+    name: "a client that read its CA file at start can reconnect",
+    graceSeconds: 30,
+    async check(site) {
+      for (const host of site.hosts) {
+        using connection = new Connection(host, site.application.identity);
+        await connection.put("/probe");
+      }
+    },
+  },
+  {
+    name: "a client can read its certificate",
+    applies: (site) => site.clientTls !== undefined,
+    graceSeconds: 0,
+    check: async (site) => void (await succeeds(site, `${AS_SERVICE} cat app/*.pem`)),
+  },
+  {
+    name: "a prefix quota is enforced",
+    applies: (site) => has(site, "quotas"),
+    async check(site) {
+      using connection = site.connect(site.hosts.at(-1)!);
+      await assert.rejects(connection.put("/limited/large", "x".repeat(2_000)), /quota exceeded/);
+    },
+  },
+  {
+    name: "the audit log has the last write",
+    applies: (site) => has(site, "audit-file", "audit-pipe"),
+    async check(site, { marker }) {
+      const files = has(site, "audit-file") ? "audit*.log*" : "shipped";
+      for (const host of site.hosts) {
+        await succeeds(site, `${AS_SERVICE} grep -qF '"${marker.key}"' h${host}/${files}`);
+      }
+    },
+  },
+  {
+    name: "the preferred member leads",
+    applies: (site) => has(site, "priorities"),
+    check: (site, { health }) => assert.equal(health.leader, `h${site.hosts[0]}`),
+  },
+  {
+    name: "the backups restore the cluster's history",
+    applies: (site) => has(site, "directory", "bucket"),
+    graceSeconds: 100,
+    async check(site, { marker }) {
+      // A restore takes much CPU time, so wait until it can succeed.
+      await sleep(Math.max(0, marker.atMs + (LOG_PERIOD_SECONDS + 1) * 1_000 - performance.now()));
+      const verify = `holdfast utl backup verify ${site.backups} --scratch-dir scratch -w json`;
+      const restored = JSON.parse(await succeeds(site, verify)) as Record<string, number>;
+      const revision = BigInt(restored["revision"]!);
+      assert.ok(revision >= marker.revision, `they end at ${revision}, before ${marker.revision}`);
+      using connection = site.connect(site.hosts[0]!);
+      const range = { ...EVERYTHING, revision, countOnly: true };
+      const { count } = await connection.call(METHODS.range, range);
+      assert.equal(restored["keys"], Number(count), `their keys at revision ${revision} differ`);
+    },
+  },
+];

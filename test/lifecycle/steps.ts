@@ -1,0 +1,363 @@
+/** What an operator does to a cluster, and what happens to it. Every step is followed by the checks. */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Prng } from "#base";
+import { METHODS } from "../harness/client.ts";
+import type { Connection } from "./application.ts";
+import { type Mishap, NO_ENDPOINT } from "./checks.ts";
+import { FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } from "./features.ts";
+import * as manual from "./procedures.ts";
+import type { Site } from "./site.ts";
+
+export interface Step {
+  /** It also applies to etcd and to earlier releases, whose other faults are not under test. */
+  readonly isForAll?: boolean;
+  readonly applies?: (setup: Setup) => boolean;
+  /** The step has these variants for a cluster, as in `turn-on=auth`. It needs at least one. */
+  readonly variants?: (setup: Setup) => readonly string[];
+  /** `host` is a random one of the cluster's. */
+  readonly take: (
+    site: Site,
+    chosen: { host: number; variant: string; random: Prng },
+  ) => Promise<Mishap | void>;
+}
+
+const uses =
+  (...features: string[]) =>
+  (setup: Setup): boolean =>
+    has(setup, ...features);
+const toleratesLoss = ({ members }: Setup): boolean => members >= 3;
+
+/** The features that can be turned on, or off. */
+const switchable = (isOn: boolean) => (setup: Setup) =>
+  Object.keys(FEATURES).filter(
+    (name) =>
+      !FEATURES[name]!.isBasic && has(setup, name) === isOn && isPossible(toggled(setup, name)),
+  );
+const toggle: Step["take"] = (site, { variant }) =>
+  manual.changeFeatures(site, toggled(manual.setupOf(site), variant).features);
+
+const PROCEDURES: Readonly<Record<string, Step>> = {
+  migrate: {
+    isForAll: true,
+    applies: ({ program }) => program === "etcd",
+    take: (site) => manual.changeProgram(site, "current"),
+  },
+  "go-back": {
+    applies: (setup) => isPossible({ ...setup, program: "etcd" }),
+    take: (site) => manual.changeProgram(site, "etcd"),
+  },
+  upgrade: {
+    isForAll: true,
+    applies: ({ program }) => program !== "etcd" && program !== "current",
+    take: (site) => manual.changeProgram(site, "current"),
+  },
+  downgrade: {
+    variants: (setup) =>
+      PROGRAMS.slice(1, -1).filter((program) => isPossible({ ...setup, program })),
+    take: (site, { variant }) => manual.changeProgram(site, variant as Setup["program"]),
+  },
+  restart: {
+    applies: (setup) => toleratesLoss(setup) || has(setup, "fleet"),
+    take: manual.restartByCommand,
+  },
+  replace: {
+    isForAll: true,
+    applies: (setup) => toleratesLoss(setup) || has(setup, "fleet"),
+    take: (site, { host }) => manual.replace(site, host),
+  },
+  grow: { isForAll: true, applies: ({ members }) => members < 5, take: manual.grow },
+  shrink: {
+    applies: ({ members }) => members > 1,
+    take: (site, { host }) => manual.shrink(site, host),
+  },
+  adopt: {
+    applies: (setup) => !has(setup, "fleet"),
+    async take(site) {
+      site.features = [...site.features, "fleet"];
+      await site.restartAll();
+    },
+  },
+  "turn-on": { variants: switchable(false), take: toggle },
+  "turn-off": { variants: switchable(true), take: toggle },
+  "change-tls": {
+    variants: (setup) =>
+      has(setup, "server-certificate")
+        ? []
+        : has(setup, "secret")
+          ? ["none", "own-ca"]
+          : ["secret"],
+    take: (site, { variant }) => manual.changeTls(site, variant === "none" ? undefined : variant),
+  },
+  "rotate-secret": { applies: uses("secret"), take: manual.rotateSecret },
+  "rotate-ca": { applies: uses("own-ca"), take: manual.rotateCa },
+  "renew-certificate": {
+    applies: uses("secret", "own-ca"),
+    async take(site) {
+      await site.application.pause();
+      await site.issue("app");
+      await site.reconnectApplication();
+    },
+  },
+  revoke: {
+    applies: uses("secret", "own-ca"),
+    async take(site, { host }) {
+      const name = `former-${site.revoked.length}`;
+      await site.issue(name);
+      const files = `ETCDCTL_CERT=${name}/cert.pem ETCDCTL_KEY=${name}/key.pem`;
+      await site.sh(`${files} ETCDCTL_ENDPOINTS=${site.url(host, 2379)} holdfast ctl get /probe`);
+      const bySecret = `holdfast pki revoke --cert ${name}/cert.pem ${manual.PKI}`;
+      await site.sh(has(site, "secret") ? bySecret : `ca revoke ${name}`);
+      site.revoked.push(name);
+    },
+  },
+  "fill-audit-log": { applies: uses("audit-file"), take: (site) => logLongLines(site, 12) },
+  logrotate: {
+    applies: uses("audit-file"),
+    async take(site, { host }) {
+      const log = `h${host}/audit.log`;
+      await site.sh(
+        `mv ${log} ${log}.1 && install -m 0640 -g 4 /dev/null ${log}`,
+        `kill -HUP $(cat h${host}/pid)`,
+      );
+    },
+  },
+  undo: { take: manual.undo },
+  "restore-snapshot": { take: manual.restoreSnapshot },
+  "restore-backups": { applies: uses("directory", "bucket"), take: manual.restoreBackups },
+  recover: {
+    applies: ({ members }) => members > 1,
+    take: (site, { host }) => manual.recover(site, host),
+  },
+};
+
+/** Sends requests as root until one is refused. */
+async function flood(site: Site, what: string, send: (to: Connection, at: number) => unknown) {
+  site.record(`# A client ${what}, until it is refused.`);
+  using connection = site.connect(site.hosts[0]!);
+  for (let at = 0; at < 200; at += 1) {
+    const error = await Promise.try(send, connection, at).then(() => "", String);
+    if (/space exceeded|memory limit/.test(error)) return;
+  }
+}
+
+/** Each change adds 100 kB to the audit log. */
+async function logLongLines(site: Site, count: number): Promise<void> {
+  site.record(`# A client makes ${count} changes to a key of 100 kB.`);
+  using connection = site.connect(site.hosts[0]!);
+  for (let at = 0; at < count / 2; at += 1) {
+    const key = "/long/".padEnd(100_000, "x");
+    await connection.put(key);
+    await connection.call(METHODS.deleteRange, { key: Buffer.from(key) });
+  }
+}
+
+const BACKUP_CODES = ["backup-failing"];
+
+function bucketFault(fault: Parameters<NonNullable<Site["bucket"]>["front"]["inject"]>[1]): Step {
+  return {
+    applies: uses("bucket"),
+    async take(site) {
+      site.record(`# Every request to the bucket meets ${JSON.stringify(fault)}.`);
+      site.bucket!.front.inject(/./, fault, Infinity);
+      const byHand = (): void => {
+        site.record("# The bucket works again.");
+        site.bucket!.front.heal();
+      };
+      return { codes: BACKUP_CODES, byHand };
+    },
+  };
+}
+
+function proxyFault(mode: "resets" | "hangs"): Step {
+  const set = (site: Site, next: typeof mode | "works"): void => {
+    site.record(`# The proxy ${next}.`);
+    site.bucket!.setProxy(next);
+  };
+  return {
+    applies: uses("proxy"),
+    async take(site) {
+      set(site, mode);
+      return { codes: BACKUP_CODES, byHand: () => set(site, "works") };
+    },
+  };
+}
+
+const REPAIRS_ITSELF = ["empty", "rejoining", "rolled-back"];
+
+const MISHAPS: Readonly<Record<string, Step>> = {
+  kill: {
+    isForAll: true,
+    async take(site, { host }) {
+      await site.sh(`host kill h${host}`);
+      return {
+        codes: ["unreachable", NO_ENDPOINT],
+        byHand: () => site.sh(`host start h${host}`),
+      };
+    },
+  },
+  "crash-preferred": {
+    applies: (setup) => toleratesLoss(setup) && has(setup, "priorities"),
+    async take(site) {
+      const host = site.hosts[0]!;
+      for (let crashes = 0; crashes < 3; crashes += 1) {
+        await site.retry(
+          `curl -s 10.0.0.${host}:2381/metrics | grep -q '^etcd_server_is_leader 1'`,
+        );
+        await site.sh(`host kill h${host}`);
+        await site.ready(site.hosts[1]!);
+        await site.start([host]);
+      }
+      return { codes: ["preferred-leader-backoff"] };
+    },
+  },
+  wipe: {
+    applies: toleratesLoss,
+    async take(site, { host }) {
+      await site.sh(`host wipe h${host}`, `host start h${host}`);
+      return { codes: REPAIRS_ITSELF };
+    },
+  },
+  "roll-back": {
+    applies: toleratesLoss,
+    async take(site, { host }) {
+      await site.sh(`host copy h${host} h${host}/disk/old`);
+      await site.sleep(5);
+      await site.sh(`host wipe h${host}`, `mv h${host}/disk/old h${host}/disk/data`);
+      await site.sh(`host start h${host}`);
+      return { codes: REPAIRS_ITSELF };
+    },
+  },
+  // A copy of every machine is started for a test, on a network from which it reaches the backups.
+  clone: {
+    applies: ({ members }) => members <= 3,
+    async take(site) {
+      const each = (command: string) => site.hosts.map((host) => `host ${command}h${host}`);
+      await site.sh(...each("clone "), ...each("start clone-"));
+      const put = "ip netns exec clones holdfast ctl put /load/0 test";
+      await site.retry(put);
+      await site.sh(`for n in 1 2 3; do ${put}; sleep 2; done`, ...each("wipe clone-"));
+      return { codes: ["backup-diverged"] };
+    },
+  },
+  "cut-link": {
+    applies: ({ members }) => members > 1,
+    async take(site, { host, random }) {
+      const ends = `h${host} h${random.pick(site.hosts.filter((other) => other !== host))}`;
+      await site.sh(`host cut ${ends}`);
+      const codes = ["peer-disconnected", "isolated", "no-quorum"];
+      return { codes, seconds: 30, byHand: () => site.sh(`host heal ${ends}`) };
+    },
+  },
+  "fill-prefix": {
+    applies: uses("quotas"),
+    async take(site) {
+      await site.sh(`holdfast ctl put /limited/full $(printf %0987d 0)`);
+      const byHand = () => site.sh("holdfast ctl del /limited/ --prefix");
+      return { codes: ["prefix-quota-full"], seconds: 30, byHand };
+    },
+  },
+  "fill-store": {
+    applies: uses("storage-quota"),
+    async take(site) {
+      await flood(site, "overwrites a large value", (to) => to.put("/junk", randomBytes(500_000)));
+      return { codes: ["quota-exceeded"], byHand: () => site.sh("holdfast ctl del /junk") };
+    },
+  },
+  "fill-key-index": {
+    applies: (setup) => has(setup, "memory-limit") && !has(setup, "storage-quota"),
+    async take(site) {
+      await flood(site, "creates long keys under /junk/", (to, at) => {
+        const keyOf = (number: number) => Buffer.from(`/junk/${at}/${number}/`.padEnd(8_000, "k"));
+        const success = Array.from({ length: 100 }, (_, n) => ({ put: { key: keyOf(n) } }));
+        return to.call(METHODS.txn, { success });
+      });
+      const byHand = () => site.sh("holdfast ctl del /junk/ --prefix");
+      return { codes: ["key-index-full"], byHand };
+    },
+  },
+  "leak-watches": {
+    applies: uses("memory-limit"),
+    async take(site, { host }) {
+      site.record(`# A client opens watches with long keys at h${host}, and cancels none.`);
+      const connection = site.connect(host);
+      const stream = await connection.watch();
+      const isRefused = () => stream.status !== undefined || stream.received.at(-1)?.canceled;
+      for (let count = 1; count <= 20_000 && !isRefused(); count += 1) {
+        stream.send({ create: { key: Buffer.from(`/${count}/`.padEnd(16_000, "x")) } });
+        while (stream.received.length < count - 100 && !isRefused()) await sleep(10);
+      }
+      const byHand = (): void => {
+        site.record("# That client stops.");
+        stream.cancel();
+        connection[Symbol.dispose]();
+      };
+      return { codes: ["memory-nearly-used"], seconds: 5, byHand };
+    },
+  },
+  "fill-disk": {
+    async take(site, { host }) {
+      const disk = `h${host}/disk`;
+      await site.sh(
+        `mount -o remount,size=$(($(df -m --output=used ${disk} | tail -1) + 128))M ${disk}`,
+        `fallocate -l 112M ${disk}/junk`,
+      );
+      const byHand = () => site.sh(`rm ${disk}/junk && mount -o remount,size=8G ${disk}`);
+      return { codes: ["disk-full"], seconds: 30, byHand };
+    },
+  },
+  "bucket-fails": bucketFault({ kind: "error", status: 403, code: "AccessDenied" }),
+  "bucket-hangs": bucketFault({ kind: "hang" }),
+  "proxy-resets": proxyFault("resets"),
+  "proxy-hangs": proxyFault("hangs"),
+  "lose-backups": {
+    applies: uses("directory", "bucket"),
+    async take(site) {
+      if (has(site, "directory")) await site.retry("rm -rf backups/*");
+      else {
+        site.record("# Every object in the bucket is deleted.");
+        await site.bucket!.delete(/./);
+      }
+      return { codes: BACKUP_CODES };
+    },
+  },
+  "audit-reader-fails": {
+    applies: uses("audit-pipe"),
+    async take(site, { host }) {
+      await site.sh(`kill $(cat h${host}/reader)`);
+      return { codes: ["audit-log-failing"], byHand: () => site.sh(`host reader h${host}`) };
+    },
+  },
+  "audit-reader-hangs": {
+    applies: uses("audit-pipe"),
+    async take(site, { host }) {
+      await site.sh(`kill -STOP $(cat h${host}/reader)`);
+      await logLongLines(site, 2);
+      const byHand = () => site.sh(`kill -CONT $(cat h${host}/reader)`);
+      return { codes: ["audit-log-failing"], byHand };
+    },
+  },
+  "expire-certificate": {
+    applies: uses("secret", "own-ca"),
+    async take(site) {
+      const reissue = async (seconds?: number): Promise<void> => {
+        await site.application.pause();
+        await site.issue("app", seconds);
+        await site.sh("chown -R nobody app");
+        await site.reconnectApplication();
+      };
+      await reissue(30);
+      return { codes: ["client-certificate-expiring"], seconds: 35, byHand: reissue };
+    },
+  },
+};
+
+export const STEPS: Readonly<Record<string, Step>> = { ...PROCEDURES, ...MISHAPS };
+
+/** The steps that can be taken now, each as NAME or NAME=VARIANT. */
+export function possibleSteps(setup: Setup): string[] {
+  return Object.entries(STEPS).flatMap(([name, { isForAll, applies, variants }]) => {
+    if ((setup.program !== "current" && !isForAll) || applies?.(setup) === false) return [];
+    return variants?.(setup).map((variant) => `${name}=${variant}`) ?? [name];
+  });
+}
