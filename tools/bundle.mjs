@@ -31,6 +31,8 @@ const ENTRIES = [
   "storage/backend/prefetch-thread.js",
   "cluster/backup/reader-thread.js",
   "cluster/backup/codec-thread.js",
+  "foundation/s3/store-thread.js",
+  "api/tracing/exporter-thread.js",
 ];
 
 /** V8 keeps the source text in memory, so comments are dropped and the rest is made ASCII. */

@@ -38,7 +38,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   prometheus: { uses: ["base"] },
   scheduler: { uses: ["base", "io"] },
   schema: { uses: ["base"] },
-  s3: { uses: ["base", "io", "host"], ...PROCESS },
+  thread: { uses: ["base", "io"], ...PROCESS },
+  s3: { uses: ["base", "io", "host", "thread"], ...PROCESS },
 
   raft: { only: ["base", "errors", "wire", "io"] },
   http2: { only: ["base", "errors", "io"] },
@@ -78,7 +79,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   gateway: { only: ["base", "errors", "io", "scheduler", "grpc"] },
   load: { only: ["base", "errors", "io", "runbook", "grpc"] },
   profiling: { only: ["base", "io"], ...PROCESS },
-  tracing: { only: ["base", "errors", "io", "grpc"], touchesWorld: true },
+  tracing: { only: ["base", "errors", "io", "thread", "grpc"], ...PROCESS },
   v2http: { uses: ["audit", "load"], never: API },
   "metrics-and-probes": { uses: ["load"], never: API },
 
@@ -153,6 +154,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/programs/server/startup/diagnostics.ts":
     "test/e2e/pprof.test.ts and tracing.test.ts give its flags",
+  "src/foundation/s3/store-thread.ts": "src/foundation/s3/thread-store.test.ts runs it",
+  "src/api/tracing/exporter-thread.ts": "test/e2e/tracing.test.ts runs it against a collector",
   "src/api/tracing/tracing.ts": "test/e2e/tracing.test.ts runs it against a collector",
   "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
   "src/programs/server/startup/early-callers.ts":

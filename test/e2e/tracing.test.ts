@@ -43,6 +43,7 @@ test("tracing: the caller's trace continues on a leader and a follower", { skip 
   const received = await startCollector(t, port);
   const cluster = await Cluster.start("holdfast", { members: 2, flags: flagsFor(port) });
   t.after(() => cluster.dispose());
+  for (const member of cluster.members) await member.says(/distributed tracing is enabled/);
   const write = "(queue raft(disk) apply_wait apply)";
   const expected = new Map<string, string>();
   const beforeUs = (Date.now() - 10) * 1_000;
@@ -121,6 +122,10 @@ test("tracing: an absent collector → a warning; it gets later spans", { skip }
   await server.says(/dropped trace spans.*ECONNREFUSED/);
   const metrics = await http(`${server.url}/metrics`);
   assert.match(metrics.body, /^holdfast_trace_spans_dropped_total [1-9]/m);
+  assert.match(
+    (await http(`${server.url}/health/details`)).body,
+    /"tracing-failing".*ECONNREFUSED/,
+  );
   const received = await startCollector(t, port);
   const body = JSON.stringify({ key: "YQ==" });
   await poll("a span of the gateway's call", async () => {
@@ -153,12 +158,15 @@ test("tracing: OTEL_* variables → mutual TLS and resource attributes", { skip 
       OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE: pki.caFile,
       OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE: certFile,
       OTEL_EXPORTER_OTLP_CLIENT_KEY: keyFile,
+      // As in etcd, a collector on this host is reached without the proxy.
+      https_proxy: `http://127.0.0.1:${await freePort()}`,
       OTEL_RESOURCE_ATTRIBUTES: "k8s.pod.name=a%20b,service.name=overridden",
     },
   });
   t.after(() => server.dispose());
   const client = new TestClient(server.address);
   t.after(() => client.close());
+  await server.says(/distributed tracing is enabled/);
   await client.call(METHODS.put, PAIR, newTrace());
   await server.stop();
   await poll("a span", () => received().length > 0);

@@ -22,6 +22,10 @@ export interface RecordedCall {
   readonly stages: readonly Stage[];
 }
 
+export function spanCountOf({ stages }: RecordedCall): number {
+  return 1 + stages.length + stages.filter(({ child }) => child !== undefined).length;
+}
+
 export interface RecorderOptions {
   readonly clock: Clock;
   readonly timeline: LogTimeline;

@@ -3,10 +3,20 @@
  * has a key, a value, a user or an error's text, which can name a key.
  */
 import { Code } from "#errors";
-import type { Clock } from "#io";
-import { type Context, SpanKind, SpanStatusCode, trace, type Tracer } from "@opentelemetry/api";
-import { millisToHrTime } from "@opentelemetry/core";
-import type { RecordedCall, Stage } from "./call-recorder.ts";
+import {
+  type Context,
+  ROOT_CONTEXT,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+  type Tracer,
+} from "@opentelemetry/api";
+import { millisToHrTime, TraceState } from "@opentelemetry/core";
+import { detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
+import { AlwaysOnSampler, type ReadableSpan, TracerProvider } from "@opentelemetry/sdk-trace";
+import type { TracedCall } from "./call-queue.ts";
+import type { Stage } from "./call-recorder.ts";
+import type { SampledParent } from "./sampling.ts";
 
 const CODE_NAMES = new Map<number, string>(
   Object.entries(Code).map(([name, code]) => [code, name]),
@@ -22,50 +32,72 @@ const SERVER_ERRORS: ReadonlySet<number> = new Set([
   Code.DATA_LOSS,
 ]);
 
-/** The wall clock has whole milliseconds, so a smaller difference is no sign that it was set. */
-const CLOCK_STEP_MS_MIN = 2;
-
-export function spanCountOf({ stages }: RecordedCall): number {
-  return 1 + stages.length + stages.filter(({ child }) => child !== undefined).length;
-}
-
 export class CallSpans {
   readonly #tracer: Tracer;
-  readonly #clock: Clock;
-  /** The wall time at which the monotonic clock read 0. */
-  #originMs = performance.timeOrigin;
+  readonly #ended: ReadableSpan[] = [];
 
-  constructor(tracer: Tracer, clock: Clock) {
-    this.#tracer = tracer;
-    this.#clock = clock;
+  /** An empty `instanceId` is left out. */
+  constructor({ serviceName, instanceId }: { serviceName: string; instanceId: string }) {
+    const service = resourceFromAttributes({
+      "service.name": serviceName,
+      ...(instanceId !== "" && { "service.instance.id": instanceId }),
+    });
+    const collect = {
+      onStart: () => {},
+      onEnd: (span: ReadableSpan) => void this.#ended.push(span),
+      forceFlush: () => Promise.resolve(),
+      shutdown: () => Promise.resolve(),
+    };
+    this.#tracer = new TracerProvider({
+      // As in etcd, the flags override OTEL_RESOURCE_ATTRIBUTES.
+      resource: detectResources({ detectors: [envDetector] }).merge(service),
+      // Only calls that `sampledParentOf` has chosen get this far.
+      sampler: new AlwaysOnSampler(),
+      spanProcessors: [collect],
+    }).getTracer("holdfast");
   }
 
-  /** Builds and ends `spanCountOf(call)` spans. `path` is the gRPC method's. */
-  emit(path: string, parent: Context, call: RecordedCall): void {
-    const originMs = this.#clock.wallMs() - this.#clock.monotonicMs();
-    if (Math.abs(originMs - this.#originMs) >= CLOCK_STEP_MS_MIN) this.#originMs = originMs;
-    const name = path.slice(1);
+  /** Builds `spanCountOf(call)` spans for each call. */
+  of(calls: readonly TracedCall[]): ReadableSpan[] {
+    for (const call of calls) this.#emit(call);
+    return this.#ended.splice(0);
+  }
+
+  #emit(call: TracedCall): void {
+    const { originMs } = call;
+    const name = call.path.slice(1);
     const attributes = {
       "rpc.system.name": "grpc",
       "rpc.method": name,
       "rpc.response.status_code": CODE_NAMES.get(call.code),
     };
-    const options = { kind: SpanKind.SERVER, startTime: this.#timeOf(call.startMs), attributes };
-    const span = this.#tracer.startSpan(name, options, parent);
+    const parent = contextOf(call.parent);
+    const startTime = millisToHrTime(originMs + call.startMs);
+    const span = this.#tracer.startSpan(
+      name,
+      { kind: SpanKind.SERVER, startTime, attributes },
+      parent,
+    );
     if (SERVER_ERRORS.has(call.code)) span.setStatus({ code: SpanStatusCode.ERROR });
     const context = trace.setSpan(parent, span);
-    for (const stage of call.stages) this.#emitStage(stage, context);
-    span.end(this.#timeOf(call.endMs));
+    for (const stage of call.stages) this.#emitStage(stage, originMs, context);
+    span.end(millisToHrTime(originMs + call.endMs));
   }
 
-  #emitStage({ name, startMs, endMs, attributes = {}, child }: Stage, parent: Context): void {
-    const options = { startTime: this.#timeOf(startMs), attributes };
+  #emitStage(stage: Stage, originMs: number, parent: Context): void {
+    const { name, startMs, endMs, attributes = {}, child } = stage;
+    const options = { startTime: millisToHrTime(originMs + startMs), attributes };
     const span = this.#tracer.startSpan(name, options, parent);
-    if (child !== undefined) this.#emitStage(child, trace.setSpan(parent, span));
-    span.end(this.#timeOf(endMs));
+    if (child !== undefined) this.#emitStage(child, originMs, trace.setSpan(parent, span));
+    span.end(millisToHrTime(originMs + endMs));
   }
+}
 
-  #timeOf(monotonicMs: number): [number, number] {
-    return millisToHrTime(this.#originMs + monotonicMs);
-  }
+function contextOf({ span, state }: SampledParent): Context {
+  if (span === undefined) return ROOT_CONTEXT;
+  return trace.setSpanContext(ROOT_CONTEXT, {
+    ...span,
+    isRemote: true,
+    ...(state !== undefined && { traceState: new TraceState(state) }),
+  });
 }

@@ -4,7 +4,7 @@ import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
 import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
 
 /** The collector gets this long for a batch, which is then dropped. */
-const EXPORT_MS_MAX = 10_000;
+export const EXPORT_MS_MAX = 10_000;
 const PREFIX = "OTEL_EXPORTER_OTLP_";
 
 export type ReadFile = (path: string) => Buffer;
@@ -14,7 +14,6 @@ export class ExporterSettingError extends Error {}
 
 /** Connects only when there are spans to send. Throws ExporterSettingError. */
 export function openExporter(address: string, read: ReadFile): OTLPTraceExporter {
-  // This also loads grpc-js now, and not while clients are served.
   const options = { url: address, credentials: credentialsOf(read), timeoutMillis: EXPORT_MS_MAX };
   try {
     return new OTLPTraceExporter(options);

@@ -1,3 +1,2 @@
 /** Sends OpenTelemetry traces of gRPC calls. Import it on demand: its packages are large. */
 export { Tracing, type TracingSettings } from "./tracing.ts";
-export { ExporterSettingError } from "./exporter.ts";

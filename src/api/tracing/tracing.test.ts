@@ -1,16 +1,20 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { ManualTime } from "#fakes";
 import type { LogFields, Logger } from "#io";
-import { ROOT_CONTEXT, trace } from "@opentelemetry/api";
 import { hrTimeToMilliseconds } from "@opentelemetry/core";
-import { type ReadableSpan, type SpanExporter, TracerProvider } from "@opentelemetry/sdk-trace";
+import {
+  CallQueue,
+  type CallQueueOptions,
+  QUEUED_SPANS_MAX,
+  type TracedCall,
+} from "./call-queue.ts";
 import { CallRecorder, type RecordedCall, STAGES_MAX, type Stage } from "./call-recorder.ts";
 import { CallSpans } from "./call-spans.ts";
 import { ExporterSettingError, openExporter } from "./exporter.ts";
 import { BATCHES_MAX, LogTimeline } from "./log-timeline.ts";
 import { sampledParentOf } from "./sampling.ts";
-import { QUEUED_SPANS_MAX, SpanQueue } from "./span-queue.ts";
 
 function setUp() {
   const time = { nowMs: 0, originMs: 1_000_000 };
@@ -102,7 +106,7 @@ test("sampledParentOf: a valid traceparent decides, and otherwise the rate", () 
   const sample = (header: string | undefined, perMillion: number, random = 0.25) => {
     const metadata = (name: string) => (name === "traceparent" ? header : undefined);
     const parent = sampledParentOf({ metadata }, perMillion, () => random);
-    return parent && (trace.getSpanContext(parent)?.traceId ?? "new");
+    return parent && (parent.span?.traceId ?? "new");
   };
   assert.equal(sample(`00-${id}-00f067aa0ba902b7-01`, 0), id);
   assert.equal(sample(`00-${id}-00f067aa0ba902b7-03`, 0), id);
@@ -128,29 +132,26 @@ test("openExporter: TLS files that cannot be used → an error, never plain text
   }
 });
 
-function exportTo(exporter: SpanExporter["export"]) {
+function sendTo(send: CallQueueOptions["send"]) {
   const { time, clock } = setUp();
+  const timers = new ManualTime(0);
   const warnings: unknown[] = [];
   const logger = { warn: (_: string, fields: LogFields) => warnings.push(fields["dropped-total"]) };
-  const shutdown = (): Promise<void> => Promise.resolve();
-  const queue = new SpanQueue({ export: exporter, shutdown }, clock, logger as unknown as Logger);
-  const tracer = new TracerProvider({ spanProcessors: [queue.processor] }).getTracer("test");
-  const spans = new CallSpans(tracer, clock);
+  const queue = new CallQueue({ clock, timers, logger: logger as unknown as Logger, send });
   const emit = (): boolean => {
-    if (!queue.reserve(1)) return false;
-    spans.emit("/S/M", ROOT_CONTEXT, { code: 0, startMs: 5, endMs: 7, stages: [] });
-    return true;
+    const { lost } = queue;
+    queue.add("/S/M", {}, { code: 0, startMs: 5, endMs: 7, stages: [] });
+    return queue.lost === lost;
   };
-  return { time, queue, warnings, emit };
+  return { time, timers, queue, warnings, emit };
 }
 
-test("SpanQueue: a stalled collector → a full queue and a warning a minute, until it is back", async () => {
-  const stalled: Parameters<SpanExporter["export"]>[1][] = [];
+test("CallQueue: a stalled collector → a full queue and a warning a minute, until it is back", async () => {
+  const back = Promise.withResolvers<undefined>();
   let sent = 0;
-  const { time, queue, warnings, emit } = exportTo((spans, done) => {
-    if (sent === 0) stalled.push(done);
-    else done({ code: 0 });
-    sent += spans.length;
+  const { time, queue, warnings, emit } = sendTo((calls) => {
+    sent += calls.length;
+    return back.promise;
   });
   let admitted = 0;
   while (emit()) admitted += 1;
@@ -159,24 +160,37 @@ test("SpanQueue: a stalled collector → a full queue and a warning a minute, un
   time.nowMs += 60_000;
   emit();
   assert.deepEqual(warnings, [1, 3]);
-  for (const done of stalled) done({ code: 0 });
-  await queue.processor.forceFlush();
+  assert.match(queue.problem ?? "", /more slowly/);
+  back.resolve(undefined);
+  await queue.flush();
   assert.equal(sent, admitted);
   assert.ok(emit());
-  await queue.processor.shutdown();
+  time.nowMs += 60_000;
+  assert.equal(queue.problem, undefined);
+});
+
+test("CallQueue: a batch is lost → a problem until the next one arrives", async () => {
+  const outcomes = ["refused", undefined];
+  const { timers, queue, emit } = sendTo(() => Promise.resolve(outcomes.shift()));
+  emit();
+  await assert.rejects(queue.flush(), /refused/);
+  assert.deepEqual([queue.problem, queue.lost], ["refused", 1]);
+  emit();
+  timers.advance(5_000);
+  assert.deepEqual(outcomes, []);
+  await queue.flush();
+  assert.deepEqual([queue.problem, queue.lost], [undefined, 1]);
 });
 
 test("CallSpans: the wall clock is set → later spans follow it", async () => {
-  const spans: ReadableSpan[] = [];
-  const { time, queue, emit } = exportTo((batch, done) => {
-    spans.push(...batch);
-    done({ code: 0 });
-  });
+  const calls: TracedCall[] = [];
+  const { time, queue, emit } = sendTo((batch) => Promise.resolve(void calls.push(...batch)));
   for (const stepMs of [0, 1, 5_000]) {
     time.originMs += stepMs;
     emit();
   }
-  await queue.processor.shutdown();
+  await queue.flush();
+  const spans = new CallSpans({ serviceName: "etcd", instanceId: "" }).of(calls);
   const starts = spans.map(({ startTime }) => hrTimeToMilliseconds(startTime));
   assert.deepEqual(starts, [1_000_005, 1_000_005, 1_005_006]);
 });

@@ -1,19 +1,19 @@
 /**
- * Traces a member's gRPC calls, and sends the spans over OTLP. It registers nothing globally, so a
- * program that embeds a member keeps its own OpenTelemetry setup.
+ * Traces a member's gRPC calls. The main thread only notes their times. A supervised thread
+ * (exporter-thread.ts) builds the spans and sends them over OTLP. Nothing is registered globally,
+ * so a program that embeds a member keeps its own OpenTelemetry setup.
  */
 import { errorText } from "#base";
 import type { Method, MethodTable, ServerStream } from "#grpc";
 import type { Clock, Logger, Timers } from "#io";
-import { detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
-import { AlwaysOnSampler, type SpanExporter, TracerProvider } from "@opentelemetry/sdk-trace";
+import { SupervisedThread, type ThreadMonitor } from "#thread";
+import { CallQueue, type TracedCall } from "./call-queue.ts";
 import { CallRecorder } from "./call-recorder.ts";
-import { CallSpans, spanCountOf } from "./call-spans.ts";
-import { openExporter, type ReadFile } from "./exporter.ts";
+import type { ExporterReply, ExporterThreadData } from "./exporter-thread.ts";
 import { LogTimeline } from "./log-timeline.ts";
 import { sampledParentOf } from "./sampling.ts";
-import { SpanQueue } from "./span-queue.ts";
 
+const HEAP_MB = 128;
 /** A stopping member waits this long for the collector to take the last spans. */
 const FLUSH_MS_MAX = 1_000;
 
@@ -30,8 +30,9 @@ export interface TracingEnvironment {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** Reads the TLS files, once. */
-  readonly readFile: ReadFile;
+  readonly threads: ThreadMonitor;
+  /** The collector is reached without the proxy that the environment names. */
+  readonly isDirect: boolean;
 }
 
 export class Tracing {
@@ -39,35 +40,45 @@ export class Tracing {
   readonly timeline: LogTimeline;
   readonly #environment: TracingEnvironment;
   readonly #samplesPerMillion: number;
-  readonly #exporter: SpanExporter;
-  readonly #queue: SpanQueue;
-  readonly #spans: CallSpans;
+  readonly #queue: CallQueue;
+  readonly #thread: SupervisedThread<readonly TracedCall[], ExporterReply>;
+  /** Ends the wait for the batch that the thread has. */
+  #settle: ((error: string | undefined) => void) | undefined;
+  #settingError: string | undefined;
 
-  /** Connects to the collector only when there are spans to send. Throws ExporterSettingError. */
+  /** Connects to the collector only when there are spans to send. */
   constructor(settings: TracingSettings, environment: TracingEnvironment) {
-    const { address, serviceName, instanceId, samplesPerMillion } = settings;
-    const { clock, logger } = environment;
+    const { clock, timers, logger, threads, isDirect } = environment;
     this.#environment = environment;
-    this.#samplesPerMillion = samplesPerMillion;
+    this.#samplesPerMillion = settings.samplesPerMillion;
     this.timeline = new LogTimeline(clock);
-    this.#exporter = openExporter(address, environment.readFile);
-    this.#queue = new SpanQueue(this.#exporter, clock, logger);
-    const service = resourceFromAttributes({
-      "service.name": serviceName,
-      ...(instanceId !== "" && { "service.instance.id": instanceId }),
+    this.#queue = new CallQueue({ clock, timers, logger, send: (calls) => this.#send(calls) });
+    const fields = { address: settings.address, "sampling-rate": settings.samplesPerMillion };
+    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
+    this.#thread = new SupervisedThread({
+      feature: "trace exporter",
+      url: new URL(`./exporter-thread.${suffix}`, import.meta.url),
+      workerData: (): ExporterThreadData => ({ ...settings, isDirect }),
+      heapMb: HEAP_MB,
+      monitor: threads,
+      onMessage: (reply) => {
+        if (reply === "ready") logger.info("distributed tracing is enabled", fields);
+        else if ("settingError" in reply) this.#giveUp(reply.settingError);
+        else this.#settle?.(reply.error);
+      },
+      onFailure: ({ message }) => this.#settle?.(message),
     });
-    const provider = new TracerProvider({
-      // As in etcd, the flags override OTEL_RESOURCE_ATTRIBUTES.
-      resource: detectResources({ detectors: [envDetector] }).merge(service),
-      // Only calls that `sampledParentOf` has chosen get this far.
-      sampler: new AlwaysOnSampler(),
-      spanProcessors: [this.#queue.processor],
-    });
-    this.#spans = new CallSpans(provider.getTracer("holdfast"), clock);
+    // A variable that cannot be used is reported now, and not with the first span.
+    this.#thread.start();
   }
 
   get droppedSpans(): number {
     return this.#queue.lost;
+  }
+
+  /** Why spans do not reach the collector at present. */
+  get problem(): string | undefined {
+    return this.#settingError ?? this.#queue.problem;
   }
 
   /** The same methods, which now give each sampled call a `trace`. */
@@ -83,6 +94,7 @@ export class Tracing {
   }
 
   #sample(call: ServerStream, hasStages: boolean): void {
+    if (this.#settingError !== undefined) return;
     const parent = sampledParentOf(call, this.#samplesPerMillion);
     if (parent === undefined) return;
     const { clock } = this.#environment;
@@ -91,11 +103,27 @@ export class Tracing {
       timeline: this.timeline,
       startMs: call.startMs ?? clock.monotonicMs(),
       hasStages,
-      onEnded: (recorded) => {
-        if (this.#queue.reserve(spanCountOf(recorded)))
-          this.#spans.emit(call.path, parent, recorded);
-      },
+      onEnded: (recorded) => this.#queue.add(call.path, parent, recorded),
     });
+  }
+
+  #send(calls: readonly TracedCall[]): Promise<string | undefined> {
+    return new Promise((resolve) => {
+      this.#settle = resolve;
+      if (this.#thread.post(calls)) return;
+      resolve(this.#settingError ?? this.#thread.failure?.message ?? "tracing has stopped");
+    });
+  }
+
+  /** As in etcd, a bad variable does not stop the member. */
+  #giveUp(error: string): void {
+    this.#environment.logger.warn("no traces are sent; correct the variable and restart", {
+      error,
+    });
+    this.#settingError = error;
+    this.#queue.clear();
+    this.#settle?.(error);
+    void this.#thread.close();
   }
 
   /** Sends the queued spans, for at most `FLUSH_MS_MAX`. Call it after the last call has ended. */
@@ -104,21 +132,16 @@ export class Tracing {
     const outcome = Promise.withResolvers<void>();
     const tooSlow = (): void => outcome.reject(new Error(`no response in ${FLUSH_MS_MAX} ms`));
     const timer = timers.after(FLUSH_MS_MAX, tooSlow);
-    this.#flush().then(outcome.resolve, outcome.reject);
+    this.#thread.keepAlive(true);
+    this.#queue.flush().then(outcome.resolve, outcome.reject);
     try {
       await outcome.promise;
     } catch (error) {
       logger.warn("the collector did not take the last trace spans", { error: errorText(error) });
     }
     timer.cancel();
-  }
-
-  async #flush(): Promise<void> {
-    try {
-      await this.#queue.processor.shutdown();
-    } finally {
-      // The processor does not shut its exporter down after a failed flush.
-      await this.#exporter.shutdown();
-    }
+    this.#queue.clear();
+    // The thread may be in a name lookup, which nothing can interrupt.
+    void this.#thread.close();
   }
 }

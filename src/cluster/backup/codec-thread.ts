@@ -1,7 +1,7 @@
 /** The worker thread of thread-codec.ts. Runs any number of streams at once. */
 import { type MessagePort, parentPort } from "node:worker_threads";
 import { errorText } from "#base";
-import { receiveChunks, sendChunks } from "./chunk-port.ts";
+import { receiveChunks, sendChunks } from "#thread";
 import { type DecodeOptions, type EncodeOptions, inlineCodec, Undecodable } from "./codec.ts";
 
 export type CodecJob = { readonly encode: EncodeOptions } | { readonly decode: DecodeOptions };

@@ -2,6 +2,7 @@
 import { errorText, mistypedPath } from "#base";
 import type { Disk, Logger, ObjectStore } from "#io";
 import { isS3Url, parseS3Url } from "#s3/location";
+import type { ThreadMonitor } from "#thread";
 import { checkRecipients, readIdentities } from "./age-keys.ts";
 import { type Codec, Undecodable } from "./codec.ts";
 import { DirectoryStore } from "./directory-store.ts";
@@ -31,6 +32,8 @@ const TOOL_FLAGS: FlagNames = { identity: "--identity", instanceMetadata: "--ins
 export interface LocationOptions extends LocationAccess {
   readonly disk: Disk;
   readonly logger?: Logger;
+  /** If given, a bucket's client runs on a supervised thread, and cannot end the process. */
+  readonly threads?: ThreadMonitor;
   /** For new files. The default, "auto", is zstd in a bucket and none in a directory. */
   readonly compression?: "auto" | "zstd" | "none";
   /** The age recipients of new files. */
@@ -129,10 +132,13 @@ export async function openLocation(
   const isCompressed = compression === "auto" ? isS3Url(text) : compression === "zstd";
   const coding = { isCompressed, recipients, identities, identityFlag: flagNames.identity };
   if (!isS3Url(text)) return new BackupLocation(new DirectoryStore(disk, text), coding);
-  const { openS3Store } = await import("#s3");
-  const { env = {}, logger: log, allowsInstanceMetadata } = options;
+  const { env = {}, logger: log, allowsInstanceMetadata, threads } = options;
   const instanceMetadataFlag = flagNames.instanceMetadata;
-  const store = openS3Store(text, { env, log, allowsInstanceMetadata, instanceMetadataFlag });
+  const access = { env, log, allowsInstanceMetadata, instanceMetadataFlag };
+  const store =
+    threads === undefined
+      ? (await import("#s3")).openS3Store(text, access)
+      : (await import("#s3/thread")).openThreadS3Store(text, access, threads);
   return new BackupLocation(store, coding);
 }
 

@@ -1,6 +1,6 @@
 /** Runs codec.ts in a worker thread (codec-thread.ts), which starts with the first stream. */
 import { MessageChannel, Worker } from "node:worker_threads";
-import { receiveChunks, sendChunks } from "./chunk-port.ts";
+import { receiveChunks, sendChunks } from "#thread";
 import { type Codec, type DecodeOptions, type EncodeOptions, Undecodable } from "./codec.ts";
 import type { CodecJob } from "./codec-thread.ts";
 

@@ -99,6 +99,21 @@ export const RESOURCE_STATES = {
         `a test restore) and move ${others.join(", ")} out of the location; keep those files if ` +
         "you may need a state from before the copy was made",
     ),
+  "tracing-failing": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its trace spans are dropped: ${cause}`,
+      "its traces are incomplete",
+      "check the collector at --distributed-tracing-address, or sample less; restart the member " +
+        "only after changing a flag or an OTEL_ variable",
+    ),
+  "thread-failed": (facts: Facts<{ feature: string; cause: string; failures: number }>) =>
+    warning(
+      `its ${facts.feature} thread has failed ` +
+        `${facts.failures === 1 ? "once" : `${facts.failures} times`}: ${facts.cause}`,
+      "that feature pauses until the thread has restarted; the store keeps serving",
+      "nothing if this ends within two minutes; otherwise check the member's limits on memory and " +
+        'threads, restart it, and report the log line "a thread failed" as a bug',
+    ),
   "audit-log-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(
       `its audit log fails: ${cause}`,

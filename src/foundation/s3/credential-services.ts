@@ -1,11 +1,10 @@
 /** Temporary credentials from STS, from a container's agent, and from EC2 instance metadata. */
-import { readFile } from "node:fs/promises";
 import { parseJsonObject } from "#base";
 import { isLoopback } from "#host/outbound";
 import type { Clock } from "#io";
 import { Failure, isTransient, isTransientStatus, sanitize } from "./failure.ts";
 import { type Env, parseEndpoint, variable } from "./settings.ts";
-import { unreadable } from "./shared-files.ts";
+import { readSettingsFile, unreadable } from "./shared-files.ts";
 import { readDocument, type Transport } from "./transport.ts";
 import { childrenOf, rootOf, textOf } from "./xml.ts";
 
@@ -122,10 +121,10 @@ function fromJson(source: string, reply: Reply): Credentials {
 
 /** Token files are rotated, so they are read for every use. */
 async function readToken(path: string): Promise<string> {
-  const text = await readFile(path, "utf8").catch((error: unknown) => {
+  const bytes = await readSettingsFile(path).catch((error: unknown) => {
     throw unreadable(`the token file ${path}`, error);
   });
-  return text.trim();
+  return bytes.toString("utf8").trim();
 }
 
 export async function assumeRoleWithWebIdentity(

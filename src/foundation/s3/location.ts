@@ -45,3 +45,8 @@ export function parseS3Url(url: string): S3Location {
   }
   return { bucket, prefix: `${prefix}/` };
 }
+
+/** The URL of `name`, for messages. "" is the root. */
+export function describeObject({ bucket, prefix }: S3Location, name: string): string {
+  return `s3://${bucket}/${prefix}${name}`.replace(/\/$/, "");
+}

@@ -1,9 +1,8 @@
 /** Endpoints, region and profile, from the `AWS_*` variables or else from the shared files. */
-import { readFile } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { errorText, userPem } from "#base";
 import { Failure } from "./failure.ts";
-import { readSharedFile, type Section, unreadable } from "./shared-files.ts";
+import { readSettingsFile, readSharedFile, type Section, unreadable } from "./shared-files.ts";
 
 export type Env = Readonly<Record<string, string | undefined>>;
 
@@ -185,7 +184,7 @@ export function bucketUrl(settings: Settings, bucket: string, region: string): U
 }
 
 export async function readCaBundle(path: string): Promise<Buffer> {
-  const bytes = await readFile(path).catch((error: unknown) => {
+  const bytes = await readSettingsFile(path).catch((error: unknown) => {
     throw unreadable(`the CA bundle ${path}`, error);
   });
   let pem: Buffer;

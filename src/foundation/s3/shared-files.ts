@@ -1,5 +1,5 @@
 /** AWS's shared `config` and `credentials` files. Errors give a line's number, never its text. */
-import { readFile } from "node:fs/promises";
+import { constants, readFile } from "node:fs/promises";
 import { errorText, userText } from "#base";
 import { Failure } from "./failure.ts";
 
@@ -68,7 +68,7 @@ export interface SharedFile {
 export async function readSharedFile(path: string, isNamed: boolean): Promise<SharedFile> {
   let bytes: Buffer;
   try {
-    bytes = await readFile(path);
+    bytes = await readSettingsFile(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT" && isNamed) throw unreadable(path, error);
@@ -76,6 +76,11 @@ export async function readSharedFile(path: string, isNamed: boolean): Promise<Sh
     return { sections: new Map(), description: `${path} (${reason})` };
   }
   return { sections: parseSharedFile(bytes, path), description: path };
+}
+
+/** A pipe without a writer would hold a thread of the pool that also writes the WAL. */
+export function readSettingsFile(path: string): Promise<Buffer> {
+  return readFile(path, { flag: constants.O_RDONLY | constants.O_NONBLOCK });
 }
 
 export function unreadable(path: string, error: unknown): Failure {

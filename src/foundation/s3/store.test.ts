@@ -3,11 +3,14 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test, type TestContext } from "node:test";
+import type { ObjectStore } from "#io";
+import { ThreadMonitor } from "#thread";
 import { chunksOf, openStore, readAll } from "../../../test/fixtures/s3-store.ts";
 import { SKIP_UNLESS_LONG } from "../../../test/harness/long-suite.ts";
 import { poll, ROOT } from "../../../test/harness/process.ts";
 import { type S3Server, skipWithoutS3, startS3, startS3Proxy } from "../../../test/harness/s3.ts";
 import type { S3Options } from "./store.ts";
+import { openThreadS3Store } from "./thread-store.ts";
 
 const MIB = 1024 * 1024;
 /** Two parts. */
@@ -16,6 +19,11 @@ const SMALL = LARGE.subarray(0, 200_000);
 const PART = /^PUT .*partNumber=/;
 const LONG = { skip: SKIP_UNLESS_LONG };
 const COMPLETE = /^POST .*uploadId=/;
+
+/** As in a member. Only a test with a clock of its own runs the store on this thread. */
+function onThread(url: string, options: S3Options): ObjectStore {
+  return openThreadS3Store(url, options, new ThreadMonitor({ warn: (text) => assert.fail(text) }));
+}
 
 describe("s3 store", { skip: skipWithoutS3 }, () => {
   let server: S3Server;
@@ -32,7 +40,12 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
     prefixes += 1;
     const path = `${inBucket}/test-${prefixes}`;
     const env = { ...proxy.env, ...options.env };
-    const store = openStore(t, `s3://${path}`, { ...options, env });
+    const store = openStore(
+      t,
+      `s3://${path}`,
+      { ...options, env },
+      options.clock ? undefined : onThread,
+    );
     t.after(() => proxy.stop());
     const count = (pattern: RegExp): number =>
       proxy.requests.filter(({ method, url }) => pattern.test(`${method} ${url}`)).length;

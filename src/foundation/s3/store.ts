@@ -8,7 +8,7 @@ import { CredentialCache, findCredentials } from "./credentials.ts";
 import { download } from "./download.ts";
 import { Failure, hasServiceCode } from "./failure.ts";
 import { listObjects, listUploads } from "./listing.ts";
-import { parseS3Url, type S3Location } from "./location.ts";
+import { describeObject, parseS3Url, type S3Location } from "./location.ts";
 import { type Env, readCaBundle, readProfile, settingsOf } from "./settings.ts";
 import { Transport } from "./transport.ts";
 import { abortUpload, Upload } from "./upload.ts";
@@ -55,7 +55,7 @@ class S3Store implements ObjectStore {
   }
 
   describe(name: string): string {
-    return `s3://${this.#location.bucket}/${this.#key(name)}`.replace(/\/$/, "");
+    return describeObject(this.#location, name);
   }
 
   list(directory: string, after?: string): Promise<ObjectListing> {

@@ -7,6 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import threads from "node:worker_threads";
+import { ThreadMonitor } from "#thread";
+import { poll } from "../../../test/harness/process.ts";
 import { Prng } from "#base";
 import { pods } from "../../../bench/pods.ts";
 import { dictionaryKey } from "./compressed-record.ts";
@@ -208,8 +210,35 @@ test("prefetch: no thread can be started → a warning, and reads go on", async 
   await backend.prefetch(keys);
   await backend.prefetch(keys);
   assert.equal(warn.mock.callCount(), 1);
-  assert.match(String(warn.mock.calls[0].arguments[0]), /no longer prefetched: EAGAIN/);
+  assert.match(String(warn.mock.calls[0].arguments[0]), /thread failed.*prefetch.*EAGAIN/);
   assert.ok(backend.get("key", keys[0])?.equals(VALUES[0]));
+});
+
+test("prefetch: the thread dies → the read goes on, and the thread is reported and restarted", async (t) => {
+  const directory = directoryFor(t);
+  await (await fill(directory, false, VALUES.slice(0, 100))).close();
+  const monitor = new ThreadMonitor({ warn: () => {} });
+  const backend = await openLmdbBackend({ directory, threads: monitor });
+  t.after(() => backend.close());
+  const worker = t.mock.method(threads, "Worker");
+  syncBuiltinESMExports();
+  t.after(() => {
+    worker.mock.restore();
+    syncBuiltinESMExports();
+  });
+  const keys = Array.from({ length: 100 }, (_, at) => keyOf(at));
+  const read = backend.prefetch(keys);
+  void (worker.mock.calls[0].result as unknown as threads.Worker).terminate();
+  await read;
+  assert.equal(monitor.problems[0]?.feature, "prefetch");
+  assert.equal(backend.prefetch(keys), undefined);
+  assert.ok(backend.get("key", keys[0])?.equals(VALUES[0]));
+  await poll("the restart", () => worker.mock.callCount() === 2);
+  const again = backend.prefetch(keys);
+  assert.notEqual(again, undefined);
+  await again;
+  assert.equal(monitor.problems[0]?.failures, 1);
+  assert.ok(backend.get("key", keys[99])?.equals(VALUES[99]));
 });
 
 test("prefetch: a memory budget bounds the thread's memory, and records that do not fit are still read", async (t) => {

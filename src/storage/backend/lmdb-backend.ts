@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { assert, AssertionError, errorText, type Wait } from "#base";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { outermostKey } from "./lmdb-cursor.ts";
-import { OpenFile } from "./open-file.ts";
+import { OpenFile, type PrefetchSettings } from "./open-file.ts";
 import type { BinaryDatabase, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
@@ -36,15 +36,13 @@ import {
 } from "./types.ts";
 import { WriterChannel } from "./writer-channel.ts";
 
-export interface LmdbBackendOptions {
+export interface LmdbBackendOptions extends PrefetchSettings {
   /** Created when missing; its parent must exist. Owned by this backend alone. */
   readonly directory: string;
   /** Skips validating the file's pages, because this process has just done so. */
   readonly isChecked?: boolean;
   /** Whether records are compressed as they are written. Default: if the store has format 2. */
   readonly compresses?: boolean | undefined;
-  /** Lowers the memory for the prefetched records of large reads. */
-  readonly prefetchBytes?: number | undefined;
 }
 
 interface Waiting {
@@ -79,7 +77,7 @@ class LmdbBackend implements Backend {
   readonly #directory: string;
   readonly #mark: UseMark;
   readonly #compresses: boolean | undefined;
-  readonly #prefetchBytes: number | undefined;
+  readonly #prefetch: PrefetchSettings;
   #sequence: number;
   readonly #channel: WriterChannel;
   #file: OpenFile;
@@ -103,7 +101,7 @@ class LmdbBackend implements Backend {
   #isClosed = false;
 
   constructor(
-    { directory, mark, compresses, prefetchBytes }: LmdbBackendOptions & { readonly mark: UseMark },
+    { directory, mark, compresses, ...prefetch }: LmdbBackendOptions & { readonly mark: UseMark },
     sequence: number,
     channel: WriterChannel,
     size: EnvironmentSize,
@@ -111,15 +109,11 @@ class LmdbBackend implements Backend {
     this.#directory = directory;
     this.#mark = mark;
     this.#compresses = compresses;
-    this.#prefetchBytes = prefetchBytes;
+    this.#prefetch = prefetch;
     this.#sequence = sequence;
     this.#channel = channel;
     this.#size = size;
-    this.#file = new OpenFile(
-      storeFileOf(directory, sequence),
-      () => this.#size.total,
-      prefetchBytes,
-    );
+    this.#file = new OpenFile(storeFileOf(directory, sequence), () => this.#size.total, prefetch);
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;
     this.#overlay.setLastKey(outermostKey(this.#database(APPEND_TABLE), true) ?? Buffer.alloc(0));
@@ -399,7 +393,7 @@ class LmdbBackend implements Backend {
     if (opened.kind === "failed") throw this.#notOpened(path, opened.message, opened.code);
     const old = this.#file;
     try {
-      this.#file = new OpenFile(path, () => this.#size.total, this.#prefetchBytes);
+      this.#file = new OpenFile(path, () => this.#size.total, this.#prefetch);
     } catch (error) {
       // Fatal: the writer has switched to the new file, so the old one would give stale reads.
       throw this.#notOpened(path, (error as Error).message, failureCode(error));

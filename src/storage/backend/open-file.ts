@@ -2,6 +2,8 @@
 import { closeSync, openSync } from "node:fs";
 // The global of this name is a getter, which costs as much as reading the clock.
 import { performance } from "node:perf_hooks";
+import type { LogFields } from "#io";
+import { ThreadMonitor } from "#thread";
 import { closeGradually } from "./close-gradually.ts";
 import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
 import { type BinaryDatabase, type Environment } from "./lmdb-env.ts";
@@ -9,6 +11,17 @@ import { readHead } from "./lmdb-header.ts";
 import { borrowRecord, readRecord, recordSize } from "./lmdb-rows.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import type { Table } from "./types.ts";
+
+export interface PrefetchSettings {
+  /** Lowers the memory for the prefetched records of large reads. */
+  readonly prefetchBytes?: number | undefined;
+  /** Learns of failed prefetch threads. Without it, they cause a process warning. */
+  readonly threads?: ThreadMonitor | undefined;
+}
+
+function emitWarning(message: string, fields?: LogFields): void {
+  process.emitWarning(`${message}: ${JSON.stringify(fields)}`);
+}
 
 export class OpenFile {
   readonly path: string;
@@ -22,7 +35,7 @@ export class OpenFile {
   #readers = 0;
   #isRetired = false;
 
-  constructor(path: string, fileBytes: () => number, prefetchBytes: number | undefined) {
+  constructor(path: string, fileBytes: () => number, prefetch: PrefetchSettings) {
     this.path = path;
     const descriptor = (this.descriptor = openSync(path, "r+"));
     try {
@@ -37,9 +50,8 @@ export class OpenFile {
       pageBytes: readHead(descriptor).pageBytes,
       isCompressed: this.isCompressed,
       fileBytes,
-      budgetBytes: prefetchBytes,
-      onFailure: ({ message }) =>
-        process.emitWarning(`reads of ${path} are no longer prefetched: ${message}`),
+      budgetBytes: prefetch.prefetchBytes,
+      threads: prefetch.threads ?? new ThreadMonitor({ warn: emitWarning }),
     });
   }
 

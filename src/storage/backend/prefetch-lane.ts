@@ -1,5 +1,6 @@
 /** One prefetch thread, its queue, and the records that it has read lately. */
-import { Worker } from "node:worker_threads";
+import type { Wait } from "#base";
+import { SupervisedThread, type ThreadMonitor } from "#thread";
 import type {
   PrefetchJob,
   PrefetchReply,
@@ -14,25 +15,21 @@ const JOINED_KEYS_MAX = 128;
 const RECORDS_MAX = 16_384;
 /** A thread that has been idle for one or two of these periods ends, and frees its memory. */
 const IDLE_MS = 60_000;
+/** One request may be thousands of reads from a slow disk. */
+const HANG_MS = 60_000;
+const HEAP_MB = 64;
 
 export interface PrefetchLaneOptions extends Omit<PrefetchThreadOptions, "memory"> {
   readonly memoryBytes: number;
   readonly commits: () => number;
   /** Called with the number of rows requested, and the reads that missed the page cache. */
   readonly onRead: (rows: number, misses: number) => void;
-  readonly onFailure: (error: Error) => void;
+  readonly threads: ThreadMonitor;
 }
 
 interface Queued {
   job: PrefetchJob;
   readonly done: PromiseWithResolvers<void>;
-}
-
-interface Thread {
-  readonly worker: Worker;
-  /** A ring: each request overwrites the oldest records. */
-  readonly memory: Buffer;
-  readonly timer: NodeJS.Timeout;
 }
 
 export class PrefetchLane {
@@ -41,13 +38,26 @@ export class PrefetchLane {
   readonly #records = new Map<string, { readonly start: number; readonly end: number }>();
   /** The first one is being served. */
   readonly #queue: Queued[] = [];
-  readonly #exits = new Set<Promise<void>>();
-  #thread: Thread | undefined;
+  readonly #thread: SupervisedThread<PrefetchRequest | "close", PrefetchReply>;
+  /** Shared with the running thread. A ring: each request overwrites the oldest records. */
+  #memory: Buffer | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
   #head = 0;
   #wasUsed = false;
 
   constructor(options: PrefetchLaneOptions) {
     this.#options = options;
+    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
+    this.#thread = new SupervisedThread({
+      feature: "prefetch",
+      url: new URL(`./prefetch-thread.${suffix}`, import.meta.url),
+      workerData: () => this.#prepare(),
+      heapMb: HEAP_MB,
+      monitor: options.threads,
+      timing: { hangMs: HANG_MS },
+      onMessage: (reply) => this.#receive(reply),
+      onFailure: () => this.#release(),
+    });
   }
 
   get isEmpty(): boolean {
@@ -57,11 +67,12 @@ export class PrefetchLane {
   /** A view that is valid until the next call of `read`, or until the event loop runs. */
   record(key: string): Buffer | undefined {
     const place = this.#records.get(key);
-    return place && this.#thread?.memory.subarray(place.start, place.end);
+    return place && this.#memory?.subarray(place.start, place.end);
   }
 
-  /** Never rejects. */
-  read(job: PrefetchJob): Promise<void> {
+  /** Never rejects. While the thread is down, the main thread reads the records itself. */
+  read(job: PrefetchJob): Wait {
+    if (!this.#thread.start()) return undefined;
     const last = this.#queue.length > 1 ? this.#queue.at(-1) : undefined;
     if (job.kind === "rows" && last?.job.kind === "rows") {
       const keys = [...last.job.keys, ...job.keys];
@@ -75,35 +86,29 @@ export class PrefetchLane {
     return done.promise;
   }
 
-  /** Resolves when no thread uses the file any more. A later `read` starts a new one. */
-  async stop(): Promise<void> {
-    const thread = this.#thread;
-    this.#thread = undefined;
+  /** Resolves when no thread uses the file any more. */
+  close(): Promise<void> {
+    this.#release();
+    return this.#thread.close("close");
+  }
+
+  #release(): void {
+    this.#memory = undefined;
     this.#records.clear();
     for (const { done } of this.#queue.splice(0)) done.resolve();
-    clearInterval(thread?.timer);
-    thread?.worker.ref();
-    thread?.worker.postMessage("close");
-    await Promise.all(this.#exits);
+    clearInterval(this.#idleTimer);
   }
 
   #send(): void {
-    try {
-      this.#thread ??= this.#start();
-    } catch (error) {
-      // At the limit of threads or memory, Node.js throws instead of emitting an error.
-      void this.stop();
-      return this.#options.onFailure(error as Error);
-    }
-    const { worker, memory } = this.#thread;
+    const { memoryBytes } = this.#options;
     const queued = this.#queue[0];
-    if (queued === undefined) return worker.unref();
+    if (queued === undefined) return this.#thread.keepAlive(false);
     this.#wasUsed = true;
     let bytes = 0;
     if (queued.job.kind === "rows") {
       queued.job = { kind: "rows", keys: [...new Set(queued.job.keys)].sort() };
-      bytes = memory.length * REQUEST_SHARE;
-      this.#makeSpace(bytes, memory.length);
+      bytes = memoryBytes * REQUEST_SHARE;
+      this.#makeSpace(bytes, memoryBytes);
     }
     const place = { start: this.#head, end: this.#head + bytes };
     const request: PrefetchRequest = {
@@ -111,8 +116,8 @@ export class PrefetchLane {
       commits: this.#options.commits(),
       ...place,
     };
-    worker.ref();
-    worker.postMessage(request);
+    this.#thread.keepAlive(true);
+    this.#thread.post(request);
   }
 
   /** Forgets the records in the next `bytes` of the ring. */
@@ -144,31 +149,19 @@ export class PrefetchLane {
     this.#send();
   }
 
-  #start(): Thread {
-    const { descriptor, pageBytes, isCompressed, memoryBytes, onFailure } = this.#options;
+  /** Each thread gets its own memory, since one that was given up may still write. */
+  #prepare(): PrefetchThreadOptions {
+    const { descriptor, pageBytes, isCompressed, memoryBytes } = this.#options;
     const memory = new SharedArrayBuffer(memoryBytes);
-    const workerData: PrefetchThreadOptions = { descriptor, pageBytes, isCompressed, memory };
-    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
-    const worker = new Worker(new URL(`./prefetch-thread.${suffix}`, import.meta.url), {
-      workerData,
-      resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 },
-    });
-    const isCurrent = (): boolean => this.#thread?.worker === worker;
-    worker.on("message", (reply: PrefetchReply) => {
-      if (isCurrent()) this.#receive(reply);
-    });
-    worker.on("error", (error) => {
-      if (isCurrent()) void this.stop();
-      onFailure(error as Error);
-    });
-    const exit = new Promise<void>((resolve) => worker.once("exit", () => resolve()));
-    this.#exits.add(exit);
-    void exit.then(() => this.#exits.delete(exit));
-    const timer = setInterval(() => {
-      if (!this.#wasUsed && this.#queue.length === 0) void this.stop();
+    this.#memory = Buffer.from(memory);
+    this.#head = 0;
+    this.#idleTimer = setInterval(() => {
+      if (!this.#wasUsed && this.#queue.length === 0) {
+        this.#release();
+        void this.#thread.stop("close");
+      }
       this.#wasUsed = false;
     }, IDLE_MS).unref();
-    this.#head = 0;
-    return { worker, memory: Buffer.from(memory), timer };
+    return { descriptor, pageBytes, isCompressed, memory };
   }
 }

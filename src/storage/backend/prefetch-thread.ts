@@ -2,7 +2,8 @@
  * A worker thread that waits for the disk in place of the main thread (prefetcher.ts). It reads
  * records, verifies and decompresses them, and puts them into memory that both threads share.
  */
-import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { workerData } from "node:worker_threads";
+import { serveParent } from "#thread";
 import { Decompressor } from "./compressed-record.ts";
 import { isStoreDamage } from "./errors.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
@@ -41,7 +42,6 @@ export interface PrefetchReply {
   readonly found: readonly number[];
 }
 
-const port = parentPort as MessagePort;
 const options = workerData as PrefetchThreadOptions;
 const memory = Buffer.from(options.memory);
 const pages = new RecordPages(options.descriptor, options.pageBytes, true);
@@ -97,7 +97,7 @@ function serve({ job, start, end, ...request }: PrefetchRequest): PrefetchReply 
   return { misses: pages.misses, found };
 }
 
-port.on("message", (request: PrefetchRequest | "close") => {
+const port = serveParent((request: PrefetchRequest | "close") => {
   if (request !== "close") return port.postMessage(serve(request));
   decompressor?.close();
   port.close();

@@ -6,6 +6,7 @@
  * store is *cold*: from the first read that misses the page cache until many in a row have hit it.
  */
 import { type Wait, withinBudget } from "#base";
+import type { ThreadMonitor } from "#thread";
 import { PrefetchLane } from "./prefetch-lane.ts";
 import { RecordPages } from "./record-pages.ts";
 
@@ -27,8 +28,7 @@ export interface PrefetcherOptions {
   readonly isCompressed: boolean;
   readonly fileBytes: () => number;
   readonly budgetBytes: number | undefined;
-  /** A thread failed. Prefetching stops, and the main thread reads everything itself. */
-  readonly onFailure: (error: Error) => void;
+  readonly threads: ThreadMonitor;
 }
 
 export class Prefetcher {
@@ -52,10 +52,6 @@ export class Prefetcher {
         memoryBytes,
         commits: () => this.#commits,
         onRead: (rows, misses) => this.#noteReads(rows, misses),
-        onFailure: (error) => {
-          void this.close();
-          options.onFailure(error);
-        },
       });
     this.#short = lane(MEMORY_BYTES.short);
     this.#long = lane(withinBudget(MEMORY_BYTES.long, options.budgetBytes));
@@ -110,7 +106,7 @@ export class Prefetcher {
   async close(): Promise<void> {
     this.#isStopped = true;
     this.isCold = false;
-    await Promise.all([this.#short.stop(), this.#long.stop()]);
+    await Promise.all([this.#short.close(), this.#long.close()]);
   }
 
   #find(key: Buffer): Buffer | undefined {

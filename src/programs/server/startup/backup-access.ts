@@ -2,13 +2,19 @@
 import type { LocationOptions } from "#backup";
 import { hostDisk } from "#host";
 import type { Logger } from "#io";
+import { ThreadMonitor } from "#thread";
 import type { ServerConfig } from "../config/config.ts";
 
 /** Has no identity: a member cannot read its encrypted backups. */
-export function backupAccess({ flags }: ServerConfig, logger: Logger): LocationOptions {
+export function backupAccess(
+  { flags }: ServerConfig,
+  logger: Logger,
+  threads = new ThreadMonitor(logger),
+): LocationOptions {
   return {
     disk: hostDisk,
     env: process.env,
+    threads,
     logger: logger.child("backup"),
     allowsInstanceMetadata: flags["backup-instance-metadata"],
     compression: flags["backup-compression"],

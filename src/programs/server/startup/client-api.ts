@@ -147,16 +147,21 @@ function warningsOf(
 }
 
 /** Not findings of the member: those would show on /readyz, and the errors name paths. */
-function outputWarnings(name: string, { backups, audit }: ServedParts): Finding[] {
+function outputWarnings(
+  name: string,
+  { backups, audit, tracing, threads }: ServedParts,
+): Finding[] {
   const causes = [
     ["backup-failing", backups?.metrics.problem],
     ["audit-log-failing", audit?.log.problem],
     ["audit-log-not-rotated", audit?.log.rotationProblem],
+    ["tracing-failing", tracing?.problem],
   ] as const;
   const divergence = backups?.metrics.divergence;
   return [
     ...causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : [])),
     ...(divergence ? [diagnose("backup-diverged", { name, ...divergence })] : []),
+    ...threads.problems.map((problem) => diagnose("thread-failed", { name, ...problem })),
   ];
 }
 

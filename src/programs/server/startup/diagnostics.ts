@@ -1,25 +1,29 @@
 /** Loads the profiler and the tracer, each only if its flag is set. */
-import { readFileSync } from "node:fs";
-import { systemClock, systemTimers } from "#host";
+import { bypassesProxy, systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
 import type { ProfilePages } from "#profiling";
+import type { ThreadMonitor } from "#thread";
 import type { Tracing } from "#tracing";
 import type { ServerConfig } from "../config/config.ts";
 
 export interface Diagnostics {
   readonly profiles: ProfilePages | undefined;
   readonly tracing: Tracing | undefined;
+  readonly threads: ThreadMonitor;
 }
 
 /** The client API closes them. `undo` gets what a failed start must do instead. */
 export async function openDiagnostics(
   config: ServerConfig,
   logger: Logger,
+  threads: ThreadMonitor,
   undo: (() => Promise<void>)[],
 ): Promise<Diagnostics> {
   const profiles = await openProfiles(config, logger);
   undo.push(async () => profiles?.close());
-  return { profiles, tracing: await openTracing(config, logger) };
+  const tracing = await openTracing(config, logger, threads);
+  undo.push(async () => tracing?.close());
+  return { profiles, tracing, threads };
 }
 
 async function openProfiles(
@@ -37,24 +41,22 @@ async function openProfiles(
 async function openTracing(
   { tracing: settings }: ServerConfig,
   logger: Logger,
+  threads: ThreadMonitor,
 ): Promise<Tracing | undefined> {
   if (settings === undefined) return undefined;
   const tracing = await import("#tracing");
-  const { address, samplesPerMillion } = settings;
   const environment = {
     clock: systemClock,
     timers: systemTimers,
     logger: logger.child("tracing"),
-    readFile: readFileSync,
+    threads,
+    isDirect: isDirect(settings.address, process.env),
   };
-  try {
-    const opened = new tracing.Tracing(settings, environment);
-    logger.info("distributed tracing is enabled", { address, "sampling-rate": samplesPerMillion });
-    return opened;
-  } catch (error) {
-    // As in etcd, a bad variable does not stop the start.
-    if (!(error instanceof tracing.ExporterSettingError)) throw error;
-    logger.warn("no traces are sent; correct the variable and restart", { error: error.message });
-    return undefined;
-  }
+  return new tracing.Tracing(settings, environment);
+}
+
+/** Whether the collector is reached without a proxy. no_grpc_proxy is gRPC's own variable. */
+function isDirect(address: string, env: NodeJS.ProcessEnv): boolean {
+  const noProxy = env["no_grpc_proxy"] || env["no_proxy"] || env["NO_PROXY"] || "";
+  return address.startsWith("unix://") || bypassesProxy(new URL(`https://${address}`), noProxy);
 }

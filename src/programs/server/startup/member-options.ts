@@ -15,6 +15,7 @@ import {
 import type { MemberSettings, OpenMemberOptions } from "#member";
 import { openPeers, type Peers } from "#peer";
 import type { Logger, PeerHandler } from "#io";
+import type { ThreadMonitor } from "#thread";
 import { adoptKeptVersion } from "./etcd-import.ts";
 import { decideStartMode, discoveryOf } from "./start-mode.ts";
 import { advertised, type ClientPorts } from "../listeners/client-ports.ts";
@@ -37,9 +38,12 @@ export interface MemberEnds {
   readonly onRemoved: () => void;
 }
 
-function backendOpener({ flags, memory }: ServerConfig): OpenMemberOptions["openBackend"] {
+function backendOpener(
+  { flags, memory }: ServerConfig,
+  threads: ThreadMonitor,
+): OpenMemberOptions["openBackend"] {
   const settings = { compresses: flags["value-compression"], prefetchBytes: memory?.prefetch };
-  return (directory, how) => openLmdbBackend({ directory, ...settings, ...how });
+  return (directory, how) => openLmdbBackend({ directory, threads, ...settings, ...how });
 }
 
 /** `network.peers` is set once the member has called `openNetwork`. */
@@ -50,6 +54,7 @@ export function memberOptions(
     readonly clients: ClientPorts;
     readonly peers: PeerPorts;
     readonly callers: () => readonly string[];
+    readonly threads: ThreadMonitor;
   },
   ends: MemberEnds,
 ): { readonly options: Omit<OpenMemberOptions, "auth">; readonly network: { peers?: Peers } } {
@@ -85,7 +90,7 @@ export function memberOptions(
     disk: flags["unsafe-no-fsync"] ? withoutSync(hostDisk) : hostDisk,
     ...SYSTEM,
     logger: logger.child("member"),
-    openBackend: backendOpener(config),
+    openBackend: backendOpener(config, ports.threads),
     openReadOnly: openStoreReadOnly,
     openNetwork: (handler: PeerHandler) => {
       const peers = openPeers({

@@ -17,6 +17,7 @@ import {
 } from "#host";
 import { openMember, type RaftMember, type StartMode } from "#member";
 import type { Logger } from "#io";
+import { ThreadMonitor } from "#thread";
 import { openAuditOutput } from "./audit-log.ts";
 import { backupAccess } from "./backup-access.ts";
 import { announce, announceVersion } from "./announcement.ts";
@@ -115,13 +116,13 @@ async function start(
   supervisor: SupervisingAgent | undefined,
 ): Promise<StartedMember> {
   const auth = await openAuthSettings(given, logger);
-  const location =
-    given.backup && (await openLocation(given.backup.location, backupAccess(given, logger)));
+  const threads = new ThreadMonitor(logger);
+  const location = await openBackupLocation(given, logger, threads);
   undo.push(async () => location?.close());
   const lock = await prepareDirectories(given, logger, undo, supervisor);
   const auditOutput = await openAuditOutput(given, logger);
   undo.push(async () => auditOutput?.abandon());
-  const diagnostics = await openDiagnostics(given, logger, undo);
+  const diagnostics = await openDiagnostics(given, logger, threads, undo);
   const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
   undo.push(() => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
@@ -135,7 +136,7 @@ async function start(
   const { options, network } = memberOptions(
     config,
     logger,
-    { clients: ports, peers: peerPorts, callers },
+    { clients: ports, peers: peerPorts, callers, threads },
     endsOf(config, failure.resolve),
   );
   const startMode = supervisor?.startMode ?? options.startMode;
@@ -227,6 +228,15 @@ async function prepareDirectories(
   if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
   await restoreInitially(config, logger);
   return lock;
+}
+
+async function openBackupLocation(
+  config: ServerConfig,
+  logger: Logger,
+  threads: ThreadMonitor,
+): Promise<BackupLocation | undefined> {
+  if (config.backup === undefined) return undefined;
+  return openLocation(config.backup.location, backupAccess(config, logger, threads));
 }
 
 function startBackups(

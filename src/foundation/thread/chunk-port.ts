@@ -37,6 +37,6 @@ export function receiveChunks(port: MessagePort): AsyncIterable<Uint8Array> {
       port.postMessage(true);
       yield message;
     }
-    throw new Error("the stream between the backup threads was closed early");
+    throw new Error("the stream between two threads was closed early");
   })();
 }

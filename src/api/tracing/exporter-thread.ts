@@ -1,0 +1,61 @@
+/** The worker thread of tracing.ts. It builds the spans of a batch of calls, and sends them. */
+import { constants, openSync, readFileSync, closeSync } from "node:fs";
+import { workerData } from "node:worker_threads";
+import { errorText } from "#base";
+import { serveParent } from "#thread";
+import type { TracedCall } from "./call-queue.ts";
+import { CallSpans } from "./call-spans.ts";
+import { EXPORT_MS_MAX, ExporterSettingError, openExporter } from "./exporter.ts";
+
+export interface ExporterThreadData {
+  readonly address: string;
+  readonly serviceName: string;
+  readonly instanceId: string;
+  /** The collector is reached without the proxy that the environment names. */
+  readonly isDirect: boolean;
+}
+
+/** First "ready" or why nothing can ever be sent, and then the outcome of each batch. */
+export type ExporterReply =
+  | "ready"
+  | { readonly error: string | undefined }
+  | { readonly settingError: string };
+
+const settings = workerData as ExporterThreadData;
+
+/** A pipe without a writer would hold this thread, and with it the exit of the process. */
+function readWithoutBlocking(path: string): Buffer {
+  const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    return readFileSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function serve(): void {
+  // grpc-js has rules of its own for no_proxy. The change applies to this thread alone.
+  const proxies = settings.isDirect ? ["grpc_proxy", "https_proxy", "http_proxy"] : [];
+  for (const name of [...proxies, "no_proxy", "no_grpc_proxy"]) {
+    Reflect.deleteProperty(process.env, name);
+  }
+  const exporter = openExporter(settings.address, readWithoutBlocking);
+  const spans = new CallSpans(settings);
+  const port = serveParent((calls: readonly TracedCall[]) => {
+    const limit = setTimeout(() => {
+      throw new Error("an export did not end at its deadline");
+    }, 3 * EXPORT_MS_MAX);
+    exporter.export(spans.of(calls), ({ error }) => {
+      clearTimeout(limit);
+      port.postMessage({ error: error && errorText(error) } satisfies ExporterReply);
+    });
+  });
+  port.postMessage("ready" satisfies ExporterReply);
+}
+
+try {
+  serve();
+} catch (error) {
+  if (!(error instanceof ExporterSettingError)) throw error;
+  serveParent(() => {}).postMessage({ settingError: error.message } satisfies ExporterReply);
+}

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { systemDigests } from "#host";
+import type { ObjectStore } from "#io";
+import type { MaintenancePacer } from "#scheduler";
+import { Fixture } from "../../../test/fixtures/backup.ts";
+import { inlineCodec } from "./codec.ts";
+import { STALLED_MS } from "./limits.ts";
+import { BackupLocation } from "./location.ts";
+import { SnapshotUploader } from "./snapshot-upload.ts";
+import type { BackupParts } from "./types.ts";
+
+/** Uploads to a store that takes no chunk for three times the limit. */
+async function uploadSlowly(isProgressReported: boolean): Promise<unknown> {
+  const { member, time } = await Fixture.open();
+  await member.write(5);
+  const write: ObjectStore["write"] = async (_name, chunks, _bytes, onProgress) => {
+    for (let step = 0; step < 6; step += 1) {
+      time.advance(STALLED_MS / 2);
+      if (isProgressReported) onProgress?.();
+    }
+    await Array.fromAsync(chunks);
+  };
+  const pacer = { begin: () => ({ rest: () => Promise.resolve() }) } as unknown as MaintenancePacer;
+  const location = new BackupLocation({ write } as ObjectStore, { codec: inlineCodec });
+  const parts = {
+    source: member,
+    location,
+    pacer,
+    digests: systemDigests,
+    clock: time,
+    timers: time,
+  };
+  return new SnapshotUploader(parts as unknown as BackupParts).upload("d");
+}
+
+test("SnapshotUploader: the store takes no chunk for minutes → a stall only if no byte leaves", async () => {
+  await uploadSlowly(true);
+  await assert.rejects(uploadSlowly(false), /stalled/);
+});
