@@ -75,3 +75,12 @@ test("side threads: their files are pipes without a writer → the member starts
   await reports(server, /pipe holds no certificate/, /"state":"tracing-failing"/);
   assert.equal((await server.stop()).code, 0);
 });
+
+test("pprof: the profiler cannot start → a warning, and the member serves", async (t) => {
+  const hook = `import { Session } from "node:inspector";
+    Session.prototype.connect = () => { throw new Error("injected"); };`;
+  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(hook)}` };
+  const server = await start("holdfast", { flags: ["--enable-pprof"], env });
+  t.after(() => server.dispose());
+  await server.says(/no profiles are served.*injected/);
+});

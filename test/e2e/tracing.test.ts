@@ -43,7 +43,7 @@ test("tracing: the caller's trace continues on a leader and a follower", { skip 
   const received = await startCollector(t, port);
   const cluster = await Cluster.start("holdfast", { members: 2, flags: flagsFor(port) });
   t.after(() => cluster.dispose());
-  for (const member of cluster.members) await member.says(/distributed tracing is enabled/);
+  for (const { server } of cluster.members) await server.says(/distributed tracing is enabled/);
   const write = "(queue raft(disk) apply_wait apply)";
   const expected = new Map<string, string>();
   const beforeUs = (Date.now() - 10) * 1_000;

@@ -194,7 +194,8 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
     }
     const failed = assert.rejects(store.write("o", endless()), { code: "ECANCELED" });
     await poll("four parts are sent", () => count(PART) === 4);
-    assert.deepEqual([takenMib, await unfinished()], [32, ["o"]]);
+    // Two more chunks are on their way to the thread.
+    assert.deepEqual([takenMib, await unfinished()], [32 + 2, ["o"]]);
     await store.close();
     await failed;
     assert.deepEqual(await unfinished(), []);

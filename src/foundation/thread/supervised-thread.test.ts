@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { test, type TestContext } from "node:test";
 import { Worker } from "node:worker_threads";
-import { SupervisedThread, ThreadMonitor } from "./index.ts";
+import { haveThreadsEnded, SupervisedThread, ThreadMonitor } from "./index.ts";
 
 /** Timers are mocked, so that no time passes while a thread starts. */
 function setUp(t: TestContext) {
@@ -82,7 +82,11 @@ test("SupervisedThread: idle → it answers the checks, and is no hang", async (
 test("SupervisedThread: stopped → a message starts it again; closed → nothing does", async (t) => {
   const { thread, monitor, ask } = setUp(t);
   await ask("echo", "reply");
+  const ended = haveThreadsEnded(1);
+  t.mock.timers.tick(1);
+  assert.equal(await ended, false);
   await thread.stop("exit");
+  assert.equal(await haveThreadsEnded(1), true);
   assert.deepEqual(monitor.problems, []);
   await ask("throw", "failure");
   await thread.close();

@@ -17,6 +17,20 @@ const TIMING: ThreadTiming = { hangMs: 30_000, backoffMs: 1_000, stableMs: 60_00
 /** Checks are counted, not timed, so that a pause of the whole process is no hang. */
 const CHECKS_PER_HANG = 6;
 
+/** The exits of all threads of this process that still run. */
+const allExits = new Set<Promise<void>>();
+
+/**
+ * Whether all threads have exited within `limitMs`. `process.exit` waits for one that is stuck in a
+ * name lookup or on a hung file system.
+ */
+export async function haveThreadsEnded(limitMs: number): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const limit = setTimeout(resolve, limitMs, false);
+  void Promise.all(allExits).then(() => resolve(true));
+  return promise.finally(() => clearTimeout(limit));
+}
+
 export interface ThreadOptions<Reply> {
   /** What the thread does, for the log and `health`. */
   readonly feature: string;
@@ -124,11 +138,11 @@ export class SupervisedThread<Request, Reply> {
     });
     worker.on("error", fail);
     const exit = Promise.withResolvers<void>();
-    this.#exits.add(exit.promise);
+    for (const exits of [this.#exits, allExits]) exits.add(exit.promise);
     worker.once("exit", (code) => {
       clearInterval(check);
       fail(`it exited with code ${code}`);
-      this.#exits.delete(exit.promise);
+      for (const exits of [this.#exits, allExits]) exits.delete(exit.promise);
       exit.resolve();
     });
     worker.unref();

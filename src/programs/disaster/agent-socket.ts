@@ -33,8 +33,6 @@ export async function serveAgentSocket(
     isRecovering = true;
     try {
       return { text: await handlers.recover() };
-    } catch (error) {
-      return { text: "", refusal: errorText(error) };
     } finally {
       isRecovering = false;
     }
@@ -42,7 +40,9 @@ export async function serveAgentSocket(
   const server = createServer((socket) => {
     socket.on("error", () => socket.destroy());
     socket.once("data", (line) => {
-      void answer(line.toString().trim()).then((reply) => socket.end(`${JSON.stringify(reply)}\n`));
+      void answer(line.toString().trim())
+        .catch(refusalOf)
+        .then((reply) => socket.end(`${JSON.stringify(reply)}\n`));
     });
   });
   const remove = (): void => rmSync(`${directory}/${SOCKET}`, { force: true });
@@ -59,6 +59,10 @@ export async function serveAgentSocket(
       remove();
     },
   };
+}
+
+function refusalOf(error: unknown): DisasterCheck {
+  return { text: "", refusal: errorText(error) };
 }
 
 /** Undefined if no agent runs on the directory. */

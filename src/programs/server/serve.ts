@@ -8,6 +8,7 @@ import { FlagError } from "#cli";
 import { errorText, userText } from "#base";
 import { failureOf, type HostLogger, openLog, reopenLogsAtHangup, systemTimers } from "#host";
 import type { Logger } from "#io";
+import { haveThreadsEnded } from "#thread";
 import { checkBackupFlags } from "./config/backup-checks.ts";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
 import { ConfigError, TransientConfigError } from "./config/config-error.ts";
@@ -29,6 +30,8 @@ const STOP_MS_MAX = 4_500;
 /** Time for the exit itself after that deadline, to stay under five seconds in all. */
 const LAST_EXIT_SECONDS = 0.4;
 const STUCK_WRITE_SECONDS = 2;
+/** Time for the threads of side features to exit, before they count as stuck. */
+const THREADS_END_MS = 1_000;
 
 interface Plan {
   readonly config: ServerConfig;
@@ -168,7 +171,8 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
       await logger.flush();
       // The exit waits for a write that is stuck, as on a stopped terminal or a hung file system.
       const isWriting = process.getActiveResourcesInfo().some((kind) => kind.startsWith("FSReq"));
-      if (isWriting) endProcess(0, STUCK_WRITE_SECONDS);
+      if (isWriting || !(await haveThreadsEnded(THREADS_END_MS)))
+        endProcess(0, STUCK_WRITE_SECONDS);
       process.exit(0);
     })
     .catch(async (error: Error) => {

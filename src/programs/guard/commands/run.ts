@@ -89,6 +89,7 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
       const server = await serveMetrics(options.metrics, text).catch((error: Error) => {
         throw new CliError(`--listen-metrics: ${error.message}`, GuardExit.FAILED);
       });
+      server.on("error", (error) => log(`--listen-metrics: ${error.message}`));
       cleanups.push(() => server.close().closeAllConnections());
       log(`serving /metrics on port ${(server.address() as AddressInfo).port}`);
     }

@@ -1,4 +1,5 @@
 /** Loads the profiler and the tracer, each only if its flag is set. */
+import { errorText } from "#base";
 import { bypassesProxy, systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
 import type { ProfilePages } from "#profiling";
@@ -31,11 +32,19 @@ async function openProfiles(
   logger: Logger,
 ): Promise<ProfilePages | undefined> {
   if (!flags["enable-pprof"]) return undefined;
-  const profiling = await import("#profiling");
   const pauseMsMax = flags["election-timeout"] / 2;
-  const pages = await profiling.ProfilePages.open({ timers: systemTimers, pauseMsMax });
-  logger.info("pprof is enabled", { path: "/debug/pprof" });
-  return pages;
+  try {
+    const { ProfilePages: Pages } = await import("#profiling");
+    const pages = await Pages.open({ timers: systemTimers, pauseMsMax });
+    logger.info("pprof is enabled", { path: "/debug/pprof" });
+    return pages;
+  } catch (error) {
+    // Node.js may be built without its inspector, or be forbidden to use it.
+    logger.warn("no profiles are served, since the profiler cannot start", {
+      error: errorText(error),
+    });
+    return undefined;
+  }
 }
 
 async function openTracing(

@@ -83,7 +83,7 @@ async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promi
       probeCounts: worker?.probeCounts,
     });
     for (const [address, routes] of daemon.endpoints) {
-      if (address !== undefined) stack.use(await serve(address, routes, status));
+      if (address !== undefined) stack.use(await serve(address, routes, status, log));
     }
     const ready = (): void => {
       log.info("ready");

@@ -92,6 +92,7 @@ export async function serve(
   { host, port }: Address,
   routes: Routes,
   status: () => Status,
+  log: Logger,
 ): Promise<Disposable> {
   const server = createServer((request, response) => {
     const [code, body] = routes(request.url?.split("?")[0] ?? "", status());
@@ -103,6 +104,7 @@ export async function serve(
   } catch (error) {
     throw new Error(`cannot serve the health endpoint: ${errorText(error)}`, { cause: error });
   }
+  server.on("error", (error) => log.warn("the health endpoint lost a connection", { error }));
   return { [Symbol.dispose]: () => server.close().closeAllConnections() };
 }
 
