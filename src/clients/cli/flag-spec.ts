@@ -21,6 +21,8 @@ export interface FlagSpec {
   readonly isRequired?: boolean;
   /** A second, different value is refused. Otherwise the last one counts, or a list grows. */
   readonly isSingle?: boolean;
+  /** A duration takes only Go's units, which end at hours. */
+  readonly hasGoUnits?: boolean;
 }
 
 /** A boolean flag that is off by default. */
@@ -58,6 +60,11 @@ export function singleFlag(flag: FlagSpec): FlagSpec {
 /** `initial` is a duration such as "5s". */
 export function durationFlag(name: string, initial: string, help: string): FlagSpec {
   return { name, kind: "duration", initial, help };
+}
+
+/** For etcd's own flags, so that a script that uses them also works with etcd's tools. */
+export function goDurationFlag(name: string, initial: string, help: string): FlagSpec {
+  return { ...durationFlag(name, initial, help), hasGoUnits: true };
 }
 
 /** Every command accepts --help, and the flag parsers handle it themselves. */

@@ -1,7 +1,13 @@
 /** The typed values of a command's flags. */
 import { quote } from "#base";
 import type { FlagSpec } from "./flag-spec.ts";
-import { formatDuration, parseBool, parseDuration, parseInt64 } from "./go-values.ts";
+import {
+  formatDuration,
+  parseBool,
+  parseDuration,
+  parseGoDuration,
+  parseInt64,
+} from "./go-values.ts";
 
 /** An invalid command line. It ends the program with its usage exit code. */
 export class FlagError extends Error {
@@ -93,7 +99,7 @@ function read(spec: FlagSpec, text: string): FlagValue {
     case "int":
       return parseInt64(text, 0);
     case "duration":
-      return parseDuration(text);
+      return spec.hasGoUnits ? parseGoDuration(text) : parseDuration(text);
     case "list":
       return text === "" ? [] : text.split(",").map((part) => part.trim());
     case "repeated":

@@ -11,6 +11,7 @@ export { argumentsOf } from "./find-command.ts";
 export {
   countFlag,
   durationFlag,
+  goDurationFlag,
   pathFlag,
   singleFlag,
   switchFlag,

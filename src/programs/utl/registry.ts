@@ -7,7 +7,7 @@ import {
   CliError,
   type CliOutput,
   completionCommands,
-  durationFlag,
+  goDurationFlag,
   runProgram,
   textFlag,
 } from "#cli";
@@ -93,7 +93,7 @@ export function runUtl(words: readonly string[], io: CliOutput): Promise<number>
           ...textFlag("write-out", "simple", `output format: ${FORMATS.join(", ")}`, FORMATS),
           short: "w",
         },
-        durationFlag("timeout", "10s", "how long to wait for the data directory's lock"),
+        goDurationFlag("timeout", "10s", "how long to wait for the data directory's lock"),
       ],
       acceptsPrefixes: true,
       takesPaths: true,

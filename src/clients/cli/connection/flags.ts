@@ -3,7 +3,7 @@
  */
 import {
   countFlag,
-  durationFlag,
+  goDurationFlag,
   type FlagSpec,
   pathFlag,
   switchFlag,
@@ -16,8 +16,8 @@ export const CONNECTION_FLAGS: readonly FlagSpec[] = [
   pathFlag("cacert", "", "CA bundle for verifying server certificates"),
   pathFlag("cert", "", "client certificate"),
   pathFlag("cluster-secret-file", "", "cluster secret; connects with TLS as root, or as --user"),
-  durationFlag("command-timeout", "5s", "timeout for short requests, excluding the dial timeout"),
-  durationFlag("dial-timeout", "2s", "timeout for establishing a connection"),
+  goDurationFlag("command-timeout", "5s", "timeout for short requests, excluding the dial timeout"),
+  goDurationFlag("dial-timeout", "2s", "timeout for establishing a connection"),
   { ...textFlag("discovery-srv", "", "domain whose SRV records list the endpoints"), short: "d" },
   textFlag("discovery-srv-name", "", "service name to query in DNS discovery"),
   {
@@ -35,8 +35,12 @@ export const CONNECTION_FLAGS: readonly FlagSpec[] = [
     ...switchFlag("insecure-transport", "use no TLS unless an endpoint or certificate requires it"),
     initial: "true",
   },
-  durationFlag("keepalive-time", "2s", "idle time before a keepalive ping; raised to at least 10s"),
-  durationFlag("keepalive-timeout", "6s", "timeout for the response to a keepalive ping"),
+  goDurationFlag(
+    "keepalive-time",
+    "2s",
+    "idle time before a keepalive ping; raised to at least 10s",
+  ),
+  goDurationFlag("keepalive-timeout", "6s", "timeout for the response to a keepalive ping"),
   pathFlag("key", "", "private key for --cert"),
   countFlag("max-recv-bytes", 0, "maximum response size in bytes; 0 means 2 GiB"),
   countFlag("max-request-bytes", 0, "maximum request size in bytes; 0 means 2 MiB"),

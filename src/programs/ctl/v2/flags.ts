@@ -1,5 +1,5 @@
 /** Flags that the v2 commands have in addition to the global ones. */
-import { durationFlag, type FlagSpec, switchFlag, textFlag } from "#cli";
+import { goDurationFlag, type FlagSpec, switchFlag, textFlag } from "#cli";
 
 export const V2_FLAGS: readonly FlagSpec[] = [
   textFlag("ca-file", "", "CA bundle for verifying server certificates"),
@@ -17,8 +17,8 @@ export const V2_FLAGS: readonly FlagSpec[] = [
     short: "o",
   },
   { ...textFlag("username", "", "name[:password]; prompts for a missing password"), short: "u" },
-  durationFlag("timeout", "2s", "timeout for each request"),
-  durationFlag(
+  goDurationFlag("timeout", "2s", "timeout for each request"),
+  goDurationFlag(
     "total-timeout",
     "5s",
     "timeout for a key request, and for listing or changing the members",
