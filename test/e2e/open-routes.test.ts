@@ -1,6 +1,6 @@
 /**
- * Checks the table "What a stranger gets" in docs/reference/permissions.md against an agent with every API
- * enabled. It requests every path that occurs in the sources, so an unlisted route fails.
+ * Checks the table "What a stranger gets" in docs/reference/permissions.md against an agent with
+ * every API enabled. It requests every path that occurs in the sources, so an unlisted route fails.
  */
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
