@@ -1,7 +1,7 @@
 /** Problems that are diagnosed from the cluster's alarms. */
 import {
   compaction,
-  curedBy,
+  withCommands,
   error,
   type Facts,
   IF_NOT_ENOUGH,
@@ -29,7 +29,7 @@ export const ALARM_STATES = {
         "directory, then restore a backup with `holdfast utl snapshot restore`",
     ),
   "quota-exceeded": ({ revision }: Facts<{ revision: number }>) =>
-    curedBy(
+    withCommands(
       error(
         "alarm NOSPACE: the storage quota is used up",
         "writes are rejected",
@@ -40,7 +40,7 @@ export const ALARM_STATES = {
       DISARM_COMMAND,
     ),
   "key-index-full": ({ revision }: Facts<{ revision: number }>) =>
-    curedBy(
+    withCommands(
       error(
         "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit",
         "writes are rejected",
@@ -58,7 +58,7 @@ export const ALARM_STATES = {
         `been larger than the rest of the quota: raise --quota-backend-bytes, then ${DISARM}`,
     ),
   "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
-    curedBy(
+    withCommands(
       warning(
         `alarm ${alarm} of removed member ${id}`,
         // An alarm restored from a snapshot or raised manually may name an ID that was not removed.

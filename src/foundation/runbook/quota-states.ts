@@ -1,9 +1,9 @@
 /** Problems of prefixes and users that have a quota. */
-import { curedBy, type Facts, warning } from "./row.ts";
+import { withCommands, type Facts, warning } from "./row.ts";
 
 /**
- * `quota` names the prefix or the user, `usage` is the share of the limit that is in use, and `raise`
- * is the command that raises it, if one can be typed.
+ * `quota` names the prefix or the user, `usage` is the share of the limit that is in use, and
+ * `raise` is the command that raises it, if one can be typed.
  */
 type QuotaFacts = Facts<{
   quota: string;
@@ -17,7 +17,7 @@ const WARN_ONLY_RISK = "nothing is refused while the quota is warn-only";
 
 export const QUOTA_STATES = {
   "prefix-quota-nearly-full": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
-    curedBy(
+    withCommands(
       warning(
         `the quota of ${quota} is nearly full: ${usage}`,
         isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix will be refused at the limit",
@@ -26,7 +26,7 @@ export const QUOTA_STATES = {
       ...raise,
     ),
   "prefix-quota-full": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
-    curedBy(
+    withCommands(
       warning(
         `the quota of ${quota} is used up: ${usage}`,
         isWarnOnly ? WARN_ONLY_RISK : "writes that grow the prefix are refused",
@@ -35,7 +35,7 @@ export const QUOTA_STATES = {
       ...raise,
     ),
   "rate-quota-exceeded": ({ quota, usage, isWarnOnly, raise }: QuotaFacts) =>
-    curedBy(
+    withCommands(
       warning(
         `${quota} recently went over its request rate quota: ${usage}`,
         isWarnOnly ? WARN_ONLY_RISK : "the user's requests over the limit are refused",

@@ -1,5 +1,12 @@
 /** Problems that are diagnosed from a member's metrics. */
-import { compaction, curedBy, type Facts, IF_NOT_ENOUGH, RAISE_MEMORY, warning } from "./row.ts";
+import {
+  compaction,
+  withCommands,
+  type Facts,
+  IF_NOT_ENOUGH,
+  RAISE_MEMORY,
+  warning,
+} from "./row.ts";
 
 const SIZING_PAGE = "docs/operating/large-stores.md";
 
@@ -11,7 +18,7 @@ export const RESOURCE_STATES = {
       "`holdfast health --watch` should show it catching up",
     ),
   "quota-nearly-used": ({ percent, revision }: Facts<{ percent: number; revision: number }>) =>
-    curedBy(
+    withCommands(
       warning(
         `${percent} % of the storage quota is in use`,
         "writes are rejected at 100 %",
@@ -27,7 +34,7 @@ export const RESOURCE_STATES = {
       `find heavy clients with \`holdfast ctl top --by client\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
     ),
   "key-index-nearly-full": ({ percent, revision }: Facts<{ percent: number; revision: number }>) =>
-    curedBy(
+    withCommands(
       warning(
         `keys, revisions and leases use ${percent} % of their share of its memory limit`,
         "writes are rejected at 100 %",

@@ -14,7 +14,7 @@ export function warning(problem: string, risk: string, action: string): Row {
 }
 
 /** Adds the commands that carry out the row's action. */
-export function curedBy(row: Row, ...commands: string[]): Row {
+export function withCommands(row: Row, ...commands: string[]): Row {
   return commands.length === 0 ? row : { ...row, commands };
 }
 

@@ -1,5 +1,5 @@
 /** Something waits because of a rule of Holdfast's own: for leader priorities, or of the fleet. */
-import { curedBy, type Facts, list, warning } from "./row.ts";
+import { withCommands, type Facts, list, warning } from "./row.ts";
 
 const RELEASE = "holdfast ctl member priority --release";
 const FLEET_RESTART = "holdfast ctl fleet restart";
@@ -8,7 +8,7 @@ const PREFERRED = "it has a higher leader priority than the leader";
 
 export const RULE_STATES = {
   "leader-held": ({ name }: Facts) =>
-    curedBy(
+    withCommands(
       warning(
         `move-leader holds ${name} as the leader, although another member has a higher priority`,
         PRIORITY_RISK,
@@ -23,7 +23,7 @@ export const RULE_STATES = {
       "upgrade it, or use `holdfast ctl move-leader`",
     ),
   "preferred-leader-backoff": ({ cause, seconds }: Facts<{ cause: string; seconds: number }>) =>
-    curedBy(
+    withCommands(
       warning(
         `${PREFERRED}, but waits another ${seconds} s because ${cause}`,
         PRIORITY_RISK,
@@ -50,7 +50,7 @@ export const RULE_STATES = {
       "do what the rule asks, if anything, and follow the fleet with `holdfast ctl fleet plan`",
     ),
   "fleet-restart-stopped": (facts: Facts<{ reason: string; hosts: readonly string[] }>) =>
-    curedBy(
+    withCommands(
       warning(
         `the fleet's restart has stopped before ${list(facts.hosts)}: ${facts.reason}`,
         "the hosts may run different versions",
