@@ -155,7 +155,7 @@ export class Balancer implements LinkEvents {
     this.#proximity.suspect(link);
   }
 
-  /** Whether an endpoint other than `link` may serve better: connected or connecting, not suspect. */
+  /** Whether an endpoint other than `link` is connected or connecting, and not suspect. */
   hasAlternativeTo(link: Link, nowMs: number): boolean {
     for (const other of this.#links) {
       if (other !== link && other.failure === "" && !other.isSuspect(nowMs)) return true;

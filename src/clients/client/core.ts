@@ -65,7 +65,8 @@ export class Core implements CallContext {
 
   /**
    * Sends one request on a new stream and waits for the first response, logging in again if the
-   * token is rejected, and waiting for a rate quota. Without `timeoutMs`, it fails fast if no server can be reached.
+   * token is rejected, and waiting for a rate quota. Without `timeoutMs`, it fails fast if no
+   * server can be reached.
    */
   async ask<Q, R>(
     method: StreamMethod<Q, R>,

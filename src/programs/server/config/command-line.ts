@@ -73,7 +73,7 @@ function parseError(flag: Flag): string {
   return `parse error; expected ${expected}`;
 }
 
-/** Sets a flag that may already have a value: a list that accumulates grows, others are replaced. */
+/** Replaces the flag's earlier value, or adds to it if the flag accumulates. */
 export function addSetting(settings: Settings, flag: Flag, value: string): void {
   const before = flag.accumulates ? settings.get(flag.name) : undefined;
   settings.set(flag.name, before === undefined ? value : `${before},${value}`);

@@ -21,7 +21,7 @@ export interface FlagSpec {
   /** The field of the member's settings that receives the value. */
   readonly setting?: keyof MemberSettings;
 
-  /** For a list: a repeated flag, or key in the configuration file, adds to it instead of replacing it. */
+  /** For a list: a repeated flag or configuration key adds to it instead of replacing it. */
   readonly accumulates?: true;
   /** A path that the member creates: a value that looks like a URL or is quoted is rejected. */
   readonly createsPath?: true;
