@@ -41,7 +41,7 @@ import {
   type Status,
   watchdogRoutes,
 } from "./reporting.ts";
-import { endpointsOf, openStore } from "./store-flags.ts";
+import { openStore } from "./store-flags.ts";
 
 type Worker = Omit<Status, "problems">;
 
@@ -111,7 +111,7 @@ function starterOf(flags: Flags, options: SubnetAgentOptions): Daemon["start"] {
   const store = openStore(flags);
   return async (ports, problems, events, stack) => {
     const datagrams = systemDatagrams(ports.log, ports.timers);
-    const resolver = systemResolver(endpointsOf(flags));
+    const resolver = systemResolver(flags.list("etcd-endpoints"));
     const agent = await SubnetAgent.start(
       { ...ports, store, datagrams, resolver },
       problems,

@@ -34,7 +34,7 @@ import {
 import { isOverlayDevice } from "../kernel/kernel.ts";
 import type { SubnetCommand } from "./context.ts";
 import { systemResolver } from "./network-ports.ts";
-import { endpointsOf, STORE_FLAGS, withStore } from "./store-flags.ts";
+import { STORE_FLAGS, withStore } from "./store-flags.ts";
 
 const CONFIG_FLAGS: readonly FlagSpec[] = [
   singleFlag(textFlag("network", "", "IPv4 network of all containers, such as 10.244.0.0/16")),
@@ -79,7 +79,7 @@ async function warnOfOverlaps({ v4, v6 }: NetworkConfig, flags: Flags, io: CliIo
       `Warning: ${pool.network.text} overlaps ${name}; choose a network that no host is on\n`,
     );
   };
-  const { storeHosts, lookUp } = systemResolver(endpointsOf(flags));
+  const { storeHosts, lookUp } = systemResolver(flags.list("etcd-endpoints"));
   try {
     for (const [device, addresses = []] of Object.entries(networkInterfaces())) {
       if (isOverlayDevice(device) || device === "cni0") continue;

@@ -9,14 +9,11 @@ const CONNECT_TIMEOUT_MS = 2_000;
 const CALL_TIMEOUT_MS = 5_000;
 
 export const STORE_FLAGS: readonly FlagSpec[] = [
-  // Not a list flag: if it is repeated, flanneld uses only the last value.
   {
-    ...textFlag(
-      "etcd-endpoints",
-      "http://127.0.0.1:4001,http://127.0.0.1:2379",
-      "comma-separated etcd endpoints",
-    ),
-    valueName: "list",
+    name: "etcd-endpoints",
+    kind: "list",
+    initial: "http://127.0.0.1:4001,http://127.0.0.1:2379",
+    help: "comma-separated etcd endpoints",
   },
   textFlag("etcd-prefix", DEFAULT_PREFIX, "key prefix of the network"),
   pathFlag("etcd-cafile", "", "CA bundle for verifying etcd's certificates"),
@@ -36,14 +33,9 @@ function tlsOf(flags: Flags): ClientOptions["tls"] {
   return (ca ?? cert) && { ca, cert, key };
 }
 
-export function endpointsOf(flags: Flags): string[] {
-  const parts = flags.text("etcd-endpoints").split(",");
-  return parts.map((part) => part.trim()).filter((part) => part !== "");
-}
-
 /** Sends nothing yet. The caller closes the store. */
 export function openStore(flags: Flags): EtcdStore {
-  const endpoints = endpointsOf(flags);
+  const endpoints = flags.list("etcd-endpoints").filter((endpoint) => endpoint !== "");
   if (endpoints.length === 0) throw new FlagError("--etcd-endpoints is empty");
   const name = flags.text("etcd-username");
   const options: ClientOptions = {
