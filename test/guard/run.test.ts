@@ -1,6 +1,7 @@
 /** `holdfast guard` as its users run it, against one real member. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { closeSync, constants, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { processIo } from "#cli";
@@ -168,6 +169,21 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     await printed(running, /^usr1$/);
     assert.equal(await running.end("SIGTERM"), 9);
     assert.ok(Date.parse(JSON.parse(readFileSync(file, "utf8")).expiresAt) <= Date.now());
+  });
+
+  test("guard run: its stderr is a full pipe → the command still starts and stops", async (t) => {
+    await client.kv.put("/unread", "one");
+    const pipe = join(temporaryDirectory("guard"), "pipe");
+    execFileSync("mkfifo", [pipe]);
+    const held = openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK);
+    t.after(() => closeSync(held));
+    writeSync(held, Buffer.alloc(2 * 1024 * 1024));
+    const prefix = ["sh", "-c", `exec "$@" 2>${pipe}`, "sh"];
+    const words = ["run", "--key", "/unread", "--", "sh", "-c", SHOW_AND_STAY];
+    const running = startGuard(t, { ...where, prefix }, ...words);
+    const [, , pid] = await printed(running, STARTED);
+    await running.end("SIGTERM");
+    assert.deepEqual([running.signal, isAlive(Number(pid))], ["SIGTERM", false]);
   });
 
   test("guard run: revoking the lock's lease stops the holder's command, and the next holder gets a higher fencing token", async (t) => {

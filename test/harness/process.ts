@@ -475,6 +475,10 @@ export class Background {
     this.#child.stdin?.write(text);
   }
 
+  send(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
+
   async end(signal: NodeJS.Signals = "SIGINT"): Promise<number | null> {
     if (!running.has(this.#child)) return await this.exited;
     this.#child.kill(signal);

@@ -14,7 +14,7 @@ import { runSubnet } from "#subnet";
 import { readNetwork } from "#subnet-store";
 import { commandOf } from "../../src/programs/subnet/kernel/iproute.ts";
 import { findUnderlay, type UnderlayOptions } from "../../src/programs/subnet/kernel/underlay.ts";
-import { ROOT, start, temporaryDirectory } from "../harness/process.ts";
+import { poll, ROOT, start, temporaryDirectory } from "../harness/process.ts";
 import { holdfast, labMissing, Namespace } from "./lab.ts";
 import { cidr, SimulatedKernel } from "./sim/kernel.ts";
 
@@ -156,6 +156,17 @@ test("subnet agent: an unknown flag or interface → named in the error", {
     missing.stderr,
     /^Error: cannot choose a network interface: set --iface to one of lo/m,
   );
+});
+
+test("subnet watchdog: SIGHUP → it keeps running", { skip: labMissing() }, async (t) => {
+  const space = new Namespace();
+  t.after(() => space.close());
+  const file = join(temporaryDirectory("subnet"), "subnet.env");
+  writeFileSync(file, "FLANNEL_NETWORK=10.1.0.0/16\nFLANNEL_SUBNET=10.1.1.1/24\n");
+  const watchdog = space.spawn(holdfast("subnet", "watchdog", "--subnet-file", file));
+  await poll("its start", () => watchdog.stderr.includes('"ready"'));
+  watchdog.send("SIGHUP");
+  assert.equal(await watchdog.end("SIGTERM"), 0);
 });
 
 test("subnet agent: picks the interface by --iface, --iface-regex, --iface-can-reach, then the default route", async () => {

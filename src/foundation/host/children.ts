@@ -9,6 +9,7 @@ const F_GETFL = 3;
 const F_SETFL = 4;
 const F_SETOWN = 8;
 const F_SETSIG = 10;
+const POLLOUT = 4;
 const PR_SET_CHILD_SUBREAPER = 36;
 const RLIMIT_NOFILE = 7;
 const POSIX_SPAWN_SETPGROUP = 2;
@@ -79,6 +80,17 @@ export function setInherited(descriptor: number, isInherited: boolean): void {
 export function keepOutputBlocking(): void {
   for (const { fd } of [process.stdout, process.stderr]) {
     call("fcntl", fd, F_SETFL, call("fcntl", fd, F_GETFL, 0) & ~O_NONBLOCK);
+  }
+}
+
+/** Whether a short write to a blocking descriptor would return, waiting up to `waitMs` for that. */
+export function isWritable(descriptor: number, waitMs: number): boolean {
+  try {
+    // A struct pollfd: the descriptor, then two shorts in little-endian order.
+    return call("poll", Int32Array.of(descriptor, POLLOUT), 1, waitMs) > 0;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EINTR") return isWritable(descriptor, waitMs);
+    throw error;
   }
 }
 

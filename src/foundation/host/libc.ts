@@ -13,6 +13,7 @@ const SIGNATURES = {
   prctl: "int prctl(int, unsigned long, unsigned long, unsigned long, unsigned long)",
   waitid: "int waitid(int, unsigned int, void *, int)",
   pipe2: "int pipe2(void *, int)",
+  poll: "int poll(void *, unsigned long, int)",
   fcntl: "int fcntl(int, int, long)",
   syscall: "long syscall(long, long, void *, void *, long)",
   pthread_sigmask: "int pthread_sigmask(int, const void *, void *)",

@@ -3,6 +3,7 @@ export { bootClock } from "./boot-clock.ts";
 export {
   becomeSubreaper,
   type ChildEvent,
+  isWritable,
   keepOutputBlocking,
   killGroupOnExit,
   openPipe,

@@ -20,10 +20,12 @@ import {
   exitWithStatus,
   handleSignals,
   IS_LINUX,
+  isWritable,
   maskSignals,
   signalSet,
   SystemdNotifier,
 } from "#host/supervision";
+import { STDERR } from "#host/print";
 import { type CallerState, callerOf, exactWords } from "../process/caller.ts";
 import { createCgroup } from "../process/cgroup.ts";
 import { ProcessRunner } from "../process/runner.ts";
@@ -33,6 +35,7 @@ import { RUN_FLAGS, type RunOptions, runOptionsOf } from "./run-options.ts";
 import { loggerOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
 
 const READS_PER_WATCHDOG_PERIOD = 3;
+const LOG_WAIT_MS = 100;
 
 export const run: Command = {
   usage: "--key <key> [options] -- <command> [args...]",
@@ -77,8 +80,19 @@ interface Setting {
   readonly io: CliIo;
 }
 
-async function supervise({ runtime, options, command, flags, io }: Setting): Promise<Outcome> {
+/** Drops lines while the reader of stderr is stalled. It must not hold up a start or a stop. */
+function impatientLogger(io: CliIo): (line: string) => void {
   const log = loggerOf(io);
+  let dropped = 0;
+  return (line) => {
+    if (!isWritable(STDERR, dropped === 0 ? LOG_WAIT_MS : 0)) return void (dropped += 1);
+    log(dropped === 0 ? line : `${line} (${dropped} earlier lines were dropped: stderr was full)`);
+    dropped = 0;
+  };
+}
+
+async function supervise({ runtime, options, command, flags, io }: Setting): Promise<Outcome> {
+  const log = impatientLogger(io);
   const cleanups: (() => void | Promise<void>)[] = [];
   let supervisor: Supervisor | undefined;
   try {
