@@ -150,6 +150,24 @@ test("materialize: checks the digests in the log, and names the file with a mism
   await assert.rejects(fixture.restore({}), named(`${DIRECTORY}/${segments.at(-1)?.name}`));
 });
 
+test("materialize: a digest from between two membership changes follows both → it restores", async () => {
+  const fixture = await backedUp();
+  const { member } = fixture;
+  member.digestLag = 4;
+  for (const id of [2, 3]) {
+    await member.rejectMember(id);
+    await member.write(4);
+  }
+  await fixture.pass(12_000);
+  await member.write(12);
+  await fixture.pass(12_000);
+  assert.equal((await fixture.restore({})).revision, member.position.revision);
+  member.isLying = true;
+  await member.write(12);
+  await fixture.pass(12_000);
+  await assert.rejects(fixture.restore({}), /fails the state digest check/);
+});
+
 test("materialize: after a power loss at any step of a backup, every named file restores", async () => {
   const prng = new Prng(9);
   for (let run = 0; run < 25; run += 1) {

@@ -150,6 +150,8 @@ class Rebuild {
   #digestsCompared = 0;
   /** Index of a membership change, which replays inexactly: later state digests are not checked. */
   #uncheckedFrom = Number.POSITIVE_INFINITY;
+  /** Index of the latest one. Only a digest from there on includes the effects of all. */
+  #lastChange = 0;
   #hasMemberChange = false;
 
   constructor(options: MaterializeOptions, backend: DigestingBackend) {
@@ -250,12 +252,16 @@ class Rebuild {
     const { chain, applied } = this.#backend;
     const { index, data } = entry;
     if (index > applied.index || this.#options.skipDigests === true) return;
-    if (this.#changesMembers(entry)) this.#uncheckedFrom = Math.min(this.#uncheckedFrom, index);
+    if (this.#changesMembers(entry)) {
+      this.#uncheckedFrom = Math.min(this.#uncheckedFrom, index);
+      this.#lastChange = index;
+    }
     const entryDigest = entry.type === EntryType.NORMAL ? readEntryDigest(data) : undefined;
     if (entryDigest === undefined) return;
     if (entryDigest.index >= this.#uncheckedFrom) {
       // Adopt the cluster's digest after a membership change, and resume checking from there.
-      if (chain.adopt(entryDigest)) this.#uncheckedFrom = Number.POSITIVE_INFINITY;
+      const isAfterAll = entryDigest.index >= this.#lastChange;
+      if (isAfterAll && chain.adopt(entryDigest)) this.#uncheckedFrom = Number.POSITIVE_INFINITY;
       return;
     }
     const agrees = chain.agrees(entryDigest);
