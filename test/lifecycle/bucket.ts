@@ -56,10 +56,10 @@ export async function startBucket() {
       mode = next;
       for (const socket of sockets) socket.destroy();
     },
-    /** Deletes the objects whose key matches. */
-    async delete(pattern: RegExp): Promise<void> {
+    /** Deletes the objects under a prefix. */
+    async delete(prefix: string): Promise<void> {
       for (;;) {
-        const keys = (await server.keys(name)).filter((key) => pattern.test(key));
+        const keys = (await server.keys(name)).filter((key) => key.startsWith(prefix));
         for (const key of keys) {
           await server.call("DELETE", `/${name}/${encodeURI(key).replaceAll(":", "%3A")}`);
         }

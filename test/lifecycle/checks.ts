@@ -8,7 +8,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorText } from "#base";
-import { findingText } from "#runbook";
+import { type Finding, findingText } from "#runbook";
 import { has } from "./features.ts";
 import { type Marker, PROMISES } from "./promises.ts";
 import { type Health, type Site, Violation, WAIT_MS_MAX } from "./site.ts";
@@ -23,7 +23,7 @@ export interface Mishap {
   /** How long it lasts at least, if health stays green and every promise holds. */
   readonly seconds?: number;
   /** Does what the finding says and its commands cannot do. Also ends a mishap that did no harm. */
-  readonly byHand?: () => Promise<unknown> | void;
+  readonly byHand?: (naming: readonly Finding[]) => Promise<unknown> | void;
 }
 
 /** These describe the machine that runs the test, not the cluster. */
@@ -124,7 +124,7 @@ export async function check(site: Site, caused?: Mishap): Promise<string[]> {
     if (mishap && (naming.length > 0 || (isWell && elapsedMs >= (mishap.seconds ?? 0) * 1_000))) {
       named = naming;
       if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
-      await mishap.byHand?.();
+      await mishap.byHand?.(findings.filter(({ state }) => naming.includes(state)));
       await site.sh(...commandsOf(naming));
       [mishap, promises, since] = [undefined, new Promises(), performance.now()];
     } else if (elapsedMs > WAIT_MS_MAX * (isGreen ? 2 : 1)) {

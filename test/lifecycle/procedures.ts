@@ -7,7 +7,7 @@ const EXISTING = "--initial-cluster-state=existing";
 export const PKI = "--cluster-secret-file secret";
 
 const bootstrapFlags = (site: Site): string =>
-  has(site, "fleet") ? `--size=${site.members} --bootstrap-expect=${site.members}` : "";
+  has(site, "fleet") ? `--bootstrap-expect=${site.members}` : "";
 
 /** The flag must not stay on a single host, and no later step is a bootstrap. */
 async function forgetBootstrap(site: Site): Promise<void> {
@@ -251,14 +251,23 @@ export async function recover(site: Site, survivor: number): Promise<void> {
   await site.reconnectApplication();
 }
 
+/** Deletes the keys under a prefix, and returns the revision. */
+export async function remove(site: Site, prefix: string): Promise<number> {
+  const deleted = await site.sh(`holdfast ctl del ${prefix} --prefix -w json`);
+  return Number(/"revision":(\d+)/.exec(deleted)![1]);
+}
+
+export async function compact(site: Site, revision: number): Promise<void> {
+  await site.sh(`holdfast ctl compaction --physical ${revision}`);
+}
+
 /** Deletes the application's keys by mistake, and takes that back. */
 export async function undo(site: Site): Promise<void> {
-  const deleted = await site.sh("holdfast ctl del /load/ --prefix -w json");
-  const revision = Number(/"revision":(\d+)/.exec(deleted)![1]);
+  const revision = await remove(site, "/load/");
   let from = "";
   if (has(site, "directory", "bucket")) {
     await site.retry(`holdfast utl backup verify ${site.backups} --to-revision ${revision}`);
-    await site.sh(`holdfast ctl compaction ${revision}`);
+    await compact(site, revision);
     from = ` ${site.backups}`;
   }
   await site.sh(

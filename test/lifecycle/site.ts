@@ -203,7 +203,9 @@ export class Site implements Setup {
     const [client, peer] = [this.url(host, 2379), this.url(host, 2380)];
     const words = [
       ...assignments(env),
-      has(this, "fleet") ? `./program agent --host-id=h${host}` : "./program",
+      has(this, "fleet")
+        ? `./program agent --host-id=h${host} --size=${this.members}`
+        : "./program",
       this.identityOf(host),
       `--data-dir=disk/data --listen-client-urls=${client} --advertise-client-urls=${client}`,
       `--listen-peer-urls=${peer} --listen-metrics-urls=http://10.0.0.${host}:2381`,

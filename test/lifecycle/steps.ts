@@ -2,10 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "#base";
+import type { Finding } from "#runbook";
 import { METHODS } from "../harness/client.ts";
 import type { Connection } from "./application.ts";
 import { type Mishap, NO_ENDPOINT } from "./checks.ts";
-import { FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } from "./features.ts";
+import { BUCKET, FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } from "./features.ts";
 import * as manual from "./procedures.ts";
 import type { Site } from "./site.ts";
 
@@ -125,6 +126,21 @@ const PROCEDURES: Readonly<Record<string, Step>> = {
   undo: { take: manual.undo },
   "restore-snapshot": { take: manual.restoreSnapshot },
   "restore-backups": { applies: uses("directory", "bucket"), take: manual.restoreBackups },
+  "restore-full-store": {
+    applies: (setup) => has(setup, "compression") && has(setup, "storage-quota"),
+    async take(site) {
+      site.record("# A client stores documents that fit the storage quota only when compressed.");
+      using connection = site.connect(site.hosts[0]!);
+      for (let at = 0; at < 200; at += 1) {
+        await connection.put(`/documents/${at}`, `line of document ${at}\n`.repeat(2_500));
+        // The quota counts the writes of the last few seconds at their full size.
+        if (at % 50 === 49) await sleep(10_000);
+      }
+      await manual.restoreSnapshot(site);
+      const byHand = async () => manual.compact(site, await manual.remove(site, "/documents/"));
+      return { codes: [], byHand };
+    },
+  },
   recover: {
     applies: ({ members }) => members > 1,
     take: (site, { host }) => manual.recover(site, host),
@@ -153,6 +169,14 @@ async function logLongLines(site: Site, count: number): Promise<void> {
 }
 
 const BACKUP_CODES = ["backup-failing"];
+const BACKUP_DIRECTORY = /[0-9a-f]{16}[\w.]*-[0-9a-f]+[\w.-]*/g;
+
+async function deleteBackups(site: Site, directory: string): Promise<void> {
+  const files = directory === "" ? "*" : directory;
+  if (has(site, "directory")) return void (await site.retry(`rm -rf backups/${files}`));
+  site.record(`# ${BUCKET}/${files} is deleted.`);
+  await site.bucket!.delete(directory === "" ? "prod/" : `prod/${directory}/`);
+}
 
 function bucketFault(fault: Parameters<NonNullable<Site["bucket"]>["front"]["inject"]>[1]): Step {
   return {
@@ -237,7 +261,27 @@ const MISHAPS: Readonly<Record<string, Step>> = {
       const put = "ip netns exec clones holdfast ctl put /load/0 test";
       await site.retry(put);
       await site.sh(`for n in 1 2 3; do ${put}; sleep 2; done`, ...each("wipe clone-"));
-      return { codes: ["backup-diverged"] };
+      // The finding names the directories that the copy has written.
+      const byHand = async (findings: readonly Finding[]): Promise<void> => {
+        const named = findings.flatMap(({ action }) => action.match(BACKUP_DIRECTORY) ?? []);
+        for (const directory of new Set(named)) await deleteBackups(site, directory);
+      };
+      return { codes: ["backup-diverged"], byHand };
+    },
+  },
+  // The copy has another address, and is refused or exits by itself.
+  "clone-member": {
+    applies: (setup) => toleratesLoss(setup) && !has(setup, "fleet"),
+    async take(site, { host }) {
+      const spare = await site.addHost();
+      site.hosts.pop();
+      const moved = `s/\\(listen-[a-z-]*=[a-z]*:..10.0.0.\\)${host}:/\\1${spare}:/g`;
+      await site.sh(
+        `host copy h${host} h${spare}/disk/data && host install h${spare} holdfast`,
+        `sed '${moved}' h${host}/command >h${spare}/command`,
+        `host start h${spare} && host may-exit h${spare}`,
+      );
+      return { codes: [], seconds: 20, byHand: () => site.sh(`host wipe h${spare}`) };
     },
   },
   "cut-link": {
@@ -245,7 +289,7 @@ const MISHAPS: Readonly<Record<string, Step>> = {
     async take(site, { host, random }) {
       const ends = `h${host} h${random.pick(site.hosts.filter((other) => other !== host))}`;
       await site.sh(`host cut ${ends}`);
-      const codes = ["peer-disconnected", "isolated", "no-quorum"];
+      const codes = ["peer-disconnected", "isolated", "no-quorum", "preferred-leader-disconnected"];
       return { codes, seconds: 30, byHand: () => site.sh(`host heal ${ends}`) };
     },
   },
@@ -292,7 +336,7 @@ const MISHAPS: Readonly<Record<string, Step>> = {
         stream.cancel();
         connection[Symbol.dispose]();
       };
-      return { codes: ["memory-nearly-used"], seconds: 5, byHand };
+      return { codes: ["client-memory-used-up", "memory-nearly-used"], seconds: 5, byHand };
     },
   },
   "fill-disk": {
@@ -313,11 +357,7 @@ const MISHAPS: Readonly<Record<string, Step>> = {
   "lose-backups": {
     applies: uses("directory", "bucket"),
     async take(site) {
-      if (has(site, "directory")) await site.retry("rm -rf backups/*");
-      else {
-        site.record("# Every object in the bucket is deleted.");
-        await site.bucket!.delete(/./);
-      }
+      await deleteBackups(site, "");
       return { codes: BACKUP_CODES };
     },
   },
@@ -347,7 +387,7 @@ const MISHAPS: Readonly<Record<string, Step>> = {
         await site.reconnectApplication();
       };
       await reissue(30);
-      return { codes: ["client-certificate-expiring"], seconds: 35, byHand: reissue };
+      return { codes: ["client-certificate-expiring"], seconds: 35, byHand: () => reissue() };
     },
   },
 };
