@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { test, type TestContext } from "node:test";
 import { Worker } from "node:worker_threads";
-import { haveThreadsEnded, SupervisedThread, ThreadMonitor } from "./index.ts";
+import { ThreadMonitor } from "./monitor.ts";
+import { haveThreadsEnded, SupervisedThread } from "./supervised-thread.ts";
 
 /** Timers are mocked, so that no time passes while a thread starts. */
 function setUp(t: TestContext) {
