@@ -4,6 +4,7 @@ import type { MemberChain } from "./history.ts";
 import type { Match } from "./history-choice.ts";
 import type { BackupLocation } from "./location.ts";
 import { archivedEntry, isSameEntry, looseEndsOf } from "./loose-ends.ts";
+import { plainNameOf } from "./names.ts";
 import { fingerprintOf } from "./segment-note.ts";
 import type { BackupSource } from "./types.ts";
 
@@ -13,7 +14,10 @@ const REMEMBERED_MAX = 4_096;
 export class LogMatcher {
   readonly #source: BackupSource;
   readonly #location: BackupLocation;
-  /** The last index of each file that this process has begun to write, by path. */
+  /**
+   * The last index of each file that this process has begun to write. The key is its path without
+   * `.zst` and `.age`: a file that an operator has unpacked or compressed is still the member's.
+   */
   readonly #written = new Map<string, number>();
   /** A file under this member's ID that reaches beyond this index is in `#written`, or a copy's. */
   #writtenAfter: number;
@@ -29,7 +33,7 @@ export class LogMatcher {
 
   /** Call it before the write: one that fails may still have stored the file. */
   willWrite(path: string, lastIndex: number): void {
-    this.#written.set(path, lastIndex);
+    this.#written.set(plainNameOf(path), lastIndex);
     for (const [oldest, index] of this.#written) {
       if (this.#written.size <= REMEMBERED_MAX) return;
       this.#written.delete(oldest);
@@ -62,13 +66,13 @@ export class LogMatcher {
   #hasFilesOfCopy({ memberId, chain }: MemberChain): boolean {
     if (memberId !== this.#source.id) return false;
     return [...chain.snapshots, ...chain.segments].some(
-      (file) => endOf(file) > this.#writtenAfter && !this.#written.has(file.path),
+      (file) => endOf(file) > this.#writtenAfter && !this.#written.has(plainNameOf(file.path)),
     );
   }
 
   /** Whether the file's last entry is the log's. Undefined if either cannot be read. */
   async #endsInLog(file: SegmentFile): Promise<boolean | undefined> {
-    if (this.#written.has(file.path) || this.#matching.has(file.path)) return true;
+    if (this.#written.has(plainNameOf(file.path)) || this.#matching.has(file.path)) return true;
     const entries = await this.#source.appliedLog.read(file.last, file.last + 1, 1);
     const own = entries === "released" ? undefined : entries[0];
     if (own === undefined) return undefined;

@@ -13,7 +13,7 @@ import {
 import { endOf, lastFileOf } from "./chain.ts";
 import { readInventory } from "./inventory.ts";
 import { locatePlan } from "./locate.ts";
-import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
+import { nameSnapshotFile, nameSegmentFile, plainNameOf } from "./names.ts";
 import { OwnDirectory } from "./own-directory.ts";
 
 const SECOND = "/backups/00112233445566aa.2-8e9e";
@@ -174,6 +174,20 @@ for (const isCompressed of [false, true]) {
     await assertRestoresOwn(real);
   });
 }
+
+test("OwnDirectory: an operator unpacks the member's files in their directory → they are not taken for a clone's", async () => {
+  const real = await archived({}, { isCompressed: true });
+  await real.member.write(5);
+  await real.pass(12_000);
+  const { snapshots, segments } = await real.chain();
+  for (const { path } of [...snapshots, ...segments]) {
+    await real.location.store.write(plainNameOf(path), real.location.read(path));
+  }
+  await real.member.write(5);
+  await real.pass(40_000);
+  assert.deepEqual(await real.disk.list("/backups"), [nameOf(DIRECTORY)]);
+  assert.equal(real.service.metrics.divergence, undefined);
+});
 
 test("OwnDirectory: a clone of an older image → the idle member reports it, and keeps its directory at a restart", async () => {
   const real = await archived();
