@@ -24,6 +24,8 @@ import type { BackupMetrics, BackupSource } from "./types.ts";
 
 /** One call archives a backlog for about this long, so that slow progress is no stall. */
 const BACKLOG_MS = 5_000;
+/** A file of a backlog covers this many times what a write takes, so that the backlog shrinks. */
+const CATCH_UP_FACTOR = 4;
 
 export interface LogArchiverOptions {
   readonly source: BackupSource;
@@ -72,6 +74,8 @@ export class LogArchiver {
   #completeMs = Number.NEGATIVE_INFINITY;
   /** How long the last file took to write. */
   #writeMs = 0;
+  /** The shorter of the last two writes: one that hung says nothing about the next. */
+  #usualWriteMs = 0;
   #archived: Archived | undefined;
   #open: OpenSegment | undefined;
 
@@ -153,7 +157,9 @@ export class LogArchiver {
       }
     }
     await location.store.write(path, counted());
-    this.#writeMs = clock.monotonicMs() - startMs;
+    const writeMs = clock.monotonicMs() - startMs;
+    this.#usualWriteMs = Math.min(this.#writeMs, writeMs);
+    this.#writeMs = writeMs;
     this.#completeMs = atMs;
     this.#count += 1;
     this.bytesSinceSnapshot += open.bufferedBytes;
@@ -167,7 +173,8 @@ export class LogArchiver {
     const { clock, timeline } = this.#options;
     const startMs = clock.monotonicMs();
     while (this.#archived !== undefined) {
-      const end = timeline.overdueAfter((this.#open?.end ?? this.#archived).index, startMs);
+      const { index } = this.#open?.end ?? this.#archived;
+      const end = timeline.overdueAfter(index, startMs, CATCH_UP_FACTOR * this.#usualWriteMs);
       if (end === undefined) break;
       if (clock.monotonicMs() - startMs > BACKLOG_MS) return false;
       // A file that was open when the delay began keeps its end.

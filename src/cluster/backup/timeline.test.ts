@@ -68,6 +68,30 @@ for (const [outage, begin] of Object.entries(OUTAGES)) {
   });
 }
 
+test("LogArchiver: a file takes longer to store than the log period → the backups do not fall ever further behind", async () => {
+  const fixture = await Fixture.open({ logPeriodMs: 1_000 });
+  const { disk, member, time } = fixture;
+  await fixture.pass(2_000);
+  const list = disk.list.bind(disk);
+  disk.list = async (path) => {
+    for (let second = 0; second < 3; second += 1) {
+      await member.write(1);
+      time.advance(1_000);
+    }
+    return list(path);
+  };
+  const endMs = time.wallMs() + 300_000;
+  while (time.wallMs() < endMs) {
+    await member.write(1);
+    await fixture.pass(1_000);
+  }
+  const lagMs = time.wallMs() - fixture.service.metrics.archivedTimeMs;
+  assert.ok(lagMs < 30_000, `${lagMs} ms behind`);
+  disk.list = list;
+  await fixture.pass(3_000);
+  assert.equal((await fixture.restore({})).revision, member.position.revision);
+});
+
 test("shortfallOf: names the time reached if writes from well before the target may be missing", () => {
   const reached = segmentAt(101, 110);
   const chain = {

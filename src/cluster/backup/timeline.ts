@@ -45,9 +45,13 @@ export class Timeline {
     this.#marks = [];
   }
 
-  /** Where the file after `index` must end, if its entries have waited for well over a period. */
-  overdueAfter(index: number, nowMs: number): Mark | undefined {
-    const mark = this.#marks.find((one) => one.index > index);
-    return mark !== undefined && nowMs - mark.atMs > 1.5 * this.#periodMs ? mark : undefined;
+  /**
+   * Where the file after `index` must end, if its entries have waited for well over a period: at
+   * the next mark, or at the last one within `spanMs` of that.
+   */
+  overdueAfter(index: number, nowMs: number, spanMs = 0): Mark | undefined {
+    const next = this.#marks.find((one) => one.index > index);
+    if (next === undefined || nowMs - next.atMs <= 1.5 * this.#periodMs) return undefined;
+    return this.#marks.findLast(({ atMs }) => atMs <= next.atMs + spanMs);
   }
 }
