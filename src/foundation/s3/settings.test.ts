@@ -168,6 +168,14 @@ test("settingsOf: FIPS → the FIPS endpoints of S3 and STS, unless an endpoint 
   await assert.rejects(hosts({ AWS_USE_FIPS_ENDPOINT: "1" }), /FIPS_ENDPOINT .* true or false/);
 });
 
+test("bucketUrl: FIPS with the bucket in the path, which AWS does not serve → refused by name", async () => {
+  const fips = { AWS_USE_FIPS_ENDPOINT: "true" };
+  const auto = await settings(fips);
+  assert.throws(() => bucketUrl(auto, "my.bkt", auto.region), /FIPS .* without dots/);
+  const inPath = await settings({ ...fips, AWS_S3_ADDRESSING_STYLE: "path" });
+  assert.throws(() => bucketUrl(inPath, "bkt", inPath.region), /AWS_S3_ADDRESSING_STYLE/);
+});
+
 test("settingsOf: encryption settings that cannot work → an error that names the variable", async () => {
   await assert.rejects(settings({ AWS_S3_SSE: "kms" }), /AWS_S3_SSE must be AES256, aws:kms/);
   await assert.rejects(settings({ AWS_S3_SSE: "AES256", AWS_S3_SSE_KMS_KEY_ID: "k" }), /no KMS/);

@@ -174,6 +174,12 @@ export function bucketUrl(settings: Settings, bucket: string, region: string): U
     addressingStyle === "auto"
       ? s3Endpoint === undefined && /^[a-z0-9-]{3,63}$/.test(bucket)
       : addressingStyle === "virtual";
+  if (usesFips && s3Endpoint === undefined && !isVirtual) {
+    throw new Failure(
+      "the FIPS endpoints of S3 take the bucket only in the host name; use a bucket without dots " +
+        'in its name, and do not set AWS_S3_ADDRESSING_STYLE (addressing_style) to "path"',
+    );
+  }
   const url = URL.parse(
     isVirtual ? `${protocol}//${bucket}.${host}${path}` : `${protocol}//${host}${path}${bucket}/`,
   );
