@@ -27,8 +27,8 @@ export class ClientCertificates {
   add(socket: ClientSocket, leaf: X509Certificate): void {
     const expiresAtMs = leaf.validToDate.getTime();
     const validMs = expiresAtMs - leaf.validFromDate.getTime();
-    // Only a machine renews one that lasts hours, and connections normally outlive it.
-    if (socket.destroyed || validMs < DAY_MS) return;
+    // A machine renews one that lasts only days, and no renewal would end the warning.
+    if (socket.destroyed || validMs <= WARNING_PERIOD_MS_MIN) return;
     const entry = {
       name: commonNameOf(leaf),
       address: socket.remoteAddress?.replace(/^::ffff:/, "") ?? "unix",

@@ -32,6 +32,7 @@ test("clientCertificateWarnings: a month before a yearly certificate expires, an
       .map(({ problem }) => problem)
       .join();
   connect("hourly", -6.9);
+  connect("three days", -4);
   connect("yearly", 365);
   connect("yearly", 365);
   const monthly = connect("monthly", 30);
