@@ -1,12 +1,14 @@
 /** What users type: the URL, the variables and the shared files. Nothing here makes a request. */
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { closeSync, mkdirSync, openSync, writeFileSync, writeSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { temporaryDirectory } from "../../../test/harness/process.ts";
 import { containerUrl, instanceMetadataUrl } from "./credential-services.ts";
 import { isS3Url, parseS3Url } from "./location.ts";
 import { bucketUrl, type Env, readProfile, type Settings, settingsOf } from "./settings.ts";
-import { parseSharedFile } from "./shared-files.ts";
+import { parseSharedFile, readSettingsFile } from "./shared-files.ts";
 
 async function settings(env: Env, config = "", credentials = ""): Promise<Settings> {
   const HOME = temporaryDirectory("aws-home");
@@ -180,4 +182,17 @@ test("settingsOf: encryption settings that cannot work → an error that names t
   await assert.rejects(settings({ AWS_S3_SSE: "kms" }), /AWS_S3_SSE must be AES256, aws:kms/);
   await assert.rejects(settings({ AWS_S3_SSE: "AES256", AWS_S3_SSE_KMS_KEY_ID: "k" }), /no KMS/);
   await assert.rejects(settings({ AWS_S3_SSE_KMS_KEY_ID: "a\nb" }), /KMS_KEY_ID is not valid/);
+});
+
+test("readSettingsFile: a pipe whose writer is slow, as with <(sops -d FILE) → all that it writes", async () => {
+  const pipe = `${temporaryDirectory("pipe")}/credentials`;
+  execFileSync("mkfifo", [pipe]);
+  assert.equal((await readSettingsFile(pipe)).length, 0, "without a writer it does not wait");
+  const writer = openSync(pipe, "r+");
+  writeSync(writer, "[default]\n");
+  const reading = readSettingsFile(pipe);
+  assert.equal(await Promise.race([reading, sleep(300, "waits")]), "waits");
+  writeSync(writer, "region = eu-west-1\n");
+  closeSync(writer);
+  assert.equal(String(await reading), "[default]\nregion = eu-west-1\n");
 });

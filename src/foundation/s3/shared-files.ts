@@ -1,5 +1,6 @@
 /** AWS's shared `config` and `credentials` files. Errors give a line's number, never its text. */
-import { constants, readFile } from "node:fs/promises";
+import { constants, open } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { errorText, userText } from "#base";
 import { Failure } from "./failure.ts";
 
@@ -78,9 +79,31 @@ export async function readSharedFile(path: string, isNamed: boolean): Promise<Sh
   return { sections: parseSharedFile(bytes, path), description: path };
 }
 
-/** A pipe without a writer would hold a thread of the pool that also writes the WAL. */
-export function readSettingsFile(path: string): Promise<Buffer> {
-  return readFile(path, { flag: constants.O_RDONLY | constants.O_NONBLOCK });
+/** How long the writer of a pipe may take, as a program that asks for a password does. */
+const PIPE_WAIT_MS_MAX = 60_000;
+const PIPE_POLL_MS = 20;
+const FILE_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Polls a pipe: a blocking read would hold a thread of the pool that also writes the WAL. */
+export async function readSettingsFile(path: string): Promise<Buffer> {
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const endMs = performance.now() + PIPE_WAIT_MS_MAX;
+  const chunks: Buffer[] = [];
+  try {
+    for (let bytes = 0; bytes <= FILE_BYTES_MAX; ) {
+      const read = await file.read().catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== "EAGAIN" || performance.now() > endMs) throw error;
+        return sleep(PIPE_POLL_MS, undefined);
+      });
+      if (read === undefined) continue;
+      if (read.bytesRead === 0) return Buffer.concat(chunks);
+      chunks.push(Buffer.copyBytesFrom(read.buffer, 0, read.bytesRead));
+      bytes += read.bytesRead;
+    }
+    throw Object.assign(new Error(`${path} is larger than 16 MiB`), { code: "EFBIG" });
+  } finally {
+    await file.close();
+  }
 }
 
 export function unreadable(path: string, error: unknown): Failure {
