@@ -23,7 +23,7 @@ import {
 import { Code, EtcdError, errors } from "#errors";
 import type { Lessor } from "#lease";
 import type { KeyAt, RevisionChanges, Store, WriteTransaction } from "#mvcc";
-import { QuotaTable, type Tally } from "#quotas";
+import { type Excess, quotaRefusalOf, QuotaTable, type Tally } from "#quotas";
 import { V2Permissions, V2Store } from "#v2store";
 import type {
   AlarmRequest,
@@ -327,7 +327,7 @@ class StateMachine implements Machine {
       if (this.#store.get(put.key, 0) === undefined) return errors.KeyNotFound;
     }
     const excess = this.quotas.limitsPrefixes ? this.quotas.checkPut(put) : undefined;
-    if (excess !== undefined) return excess;
+    if (excess !== undefined) return this.#quotaRefusal(excess, caller);
     const tx = this.#begin();
     const response = executePut(tx, put, isWaited);
     this.#publish(tx);
@@ -368,7 +368,7 @@ class StateMachine implements Machine {
     if (store.isCold) yield* waitFor(this.#prefetchOld(operationsOn(request, path), isWaited));
     if (this.quotas.limitsPrefixes) {
       const excess = yield* this.quotas.checkTxn(operationsOn(request, path), budget);
-      if (excess !== undefined) return excess;
+      if (excess !== undefined) return this.#quotaRefusal(excess, caller);
     }
     const tx = this.#begin();
     const txn = yield* run.execute(tx, request);
@@ -394,6 +394,13 @@ class StateMachine implements Machine {
     const range = yield* records.range(view, request);
     yield* records.read();
     return withinLimits({ kind: "range", range }, records);
+  }
+
+  #quotaRefusal(excess: Excess, caller: Caller): EtcdError {
+    return quotaRefusalOf(
+      excess,
+      (key, rangeEnd) => this.authorizer.checkRange(caller, "read", key, rangeEnd) === undefined,
+    );
   }
 
   #recordsFor(isWaited: boolean): ResponseRecords | undefined {

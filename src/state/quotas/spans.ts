@@ -39,10 +39,15 @@ export function disjointWithin(spans: readonly Span[], bounds: Span): Span[] {
   return parts;
 }
 
+/** The end of a span as a request gives it. */
+export function rangeEndOf({ hi }: Span): Key {
+  return hi === NO_END ? "\0" : hi;
+}
+
 /** The first `limit` live keys of a span. Reads the key index only. */
-export function keysIn(store: Store, { lo, hi }: Span, limit: number): Key[] {
-  const rangeEnd = hi === NO_END ? "\0" : hi;
-  const query = { key: lo, rangeEnd, revision: 0, limit, countOnly: false, keysOnly: false };
+export function keysIn(store: Store, span: Span, limit: number): Key[] {
+  const rangeEnd = rangeEndOf(span);
+  const query = { key: span.lo, rangeEnd, revision: 0, limit, countOnly: false, keysOnly: false };
   return store.locate(query).map(({ key }) => key);
 }
 

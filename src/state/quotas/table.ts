@@ -7,7 +7,7 @@
  */
 import type { Backend } from "#backend";
 import { humanBytes, type Sliced, type Wait, type WorkBudget } from "#base";
-import { Code, EtcdError, PREFIX_QUOTA_EXCEEDED } from "#errors";
+import type { EtcdError } from "#errors";
 import type { Store } from "#mvcc";
 import type { PutRequest, QuotaAction, QuotaSpec, RequestOp } from "#wire";
 import {
@@ -148,8 +148,8 @@ export class QuotaTable {
 
   /* Writes */
 
-  /** Returns the error that refuses a valid put, if it would grow a prefix beyond its quota. */
-  checkPut({ key, value, ignoreValue }: PutRequest): EtcdError | undefined {
+  /** Returns the excess that refuses a valid put, if it would grow a prefix beyond its quota. */
+  checkPut({ key, value, ignoreValue }: PutRequest): Excess | undefined {
     if (ignoreValue) return undefined;
     // Far from the limits, the size of the old value does not matter.
     const atMost = { bytes: key.length + value.length, keys: 1 };
@@ -160,7 +160,7 @@ export class QuotaTable {
   }
 
   /** As `checkPut`, for the net effect of the operations that a transaction will execute. */
-  *checkTxn(operations: readonly RequestOp[], budget: WorkBudget): Sliced<EtcdError | undefined> {
+  *checkTxn(operations: readonly RequestOp[], budget: WorkBudget): Sliced<Excess | undefined> {
     const store = this.#store;
     const writes = yield* netWritesOf(operations, store, budget);
     const tally = this.newTally();
@@ -177,14 +177,14 @@ export class QuotaTable {
     return this.#enforce(tally);
   }
 
-  #enforce({ changes }: Tally): EtcdError | undefined {
+  #enforce({ changes }: Tally): Excess | undefined {
     const warnings: Excess[] = [];
     for (const [quota, change] of changes) {
       if (!exceeds(quota, change)) continue;
       const excess = excessOf(quota, change);
       if (!quota.spec.isWarnOnly) {
         this.onExcess(excess);
-        return refusalOf(excess);
+        return excess;
       }
       warnings.push(excess);
     }
@@ -227,14 +227,4 @@ function excessOf({ spec, bytes, keys }: PrefixQuota, change: Usage): Excess {
       : [bytes, `${spec.bytesMax} bytes (${humanBytes(spec.bytesMax)})`];
   const text = `${describeQuota(spec)} holds ${used} of ${limit}, and the write adds ${change[kind]}`;
   return { spec, kind, text };
-}
-
-/** Not RESOURCE_EXHAUSTED: that is also the code of NOSPACE, and as HTTP 429 it invites retries. */
-function refusalOf({ text }: Excess): EtcdError {
-  return new EtcdError(
-    "PrefixQuotaExceeded",
-    Code.FAILED_PRECONDITION,
-    `${PREFIX_QUOTA_EXCEEDED}: ${text}; delete keys under the prefix, or raise the limit ` +
-      "with `holdfast ctl quota set`",
-  );
 }
