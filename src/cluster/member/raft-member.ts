@@ -290,6 +290,7 @@ export class RaftMember implements Member {
     this.parts.scheduler.tick(nowMs);
     this.parts.auth.tick(nowMs);
     this.parts.quotas.tick();
+    this.parts.obsoleteEntries.tick(nowMs);
     if (this.#isPublished) this.parts.features.tick(nowMs, this.#attributes);
     if (this.#isPublished) this.parts.priorities.tick(nowMs);
     this.parts.priorityTransfers.tick();
@@ -338,6 +339,7 @@ export class RaftMember implements Member {
     await parts.repair.close();
     await parts.releaser.close();
     await parts.state.current.close(lifecycle.hasFailed);
+    if (!lifecycle.hasFailed) await parts.obsoleteEntries.finish();
     await parts.recovered.wal.close();
   }
 

@@ -36,10 +36,16 @@ import {
 const UPDATE_PERIOD_MS = 500;
 const EMPTY: FeatureRecord = { members: {}, inUse: [] };
 
-const IS_IN_USE: Readonly<Record<PeerFeature, (machine: Machine) => boolean>> = {
-  auth: (machine) => machine.auth.isUsed,
-  quota: (machine) => machine.quotas.isUsed,
-  v2: (machine) => machine.v2.isActive,
+interface FeatureUse {
+  readonly isInUse: (machine: Machine) => boolean;
+  /** The index of the feature's last entry, or "permanent" if its use can never end. */
+  readonly lastIndex: ((machine: Machine) => number) | "permanent";
+}
+
+const USES: Readonly<Record<PeerFeature, FeatureUse>> = {
+  auth: { isInUse: ({ auth }) => auth.isUsed, lastIndex: "permanent" },
+  quota: { isInUse: ({ quotas }) => quotas.isUsed, lastIndex: ({ quotas }) => quotas.lastIndex },
+  v2: { isInUse: ({ v2 }) => v2.isActive, lastIndex: "permanent" },
 };
 
 export interface FeaturesOptions {
@@ -107,10 +113,22 @@ export class Features implements MemberFeatures {
       if (id === this.#options.id) continue;
       const isSupported = this.supports(id, feature);
       // A member that was added and has not started yet must not stop a feature that is in use.
-      if (isSupported ?? IS_IN_USE[feature](machine)) continue;
+      if (isSupported ?? USES[feature].isInUse(machine)) continue;
       obstacles.push({ id, name, release: this.releaseOf(id) });
     }
     return obstacles;
+  }
+
+  /** The index of the last entry of any feature that is no longer in use, or 0. */
+  get lastObsoleteIndex(): number {
+    const { machine } = this.#options.state.current;
+    let index = 0;
+    for (const feature of PEER_FEATURES) {
+      const { isInUse, lastIndex } = USES[feature];
+      if (lastIndex === "permanent" || isInUse(machine)) continue;
+      index = Math.max(index, lastIndex(machine));
+    }
+    return index;
   }
 
   /** Call it at start, and whenever the stored record may have changed. */
@@ -167,7 +185,7 @@ export class Features implements MemberFeatures {
     if (!driver.isLeader) return;
     const { machine } = state.current;
     const members = machine.members();
-    const inUse = PEER_FEATURES.filter((feature) => IS_IN_USE[feature](machine));
+    const inUse = PEER_FEATURES.filter((feature) => USES[feature].isInUse(machine));
     // A single member that uses no feature has nothing to negotiate.
     if (members.length === 1 && inUse.length === 0 && machine.featureRecord === undefined) return;
     const releases = members.map((member) => [member.id, this.releaseOf(member.id)] as const);

@@ -18,6 +18,7 @@ export interface ReleasableWal {
   saveSnapshot(snapshot: WalSnapshot): Promise<void>;
   release(index: number): void;
   purge(segmentsMax: number): Promise<string[]>;
+  purgeBefore(firstIndex: number): Promise<string[]>;
 }
 
 export interface LogReleaserOptions {
@@ -85,6 +86,19 @@ export class LogReleaser {
   async discardUnreadable(): Promise<void> {
     if (this.#unreadableBefore !== undefined) return;
     this.#unreadableBefore = await this.#options.wal.cut();
+  }
+
+  /** Starts a new segment. Does nothing while other work on the WAL files is running. */
+  cut(): void {
+    if (this.#running === undefined) this.#run(this.#options.wal.cut());
+  }
+
+  /**
+   * Removes the segments before the one that begins at `firstIndex`, whatever the settings would
+   * keep. The store must hold their entries at `durable`. Does nothing while other work is running.
+   */
+  discardBefore(firstIndex: number, durable: AppliedPoint): void {
+    if (this.#running === undefined) this.#run(this.#discardBefore(firstIndex, durable));
   }
 
   /** The store holds everything up to `point`. */
@@ -174,7 +188,7 @@ export class LogReleaser {
     return index;
   }
 
-  #run(work: Promise<void>): void {
+  #run(work: Promise<unknown>): void {
     const running = work.then(
       () => {
         this.#running = undefined;
@@ -207,6 +221,16 @@ export class LogReleaser {
     wal.release(point.index);
     await wal.purge(1);
     this.#unreadableBefore = undefined;
+  }
+
+  async #discardBefore(firstIndex: number, { index, term }: AppliedPoint): Promise<void> {
+    const { wal, storage, confState, logger } = this.#options;
+    await wal.saveSnapshot({ index, term, confState: confState() });
+    storage?.release(firstIndex - 1);
+    await wal.purgeBefore(firstIndex);
+    logger?.info("removed the WAL entries of features that are no longer in use", {
+      "first-index": firstIndex,
+    });
   }
 
   async #release(): Promise<void> {
