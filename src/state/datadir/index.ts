@@ -40,7 +40,7 @@ export {
 } from "./rejoin.ts";
 export { openBboltSnapshot, openSnapshotForEtcd } from "./bbolt-snapshot.ts";
 export {
-  importStore,
+  importedPoint, importStore,
   requireSpaceForStore,
 } from "./import-store.ts";
 export {

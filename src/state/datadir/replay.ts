@@ -27,15 +27,20 @@ import {
   EntryType,
   type RaftRequest,
 } from "#wire";
+import { finishCompaction } from "./finish-compaction.ts";
 
 /** Entries to apply before yielding to the event loop. */
 const SLICE_ENTRIES = 512;
+/** Fewer writes than this are not worth a pass over the key index. */
+const COMPACTION_WRITES_MIN = 10_000;
 
 export class Replay {
   readonly backend: Backend;
   readonly store: Store;
   readonly #machine: Machine;
   readonly #yieldToLoop: () => Promise<void>;
+  /** Puts and deletes since compacted records were last deleted. */
+  #writes = 0;
 
   /** Reads the whole store. Throws like openStore if it is corrupt. */
   static async open(backend: Backend, yieldToLoop: () => Promise<void>): Promise<Replay> {
@@ -56,6 +61,9 @@ export class Replay {
     this.store = store;
     this.#machine = machine;
     this.#yieldToLoop = yieldToLoop;
+    machine.onChanges = ({ changes, unlisted }) => {
+      this.#writes += changes.length + (unlisted?.puts ?? 0) + (unlisted?.deletes ?? 0);
+    };
   }
 
   get revision(): number {
@@ -79,6 +87,19 @@ export class Replay {
       await (shouldCommit(backend, 0) ? backend.commit() : this.#yieldToLoop());
     }
     await backend.commit();
+    await this.#compactIfDue();
+  }
+
+  /**
+   * Keeps a long log from piling up its whole history in the key index and on disk. A pass visits
+   * every key, so it waits until there have been as many writes.
+   */
+  async #compactIfDue(): Promise<void> {
+    const { store, backend } = this;
+    if (!store.isCompacting || this.#writes < Math.max(COMPACTION_WRITES_MIN, store.keyCount))
+      return;
+    this.#writes = 0;
+    await finishCompaction(store, backend, this.#yieldToLoop);
   }
 
   #apply(entry: Entry): void {

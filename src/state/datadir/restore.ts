@@ -31,6 +31,7 @@ import {
   RESTORE_UNFINISHED,
 } from "./data-directory.ts";
 import { writeCompat } from "./etcd/compat-file.ts";
+import { finishCompaction } from "./finish-compaction.ts";
 import { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
 import { importStore, markImported, type RowFilter } from "./import-store.ts";
 import { OldCluster } from "./old-cluster.ts";
@@ -104,7 +105,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     const old = new OldCluster();
     const revision = await restoreStore(options, paths.store, members, old);
     if (old.compat !== undefined) await writeCompat(disk, root, old.compat);
-    const keys = await countKeys(options, paths.store);
+    const keys = await compactAndCount(options, paths.store);
     await makeLog(options, paths.wal, { members, clusterId, nodeId: own.id });
     await removeAll(disk, [mark]);
     await disk.syncDirectory(root);
@@ -134,14 +135,20 @@ export async function discardRestore(place: RestorePlace): Promise<void> {
   await removeAll(disk, [`${wal}.tmp`, `${mark}.tmp`, scratch, mark]);
 }
 
-async function countKeys(
+/**
+ * Returns the number of keys. Records that were compacted but not yet deleted would count toward
+ * the quota and the memory limit of the restored member, which would then raise NOSPACE.
+ */
+async function compactAndCount(
   { openBackend, timers }: RestoreOptions,
   directory: string,
 ): Promise<number> {
   const backend = await openBackend(directory);
   try {
     const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
-    return (await openStore(backend, { yieldToLoop })).keyCount;
+    const store = await openStore(backend, { yieldToLoop });
+    await finishCompaction(store, backend, yieldToLoop);
+    return store.keyCount;
   } finally {
     await backend.close();
   }

@@ -17,6 +17,12 @@ export const COMPRESSED_VALUE_BYTES_MAX = 64 * 1024 * 1024;
 export const DICTIONARIES_MAX = 64;
 
 const DICTIONARY_PREFIX = "dictionary-";
+/**
+ * Row of table `local` in a store of format 2 that has records which were written without
+ * compression. It has the dictionaries' prefix, so that in every release it stays with the records
+ * and a defragmentation removes it.
+ */
+export const PARTLY_COMPRESSED_KEY = Buffer.from(`${DICTIONARY_PREFIX}not-applied`, "latin1");
 const SCRATCH_BYTES = 256 * 1024;
 
 export function dictionaryKey(id: number): Buffer {

@@ -1,5 +1,5 @@
 /** Connects an open LMDB environment with the compression dictionaries in its table `local`. */
-import { Decompressor, dictionaryKey } from "./compressed-record.ts";
+import { Decompressor, dictionaryKey, PARTLY_COMPRESSED_KEY } from "./compressed-record.ts";
 import { Compressor } from "./compressor.ts";
 import { type BinaryDatabase, type Environment, openEnvironment } from "./lmdb-env.ts";
 import { readRecord } from "./lmdb-rows.ts";
@@ -38,6 +38,17 @@ export function openCompressor(environment: Environment): Compressor {
   });
   attachDecompressor(environment);
   return compressor;
+}
+
+export function isPartlyCompressed({ tables }: Environment): boolean {
+  const local = tables.get("local") as BinaryDatabase;
+  return readRecord(local, "local", PARTLY_COMPRESSED_KEY) !== undefined;
+}
+
+/** Notes that some records are not compressed. Call it in a write transaction. */
+export function markPartlyCompressed({ tables }: Environment): void {
+  const local = tables.get("local") as BinaryDatabase;
+  local.putSync(PARTLY_COMPRESSED_KEY, withChecksum(PARTLY_COMPRESSED_KEY, Buffer.of(1)));
 }
 
 function attachDecompressor({ tables }: Environment): void {

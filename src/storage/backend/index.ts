@@ -6,7 +6,7 @@ export {
   isStoreDamage,
 } from "./errors.ts";
 export { snapshotOfView } from "./bbolt-snapshot.ts";
-export { isDictionaryKey } from "./compressed-record.ts";
+export { isDictionaryKey, PARTLY_COMPRESSED_KEY } from "./compressed-record.ts";
 export { openLmdbBackend } from "./lmdb-backend.ts";
 export { newestSequence, openStoreReadOnly, storeFileOf } from "./read-only-backend.ts";
 export * from "./types.ts";

@@ -14,6 +14,8 @@ import type { Compressor } from "./compressor.ts";
 import {
   closeStoreEnvironment,
   decompressorOf,
+  isPartlyCompressed,
+  markPartlyCompressed,
   openCompressor,
   openStoreEnvironment,
 } from "./dictionaries.ts";
@@ -81,12 +83,19 @@ function openAt(file: string): void {
   verifyEnvironment(environment);
   for (const name of TABLE_NAMES) databases.push(environment.tables.get(name) as BinaryDatabase);
   if (isFreelistEmpty(environment)) beginFreelist(environment);
-  if (compresses ?? decompressorOf(environment) !== undefined) beginCompressing(environment);
+  setUpCompression(environment);
 }
 
-function beginCompressing(opened: Environment): void {
+function setUpCompression(opened: Environment): void {
+  const wasCompressed = decompressorOf(opened) !== undefined;
+  const isOn = compresses ?? wasCompressed;
+  if (!isOn && (!wasCompressed || isPartlyCompressed(opened))) return;
+  const { entryCount } = (opened.tables.get("key") as BinaryDatabase).getStats() as {
+    entryCount: number;
+  };
   opened.root.transactionSync(() => {
-    compressor = openCompressor(opened);
+    if (!isOn || (!wasCompressed && entryCount > 0)) markPartlyCompressed(opened);
+    if (isOn) compressor = openCompressor(opened);
     writeCommitRecord(opened);
   });
 }

@@ -51,6 +51,7 @@ import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-
 import { createLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
 import type { BootState } from "../repair/rollback-recovery.ts";
+import { compressImported } from "../store/compress-imported.ts";
 import { LocalStore } from "../store/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
@@ -421,6 +422,7 @@ async function openLocalStore(
   { paths, maintenancePacer }: Pick<RecoveredMember, "paths" | "maintenancePacer">,
   backend: Backend,
 ): Promise<LocalStore> {
+  await compressImported(backend, options.logger);
   migrateAuthMode(backend);
   const onRewritten = (): Promise<void> => recordFormat(options.disk, paths, backend.compression);
   await onRewritten();
