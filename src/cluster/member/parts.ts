@@ -23,6 +23,7 @@ import { Lifecycle } from "./lifecycle.ts";
 import { OVERLAY_BYTES_MAX } from "./limits.ts";
 import { AppliedLog } from "./log/applied-log.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
+import { ObsoleteEntries } from "./log/obsolete-entries.ts";
 import { RaftStorage } from "./log/raft-storage.ts";
 import { MemoryGuard } from "./memory/memory-guard.ts";
 import { PeerSide } from "./peer-side.ts";
@@ -67,6 +68,7 @@ export class MemberParts {
   readonly priorities: Priorities;
   readonly priorityTransfers: PriorityTransfers;
   readonly releaser: LogReleaser;
+  readonly obsoleteEntries: ObsoleteEntries;
   readonly rollback: RollbackRecovery;
   readonly incarnations: IncarnationMonitor;
   readonly diagnosis: SelfDiagnosis;
@@ -109,10 +111,8 @@ export class MemberParts {
     const { state, incarnation } = this;
 
     this.storage = this.#newStorage();
-    this.appliedLog = new AppliedLog(
-      this.storage,
-      new RangeReader(environment.disk, recovered.wal),
-    );
+    const logFiles = new RangeReader(environment.disk, recovered.wal);
+    this.appliedLog = new AppliedLog(this.storage, logFiles);
     const filter = new IncarnationFilter({ own: incarnation, unapplied: recovered.log.entries });
     this.#filter = filter;
     const { tokenId, keptMinorVersion } = owner;
@@ -131,6 +131,7 @@ export class MemberParts {
     this.priorities = this.#newPriorities();
     this.priorityTransfers = this.#newPriorityTransfers();
     this.releaser = this.#newReleaser();
+    this.obsoleteEntries = this.#newObsoleteEntries();
     this.rollback = this.#newRollbackRecovery();
     const { cluster, rollback } = this;
     this.barrier = new ReadBarrier({ ...environment, lifecycle, state, driver, cluster, rollback });
@@ -271,6 +272,10 @@ export class MemberParts {
       budgets,
       processMemory,
       stateBytes: () => this.state.current.stateBytes,
+      runningCompaction: () => {
+        const { store } = this.state.current;
+        return store.isCompacting ? store.compactRevision : undefined;
+      },
       onStateFull: (stateBytes) => {
         // The cluster does not depend on a learner, so one that is too small must not stop it.
         if (this.cluster.voters.includes(id)) this.alarms.noMemory(budgets.state, stateBytes);
@@ -326,6 +331,18 @@ export class MemberParts {
           : undefined,
       onFatal: (error) => this.#repairOrFail(error),
     });
+  }
+
+  #newObsoleteEntries(): ObsoleteEntries {
+    const { state, releaser, features } = this;
+    // The WAL may be needed to rebuild a store that is not trusted.
+    const isTrusted = (): boolean =>
+      !this.repair.isQuarantined &&
+      !state.current.alarmSet.isCorrupt &&
+      !this.snapshots.isInstalling;
+    const durable = () => (isTrusted() ? state.current.backend.durable : undefined);
+    const { wal } = this.recovered;
+    return new ObsoleteEntries({ ...this.environment, wal, releaser, features, durable });
   }
 
   #newApplier(): EntryApplier {

@@ -71,6 +71,21 @@ export class Compaction {
     }
   }
 
+  /** Counts the tombstones that a finished compaction has kept, in an index read from the store. */
+  async countKept(yieldToLoop: () => Promise<void>): Promise<void> {
+    const index = this.#index;
+    if (this.revision === -1 || index.keys === index.liveKeys) return;
+    const visit = (slot: number): boolean => {
+      index.countIfKept(slot, this.revision);
+      return true;
+    };
+    let after: Key | undefined;
+    do {
+      after = index.visitAfter(after, SLICE_KEYS, visit);
+      await yieldToLoop();
+    } while (after !== undefined);
+  }
+
   schedule(revision: number): void {
     // Hash the history only if no compaction is running, or frequent ones would never delete.
     if (!this.isRunning) this.hashes.begin(revision, this.revision);

@@ -12,6 +12,7 @@ import { KeySlots } from "./key-slots.ts";
 import type { Leaf } from "./key-nodes.ts";
 import { KeyTree, type KeyTreeLoader, type PartialCount } from "./key-tree.ts";
 import { type Cut, RevisionHistory } from "./revision-history.ts";
+import type { KeptTombstones } from "./types.ts";
 
 /** Newer than every revision: reads see what is current, inside a transaction too. */
 export const LATEST = Number.MAX_SAFE_INTEGER;
@@ -27,6 +28,8 @@ export class KeyIndex {
   readonly #cut: Cut = { head: 0, dropped: 0 };
   /** Revisions that compaction removed from the index, held until their records are deleted. */
   readonly dropped = new DroppedRevisions(this.history);
+  /** Counted by the latest pass of `compact`. */
+  kept: KeptTombstones = { indexBytes: 0, keyBytes: 0 };
   /** Results of the last `locate`, `isNewest` or `put`. */
   main = 0;
   sub = 0;
@@ -225,6 +228,7 @@ export class KeyIndex {
   compact(after: Key | undefined, revision: number, keysMax: number): Key | undefined {
     const { slots } = this;
     const removed: number[] = [];
+    if (after === undefined) this.kept = { indexBytes: 0, keyBytes: 0 };
     const next = this.visitAfter(after, keysMax, (slot) => {
       if (this.#compactSlot(slot, revision)) removed.push(slot);
       return true;
@@ -234,6 +238,14 @@ export class KeyIndex {
       slots.release(slot);
     }
     return next;
+  }
+
+  /** Adds the key to `kept` if it was deleted exactly at the compacted `revision`. */
+  countIfKept(slot: number, revision: number): void {
+    const { slots, kept } = this;
+    if (slots.main(slot) !== revision || slots.version(slot) !== 0) return;
+    kept.indexBytes += slots.bytesOf(slot) + TREE_BYTES_PER_KEY;
+    kept.keyBytes += slots.keyBytes(slot);
   }
 
   /**
@@ -327,6 +339,7 @@ export class KeyIndex {
     }
     slots.setOlder(slot, 0);
     const isGone = slots.version(slot) === 0 && main < revision;
+    if (main === revision) this.countIfKept(slot, revision);
     this.dropped.add(isGone ? this.history.push(older, main, slots.sub(slot), true) : older);
     return isGone;
   }

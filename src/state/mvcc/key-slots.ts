@@ -15,7 +15,7 @@
  */
 import { assert, type ByteWriter, compareShort, type Key, NumberList } from "#base";
 import { LeaseLists } from "./lease-lists.ts";
-import { LongKeys } from "./long-keys.ts";
+import { cellBytes, LongKeys } from "./long-keys.ts";
 
 const CHUNK_BITS = 17;
 const CHUNK_UNITS = 1 << CHUNK_BITS;
@@ -63,6 +63,18 @@ export class KeySlots {
   /** The memory of the keys held, without released runs that await reuse. */
   get usedBytes(): number {
     return 8 * this.#usedUnits + this.#long.usedBytes + this.leases.usedBytes;
+  }
+
+  keyBytes(slot: number): number {
+    const length = lengthIn(this.#word(slot, 1));
+    return length === LONG ? this.#longKey(slot).length : length;
+  }
+
+  /** What a slot adds to `usedBytes`, without its lease. */
+  bytesOf(slot: number): number {
+    const length = lengthIn(this.#word(slot, 1));
+    const units = unitsOf(length) + (this.#rest(slot) < 0 ? 0 : REST_UNITS);
+    return 8 * units + (length === LONG ? cellBytes(this.#longKey(slot).length) : 0);
   }
 
   allocate(key: Key): number {

@@ -73,7 +73,8 @@ export class LongKeys {
   }
 }
 
-function cellBytes(length: number): number {
+/** The size of the cell for a key of `length` bytes. */
+export function cellBytes(length: number): number {
   const needed = LENGTH_BYTES + length;
   const step = 1 << Math.max(0, 28 - Math.clz32(needed));
   return Math.ceil(needed / step) * step;

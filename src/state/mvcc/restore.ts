@@ -110,6 +110,7 @@ async function replayTail(
   const { last, records } = await scanInto(index, backend, revision, yieldToLoop);
   // The checkpoint may contain revisions that were compacted after it was written.
   if (revision > 0 && !compaction.isRunning) await compaction.catchUp(yieldToLoop);
+  else if (!compaction.isRunning) await compaction.countKept(yieldToLoop);
   return { index, compaction, lastRevision: last, recordsRead: records };
 }
 

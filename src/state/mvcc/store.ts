@@ -34,6 +34,7 @@ import type {
   ChangeCursor,
   CheckpointingStore,
   CompactOutcome,
+  KeptTombstones,
   StoreStats,
   HashOutcome,
   KeyAt,
@@ -105,6 +106,10 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const { work, readers } = this.compaction;
     const indexBytes = this.index.usedBytes;
     return { ...work, putBytes: this.putBytes, pinnedReads: readers.size, indexBytes };
+  }
+
+  get keptTombstones(): Readonly<KeptTombstones> {
+    return this.index.kept;
   }
 
   get isCompacting(): boolean {

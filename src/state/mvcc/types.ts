@@ -157,6 +157,18 @@ export interface RangeCursor {
   close(): void;
 }
 
+/**
+ * The keys that were deleted exactly at the compacted revision. A watch may still start there, so
+ * their tombstones stay until the next compaction (CP-03). That needs a later revision, which
+ * needs a write: if they counted toward a limit, deleting and compacting could not end NOSPACE.
+ */
+export interface KeptTombstones {
+  /** Their share of `indexBytes`. */
+  indexBytes: number;
+  /** The length of their keys. */
+  keyBytes: number;
+}
+
 /** For metrics. Counts begin when the store is opened. */
 export interface StoreStats {
   /** Bytes of all keys and values put. */
@@ -213,6 +225,7 @@ export interface Store extends Prefetching {
   /** Prefetches what the next `compactStep` will read. */
   prefetchCompactStep(maxRecords: number): Wait;
   readonly isCompacting: boolean;
+  readonly keptTombstones: Readonly<KeptTombstones>;
   readonly stats: StoreStats;
   /**
    * History for watchers: changes with lo <= revision, whole revisions, at most about `maxChanges`

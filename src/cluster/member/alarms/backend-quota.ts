@@ -13,11 +13,16 @@ export class BackendQuota {
   readonly #backend: Backend;
   /** 0 = no limit. */
   readonly limitBytes: number;
+  readonly #keptKeyBytes: () => number;
   #usedBytes = 0;
   #readAtMs = Number.NEGATIVE_INFINITY;
 
-  /** `quotaBytes`: 0 = the default, negative = no limit (QU-01). */
-  constructor(backend: Backend, quotaBytes: number) {
+  /**
+   * `quotaBytes`: 0 = the default, negative = no limit (QU-01). `keptKeyBytes`: the deleted keys
+   * that no compaction can remove yet, which do not count (KeptTombstones).
+   */
+  constructor(backend: Backend, quotaBytes: number, keptKeyBytes: () => number = () => 0) {
+    this.#keptKeyBytes = keptKeyBytes;
     this.#backend = backend;
     this.limitBytes = quotaBytes === 0 ? QUOTA_BYTES_DEFAULT : Math.max(0, quotaBytes);
   }
@@ -28,7 +33,8 @@ export class BackendQuota {
     if (nowMs - this.#readAtMs < REFRESH_MS && this.#fits(costBytes)) return true;
     // Read the current size before refusing a request, because a refusal raises NOSPACE.
     const { inUse, fixed = 0 } = this.#backend.sizeBytes();
-    this.#usedBytes = inUse - fixed;
+    // Compressed keys take less than their length, so only part of the quota is made up for.
+    this.#usedBytes = inUse - fixed - Math.min(this.#keptKeyBytes(), this.limitBytes / 2);
     this.#readAtMs = nowMs;
     return this.#fits(costBytes);
   }

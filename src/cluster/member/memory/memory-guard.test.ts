@@ -8,6 +8,7 @@ const budgets = memoryBudgetsOf(1_024 * MIB, MIB);
 
 function setUp() {
   const world = { live: 100 * MIB, garbage: 0, state: 0, nowMs: 0, alarms: 0, warnings: 0 };
+  const compaction: { revision?: number | undefined } = {};
   const soon: (() => void)[] = [];
   const guard = new MemoryGuard({
     budgets,
@@ -19,6 +20,7 @@ function setUp() {
       },
     },
     stateBytes: () => world.state,
+    runningCompaction: () => compaction.revision,
     onStateFull: () => void (world.alarms += 1),
     clock: { monotonicMs: () => world.nowMs },
     timers: { soon: (run) => void soon.push(run) },
@@ -31,7 +33,7 @@ function setUp() {
       for (const run of soon.splice(0)) run();
     }
   };
-  return { world, guard, tick };
+  return { world, guard, tick, compaction };
 }
 
 test("MemoryGuard: use below the mark → nothing is reclaimed or refused", () => {
@@ -81,6 +83,16 @@ test("MemoryGuard: the state reaches its budget → reported until it shrinks", 
     [-1, 1],
   ]) {
     world.state = budgets.state + state;
+    tick();
+    assert.equal(world.alarms, alarms);
+  }
+});
+
+test("MemoryGuard: the state is full while a compaction runs → reported after that one compaction", () => {
+  const { world, tick, compaction } = setUp();
+  world.state = budgets.state;
+  for (const [revision, alarms] of [[5, 0], [5, 0], [6, 1], [undefined, 2], [7, 2]]) {
+    compaction.revision = revision;
     tick();
     assert.equal(world.alarms, alarms);
   }

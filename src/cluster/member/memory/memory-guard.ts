@@ -33,6 +33,8 @@ export interface MemoryGuardOptions {
   readonly processMemory: ProcessMemory;
   /** The memory that the key index, leases and v2 keys take. */
   readonly stateBytes: () => number;
+  /** The revision of the compaction that is running, if one is. */
+  readonly runningCompaction: () => number | undefined;
   /** Called at each tick while the state is over its budget. */
   readonly onStateFull: (stateBytes: number) => void;
   readonly clock: Clock;
@@ -53,6 +55,8 @@ export class MemoryGuard implements MemberMemory {
   #reclaimedToBytes = 0;
   #reclaimAtMs = 0;
   #logAtMs = 0;
+  /** The compaction whose end the alarm waits for. */
+  #awaitedCompaction: number | undefined;
 
   constructor(options: MemoryGuardOptions) {
     this.#options = options;
@@ -82,7 +86,19 @@ export class MemoryGuard implements MemberMemory {
   /** Called several times a second. */
   tick(): void {
     this.#measure();
-    if (this.isStateFull) this.#options.onStateFull(this.stateBytes);
+    if (!this.isStateFull) this.#awaitedCompaction = undefined;
+    else if (!this.#awaitsCompaction()) this.#options.onStateFull(this.stateBytes);
+  }
+
+  /**
+   * Each member compacts at its own pace, and a slow one must not raise again an alarm that was
+   * disarmed after that compaction. It waits for one only, since they may follow without a pause.
+   */
+  #awaitsCompaction(): boolean {
+    const running = this.#options.runningCompaction();
+    this.#awaitedCompaction =
+      running === undefined ? undefined : (this.#awaitedCompaction ?? running);
+    return running !== undefined && running === this.#awaitedCompaction;
   }
 
   #shed(): void {

@@ -146,7 +146,11 @@ export class LocalStore {
       alarms: this.alarmSet,
       settings: this.#applySettings,
     });
-    this.quota = new BackendQuota(backend, settings.quotaBytes);
+    this.quota = new BackendQuota(
+      backend,
+      settings.quotaBytes,
+      () => store.keptTombstones.keyBytes,
+    );
     this.pacer = new CommitPacer({
       backend,
       interval: settings.commitInterval,
@@ -228,7 +232,8 @@ export class LocalStore {
   /** The memory that cannot be shed: that of the key index, leases and v2 keys. */
   get stateBytes(): number {
     const { store, lessor, machine } = this;
-    return store.stats.indexBytes + lessor.size * HEAP_BYTES_PER_OBJECT + machine.v2.sizeBytes;
+    const indexBytes = store.stats.indexBytes - store.keptTombstones.indexBytes;
+    return indexBytes + lessor.size * HEAP_BYTES_PER_OBJECT + machine.v2.sizeBytes;
   }
 
   get hasLeaseCapacity(): boolean {
