@@ -24,6 +24,7 @@ import {
 } from "#wire";
 import { CallerClient, failedWith } from "./caller-client.ts";
 import { attemptAsync, coldHeader, type RpcContext } from "./context.ts";
+import { holdOpen } from "./open-calls.ts";
 import {
   createdAt,
   type Joined,
@@ -40,7 +41,6 @@ const NO_LEADER_KEY = new EtcdError("NoLeaderKey", Code.UNKNOWN, '"leader" field
 
 /** Attempts to delete the key of a waiter that gave up, made one election timeout apart. */
 const WITHDRAW_ATTEMPTS_MAX = 60;
-
 interface Session {
   readonly context: RpcContext;
   readonly call: ServerStream;
@@ -109,6 +109,8 @@ async function contend(
   contender: Contender,
   granted: (place: Joined, revision: number, lease: bigint) => Uint8Array,
 ): Promise<void> {
+  const keptBytes = contender.name.length + (contender.value?.length ?? 0);
+  if (holdOpen(context, call, 2 * keptBytes) === undefined) return;
   const queue = new WaitQueue(client, contender.name);
   const lease = await leaseOrDefault(client, contender.lease);
   let place = await queue.join(lease, contender.value);

@@ -10,7 +10,7 @@ import type { MethodTable, ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
 import type { Member, Waiter } from "#member";
 import type { Logger, Timers } from "#io";
-import type { Job } from "#scheduler";
+import type { ClientMemory, Job } from "#scheduler";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "#wire";
 import type { Access } from "./access.ts";
 import type { RangeBuffers } from "./range-buffers.ts";
@@ -29,6 +29,8 @@ export interface RpcOptions {
   readonly trustsCertificates: boolean;
   /** Extra methods, with the same checks as the others. With authentication on they need root. */
   readonly moreMethods?: MethodTable | undefined;
+  /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
+  readonly clientMemory?: ClientMemory | undefined;
   /** Undefined while the audit log is off. */
   readonly audit?: Audit | undefined;
 }

@@ -27,6 +27,7 @@ import {
   refuseCall,
   type RpcContext,
 } from "./context.ts";
+import { holdOpen } from "./open-calls.ts";
 
 /**
  * Pending renewals per stream. Beyond it the stream is paused, because a renewal's timeout starts
@@ -91,6 +92,7 @@ function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 }
 
 function keepAlive(context: RpcContext, call: ServerStream): void {
+  if (holdOpen(context, call) === undefined) return;
   const { member, writer } = context;
   let pending = 0;
   let isHalfClosed = false;

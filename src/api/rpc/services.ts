@@ -28,6 +28,7 @@ import { kvMethods } from "./kv.ts";
 import { leadershipMethods } from "./leadership.ts";
 import { leaseMethods } from "./lease.ts";
 import { maintenanceMethods } from "./maintenance.ts";
+import { holdOpen } from "./open-calls.ts";
 import { limitRate, quotaMethods } from "./quota.ts";
 import { watchMethods } from "./watch.ts";
 
@@ -143,6 +144,7 @@ function guarded(
     const admit = (call: ServerStream, request: Buffer): void => {
       access.admit(call, request);
       limitRate(context, call);
+      if (!isUnary && holdOpen(context, call, request.length) === undefined) return;
       if (isScheduled) attemptInTurn(context, call, request.length, () => handle(call, request));
       else handle(call, request);
     };

@@ -17,8 +17,11 @@ export class WatchPermissions {
     this.#watches.set(id, watched);
   }
 
-  delete(id: WatchId): void {
+  /** Returns what was added for the watch. */
+  delete(id: WatchId): WatchedKeys | undefined {
+    const watched = this.#watches.get(id);
     this.#watches.delete(id);
+    return watched;
   }
 
   /** The watches whose user was deleted or lost permission. An expired token ends no watch. */

@@ -2,8 +2,9 @@
  * etcdserverpb.Watch: one hub stream per gRPC stream. The hub decides what is sent and when. This
  * file encodes the WatchResponse messages, and calls `ready` when the connection drains.
  */
-import { EtcdError, errors, statusText } from "#errors";
+import { EtcdError, errors, statusText, TOO_MANY_OPEN } from "#errors";
 import type { Method, ServerStream } from "#grpc";
+import type { Holding } from "#scheduler";
 import type { WatchSink, WatchStream } from "#watch";
 import {
   decodeWatchRequest,
@@ -15,6 +16,7 @@ import {
 import { headerOf, type RpcContext } from "./context.ts";
 import { HeaderCache } from "./header-cache.ts";
 import { countEvents } from "./metering.ts";
+import { holdOpen, watchBytesOf } from "./open-calls.ts";
 import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
@@ -22,7 +24,10 @@ const EVENTS_BYTES_IN_PLACE = 16 * 1024;
 
 export function watchMethods(context: RpcContext): [string, Method][] {
   const headers = new HeaderCache(context.member);
-  const handle = (call: ServerStream) => new WatchCall(context, headers, call).serve();
+  const handle = (call: ServerStream): void => {
+    const holding = holdOpen(context, call);
+    if (holding !== undefined) new WatchCall(context, headers, call, holding).serve();
+  };
   return [["/etcdserverpb.Watch/Watch", { kind: "stream", handle }]];
 }
 
@@ -30,6 +35,7 @@ class WatchCall implements WatchSink {
   readonly #context: RpcContext;
   readonly #headers: HeaderCache;
   readonly #call: ServerStream;
+  readonly #holding: Holding;
   readonly #stream: WatchStream;
   /** The last fragment of a response is still to come. */
   #isInFragments = false;
@@ -39,7 +45,8 @@ class WatchCall implements WatchSink {
   /** Set while watches are canceled because their permission is gone. */
   #cancelReason = "";
 
-  constructor(context: RpcContext, headers: HeaderCache, call: ServerStream) {
+  constructor(context: RpcContext, headers: HeaderCache, call: ServerStream, holding: Holding) {
+    this.#holding = holding;
     this.#context = context;
     this.#headers = headers;
     this.#call = call;
@@ -92,7 +99,14 @@ class WatchCall implements WatchSink {
       this.refused(statusText(error), member.currentRevision);
       return;
     }
+    const bytes = watchBytesOf(this.#creating);
+    if (!this.#holding.take(bytes)) {
+      this.refused(statusText(TOO_MANY_OPEN), member.currentRevision);
+      return;
+    }
     this.#stream.create(request);
+    // The hub has refused the watch.
+    if (this.#creating !== undefined) this.#holding.give(bytes);
   }
 
   /** Cancels watches that lost permission. Runs during that apply, so they get no later event. */
@@ -110,6 +124,7 @@ class WatchCall implements WatchSink {
 
   created(watchId: WatchId, revision: number): boolean {
     const watched = this.#creating;
+    this.#creating = undefined;
     if (watched !== undefined) {
       this.#permissions.add(watchId, watched);
       this.#call.meter?.watchOpened(watchId, watched.key, watched.rangeEnd);
@@ -122,7 +137,8 @@ class WatchCall implements WatchSink {
   }
 
   canceled(watchId: WatchId, revision: number, compactRevision: number): boolean {
-    this.#permissions.delete(watchId);
+    const watched = this.#permissions.delete(watchId);
+    if (watched !== undefined) this.#holding.give(watchBytesOf(watched));
     this.#call.meter?.watchClosed(watchId);
     return this.#respond(watchId, revision, {
       created: false,

@@ -1,7 +1,7 @@
 /** /v2/keys: reads, writes and waits. */
 import type { Caller } from "#auth";
 import { latin1FromText, SlicedTask } from "#base";
-import { EtcdError, errors } from "#errors";
+import { EtcdError, errors, TOO_MANY_OPEN } from "#errors";
 import {
   type CallMeter,
   type HttpChannel,
@@ -27,6 +27,9 @@ const METHODS = ["HEAD", "GET", "PUT", "POST", "DELETE"];
 /** How often open `?wait=true` requests are checked for skipped events and changed users. */
 const CHECK_PERIOD_MS = 500;
 const ATTEMPTS_MAX = 3;
+
+/** The memory of a waiting request, without its key, of which it holds a few copies. */
+const WAIT_BYTES = 6_144;
 
 type Result = HttpResponse | V2Failure | EtcdError;
 /** Runs a slice of work in the client's next turn. */
@@ -79,7 +82,9 @@ export class KeysApi {
     const request = parseKeyRequest(http, this.#options.clock.wallMs());
     let result =
       request instanceof V2Failure ? request : await this.#serve(http, request, call, meter);
-    const isOverRate = result instanceof EtcdError && result.id === "RateQuotaExceeded";
+    const isOverLimit =
+      result instanceof EtcdError &&
+      (result.id === "RateQuotaExceeded" || result === TOO_MANY_OPEN);
     if (result instanceof EtcdError) {
       if (!isDenial(result)) this.#options.audit?.v2Failed(http, result);
       result = isDenial(result)
@@ -88,7 +93,7 @@ export class KeysApi {
     }
     const response =
       result instanceof V2Failure ? failureResponse(result, this.#clusterId) : result;
-    return meteredResponse(isOverRate ? { ...response, status: 429 } : response, meter);
+    return meteredResponse(isOverLimit ? { ...response, status: 429 } : response, meter);
   }
 
   async #serve(
@@ -160,7 +165,7 @@ export class KeysApi {
       if (refusal !== undefined) return refusal;
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
-    if (isWatch(request)) return this.#wait(request, caller, requester.meter);
+    if (isWatch(request)) return this.#wait(request, caller, requester);
     const denial = this.#permissions().checkRead(caller, request.key);
     if (denial !== undefined) return denial;
     const { index } = member.v2;
@@ -203,8 +208,9 @@ export class KeysApi {
   #wait(
     { key, recursive, waitIndex, stream }: KeyRequest,
     caller: Caller,
-    meter: CallMeter,
+    requester: Requester & { readonly meter: CallMeter },
   ): Result {
+    const { meter } = requester;
     if (this.#isClosed) return errors.Stopped;
     const permissions = this.#permissions();
     const denial = permissions.check(caller, "read", key, recursive ? "directory" : "file");
@@ -213,11 +219,17 @@ export class KeysApi {
     const hidesFile = permissions.check(caller, "read", key, "file") !== undefined;
     const isHidden = ({ key: changed, node, prevNode }: V2Event): boolean =>
       hidesFile && changed === key && (node?.value ?? prevNode?.value) !== undefined;
+    const { clientMemory } = this.#options;
+    const holding = clientMemory?.open(requester, WAIT_BYTES + 3 * key.length);
+    if (clientMemory !== undefined && holding === undefined) return TOO_MANY_OPEN;
     this.#followStore();
     const hub = this.#hub;
     const { index } = this.#store;
     this.#stats.watchRequests += 1;
-    const response = new WaitResponse(stream, () => hub.remove(watcher));
+    const response = new WaitResponse(stream, () => {
+      hub.remove(watcher);
+      holding?.close();
+    });
     const watcher: Watcher = {
       key,
       recursive,
@@ -231,9 +243,9 @@ export class KeysApi {
     };
     meter.watchOpened(0, meteredKeyOf({ key, recursive }), "");
     const open = (channel: HttpChannel): void => response.open(channel);
-    return (
-      hub.add(watcher) ?? { status: 200, headers: this.#headers(index), body: "", stream: open }
-    );
+    const failure = hub.add(watcher);
+    if (failure !== undefined) holding?.close();
+    return failure ?? { status: 200, headers: this.#headers(index), body: "", stream: open };
   }
 
   /**
@@ -253,7 +265,7 @@ export class KeysApi {
 
   #subscribe(): V2WatchHub {
     const { clock, member } = this.#options;
-    const hub = new V2WatchHub(this.#store.index);
+    const hub = new V2WatchHub(this.#store.index, member.memory?.budgets.cache);
     this.#store.onEvent = (event, descendants) => {
       if (event.action === "expire") {
         this.#stats.expired += 1;

@@ -2,6 +2,7 @@ import type { Audit } from "#audit";
 import type { Clock, Logger, PeerTraffic, Timers } from "#io";
 import type { ClientLoad } from "#load";
 import type { Member } from "#member";
+import type { ClientMemory } from "#scheduler";
 
 export interface V2Options {
   readonly member: Member;
@@ -11,6 +12,8 @@ export interface V2Options {
   readonly trustsCertificates: boolean;
   /** Undefined while the audit log is off. */
   readonly audit?: Audit | undefined;
+  /** Limits the waiting requests of each client. Undefined: no limit. */
+  readonly clientMemory?: ClientMemory | undefined;
   readonly load: ClientLoad;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -14,6 +14,7 @@ export class WaitResponse {
   #hasCapacity = true;
   #isEnding = false;
 
+  /** `onGone` is called when the response has ended or the client has left, maybe for both. */
   constructor(isStream: boolean, onGone: () => void) {
     this.#isStream = isStream;
     this.#onGone = onGone;
@@ -49,6 +50,8 @@ export class WaitResponse {
       const { event, atMs } = this.#backlog.shift() as TimedEvent;
       this.#hasCapacity = channel.write(eventJson(event, atMs));
     }
-    if (this.#isEnding && this.#backlog.length === 0) channel.end();
+    if (!this.#isEnding || this.#backlog.length > 0) return;
+    channel.end();
+    this.#onGone();
   }
 }

@@ -2,7 +2,7 @@
  * Watchers of v2 keys (`?wait=true`) and the recent events that `waitIndex` can reach. Both are in
  * this member's memory: the history starts when the hub does.
  */
-import type { Key } from "#base";
+import { type Key, withinBudget } from "#base";
 import { V2Code, type V2Event, V2Failure, type V2Node } from "#v2store";
 
 /** The same history size as etcd. A watch from an older index fails with code 401. */
@@ -30,13 +30,15 @@ export interface Watcher {
 export class V2WatchHub {
   /** Oldest first, without gaps. */
   readonly #history: TimedEvent[] = [];
+  readonly #historyBytesMax: number;
   #historyBytes = 0;
   #index: number;
   readonly #byKey = new Map<Key, Set<Watcher>>();
   watcherCount = 0;
 
-  /** `index` is the store's current index. */
-  constructor(index: number) {
+  /** `index` is the store's current index. `budgetBytes` lowers the limit of the history. */
+  constructor(index: number, budgetBytes?: number) {
+    this.#historyBytesMax = withinBudget(HISTORY_BYTES, budgetBytes);
     this.#index = index;
   }
 
@@ -103,7 +105,7 @@ export class V2WatchHub {
     this.#index = timed.event.index;
     history.push(timed);
     this.#historyBytes += sizeOf(timed.event);
-    while (history.length > HISTORY_EVENTS || this.#historyBytes > HISTORY_BYTES) {
+    while (history.length > HISTORY_EVENTS || this.#historyBytes > this.#historyBytesMax) {
       this.#historyBytes -= sizeOf((history.shift() as TimedEvent).event);
     }
   }

@@ -44,6 +44,11 @@ function shareOf(open: number): ConnectionShare {
   return { open, waiting: Math.floor(open / 4) };
 }
 
+/** Returns the function to call when the connection has closed, or undefined to reject it. */
+export type ConnectionAdmission = (
+  socket: Pick<Socket, "remoteAddress" | "remotePort">,
+) => (() => void) | undefined;
+
 /**
  * Limits the number of open connections across all listeners of one kind (FR-07).
  *
@@ -55,6 +60,8 @@ export class ConnectionGate {
   readonly connectionsMax: number;
   /** Number of rejected connections. */
   refused = 0;
+  /** A further check of each connection that is within the limit. It logs its own rejections. */
+  admission: ConnectionAdmission = () => () => undefined;
   readonly #open = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
   #waiting: { socket: Socket; admit: (socket: Socket) => void }[] = [];
@@ -107,8 +114,16 @@ export class ConnectionGate {
   }
 
   #admit(socket: Socket, admit: (socket: Socket) => void): void {
+    const release = this.admission(socket);
+    if (release === undefined) {
+      this.refused += 1;
+      this.#refusedLogged += 1;
+      socket.destroy();
+      return;
+    }
     this.#open.add(socket);
     socket.once("close", () => {
+      release();
       this.#open.delete(socket);
       this.#next();
       if (this.#open.size === 0) this.#onEmpty?.();

@@ -33,6 +33,14 @@ export const RESOURCE_STATES = {
       "from 75 % it refuses writes and disconnects slow clients",
       `find heavy clients with \`holdfast ctl top --by client\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
     ),
+  "client-memory-used-up": ({ client, what }: Facts<{ client?: string; what: string }>) =>
+    warning(
+      `${client === undefined ? "a client" : `the client "${client}"`} has used up its share of ` +
+        `the memory for ${what}`,
+      `its further ${what} are refused`,
+      `restart the client if it leaks them (the member's log has its address), or ${RAISE_MEMORY} ` +
+        `(${SIZING_PAGE})`,
+    ),
   "key-index-nearly-full": ({ percent, revision }: Facts<{ percent: number; revision: number }>) =>
     withCommands(
       warning(

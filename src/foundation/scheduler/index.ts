@@ -1,3 +1,4 @@
+export { ClientMemory, type Holding } from "./client-memory.ts";
 export { FairQueue } from "./fair-queue.ts";
 export { MaintenancePacer, type PacedTask, type PacerMetrics } from "./maintenance-pacer.ts";
 export {

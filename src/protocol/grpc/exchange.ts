@@ -9,4 +9,6 @@ export interface Exchange {
   /** The deadline has passed. */
   expire(): void;
   readonly deadlineMs: number;
+  /** No handler knows of it yet, because the client has not finished its request. */
+  readonly awaitsRequest: boolean;
 }

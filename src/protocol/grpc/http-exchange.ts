@@ -42,6 +42,10 @@ export class HttpExchange implements Exchange {
     this.#block = block;
   }
 
+  get awaitsRequest(): boolean {
+    return !this.#stream.remoteEnded;
+  }
+
   streamData(chunk: Buffer, lo: number, hi: number, endStream: boolean): void {
     if (this.#isAnswered) return;
     this.#bodyBytes += hi - lo;

@@ -39,6 +39,8 @@ export const MESSAGE_START_BYTES = 64 * 1024;
 export const KEPT_CHUNK_RATIO = 4;
 /** Overhead counted against `bufferedBytesMax` for each buffered message. */
 export const KEPT_MESSAGE_BYTES = 64;
+/** The memory of a stream whose request has not arrived, without the bytes received. */
+export const AWAITED_REQUEST_BYTES = 1024;
 /** Longest `grpc-message` sent; the rest is cut. */
 export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;
 /** What a server reads from one connection, and writes to it, before it turns to the others. */

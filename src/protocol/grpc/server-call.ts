@@ -103,6 +103,10 @@ export class Call implements Exchange, ServerStream {
     return this.#host.peer;
   }
 
+  get awaitsRequest(): boolean {
+    return this.#entry.method.kind !== "stream" && !this.#hasRequest && !this.#stream.remoteEnded;
+  }
+
   get queuedBytes(): number {
     return this.#stream.queuedBytes;
   }

@@ -13,7 +13,7 @@ import type { Exchange } from "./exchange.ts";
 import { HttpExchange } from "./http-exchange.ts";
 import { HeldStreams } from "./held-streams.ts";
 import { Keepalive } from "./keepalive.ts";
-import { type GrpcLimits, IDLE_TICK_MS } from "./limits.ts";
+import { AWAITED_REQUEST_BYTES, type GrpcLimits, IDLE_TICK_MS } from "./limits.ts";
 import { BufferBudget, type Gunzip } from "./message-reader.ts";
 import { type Registry, RequestHead } from "./request-head.ts";
 import { Call, type CallHost, newResponseHeaders } from "./server-call.ts";
@@ -74,10 +74,14 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.http2.start(this.#driver.nowMs);
   }
 
-  /** The memory of unread responses and partly received requests. */
+  /** The memory of unread responses and partly received requests. Visits every stream. */
   get heldBytes(): number {
     const { queuedBytes, output } = this.http2;
-    return queuedBytes + output.pendingBytes + this.#connection.bufferedBytes + this.budget.bytes;
+    let bytes = queuedBytes + output.pendingBytes + this.#connection.bufferedBytes;
+    for (const { context } of this.http2.streams()) {
+      if (context?.awaitsRequest === true) bytes += AWAITED_REQUEST_BYTES;
+    }
+    return bytes + this.budget.bytes;
   }
 
   onHeaders(stream: Stream<Exchange>, block: HeaderBlock, endStream: boolean): void {

@@ -40,7 +40,8 @@ export {
 } from "./rejoin.ts";
 export { openBboltSnapshot, openSnapshotForEtcd } from "./bbolt-snapshot.ts";
 export {
-  importedPoint, importStore,
+  importedPoint,
+  importStore,
   requireSpaceForStore,
 } from "./import-store.ts";
 export {

@@ -35,6 +35,8 @@ export interface MemoryBudgets {
   readonly cache: number;
   /** Records that were prefetched for large reads. */
   readonly prefetch: number;
+  /** Each of: all clients' connections, and their watches, streams and waiting calls. */
+  readonly clients: number;
   /** One connection's unread responses. */
   readonly unread: number;
   /** One connection's partly received requests. */
@@ -62,6 +64,7 @@ export function memoryBudgetsOf(limitBytes: number, requestBytesMax: number): Me
     log: forRequests(8),
     cache: share(64),
     prefetch: share(32),
+    clients: share(4),
     unread: forRequests(4),
     receiving: forRequests(8),
     streamWindow: share(4_096),

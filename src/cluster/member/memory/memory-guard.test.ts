@@ -91,7 +91,13 @@ test("MemoryGuard: the state reaches its budget → reported until it shrinks", 
 test("MemoryGuard: the state is full while a compaction runs → reported after that one compaction", () => {
   const { world, tick, compaction } = setUp();
   world.state = budgets.state;
-  for (const [revision, alarms] of [[5, 0], [5, 0], [6, 1], [undefined, 2], [7, 2]]) {
+  for (const [revision, alarms] of [
+    [5, 0],
+    [5, 0],
+    [6, 1],
+    [undefined, 2],
+    [7, 2],
+  ]) {
     compaction.revision = revision;
     tick();
     assert.equal(world.alarms, alarms);

@@ -45,7 +45,8 @@ export interface ProposerOptions {
 const TOO_MANY_LEASES = new EtcdError(
   "TooManyLeases",
   Code.RESOURCE_EXHAUSTED,
-  "holdfast: too many leases for this member's heap; share leases between keys, or raise " +
+  "holdfast: too many leases for this member's memory; revoke unused leases, " +
+    "share leases between keys, or raise " +
     "the memory limit and --max-old-space-size in NODE_OPTIONS on every member",
 );
 

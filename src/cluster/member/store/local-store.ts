@@ -52,7 +52,7 @@ export interface LocalStoreOptions {
     readonly compactStepRecords: number;
     readonly compactRestMs: number;
     readonly heapLimitBytes?: number;
-    readonly memory?: Pick<MemoryBudgets, "heap" | "response"> | undefined;
+    readonly memory?: Pick<MemoryBudgets, "heap" | "response" | "state"> | undefined;
     readonly applySliceUnits?: number;
   };
   readonly maintenancePacer: MaintenancePacer;
@@ -236,8 +236,17 @@ export class LocalStore {
     return indexBytes + lessor.size * HEAP_BYTES_PER_OBJECT + machine.v2.sizeBytes;
   }
 
+  /**
+   * Leases leave part of the state's budget to keys, so a client that leaks them makes grants fail,
+   * and does not raise NOSPACE for every write.
+   */
   get hasLeaseCapacity(): boolean {
-    return this.lessor.size < this.#objectsMax;
+    const { size } = this.lessor;
+    const budgetBytes = this.#options.settings.memory?.state;
+    if (size >= this.#objectsMax) return false;
+    if (budgetBytes === undefined) return true;
+    const leaseBytes = size * HEAP_BYTES_PER_OBJECT;
+    return leaseBytes < budgetBytes / 4 || this.stateBytes < budgetBytes * 0.8;
   }
 
   /** Undefined if the lease has too many keys for one response. */

@@ -13,6 +13,7 @@ import type { ClusterSecret } from "#host/pki";
 import type { Listener, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
+import { admissionOf, type ClientMemories, clientMemoriesOf } from "./client-memory.ts";
 import { httpBodyBytesMax } from "./http-routes.ts";
 import { OldClients } from "./old-clients.ts";
 import { loadTls, loadTransitionTls } from "./tls-files.ts";
@@ -24,6 +25,7 @@ export interface ClientPorts {
   readonly clientListener: ClientListener;
   readonly metricsListener: ClientListener;
   readonly gate: ConnectionGate;
+  readonly memories: ClientMemories;
   /** The client listen URLs, with port 0 replaced by the bound port. */
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
@@ -52,6 +54,8 @@ export async function bindClientPorts(
   const pair = await loadTls(config, "client", logger, secret);
   const tls = pair?.listening;
   const next = await loadTransitionTls(config, "client", logger, { secret, pair });
+  const memories = clientMemoriesOf(config, logger);
+  gate.admission = admissionOf(memories, (tls ?? next) !== undefined);
   const oldClients = new OldClients(systemClock, logger);
   const transition = next && { secret: next.listening, onWithoutSecret: oldClients.add };
   const certificates = new ClientCertificates();
@@ -101,7 +105,7 @@ export async function bindClientPorts(
       transition: next && { secret: next.listening },
     });
     const served = { clientListener, metricsListener, clientUrls, metricsUrls };
-    return { ...served, gate, tls, certificates, oldClients, stopAccepting, close };
+    return { ...served, gate, memories, tls, certificates, oldClients, stopAccepting, close };
   } catch (error) {
     await close();
     throw error;

@@ -12,6 +12,7 @@ import { openRpc, type Rpc } from "#rpc";
 import type { HttpHandler, Logger } from "#io";
 import { openV2Api, type V2Api } from "#v2http";
 import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
+import { clientMemoryWarnings } from "../listeners/client-memory.ts";
 import { gunzip } from "../listeners/gunzip.ts";
 import { ApplyObserver } from "../metrics/apply-observer.ts";
 import { CallObserver } from "../metrics/call-observer.ts";
@@ -75,7 +76,7 @@ export function serveClientApi(
   const { clientListener, metricsListener } = ports;
   const { audit, extension, profiles, tracing } = parts;
   const { minorVersion, flags } = config;
-  const rpc = startRpc(config, logger, member, parts);
+  const rpc = startRpc(config, logger, member, parts, ports);
   const http = config.listenClientHttpUrls.length > 0 ? undefined : clientListener.http;
   const calls = new CallObserver(flags);
   const load = new ClientLoad({
@@ -89,7 +90,7 @@ export function serveClientApi(
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.timeApplies(applies);
   const grpc = serveGrpc(config, logger, methods, calls, http);
-  const v2 = startV2Api(config, logger, member, parts, load);
+  const v2 = startV2Api(config, logger, member, parts, ports, load);
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
@@ -142,6 +143,7 @@ function warningsOf(
     ...(parts.extension?.findings() ?? []),
     ...outputWarnings(member.name, parts),
     ...clientCertificateWarnings(member.name, ports.certificates, Date.now(), isRoot),
+    ...clientMemoryWarnings(member.name, ports.memories, isRoot),
     ...loadWarnings(member.name, parts.load, isRoot),
   ];
 }
@@ -187,8 +189,10 @@ function startRpc(
   logger: Logger,
   member: RaftMember,
   { audit, extension }: ServedParts,
+  { memories }: ClientPorts,
 ): Rpc {
   return openRpc({
+    clientMemory: memories.calls,
     moreMethods: extension?.methods,
     audit,
     trustsCertificates: flags["client-cert-auth"],
@@ -207,9 +211,11 @@ function startV2Api(
   logger: Logger,
   member: RaftMember,
   { peers, audit }: ServedParts,
+  { memories }: ClientPorts,
   load: ClientLoad,
 ): V2Api {
   const options = {
+    clientMemory: memories.calls,
     audit,
     member,
     load,
