@@ -1,6 +1,6 @@
 /** Measures this process's memory, and gives back what it does not need. */
 import { existsSync, openSync, readSync } from "node:fs";
-import { setFlagsFromString } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { errorText } from "#base";
 import type { Logger, ProcessMemory } from "#io";
@@ -13,16 +13,17 @@ const USED = /^(?:RssAnon|VmPTE):\s+(\d+) kB$/gm;
 
 /** Kept open for the life of the process, so that measuring needs no free descriptor. */
 let status: { readonly descriptor: number; readonly buffer: Buffer } | undefined;
-let collectGarbage: (() => void) | undefined;
+type Collector = (options?: typeof SHRINKING) => void;
+/** Also frees the empty heap pages that V8 keeps for reuse. It takes several times as long. */
+const SHRINKING = { type: "major", execution: "sync", flavor: "last-resort" };
+let collectGarbage: Collector | undefined;
 
 export function openProcessMemory(logger: Logger): ProcessMemory {
   if (IS_LINUX && status === undefined && existsSync(STATUS)) {
     status = { descriptor: openSync(STATUS, "r"), buffer: Buffer.alloc(16 * 1024) };
   }
   let canTrim = true;
-  const reclaim = (): void => {
-    collectGarbage ??= exposeCollector();
-    collectGarbage();
+  const trim = (): void => {
     try {
       // Freed buffers otherwise stay in the allocator's heap, where they still count.
       if (canTrim) call("malloc_trim", 0);
@@ -30,6 +31,20 @@ export function openProcessMemory(logger: Logger): ProcessMemory {
       canTrim = false;
       logger.warn("cannot return free memory to the system", { error: errorText(error) });
     }
+  };
+  /** The largest size of the heap since it was last shrunk. */
+  let heapBytesMax = 0;
+  const heapBytes = (): number => getHeapStatistics().total_physical_size;
+  const reclaim = (targetBytes: number): void => {
+    collectGarbage ??= exposeCollector();
+    heapBytesMax = Math.max(heapBytesMax, heapBytes());
+    collectGarbage();
+    trim();
+    const excessBytes = usedBytes() - targetBytes;
+    if (excessBytes < 0 || excessBytes >= heapBytesMax - heapBytes()) return;
+    heapBytesMax = 0;
+    collectGarbage(SHRINKING);
+    trim();
   };
   return { usedBytes, reclaim };
 }
@@ -47,9 +62,9 @@ function usedBytes(): number {
   return heapTotal + external;
 }
 
-function exposeCollector(): () => void {
+function exposeCollector(): Collector {
   // Buffers must be freed when the collection returns, not later on another thread.
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
   setFlagsFromString("--expose-gc");
-  return runInNewContext("gc") as () => void;
+  return runInNewContext("gc") as Collector;
 }

@@ -2,6 +2,9 @@
 export interface ProcessMemory {
   /** Bytes that the kernel cannot reclaim: without the page cache and mapped files. */
   usedBytes(): number;
-  /** Collects garbage and returns free memory to the system. Blocks until that is done. */
-  reclaim(): void;
+  /**
+   * Collects garbage and returns free memory to the system. Blocks until that is done. Takes
+   * slower steps only if they can bring the use below `targetBytes`.
+   */
+  reclaim(targetBytes: number): void;
 }

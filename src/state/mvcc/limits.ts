@@ -2,6 +2,8 @@
 export const CHANGES_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum changes of one revision held in memory. Watchers read larger revisions in slices. */
 export const LISTED_CHANGES_MAX = 5_000;
+/** The same for the bytes of its deleted keys, which no request size limits. */
+export const LISTED_KEY_BYTES_MAX = 4 * 1024 * 1024;
 /** A lease's keys are returned sorted up to this count, and otherwise unordered, as in etcd. */
 export const SORTED_LEASE_KEYS_MAX = 10_000;
 /** Rows that restore and HashKV process before yielding to the event loop. */

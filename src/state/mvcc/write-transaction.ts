@@ -2,7 +2,7 @@ import type { Backend } from "#backend";
 import { assert, type Key, type Sliced, type Wait, waitFor, type WorkBudget } from "#base";
 import { borrowKeyValue } from "#wire";
 import { sortedSlotsOf } from "./leased-slots.ts";
-import { LISTED_CHANGES_MAX, SLICE_ROWS } from "./limits.ts";
+import { LISTED_CHANGES_MAX, LISTED_KEY_BYTES_MAX, SLICE_ROWS } from "./limits.ts";
 import { PutChange } from "./put-change.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
 import { deletedRecord, tombstoneRecord } from "./records.ts";
@@ -44,10 +44,11 @@ export class StoreTransaction implements WriteTransaction {
   readonly #observer: WriteObserver | undefined;
   /** The revision that this transaction makes, if it changes anything. */
   readonly #main: number;
-  /** The transaction's changes; emptied once there are more than LISTED_CHANGES_MAX. */
+  /** The transaction's changes; emptied once they are too many or too large. */
   #changes: Change[] = NO_CHANGES;
   #count = 0;
   #puts = 0;
+  #deletedKeyBytes = 0;
   #isOpen = true;
 
   constructor(host: TransactionHost, observer: WriteObserver | undefined) {
@@ -148,7 +149,7 @@ export class StoreTransaction implements WriteTransaction {
     const revision = this.#main;
     host.endTransaction(this.#count);
     if (this.#count === 0) return undefined;
-    if (this.#count <= LISTED_CHANGES_MAX) return { revision, changes: this.#changes };
+    if (this.#isListed) return { revision, changes: this.#changes };
     const counts = { puts: this.#puts, deletes: this.#count - this.#puts };
     const unlisted = { ...counts, open: () => host.openChanges(revision) };
     return { revision, changes: NO_CHANGES, unlisted };
@@ -161,14 +162,19 @@ export class StoreTransaction implements WriteTransaction {
     this.#observer?.beforeWrite(key, undefined);
     if (!index.tombstone(key, main, sub)) return false;
     backend.put("key", revisionKey(main, sub, true), tombstoneRecord(key));
+    this.#deletedKeyBytes += key.length;
     if (this.#counted()) this.#list({ type: "delete", key, record: deletedRecord(key, main), sub });
     return true;
+  }
+
+  get #isListed(): boolean {
+    return this.#count <= LISTED_CHANGES_MAX && this.#deletedKeyBytes <= LISTED_KEY_BYTES_MAX;
   }
 
   /** Counts a change. Returns false once there are too many to keep in memory for watchers. */
   #counted(): boolean {
     this.#count += 1;
-    if (this.#count <= LISTED_CHANGES_MAX) return true;
+    if (this.#isListed) return true;
     this.#changes = NO_CHANGES;
     return false;
   }

@@ -43,6 +43,8 @@ export interface LmdbBackendOptions extends PrefetchSettings {
   readonly isChecked?: boolean;
   /** Whether records are compressed as they are written. Default: if the store has format 2. */
   readonly compresses?: boolean | undefined;
+  /** Lowers the memory that is kept for later commits after a large one. */
+  readonly overlayBytes?: number | undefined;
 }
 
 interface Waiting {
@@ -82,7 +84,7 @@ class LmdbBackend implements Backend {
   readonly #channel: WriterChannel;
   #file: OpenFile;
   #size: EnvironmentSize;
-  readonly #overlay = new Overlay();
+  readonly #overlay: Overlay;
   /** Batches that `commit` has closed but that are not yet durable, oldest first. */
   readonly #waiting: Waiting[] = [];
   /** The subset of `#waiting` that is held back while the writer is paused. */
@@ -101,11 +103,13 @@ class LmdbBackend implements Backend {
   #isClosed = false;
 
   constructor(
-    { directory, mark, compresses, ...prefetch }: LmdbBackendOptions & { readonly mark: UseMark },
+    options: LmdbBackendOptions & { readonly mark: UseMark },
     sequence: number,
     channel: WriterChannel,
     size: EnvironmentSize,
   ) {
+    const { directory, mark, compresses, overlayBytes, ...prefetch } = options;
+    this.#overlay = new Overlay(overlayBytes);
     this.#directory = directory;
     this.#mark = mark;
     this.#compresses = compresses;

@@ -20,7 +20,7 @@ import {
   openStoreEnvironment,
 } from "./dictionaries.ts";
 import { CorruptRecord, DamagedTable, errorCodeName } from "./errors.ts";
-import { environmentSize, FILE_MODE, isFreelistEmpty, registerShared } from "./lmdb-env.ts";
+import { environmentSize, FILE_MODE, isFreelistEmpty } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { verifyTable } from "./lmdb-rows.ts";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES, TABLE_NAMES } from "./overlay.ts";
@@ -29,6 +29,7 @@ import { DamagedPages } from "./page-tree.ts";
 import { CHECKSUM_BYTES } from "./record-checksum.ts";
 import { rewriteStore } from "./rewrite-store.ts";
 import type { SentSegment } from "./segment-pool.ts";
+import { WriterSegments } from "./writer-segments.ts";
 import { verifyFile } from "./verify.ts";
 
 export type WriterRequest =
@@ -69,8 +70,7 @@ const KEY_TABLE = TABLE_NAMES.indexOf("key");
 const FULL_BYTES = 1024 * 1024;
 
 const { path: firstPath, check, compresses } = workerData as WriterOptions;
-/** The shared-memory segments that hold batches, by ID (segment-pool.ts). */
-const memory = new Map<number, Buffer>();
+const memory = new WriterSegments();
 let environment: Environment | undefined;
 let compressor: Compressor | undefined;
 let path = "";
@@ -145,22 +145,13 @@ function writeSegment(bytes: Buffer, used: number): void {
 function writeBatch(segments: readonly SentSegment[]): void {
   // The transaction returns once the file is synced, and aborts and throws on failure.
   (environment as Environment).root.transactionSync(() => {
-    for (const segment of segments) writeSegment(memoryOf(segment), segment.used);
+    for (const segment of segments) writeSegment(memory.bytesOf(segment), segment.used);
     writeCommitRecord(environment as Environment);
   });
   for (const { id, bytes } of segments) {
     // Free a large operation's private buffer now instead of at a later GC.
     if (id === 0) freeBuffer((bytes as Uint8Array).buffer);
   }
-}
-
-function memoryOf({ id, bytes }: SentSegment): Buffer {
-  if (bytes === undefined) return memory.get(id) as Buffer;
-  const known = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (id === 0) return known;
-  registerShared(known);
-  memory.set(id, known);
-  return known;
 }
 
 /**
@@ -220,7 +211,7 @@ function verify({ descriptor, lo, bytesMax }: VerifyRequest): VerifyReply {
 async function handle(request: Exclude<WriterRequest, VerifyRequest>): Promise<void> {
   switch (request.kind) {
     case "batch":
-      for (const id of request.forget) memory.delete(id);
+      memory.forget(request.forget);
       writeBatch(request.segments);
       return;
     case "copy":

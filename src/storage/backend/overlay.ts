@@ -192,11 +192,17 @@ export class Batch {
 
 /** Writes not yet durable: the open batch, and the batches being committed, oldest first. */
 export class Overlay {
-  readonly #pool = new SegmentPool();
+  readonly #pool: SegmentPool;
   readonly sealed: Batch[] = [];
-  current: Batch = new Batch(this.#pool);
+  current: Batch;
   readonly #lastKey = Buffer.alloc(KEY_BYTES_MAX);
   #lastKeyBytes = 0;
+
+  /** `budgetBytes` lowers the memory that is kept for later batches. */
+  constructor(budgetBytes?: number) {
+    this.#pool = new SegmentPool(budgetBytes);
+    this.current = new Batch(this.#pool);
+  }
 
   get bytes(): number {
     let sum = this.current.bytes;

@@ -30,6 +30,12 @@ export class SegmentPool {
   readonly #sent = new Set<number>();
   #forgotten: number[] = [];
   #lastId = 0;
+  readonly #freeMax: number;
+
+  /** `budgetBytes` lowers the size of the free segments that are kept. */
+  constructor(budgetBytes = Number.POSITIVE_INFINITY) {
+    this.#freeMax = Math.min(FREE_MAX, budgetBytes / SEGMENT_BYTES);
+  }
 
   take(size: number): Segment {
     if (size > SEGMENT_BYTES) return { id: 0, bytes: Buffer.allocUnsafeSlow(size), used: 0 };
@@ -43,7 +49,7 @@ export class SegmentPool {
   give(segment: Segment): void {
     if (segment.id === 0) return;
     segment.used = 0;
-    if (this.#free.length < FREE_MAX) this.#free.push(segment);
+    if (this.#free.length < this.#freeMax) this.#free.push(segment);
     else if (this.#sent.delete(segment.id)) this.#forgotten.push(segment.id);
   }
 

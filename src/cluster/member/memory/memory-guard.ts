@@ -134,7 +134,7 @@ export class MemoryGuard implements MemberMemory {
     const startMs = clock.monotonicMs();
     const hasGrown = this.usedBytes - this.#reclaimedToBytes >= this.budgets.limit * REGROWN_SHARE;
     if (!hasGrown && startMs < this.#reclaimAtMs) return;
-    processMemory.reclaim();
+    processMemory.reclaim(this.budgets.high);
     this.reclaims += 1;
     this.usedBytes = processMemory.usedBytes();
     this.#reclaimedToBytes = this.usedBytes;

@@ -42,7 +42,11 @@ function backendOpener(
   { flags, memory }: ServerConfig,
   threads: ThreadMonitor,
 ): OpenMemberOptions["openBackend"] {
-  const settings = { compresses: flags["value-compression"], prefetchBytes: memory?.prefetch };
+  const settings = {
+    compresses: flags["value-compression"],
+    prefetchBytes: memory?.prefetch,
+    overlayBytes: memory?.overlay,
+  };
   return (directory, how) => openLmdbBackend({ directory, threads, ...settings, ...how });
 }
 

@@ -1,0 +1,54 @@
+/** The documented cure for NOSPACE: delete, compact to the current revision, and disarm. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { METHODS } from "../harness/client.ts";
+import { Cluster } from "../harness/cluster.ts";
+import { LAUNCHER_ENV, poll } from "../harness/process.ts";
+
+const NO_SPACE = "etcdserver: mvcc: database space exceeded";
+const key = Buffer.from("after");
+
+for (const flag of ["--memory-limit=256MiB", "--quota-backend-bytes=8000000"]) {
+  test(`NOSPACE under ${flag}: keys are deleted at the compacted revision → writes work, also after a crash`, async (t) => {
+    const cluster = await Cluster.start("holdfast", {
+      members: 1,
+      flags: [flag],
+      env: LAUNCHER_ENV,
+    });
+    t.after(() => cluster.dispose());
+    const member = cluster.member(0);
+    const { client } = member;
+    // Long keys fill the store quickly, and their tombstones are as large as their records.
+    for (let batch = 0; ; batch += 1) {
+      assert.ok(batch < 200, "the writes were never refused");
+      const success = Array.from({ length: 100 }, (_, at) => ({
+        put: { key: Buffer.from(`junk/${batch}/${at}`.padEnd(8_000, ".")) },
+      }));
+      const answer = await client.call(METHODS.txn, { success });
+      if (!answer.ok && answer.refusal.message === NO_SPACE) break;
+    }
+    const junk = { key: Buffer.from("junk/"), rangeEnd: Buffer.from("junk0") };
+    const watch = client.watch();
+    watch.send({ create: { ...junk, fragment: true } });
+    await watch.until((all) => all.length > 0);
+    const { header, deleted } = await client.must(METHODS.deleteRange, junk);
+    await watch.until((all) => all.flatMap(({ events }) => events).length === Number(deleted));
+    watch.cancel();
+    await client.must(METHODS.compact, { revision: header.revision, physical: true });
+    const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
+    await client.must(METHODS.alarm, { action: 2, ...alarm });
+
+    const assertWritable = async (): Promise<void> => {
+      await poll("a put succeeds", async () => {
+        const answer = await client.call(METHODS.put, { key });
+        if (!answer.ok) assert.notEqual(answer.refusal.message, NO_SPACE);
+        return answer.ok;
+      });
+      assert.deepEqual((await client.must(METHODS.alarm, {})).alarms, []);
+    };
+    await assertWritable();
+    await member.kill();
+    await member.start();
+    await assertWritable();
+  });
+}
