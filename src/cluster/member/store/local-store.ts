@@ -42,6 +42,13 @@ const REPLACEMENT_KEY = Buffer.from("cure");
 /** V8 heap set aside for each lease, and for each key in a response. */
 export const HEAP_BYTES_PER_OBJECT = 768;
 
+/**
+ * Leases may take this share of the state's budget, and more until the state as a whole reaches the
+ * second. `health` has warned by then.
+ */
+const LEASE_SHARE = 0.25;
+const STATE_SHARE_FOR_LEASES = 0.85;
+
 export interface LocalStoreOptions {
   readonly directory: string;
   /** Called after a defragmentation, which may have changed the format of the store. */
@@ -246,7 +253,10 @@ export class LocalStore {
     if (size >= this.#objectsMax) return false;
     if (budgetBytes === undefined) return true;
     const leaseBytes = size * HEAP_BYTES_PER_OBJECT;
-    return leaseBytes < budgetBytes / 4 || this.stateBytes < budgetBytes * 0.8;
+    return (
+      leaseBytes < budgetBytes * LEASE_SHARE ||
+      this.stateBytes < budgetBytes * STATE_SHARE_FOR_LEASES
+    );
   }
 
   /** Undefined if the lease has too many keys for one response. */
