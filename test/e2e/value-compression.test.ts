@@ -3,16 +3,23 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { runUtl } from "#utl";
 import { pods } from "../../bench/pods.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, ClusterMember } from "../harness/cluster.ts";
+import { ctl } from "../harness/ctl.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
-import { holdfastCommand, run, temporaryDirectory } from "../harness/process.ts";
+import { holdfastCommand, run, start, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 import { storeFileOf } from "../harness/store-file.ts";
 
 const ON = ["--value-compression"];
+const SHORT_LOG = [
+  "--snapshot-count=20",
+  "--snapshot-catchup-entries=10",
+  "--backend-batch-limit=10",
+];
 const source = pods();
 
 async function writePods(member: ClusterMember, count: number): Promise<void> {
@@ -62,13 +69,40 @@ test("--value-compression: on and off for one member, across kills, with equal h
   await cluster.assertAlike();
 });
 
+/** The pods of these tests fit into it only if they are compressed. */
+const SMALL_QUOTA = "--quota-backend-bytes=2000000";
+const AFTER = { key: Buffer.from("after") };
+
+test("--value-compression: a restored store → is compressed at the first start, and fits its quota", async (t) => {
+  const cluster = await Cluster.start("holdfast", { members: 1, flags: ON });
+  t.after(() => cluster.dispose());
+  const member = cluster.member(0);
+  await writePods(member, 800);
+  const directory = temporaryDirectory("restored");
+  const [snapshot, dataDirectory] = [join(directory, "snapshot.db"), join(directory, "data")];
+  await ctl([`--endpoints=${member.clientUrl}`, "snapshot", "save", snapshot]);
+  assert.ok(statSync(snapshot).size > 2_000_000);
+  const restore = ["snapshot", "restore", snapshot, `--data-dir=${dataDirectory}`];
+  assert.equal(await runUtl(restore, { stdout() {}, stderr() {} }), 0);
+  const restored = await start("holdfast", { dataDirectory, flags: [...ON, SMALL_QUOTA] });
+  t.after(() => restored.dispose());
+  assert.equal((await ctl([`--endpoints=${restored.url}`, "put", "after", "x"])).stdout, "OK\n");
+});
+
+test("--value-compression: the store of a leader without it → is compressed, and fits the follower's quota", async (t) => {
+  const cluster = await Cluster.start("holdfast", { members: 3, flags: SHORT_LOG });
+  t.after(() => cluster.dispose());
+  const [member] = await cluster.followers();
+  await member.stop();
+  await writePods(await cluster.leader(), 800);
+  await restart(member, [...ON, SMALL_QUOTA]);
+  await member.server.says(/installing a snapshot.*"format":"store"/);
+  await cluster.assertAlike();
+  await member.client.must(METHODS.put, AFTER);
+});
+
 async function compressedCluster(t: TestContext): Promise<Cluster> {
-  const flags = [
-    "--snapshot-count=20",
-    "--snapshot-catchup-entries=10",
-    "--backend-batch-limit=10",
-  ];
-  const cluster = await Cluster.start("holdfast", { members: 3, flags });
+  const cluster = await Cluster.start("holdfast", { members: 3, flags: SHORT_LOG });
   t.after(() => cluster.dispose());
   for (const member of cluster.members) await restart(member, ON);
   await writePods(await cluster.leader(), 300);

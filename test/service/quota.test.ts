@@ -153,3 +153,23 @@ test("warn-only quotas: requests over the limits → served, counted, and logged
     ],
   );
 });
+
+test("prefix quota: the user may write but not read → the refusal says nothing of what is stored", async () => {
+  const store = await GuardedStore.open();
+  const putOf = (key: string, bytes: number) => ({
+    key: Buffer.from(key),
+    value: Buffer.alloc(bytes),
+  });
+  await store.must(request(METHODS.put, putOf("drop/a", 2)));
+  await store.must(request(METHODS.put, putOf("drop/b", 8)));
+  await store.must(quota("Set", { prefix: "drop/", bytesMax: 100, keysMax: 2 }));
+  const writes = ["drop/a", "drop/b", "drop/new"].flatMap((key) => [
+    request(METHODS.put, putOf(key, 1_000)),
+    request(METHODS.txn, { success: [{ put: putOf(key, 1_000) }] }),
+  ]);
+  for (const write of writes) {
+    const { status } = await store.send(write, store.ann);
+    assert.match(status, /quota exceeded: prefix "drop\/" has no space for the write; \D*$/);
+    assert.match((await store.send(write, store.root)).status, /holds \d+ of/);
+  }
+});

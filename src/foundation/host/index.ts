@@ -1,7 +1,12 @@
 export * from "./outbound.ts";
 export { cgroupMemoryLimit } from "./cgroup-memory.ts";
 export { ClientCertificates } from "./client-certificates.ts";
-export { type ConnectionAdmission, ConnectionGate, connectionsMaxOf, descriptorLimit } from "./connection-gate.ts";
+export {
+  type ConnectionAdmission,
+  ConnectionGate,
+  connectionsMaxOf,
+  descriptorLimit,
+} from "./connection-gate.ts";
 export {
   DirectoryInUse,
   type DirectoryLock,

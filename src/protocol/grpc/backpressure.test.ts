@@ -295,3 +295,13 @@ test("GrpcClient: a bulk call → the server may have the connection's whole win
   const mebibytes = [false, true].map((isBulk) => Math.floor(sentBytes(isBulk) / 1024 / 1024));
   assert.deepEqual(mebibytes, [1, 16]);
 });
+
+test("GrpcServer: a connection opens calls and sends no request → it is closed to free memory", () => {
+  const world = new World({ "/a.Echo/Say": echo });
+  const peer = world.raw();
+  const fields = [":method", "POST", ":scheme", "http", ":path", "/a.Echo/Say"];
+  const head = literalBlock(...fields, "content-type", "application/grpc");
+  for (let id = 1; id < 200; id += 2) peer.write(rawFrame(1, 4, id, head));
+  peer.deliver();
+  assert.equal(world.server.shed(1, 50_000).length, 1);
+});

@@ -95,3 +95,12 @@ test("Replay: rejects an entry that cannot be decoded instead of diverging", asy
   const entry = { type: EntryType.NORMAL, term: 1, index: 1, data: Buffer.from("no request") };
   await assert.rejects(replay.apply([entry]), /cannot apply log entry 1/);
 });
+
+test("Replay: a long log with compactions → the compacted records do not pile up", async () => {
+  const backend = new MemoryBackend();
+  const replay = await Replay.open(backend, yieldToLoop);
+  const puts = Array.from({ length: 10_000 }, (_, at) => put(at + 1, "a"));
+  const compaction = { revision: 10_001, physical: false };
+  await replay.apply([...puts, normal(10_001, { kind: "compaction", compaction })]);
+  assert.equal(backend.storedRows("key"), 1);
+});

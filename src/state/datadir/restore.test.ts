@@ -150,3 +150,19 @@ for (const [acceptsOpenAccess, mode] of [
     assert.equal(readAuthMode(backend), mode);
   });
 }
+
+test("restoreSnapshot: the snapshot has an unfinished compaction → its records are deleted", async () => {
+  const source = new MemoryBackend();
+  const store = await openStore(source, { yieldToLoop: () => Promise.resolve() });
+  for (let count = 0; count < 20; count += 1) {
+    const tx = store.begin();
+    tx.put("a", Buffer.from("value"), 0n);
+    tx.end();
+  }
+  store.compact(store.currentRevision);
+  await source.commit();
+  const disk = new SimulatedDisk();
+  disk.place(SNAPSHOT, await bboltSnapshotBytes(source, true));
+  assert.equal((await restoreSnapshot(options(disk))).revision, 21);
+  assert.equal((await openDiskBackend(disk, "/data/member/store")).storedRows("key"), 1);
+});
