@@ -370,6 +370,7 @@ for (const kind of ["holdfast", "etcd"] as const) {
           );
           return newestBackup().time;
         };
+        await server.says("created and verified a backup", { deadlineMs: 60_000 });
         const good = await put("j/1", "good");
         const time = await archived(good);
         const bad = await put("j/1", "bad");
