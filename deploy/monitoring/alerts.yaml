@@ -300,7 +300,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot write to its backup location"
+          summary: "{{ $labels.instance }} cannot back up, or shares its backup location with a clone"
           description: Run holdfast health, which shows the error.
       - alert: HoldfastAuditLogFailing
         expr: holdfast_audit_failing == 1 or increase(holdfast_audit_lost_lines_total[15m]) > 0

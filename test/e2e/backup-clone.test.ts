@@ -8,6 +8,7 @@ import { runUtl } from "#utl";
 import { ctl } from "../harness/ctl.ts";
 import {
   holdfastCommand,
+  http,
   poll,
   run,
   type Server,
@@ -67,6 +68,8 @@ test("backups: a clone writes to the member's location → health reports it, an
     await findingsOf(real),
     new RegExp(`"${state}".*move ${location}/${incarnation}-`, "s"),
   );
+
+  assert.match((await http(`${real.url}/metrics`)).body, /^holdfast_backup_failing 1$/m);
 
   const restore = ["snapshot", "restore", "--data-dir", join(root, "restored")];
   for (const command of [restore, ["backup", "verify"]]) {

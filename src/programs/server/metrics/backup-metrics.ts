@@ -51,8 +51,8 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
       () => metrics.archivedTimeMs / 1000,
     ),
     now("log_index", "Index of the last archived entry.", () => metrics.archivedIndex),
-    now("failing", "1 if the last attempt to back up failed, or if archiving stalls.", () =>
-      Number(metrics.problem !== undefined),
+    now("failing", "1 if backups fail or stall, or if a clone writes to their location.", () =>
+      Number(metrics.problem !== undefined || metrics.divergence !== undefined),
     ),
     now("uploading", "1 if this member uploads backups, 0 if it stands by.", () =>
       Number(metrics.isUploading),
