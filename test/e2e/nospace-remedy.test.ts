@@ -1,4 +1,4 @@
-/** The documented cure for NOSPACE: delete, compact to the current revision, and disarm. */
+/** The documented remedy for NOSPACE: delete, compact to the current revision, and disarm. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
