@@ -34,7 +34,7 @@ export function rejoinText(facts: RejoinFacts): string {
   const usesTls = [...own.peerUrls, ...own.clientUrls].some((url) => url.startsWith("https:"));
   const lines = [
     ...(usesTls ? TLS_LINES : []),
-    "1. Start the service as usual (systemctl start etcd), or by hand:",
+    "1. Start the service as usual (systemctl start holdfast), or by hand:",
     "",
     ...startLines(own, facts.directory, facts.walDirectory),
     "",

@@ -19,11 +19,11 @@ export const rollingRestart: Command = {
     `Placeholders in --exec: ${PLACEHOLDERS}.`,
   examples: [
     {
-      line: "etcdctl rolling-restart --exec 'ssh %h systemctl restart etcd' --dry-run",
+      line: "etcdctl rolling-restart --exec 'ssh %h systemctl restart holdfast' --dry-run",
       says: "print the plan",
     },
     {
-      line: "etcdctl rolling-restart --exec 'ssh %h systemctl restart etcd'",
+      line: "etcdctl rolling-restart --exec 'ssh %h systemctl restart holdfast'",
       says: "restart all members to apply new options",
     },
     {
@@ -45,7 +45,7 @@ export const rollingRestart: Command = {
   run: async (context, args, flags) => {
     if (args.length > 0) throw badArgs("rolling-restart takes no arguments");
     if (flags.text("exec") === "") {
-      const example = "--exec 'ssh %h systemctl restart etcd'";
+      const example = "--exec 'ssh %h systemctl restart holdfast'";
       throw badArgs(`--exec is required, for example ${example}`);
     }
     const restart = new RollingRestart(await optionsOf(context, flags));

@@ -1,4 +1,4 @@
-/** Expands and runs an `--exec` template, such as `ssh %h systemctl restart etcd`. */
+/** Expands and runs an `--exec` template, such as `ssh %h systemctl restart holdfast`. */
 import type { ClusterMember } from "#client";
 import { badArgs, CliError, type CliIo } from "#cli";
 

@@ -448,6 +448,8 @@ test("Replacement: explains a missing quorum, an unknown ID and a member that ne
     waiting.text,
     /3\. Now on h3: .*\n {5}ETCD_NAME="m3"\n {5}ETCD_INITIAL_CLUSTER="m1=/,
   );
+  // A new host has no alias etcd.service yet, and on one with etcd that name starts etcd.
+  assert.deepEqual(waiting.text.match(/systemctl \w+ \w+/g), ["systemctl start holdfast"]);
 });
 
 // Regression: a partitioned member responded first, and still listed itself after its removal.

@@ -270,7 +270,7 @@ function startText(host: string, variables: Readonly<Record<string, string>>): s
   return [
     `3. Now on ${host}: stop the old member, move its data directory aside, and start it with`,
     ...rows,
-    "   As deploy/systemd sets it up, with these variables in /etc/holdfast/holdfast.env:",
-    "     systemctl stop etcd; mv /var/lib/holdfast /var/lib/holdfast.old; systemctl start etcd",
+    "   Under systemd, append these to /etc/holdfast/holdfast.env and run: systemctl start holdfast",
+    "   Set up a new host first (docs/operating/cluster.md#under-systemd).",
   ].join("\n");
 }
