@@ -63,6 +63,7 @@ test("docs: the README links the start pages, restore, upgrade and member replac
     ...PAGES.map(({ path }) => path).filter((path) => path.startsWith("docs/start/")),
     "docs/operating/restore.md",
     "docs/operating/upgrade.md",
+    "docs/operating/fleet.md#replace-a-host",
     "docs/operating/cluster.md#replace-a-lost-member",
   ];
   assert.deepEqual(

@@ -74,7 +74,7 @@ test("fleet pages: start on three hosts, then restore the newest state and an ea
   await ready();
   assert.equal(await greeting(), "later");
 
-  await onEach(`rm -r /var/lib/holdfast.old\n${stop}`);
+  await onEach(stop);
   await first.sh(
     commandsOf("Restore a fleet to an earlier state", RESTORE_PAGE)
       .join("")
