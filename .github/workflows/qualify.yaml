@@ -34,4 +34,5 @@ jobs:
           path: |
             .cache/qualify
             .cache/sim
+            .cache/conformance/*/go.log
           include-hidden-files: true

@@ -92,6 +92,12 @@ const STAGES: readonly Stage[] = [
     ...TESTS,
   },
   {
+    name: "lifecycle",
+    command: `test/lifecycle/main.ts --seed ${seed} --minutes ${Math.ceil(120 * scale)}`,
+    summary: /^Failed seeds|: \d+ of \d+ covered$/,
+    failure: /^Seed \d+ fails/,
+  },
+  {
     name: "mutants",
     command: "test/mutants/main.ts",
     summary: /^\d+ mutants|lives/,
@@ -123,6 +129,12 @@ const IDLE_STAGES: readonly Stage[] = [
     name: "time-limits",
     command: `tools/test.mjs --idle --long --strict --scale ${scale} --seed ${seed}`,
     ...TESTS,
+  },
+  {
+    name: "conformance",
+    command: "test/conformance/main.ts",
+    summary: /^[\w-]+: \d+ passed/,
+    failure: /^problem /,
   },
 ];
 

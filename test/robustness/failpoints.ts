@@ -132,7 +132,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   },
 ];
 
-function patchOf({ name, file, before }: Failpoint): Patch {
+export function patchOf({ name, file, before }: Failpoint): Patch {
   return { file, search: before, replace: `globalThis.failpoint("${name}"); ${before}` };
 }
 
