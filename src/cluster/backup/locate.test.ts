@@ -280,3 +280,14 @@ test("locatePlan: a link to an unmounted volume is refused, not skipped", async 
     message,
   });
 });
+
+test("locatePlan: a time before all backups, with a restore in between → names the oldest of all", async () => {
+  const disk = await locationWith({
+    "/b/aa-1": [snapshot(100)],
+    "/b/bb-1": [snapshot(SAFE_BUMP + 100, 200_000)],
+  });
+  await assert.rejects(
+    locatePlan(locationAt(disk, "/b"), { timeMs: 50_000 }),
+    /the oldest backup in \/b\/aa-1 /,
+  );
+});

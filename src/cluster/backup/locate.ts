@@ -44,7 +44,8 @@ interface Candidate {
 /**
  * Returns the plan that reaches furthest within the newest incarnation that contains the target.
  * `location` is a member's backup directory or a parent of such directories. If no chain reaches
- * the target, rejects with the BackupRefused of the most recently written chain.
+ * the target, rejects with the BackupRefused of the most recently written chain, or of the oldest
+ * if the target is before all backups.
  */
 export async function locatePlan(
   location: BackupLocation,
@@ -66,7 +67,7 @@ export async function locatePlan(
   const [latest] = refused;
   if (candidates.length === 0 && latest !== undefined) {
     await refuseDiverged(location, eligible, latest.own);
-    throw latest.error;
+    throw (startsFirst(refused, target) ?? latest).error;
   }
   const chosen = ofNewestHistory(candidates);
   const best = chosen.plan;
@@ -91,6 +92,17 @@ export async function locatePlan(
     `${later.directory} holds later writes, up to revision ${newestRevisionOf(later)}, but no ` +
     "snapshot, so they cannot be restored";
   return { ...plan, lost };
+}
+
+/** The history with the oldest snapshot, if the target is before all of them. */
+function startsFirst<T extends { readonly chain: Chain }>(
+  histories: readonly T[],
+  { revision = Infinity, timeMs = Infinity }: RestoreTarget,
+): T | undefined {
+  const snapshots = histories.flatMap(({ chain }) => chain.snapshots);
+  if (snapshots.some((one) => one.revision <= revision && one.timeMs <= timeMs)) return undefined;
+  const startMs = ({ chain }: T): number => chain.snapshots[0]?.timeMs ?? Number.MAX_SAFE_INTEGER;
+  return histories.toSorted((a, b) => startMs(a) - startMs(b))[0];
 }
 
 /** Throws if the incarnation of `chosen` has another history among `eligible`. */
