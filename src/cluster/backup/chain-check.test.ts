@@ -41,3 +41,24 @@ test("ChainCheck: the newest snapshot is removed, but an older one and the WAL r
   const { problem, snapshots } = fixture.service.metrics;
   assert.deepEqual([problem, snapshots], [undefined, 2]);
 });
+
+for (const loss of ["the snapshot", "the last WAL file"]) {
+  test(`ChainCheck: ${loss} becomes empty → reported until a new snapshot restores the state`, async () => {
+    const fixture = await Fixture.open();
+    await fixture.pass(2_000);
+    for (let round = 0; round < 2; round += 1) {
+      await fixture.member.write(10);
+      await fixture.pass(12_000);
+    }
+    const { metrics } = fixture.service;
+    for (const { name } of LOSSES[loss]?.(await fixture.chain()) ?? []) {
+      await fixture.disk.remove(`${DIRECTORY}/${name}`);
+      await (await fixture.disk.open(`${DIRECTORY}/${name}`, "create")).close();
+    }
+    await fixture.pass(15_000);
+    assert.match(metrics.problem ?? "", /(db|wal) is empty/);
+    await fixture.pass(25_000);
+    assert.deepEqual([metrics.problem, metrics.snapshots], [undefined, 2]);
+    assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
+  });
+}

@@ -1,8 +1,8 @@
 /**
  * Checks regularly that the location still has what the uploading member stored in it: a snapshot,
- * and the WAL from there on without a gap. It reads names only, from the newest snapshot on.
+ * and the WAL from there on without a gap. It reads names and sizes only, from the newest snapshot on.
  */
-import { type Chain, endOf, reachOf } from "./chain.ts";
+import { type Chain, endOf, latestFilesOf, reachOf } from "./chain.ts";
 import { joinChains, readHistory } from "./history.ts";
 import { CHECK_MS, listedAfter } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
@@ -42,7 +42,7 @@ export class ChainCheck {
     let chain = await this.#list(own, directory, listedAfter(lastSnapshot.timeMs));
     // Names sort by the uploader's clock, so a short listing may miss files.
     if (damageOf(chain, archivedIndex) !== undefined) chain = await this.#list(own, directory);
-    const damage = damageOf(chain, archivedIndex);
+    const damage = damageOf(chain, archivedIndex) ?? (await this.#findEmptyFile(chain));
     if (damage !== undefined && this.damage === undefined) {
       logger.error("the backups cannot restore the latest state; taking a new snapshot", {
         error: damage,
@@ -51,6 +51,15 @@ export class ChainCheck {
     this.damage = damage && `${damage}; a new snapshot follows`;
     this.#checked = { atMs, snapshots };
     return damage === undefined ? undefined : chain;
+  }
+
+  /** A file server that crashes, or a copy that fails, can leave a file's name without its data. */
+  async #findEmptyFile(chain: Chain): Promise<string | undefined> {
+    const { local, store } = this.#parts.location;
+    for (const { path, bytes } of latestFilesOf(chain)) {
+      if ((bytes ?? (await local?.sizeOf(path))) === 0) return `${store.describe(path)} is empty`;
+    }
+    return undefined;
   }
 
   /** The chain that this member is responsible for. */

@@ -178,10 +178,13 @@ function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): Snap
 
 /** The last file reachable from the newest snapshot without a gap; undefined without a snapshot. */
 export function reachOf(chain: Chain): SnapshotFileName | SegmentFileName | undefined {
-  let reach: SnapshotFileName | SegmentFileName | undefined = chain.snapshots.at(-1);
-  if (reach === undefined) return undefined;
-  for (const next of segmentsAfter(chain, reach.index)) reach = next;
-  return reach;
+  return latestFilesOf(chain).at(-1);
+}
+
+/** The newest snapshot, and the WAL files that follow it without a gap. */
+export function latestFilesOf(chain: Chain): (SnapshotFile | SegmentFile)[] {
+  const snapshot = chain.snapshots.at(-1);
+  return snapshot === undefined ? [] : [snapshot, ...segmentsAfter(chain, snapshot.index)];
 }
 
 /** The index of the last entry that a file covers. */

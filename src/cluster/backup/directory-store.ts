@@ -28,6 +28,21 @@ export class DirectoryStore implements ObjectStore {
     return this.disk.exists(this.describe(name));
   }
 
+  /** Undefined if the file is missing, or belongs to a member that runs as another user. */
+  async sizeOf(name: string): Promise<number | undefined> {
+    try {
+      const file = await this.disk.open(this.describe(name), "read");
+      try {
+        return await file.size();
+      } finally {
+        await file.close();
+      }
+    } catch (error) {
+      if (codeOf(error) === "ENOENT" || codeOf(error) === "EACCES") return undefined;
+      throw error;
+    }
+  }
+
   /** Creates `directory` durably. Files can only be written to a directory that exists. */
   async makeDirectory(directory: string): Promise<void> {
     const path = this.describe(directory);
