@@ -1,7 +1,8 @@
 /** Warns before a member runs short of memory or disk. etcd and older releases report neither. */
 import { humanBytes } from "#base";
-import { diagnose, type Finding } from "#runbook";
+import { diagnose, type Finding, type History } from "#runbook";
 import type { MetricsPage } from "./metrics-page.ts";
+import type { MemberPoll } from "./poll.ts";
 
 /** The thresholds of deploy/monitoring/alerts.yaml. */
 const USED_SHARE_MAX = 0.7;
@@ -18,9 +19,17 @@ function shareOf(metrics: MetricsPage | undefined, part: string, whole: string):
   return (metrics?.value(part) ?? 0) / (metrics?.value(whole) ?? Number.POSITIVE_INFINITY);
 }
 
+/** False if unknown. The metrics cover the store's disk, and the repair events also the WAL's. */
+export function hasDiskRoom({ metrics, repairEvents }: MemberPoll): boolean {
+  const last = repairEvents?.findLast(({ kind }) => kind === "space" || kind === "room");
+  if (repairEvents === undefined || last?.kind === "space") return false;
+  const reserveBytes = metrics?.value("holdfast_disk_reserve_bytes") ?? Number.POSITIVE_INFINITY;
+  return (metrics?.value("holdfast_disk_free_bytes") ?? 0) >= DISK_RESERVES * reserveBytes;
+}
+
 /** With `hasNoSpace`, leaves out the warnings that the alarm's finding replaces. */
 export function capacityFindings(
-  { name, revision }: { readonly name: string; readonly revision: number },
+  { name, ...history }: { readonly name: string } & History,
   metrics: MetricsPage,
   hasNoSpace: boolean,
 ): Finding[] {
@@ -34,7 +43,7 @@ export function capacityFindings(
   const state = stateShareOf(metrics);
   if (state > STATE_SHARE_MAX && !hasNoSpace) {
     found.push(
-      diagnose("key-index-nearly-full", { name, percent: Math.round(state * 100), revision }),
+      diagnose("key-index-nearly-full", { name, percent: Math.round(state * 100), ...history }),
     );
   }
   const freeBytes = bytesOf("holdfast_disk_free_bytes");

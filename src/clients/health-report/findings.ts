@@ -1,7 +1,7 @@
 /** Diagnoses a cluster from its polled status, as findings that the runbook module defines. */
 import { PRIORITY_DEFAULT } from "#base";
-import { diagnose, type Finding, type StateName } from "#runbook";
-import { capacityFindings, STATE_SHARE_MAX, stateShareOf } from "./capacity.ts";
+import { diagnose, type Finding, type History, type StateName } from "#runbook";
+import { capacityFindings, hasDiskRoom, STATE_SHARE_MAX, stateShareOf } from "./capacity.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
@@ -80,16 +80,24 @@ function revisionOf({ status, report }: MemberPoll): number {
   return status?.header.revision ?? report?.revision ?? 0;
 }
 
+function historyOf(poll: MemberPoll): History {
+  const revision = revisionOf(poll);
+  const compacted = poll.metrics?.value("etcd_debugging_mvcc_compact_revision") ?? -1;
+  return { revision, isCompacted: compacted >= revision };
+}
+
 /** Alarms for all members, and those of removed members. */
 function ownerlessAlarms({ members, alarms }: ClusterPoll): Finding[] {
   const name = "";
-  const revision = Math.max(...members.map(revisionOf));
+  const [history = { revision: 0 }] = members
+    .map(historyOf)
+    .sort((a, b) => b.revision - a.revision);
   return alarms
     .filter(({ memberId }) => !members.some(({ member }) => member.id === memberId))
     .map(({ memberId, alarm }) => {
       if (memberId === 0n && alarm === "corrupt") return diagnose("corrupt-cluster", { name });
       if (memberId === 0n && alarm === "nospace")
-        return diagnose("quota-exceeded", { name, revision });
+        return diagnose("quota-exceeded", { name, ...history });
       const facts = { name, alarm: alarm.toUpperCase(), id: memberId.toString(16) };
       return diagnose("alarm-of-removed-member", facts);
     });
@@ -143,14 +151,16 @@ export function memberFindings(
     ...(status?.errors.filter((error) => !COVERED_ERRORS.test(error)) ?? []),
   ];
   const percent = Math.round(quotaShare * 100);
-  const revision = revisionOf(poll);
+  const history = historyOf(poll);
   return [
     ...own,
     ...presenceFindings(poll, row),
     ...row.alarms.flatMap((alarm) => alarmFindings(alarm, poll, row, own)),
     ...details.map((detail) => diagnose("check-failed", { name, detail })),
     ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
-    ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent, revision })] : []),
+    ...(quotaShare > SHARE_MAX
+      ? [diagnose("quota-nearly-used", { name, percent, ...history })]
+      : []),
     ...resourceFindings(poll, row, context),
     ...(report?.warnings.filter((warning) => !isAboutPrefixQuota(warning)) ?? []),
   ];
@@ -186,13 +196,16 @@ function alarmFindings(
   own: readonly Finding[],
 ): Finding[] {
   const { name, quotaShare = 1 } = row;
-  const revision = revisionOf(poll);
+  const history = historyOf(poll);
   if (alarm === "NOSPACE" && stateShareOf(poll.metrics) > STATE_SHARE_MAX) {
-    return [diagnose("key-index-full", { name, revision })];
+    return [diagnose("key-index-full", { name, ...history })];
   }
-  // NOSPACE well below the quota means that the disk is full, and compaction would not help.
   if (alarm === "NOSPACE") {
-    return [diagnose(quotaShare < SHARE_MAX ? "disk-full" : "quota-exceeded", { name, revision })];
+    if (quotaShare >= SHARE_MAX) return [diagnose("quota-exceeded", { name, ...history })];
+    // If the disk is full, compaction would not help.
+    if (!hasDiskRoom(poll)) return [diagnose("disk-full", { name })];
+    const percent = Math.round(quotaShare * 100);
+    return [diagnose("quota-exceeded", { name, percent, ...history })];
   }
   if (own.length > 0) return [];
   if (alarm === "CORRUPT") return [diagnose("corrupt-member", { name })];
@@ -207,7 +220,7 @@ function resourceFindings(poll: MemberPoll, row: MemberRow, context: ClusterCont
   const { name, fsyncSeconds = 0, clockSeconds = 0 } = row;
   const { names, present, before } = context;
   const found = capacityFindings(
-    { name, revision: revisionOf(poll) },
+    { name, ...historyOf(poll) },
     metrics,
     row.alarms.includes("NOSPACE"),
   );

@@ -1,10 +1,10 @@
 /** Problems that are diagnosed from the cluster's alarms. */
 import {
-  compaction,
+  freeSpace,
   withCommands,
   error,
   type Facts,
-  IF_NOT_ENOUGH,
+  type History,
   RAISE_MEMORY,
   warning,
 } from "./row.ts";
@@ -28,28 +28,23 @@ export const ALARM_STATES = {
       "`holdfast ctl repair log` shows what was found; without a healthy peer, copy its data " +
         "directory, then restore a backup with `holdfast utl snapshot restore`",
     ),
-  "quota-exceeded": ({ revision }: Facts<{ revision: number }>) =>
-    withCommands(
-      error(
-        "alarm NOSPACE: the storage quota is used up",
-        "writes are rejected",
-        `discard the history with \`${compaction(revision)}\`, then ${DISARM}; ` +
-          `${IF_NOT_ENOUGH} raise --quota-backend-bytes`,
-      ),
-      compaction(revision),
-      DISARM_COMMAND,
-    ),
-  "key-index-full": ({ revision }: Facts<{ revision: number }>) =>
-    withCommands(
-      error(
-        "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit",
-        "writes are rejected",
-        `discard the history with \`${compaction(revision)}\`, then ${DISARM}; ` +
-          `${IF_NOT_ENOUGH} ${RAISE_MEMORY}`,
-      ),
-      compaction(revision),
-      DISARM_COMMAND,
-    ),
+  /** `percent` is the share in use, if that is well below the quota. */
+  "quota-exceeded": (facts: Facts<History & { percent?: number }>) => {
+    const { action, commands } = freeSpace(facts, "raise --quota-backend-bytes", DISARM_COMMAND);
+    const problem =
+      facts.percent === undefined
+        ? "the storage quota is used up"
+        : `${facts.percent} % of the storage quota is in use, and its disk has room: a write was ` +
+          "larger than the rest of the quota, or space has been freed since";
+    const row = error(`alarm NOSPACE: ${problem}`, "writes are rejected", action);
+    return withCommands(row, ...commands);
+  },
+  "key-index-full": (facts: Facts<History>) => {
+    const { action, commands } = freeSpace(facts, RAISE_MEMORY, DISARM_COMMAND);
+    const problem =
+      "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit";
+    return withCommands(error(problem, "writes are rejected", action), ...commands);
+  },
   "disk-full": (_: Facts) =>
     error(
       "alarm NOSPACE although the quota is not used up: its disk may be nearly full",

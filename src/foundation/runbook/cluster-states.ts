@@ -1,5 +1,5 @@
 /** Problems that only a comparison of all members reveals. */
-import { error, type Facts, list, REDUNDANCY, warning } from "./row.ts";
+import { error, type Facts, IN_A_FLEET, list, REDUNDANCY, warning } from "./row.ts";
 
 export const CLUSTER_STATES = {
   "no-quorum": ({ missing, voters }: Facts<{ missing: number; voters: number }>) =>
@@ -20,7 +20,7 @@ export const CLUSTER_STATES = {
       "no further voter may fail",
       "the next failure stops all writes",
       "a voter cannot be reached or has no leader: check the network and its process; if it is " +
-        "lost, run `holdfast ctl member replace` for it",
+        `lost, ${IN_A_FLEET}, and otherwise run \`holdfast ctl member replace\` for it`,
     ),
   "zone-holds-quorum": ({ zones }: Facts<{ zones: readonly string[] }>) =>
     warning(
@@ -34,7 +34,7 @@ export const CLUSTER_STATES = {
       `while voters are missing, the quorum depends on zone ${zones.join(" and on zone ")}`,
       "the loss of that zone stops all writes",
       "some voters cannot be reached or have no leader: check the network and their processes; " +
-        "if they are lost, run `holdfast ctl member replace` for them",
+        `if one is lost, ${IN_A_FLEET}, and otherwise run \`holdfast ctl member replace\` for it`,
     ),
   "zone-missing": ({ members }: Facts<{ members: readonly string[] }>) =>
     warning(
@@ -48,7 +48,8 @@ export const CLUSTER_STATES = {
     error(
       "it does not respond",
       REDUNDANCY,
-      `check its process and the network; if it is lost, \`holdfast ctl member replace ${id}\``,
+      `check its process and the network; if it is lost, ${IN_A_FLEET}, and ` +
+        `otherwise run \`holdfast ctl member replace ${id}\``,
     ),
   "tls-rejected": ({ remedy }: Facts<{ remedy: string }>) =>
     warning("it is running, but the TLS handshake fails", "its health is unknown", remedy),

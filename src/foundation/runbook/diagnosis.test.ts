@@ -45,3 +45,9 @@ test("diagnosis: a cluster bootstrapped twice → the advice is to keep the memb
   const restored = { ...old, incarnation: undefined };
   assert.match(action(restored, { ...young, keys: 9 }), /^to keep the data of m1, stop m2, move/);
 });
+
+test("diagnose: the audit log cannot be written → the advice fits the cause", () => {
+  const actionFor = (cause: string) => diagnose("audit-log-failing", { name: "m", cause }).action;
+  assert.match(actionFor("ENOENT: no such file or directory, open '/l/audit.log'"), /^create the/);
+  assert.match(actionFor("ENOSPC: no space left on device, write"), /^free space/);
+});

@@ -138,6 +138,7 @@ export const MEMBER_STATES = {
     error(
       `its store is corrupt again after ${repairs} repairs in a day; memory or disk may be faulty`,
       REDUNDANCY,
-      `move it to another machine: \`holdfast ctl member replace ${id}\``,
+      `move it to another machine: \`holdfast ctl member replace ${id}\`, or in a fleet ` +
+        "`holdfast ctl fleet drain` for its host",
     ),
 };

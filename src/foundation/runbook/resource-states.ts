@@ -1,12 +1,5 @@
 /** Problems that are diagnosed from a member's metrics. */
-import {
-  compaction,
-  withCommands,
-  type Facts,
-  IF_NOT_ENOUGH,
-  RAISE_MEMORY,
-  warning,
-} from "./row.ts";
+import { freeSpace, withCommands, type Facts, type History, RAISE_MEMORY, warning } from "./row.ts";
 
 const SIZING_PAGE = "docs/operating/large-stores.md";
 
@@ -17,16 +10,11 @@ export const RESOURCE_STATES = {
       "its serializable reads are stale",
       "`holdfast health --watch` should show it catching up",
     ),
-  "quota-nearly-used": ({ percent, revision }: Facts<{ percent: number; revision: number }>) =>
-    withCommands(
-      warning(
-        `${percent} % of the storage quota is in use`,
-        "writes are rejected at 100 %",
-        `discard the history with \`${compaction(revision)}\`; ` +
-          `${IF_NOT_ENOUGH} raise --quota-backend-bytes`,
-      ),
-      compaction(revision),
-    ),
+  "quota-nearly-used": (facts: Facts<History & { percent: number }>) => {
+    const { action, commands } = freeSpace(facts, "raise --quota-backend-bytes");
+    const problem = `${facts.percent} % of the storage quota is in use`;
+    return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
+  },
   "memory-nearly-used": ({ percent, limit }: Facts<{ percent: number; limit: string }>) =>
     warning(
       `${percent} % of its memory limit of ${limit} is in use`,
@@ -41,16 +29,11 @@ export const RESOURCE_STATES = {
       `restart the client if it leaks them (the member's log has its address), or ${RAISE_MEMORY} ` +
         `(${SIZING_PAGE})`,
     ),
-  "key-index-nearly-full": ({ percent, revision }: Facts<{ percent: number; revision: number }>) =>
-    withCommands(
-      warning(
-        `keys, revisions and leases use ${percent} % of their share of its memory limit`,
-        "writes are rejected at 100 %",
-        `discard the history with \`${compaction(revision)}\`; ` +
-          `${IF_NOT_ENOUGH} ${RAISE_MEMORY} (${SIZING_PAGE})`,
-      ),
-      compaction(revision),
-    ),
+  "key-index-nearly-full": (facts: Facts<History & { percent: number }>) => {
+    const { action, commands } = freeSpace(facts, `${RAISE_MEMORY} (${SIZING_PAGE})`);
+    const problem = `keys, revisions and leases use ${facts.percent} % of their share of its memory limit`;
+    return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
+  },
   "disk-nearly-full": ({ free, needed }: Facts<{ free: string; needed: string }>) =>
     warning(
       `${free} are free on its disk, but a copy of its store and the reserve need ${needed}`,
@@ -133,7 +116,9 @@ export const RESOURCE_STATES = {
     warning(
       `its audit log fails: ${cause}`,
       "changes and denials go unrecorded on this member",
-      "free space on the audit log's disk, or start or speed up its reader; writing resumes by itself",
+      /\b(ENOENT|ENOTDIR|EACCES|EPERM|EROFS)\b/.test(cause)
+        ? "create the audit log's directory, and let the member write to it; writing resumes by itself"
+        : "free space on the audit log's disk, or start or speed up its reader; writing resumes by itself",
     ),
   "audit-log-not-rotated": ({ cause }: Facts<{ cause: string }>) =>
     warning(

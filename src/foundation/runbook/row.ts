@@ -18,12 +18,34 @@ export function withCommands(row: Row, ...commands: string[]): Row {
   return commands.length === 0 ? row : { ...row, commands };
 }
 
-/** Discards all history before `revision`, and returns when its space is free. */
-export const compaction = (revision: number): string =>
-  `holdfast ctl compaction --physical ${revision}`;
+/** A member's current revision, and whether it has been compacted up to there. */
+export interface History {
+  readonly revision: number;
+  readonly isCompacted?: boolean;
+}
+
+/** How to free space in the store: the action, and the commands for it. `otherwise` ends it. */
+export function freeSpace(
+  { revision, isCompacted }: History,
+  otherwise: string,
+  ...after: string[]
+): Required<Pick<Row, "action" | "commands">> {
+  const rest = `delete keys and check again, or ${otherwise}`;
+  const then = after.map((command) => `, then \`${command}\``).join("");
+  // A second compaction to the same revision fails.
+  if (isCompacted === true) {
+    const first = after.map((command) => `\`${command}\`; if the alarm returns, `).join("");
+    return { action: `no history is left to discard: ${first}${rest}`, commands: after };
+  }
+  const compaction = `holdfast ctl compaction --physical ${revision}`;
+  return {
+    action: `discard the history with \`${compaction}\`${then}; if that frees too little, ${rest}`,
+    commands: [compaction, ...after],
+  };
+}
 
 export const list = (names: readonly string[]): string => names.toSorted().join(", ");
 
 export const REDUNDANCY = "the cluster tolerates one failure fewer";
-export const IF_NOT_ENOUGH = "if that frees too little, delete keys and check again, or";
+export const IN_A_FLEET = "start another host in a fleet";
 export const RAISE_MEMORY = "raise its memory limit and restart it";

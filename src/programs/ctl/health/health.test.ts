@@ -234,6 +234,34 @@ test("health: NOSPACE at the quota → the commands compact to the current revis
   );
 });
 
+test("health: NOSPACE below the quota, on a disk with room → commands that end it, not disk-full", async () => {
+  const adviceAt = async (compacted: number, ...kinds: string[]) => {
+    const metrics =
+      "holdfast_disk_free_bytes 200\nholdfast_disk_reserve_bytes 100\n" +
+      `etcd_debugging_mvcc_compact_revision ${compacted}\n`;
+    const reader = clusterReaderOf(but("b", { metrics }), [{ memberId: 2n, alarm: "nospace" }]);
+    const log = kinds.map((kind) => ({ kind }));
+    const details = JSON.stringify({ clusterId: "9", revision: 5, log });
+    const get = async (url: string) =>
+      url.endsWith("/health/details") ? details : await reader.get(url);
+    const { findings } = assess(await pollCluster({ ...reader, get }), 7);
+    return findings.map(({ state, commands }) => [state, commands]);
+  };
+  const disarm = "holdfast ctl alarm disarm";
+  assert.deepEqual(await adviceAt(4), [
+    ["quota-exceeded", ["holdfast ctl compaction --physical 5", disarm]],
+  ]);
+  assert.deepEqual(await adviceAt(5, "space", "room"), [["quota-exceeded", [disarm]]]);
+  // The disk of --wal-dir is full.
+  assert.deepEqual(await adviceAt(5, "space"), [["disk-full", undefined]]);
+});
+
+test("health: a voter is down → the advice covers a fleet, which replaces members itself", async () => {
+  const { findings } = await found(but("b", { state: "down" }));
+  assert.equal(findings.length, 2);
+  for (const { action } of findings) assert.match(action, /start another host in a fleet/);
+});
+
 test("health: each cause → its code", async () => {
   const codes = async (fakes: readonly Fake[], ...alarms: MemberAlarm[]) =>
     (await found(fakes, alarms)).findings.map(({ state }) => state);
