@@ -92,50 +92,55 @@ async function checkWrites(site: Site): Promise<boolean> {
   return true;
 }
 
+/** Runs the commands of the first finding with each of these codes. */
+async function runCommands(site: Site, health: Health, codes: readonly string[]): Promise<void> {
+  for (const code of codes) {
+    const { commands = [] } = health.findings?.find(({ state }) => state === code) ?? {};
+    for (const command of commands) await site.retry(command);
+  }
+}
+
 /** Returns once health is green and every promise holds, with the codes that named the mishap. */
 export async function check(site: Site, caused?: Mishap): Promise<string[]> {
   let mishap = caused;
   let named: string[] = [];
   let promises = new Promises();
-  let since = performance.now();
-  for (; ; await sleep(POLL_MS)) {
+  for (let since = performance.now(); ; await sleep(POLL_MS)) {
     const health = await site.health();
+    const elapsedMs = performance.now() - since;
     site.checkExits();
     const findings = findingsOf(site, health);
     const codes = health.members === undefined ? [NO_ENDPOINT] : findings.map(({ state }) => state);
-    const naming = mishap?.codes.filter((code) => codes.includes(code)) ?? [];
-    const commandsOf = (wanted: readonly string[]) =>
-      new Set(
-        findings.flatMap(({ state, commands = [] }) => (wanted.includes(state) ? commands : [])),
-      );
     const isGreen = health.isHealthy && findings.length === 0;
     const isWell = isGreen && (await promises.hold(site, health)) && (await checkWrites(site));
-    const elapsedMs = performance.now() - since;
     if (!isGreen) {
       promises = new Promises();
       site.note(`not green: ${codes.join(", ")}`);
     }
 
-    if (mishap === undefined && isWell) {
-      site.checkExits();
-      site.safeWrites = promises.writes;
-      return named;
+    if (mishap === undefined) {
+      if (isWell) break;
+      await runCommands(site, health, AFTER_ELECTIONS);
+    } else {
+      named = mishap.codes.filter((code) => codes.includes(code));
+      if (named.length > 0 || (isWell && elapsedMs >= (mishap.seconds ?? 0) * 1_000)) {
+        if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
+        await mishap.byHand?.(findings.filter(({ state }) => named.includes(state)));
+        // Commands may name the present revision, so they are read after the work by hand.
+        if (named.length > 0) await runCommands(site, await site.health(), named);
+        [mishap, promises, since] = [undefined, new Promises(), performance.now()];
+        continue;
+      }
     }
-    if (mishap && (naming.length > 0 || (isWell && elapsedMs >= (mishap.seconds ?? 0) * 1_000))) {
-      named = naming;
-      if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
-      await mishap.byHand?.(findings.filter(({ state }) => naming.includes(state)));
-      await site.sh(...commandsOf(naming));
-      [mishap, promises, since] = [undefined, new Promises(), performance.now()];
-    } else if (elapsedMs > WAIT_MS_MAX * (isGreen ? 2 : 1)) {
-      const failed = mishap
-        ? "a finding names the mishap"
-        : named.length > 0
-          ? "the remedy makes health green"
-          : "health becomes green";
+
+    if (elapsedMs > WAIT_MS_MAX * (isGreen ? 2 : 1)) {
+      const afterRemedy = named.length > 0 ? "the remedy makes health green" : "health turns green";
       const lines = findings.map((finding) => `${finding.state}: ${findingText(finding)}`);
-      throw new Violation(failed, lines.join("\n") || JSON.stringify(health));
-    } else if (mishap === undefined)
-      for (const each of commandsOf(AFTER_ELECTIONS)) await site.retry(each);
+      const detail = lines.join("\n") || JSON.stringify(health);
+      throw new Violation(mishap ? "a finding names the mishap" : afterRemedy, detail);
+    }
   }
+  site.checkExits();
+  site.safeWrites = promises.writes;
+  return named;
 }

@@ -12,13 +12,15 @@ export function stepPairs(setup: Setup, step: string): string[] {
   return active(setup).map((name) => `${step.split("=")[0]} with ${name}`);
 }
 
-/** The candidate with the most pairs that are not covered yet; of several, the first. */
+/** The first of the candidates with the largest share of pairs that are not covered yet. */
 export function mostNovel<T>(
   candidates: readonly T[],
   pairsOf: (candidate: T) => string[],
   covered: ReadonlySet<string>,
 ): T {
-  const gains = candidates.map((each) => pairsOf(each).filter((pair) => !covered.has(pair)).length);
+  const gains = candidates.map(pairsOf).map((pairs) => {
+    return pairs.filter((pair) => !covered.has(pair)).length / Math.max(1, pairs.length);
+  });
   return candidates[gains.indexOf(Math.max(...gains))]!;
 }
 

@@ -257,7 +257,9 @@ const MISHAPS: Readonly<Record<string, Step>> = {
     applies: ({ members }) => members <= 3,
     async take(site) {
       const each = (command: string) => site.hosts.map((host) => `host ${command}h${host}`);
-      await site.sh(...each("clone "), ...each("start clone-"));
+      const pids = `$(cat ${site.hosts.map((host) => `h${host}/pid`).join(" ")})`;
+      await site.sh(`kill -STOP ${pids}`, ...each("clone "), `kill -CONT ${pids}`);
+      await site.sh(...each("start clone-"));
       const put = "ip netns exec clones holdfast ctl put /load/0 test";
       await site.retry(put);
       await site.sh(`for n in 1 2 3; do ${put}; sleep 2; done`, ...each("wipe clone-"));
