@@ -1,4 +1,4 @@
-/** The bucket of a lifecycle test: MinIO behind the harness's fault injector, and an HTTPS proxy. */
+/** The backups' bucket: MinIO behind the harness's fault injector, and an HTTPS proxy. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";

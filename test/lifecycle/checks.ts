@@ -62,6 +62,7 @@ class Promises {
       }
       return true;
     } catch (error) {
+      if (error instanceof Violation) throw error;
       const { name, graceSeconds = GRACE_SECONDS } = promise;
       const since = this.#brokenSince.get(name) ?? performance.now();
       this.#brokenSince.set(name, since);

@@ -205,7 +205,7 @@ export async function restoreSnapshot(site: Site): Promise<void> {
   await site.reconnectApplication();
 }
 
-/** Starts the first host as a cluster of one, once `prepare` has given it data, and adds the rest. */
+/** Starts a cluster of one on the data that the command `prepare` makes, and adds the rest. */
 async function rebuild(site: Site, first: number, prepare: () => string): Promise<void> {
   const rest = site.hosts.filter((host) => host !== first);
   site.hosts = [first];

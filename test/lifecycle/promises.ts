@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { METHODS } from "../harness/client.ts";
 import { Connection } from "./application.ts";
 import { has, LOG_PERIOD_SECONDS } from "./features.ts";
-import type { Health, Site } from "./site.ts";
+import { type Health, type Site, Violation } from "./site.ts";
 
 /** A write that was made after the step. */
 export interface Marker {
@@ -39,6 +39,24 @@ async function isRefusedEverywhere(site: Site, name: string | undefined): Promis
     const outcome = await connection.put("/intruder").then(() => "it can write", String);
     assert.ok(REFUSAL.test(outcome), `at h${host}: ${outcome}`);
   }
+}
+
+/**
+ * Restores the newest backup. Throws a `Violation` if that succeeds with a state that this cluster
+ * never had, which no grace period excuses.
+ */
+export async function restoredRevision(site: Site): Promise<bigint> {
+  const verify = `holdfast utl backup verify ${site.backups} --scratch-dir scratch -w json`;
+  const restored = JSON.parse(await succeeds(site, verify)) as { revision: number; keys: number };
+  const revision = BigInt(restored.revision);
+  using connection = site.connect(site.hosts[0]!);
+  const had = await connection
+    .call(METHODS.range, { ...EVERYTHING, revision, countOnly: true })
+    .then(({ count }) => `had ${count}`, String);
+  if (had === `had ${restored.keys}`) return revision;
+  assert.match(had, /^had |future revision/);
+  const detail = `it has ${restored.keys} keys at revision ${revision}; the cluster: ${had}`;
+  throw new Violation("a restore gives this cluster's history", detail);
 }
 
 export const PROMISES: readonly Promised[] = [
@@ -117,14 +135,8 @@ export const PROMISES: readonly Promised[] = [
     async check(site, { marker }) {
       // A restore takes much CPU time, so wait until it can succeed.
       await sleep(Math.max(0, marker.atMs + (LOG_PERIOD_SECONDS + 1) * 1_000 - performance.now()));
-      const verify = `holdfast utl backup verify ${site.backups} --scratch-dir scratch -w json`;
-      const restored = JSON.parse(await succeeds(site, verify)) as Record<string, number>;
-      const revision = BigInt(restored["revision"]!);
+      const revision = await restoredRevision(site);
       assert.ok(revision >= marker.revision, `they end at ${revision}, before ${marker.revision}`);
-      using connection = site.connect(site.hosts[0]!);
-      const range = { ...EVERYTHING, revision, countOnly: true };
-      const { count } = await connection.call(METHODS.range, range);
-      assert.equal(restored["keys"], Number(count), `their keys at revision ${revision} differ`);
     },
   },
 ];

@@ -1,4 +1,4 @@
-/** Runs plans, each in namespaces that end with it and have no route out, and reduces failing ones. */
+/** Runs each plan in namespaces of its own, which have no route out, and reduces failing plans. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";

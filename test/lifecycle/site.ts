@@ -55,7 +55,7 @@ export class Site implements Setup {
   revoked: string[] = [];
   /** Changes with each restore, as the manual asks. */
   token = 1;
-  /** How many of the application's writes the last check found on all members and in the backups. */
+  /** The number of writes that the last check found on all members and in the backups. */
   safeWrites = 0;
   bucket: Bucket | undefined;
   readonly application = new Application();
@@ -252,12 +252,13 @@ export class Site implements Setup {
     await this.sh(`export ETCDCTL_ENDPOINTS=${endpoints.join()}`);
   }
 
-  /** Writes a client's three files into the directory of its name. Clients trust the company's CA. */
+  /** Writes a client's three files into its directory. Clients also trust the company's CA. */
   async issue(name: string, seconds?: number): Promise<string> {
     const validFor = seconds === undefined ? "" : ` --valid-for ${seconds}s`;
     const command =
       this.clientTls === "secret"
-        ? `holdfast pki client ${name} --cluster-secret-file secret --out ${name}${validFor} && cat trusted.pem >>${name}/ca.pem`
+        ? `holdfast pki client ${name} --cluster-secret-file secret --out ${name}${validFor} && ` +
+          `cat trusted.pem >>${name}/ca.pem`
         : `ca issue ${name} ${seconds ?? ""} && cat trusted.pem >${name}/ca.pem`;
     return await this.sh(command);
   }

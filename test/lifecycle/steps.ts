@@ -1,4 +1,4 @@
-/** What an operator does to a cluster, and what happens to it. Every step is followed by the checks. */
+/** What an operator does to a cluster, and what happens to it. The checks follow every step. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "#base";
@@ -6,9 +6,19 @@ import type { Finding } from "#runbook";
 import { METHODS } from "../harness/client.ts";
 import type { Connection } from "./application.ts";
 import { type Mishap, NO_ENDPOINT } from "./checks.ts";
-import { BUCKET, FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } from "./features.ts";
+import {
+  BUCKET,
+  FEATURES,
+  has,
+  isPossible,
+  LOG_PERIOD_SECONDS,
+  PROGRAMS,
+  type Setup,
+  toggled,
+} from "./features.ts";
 import * as manual from "./procedures.ts";
-import type { Site } from "./site.ts";
+import { restoredRevision } from "./promises.ts";
+import { type Site, Violation } from "./site.ts";
 
 export interface Step {
   /** It also applies to etcd and to earlier releases, whose other faults are not under test. */
@@ -259,10 +269,22 @@ const MISHAPS: Readonly<Record<string, Step>> = {
       const each = (command: string) => site.hosts.map((host) => `host ${command}h${host}`);
       const pids = `$(cat ${site.hosts.map((host) => `h${host}/pid`).join(" ")})`;
       await site.sh(`kill -STOP ${pids}`, ...each("clone "), `kill -CONT ${pids}`);
+      // The cluster moves on and falls idle, so that the copy writes the newest backups.
+      await site.application.pause();
+      await site.sh("holdfast ctl put /probe ''");
+      await site.sleep(LOG_PERIOD_SECONDS + 2);
       await site.sh(...each("start clone-"));
-      const put = "ip netns exec clones holdfast ctl put /load/0 test";
-      await site.retry(put);
-      await site.sh(`for n in 1 2 3; do ${put}; sleep 2; done`, ...each("wipe clone-"));
+      const keys = "{ echo; seq -f 'put /load/test-%g test' 100; printf '\\n\\n'; }";
+      await site.retry(`${keys} | ip netns exec clones holdfast ctl txn`);
+      await site.sleep(3 * LOG_PERIOD_SECONDS);
+      await site.sh(...each("wipe clone-"));
+      if (has(site, "directory", "bucket")) {
+        // A restore may refuse to choose between the two.
+        await restoredRevision(site).catch((error: unknown) => {
+          if (error instanceof Violation) throw error;
+        });
+      }
+      await site.reconnectApplication();
       // The finding names the directories that the copy has written.
       const byHand = async (findings: readonly Finding[]): Promise<void> => {
         const named = findings.flatMap(({ action }) => action.match(BACKUP_DIRECTORY) ?? []);
