@@ -130,7 +130,10 @@ describe("health of three members", { timeout: 120_000 }, () => {
     const { code, stdout } = await holdfast("health", "--endpoints", all());
     assert.equal(code, 5);
     assert.match(stdout, /^cluster is unavailable$/m);
-    assert.match(stdout, new RegExp(`^! ${follower.name}: alarm NOSPACE although`, "m"));
+    assert.match(
+      stdout,
+      new RegExp(`^! ${follower.name}: alarm NOSPACE: .*disk has space.*alarm disarm`, "m"),
+    );
     await follower.client.must(METHODS.alarm, { action: 2, memberId, alarm: 1 });
   });
 

@@ -20,7 +20,7 @@ function shareOf(metrics: MetricsPage | undefined, part: string, whole: string):
 }
 
 /** False if unknown. The metrics cover the store's disk, and the repair events also the WAL's. */
-export function hasDiskRoom({ metrics, repairEvents }: MemberPoll): boolean {
+export function hasDiskSpace({ metrics, repairEvents }: MemberPoll): boolean {
   const last = repairEvents?.findLast(({ kind }) => kind === "space" || kind === "room");
   if (repairEvents === undefined || last?.kind === "space") return false;
   const reserveBytes = metrics?.value("holdfast_disk_reserve_bytes") ?? Number.POSITIVE_INFINITY;

@@ -1,7 +1,7 @@
 /** Diagnoses a cluster from its polled status, as findings that the runbook module defines. */
 import { PRIORITY_DEFAULT } from "#base";
 import { diagnose, type Finding, type History, type StateName } from "#runbook";
-import { capacityFindings, hasDiskRoom, STATE_SHARE_MAX, stateShareOf } from "./capacity.ts";
+import { capacityFindings, hasDiskSpace, STATE_SHARE_MAX, stateShareOf } from "./capacity.ts";
 import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
@@ -203,7 +203,7 @@ function alarmFindings(
   if (alarm === "NOSPACE") {
     if (quotaShare >= SHARE_MAX) return [diagnose("quota-exceeded", { name, ...history })];
     // If the disk is full, compaction would not help.
-    if (!hasDiskRoom(poll)) return [diagnose("disk-full", { name })];
+    if (!hasDiskSpace(poll)) return [diagnose("disk-full", { name })];
     const percent = Math.round(quotaShare * 100);
     return [diagnose("quota-exceeded", { name, percent, ...history })];
   }

@@ -1,6 +1,6 @@
 /**
  * Checks regularly that the location still has what the uploading member stored in it: a snapshot,
- * and the WAL from there on without a gap. It reads names and sizes only, from the newest snapshot on.
+ * and the WAL from there on without a gap. It reads names and sizes from the newest snapshot on.
  */
 import { type Chain, endOf, latestFilesOf, reachOf } from "./chain.ts";
 import { joinChains, readHistory } from "./history.ts";

@@ -34,7 +34,7 @@ export const ALARM_STATES = {
     const problem =
       facts.percent === undefined
         ? "the storage quota is used up"
-        : `${facts.percent} % of the storage quota is in use, and its disk has room: a write was ` +
+        : `${facts.percent} % of the storage quota is in use, and its disk has space: a write was ` +
           "larger than the rest of the quota, or space has been freed since";
     const row = error(`alarm NOSPACE: ${problem}`, "writes are rejected", action);
     return withCommands(row, ...commands);

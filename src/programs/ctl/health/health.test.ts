@@ -234,7 +234,7 @@ test("health: NOSPACE at the quota → the commands compact to the current revis
   );
 });
 
-test("health: NOSPACE below the quota, on a disk with room → commands that end it, not disk-full", async () => {
+test("health: NOSPACE below the quota, on a disk with space → commands that end it, not disk-full", async () => {
   const adviceAt = async (compacted: number, ...kinds: string[]) => {
     const metrics =
       "holdfast_disk_free_bytes 200\nholdfast_disk_reserve_bytes 100\n" +
