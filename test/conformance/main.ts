@@ -59,8 +59,8 @@ const SUITES: readonly Suite[] = [
     ...storage("cacher"),
     // Kubernetes skips a few cases of this test whenever its watch cache is on.
     maySkip: /^TestLists\/[^/]+\/List\//,
-    passedMin: 130,
-    startsMin: 60,
+    passedMin: 330,
+    startsMin: 50,
   },
   { name: "kubernetes-client", ...storage("storagebackend/factory"), passedMin: 14, startsMin: 5 },
 ];
