@@ -12,6 +12,7 @@ import {
 } from "../../../test/fixtures/backup.ts";
 import { endOf, lastFileOf } from "./chain.ts";
 import { readInventory } from "./inventory.ts";
+import { CHECK_MS } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import { nameSnapshotFile, nameSegmentFile, plainNameOf } from "./names.ts";
 import { OwnDirectory } from "./own-directory.ts";
@@ -110,6 +111,27 @@ test("OwnDirectory: a member that joins members restored from disk copies uses t
   await put(own, [snapshot(250, 650), segment(251, 310, 710)]);
   const { directory, segments } = await locatePlan(location, IN_SECOND);
   assert.deepEqual([directory, segments.at(-1)?.last], [own, 310]);
+});
+
+test("OwnDirectory: a copy's directory gets its first file late → the next check reports it", async () => {
+  for (const emptyChecks of [1, 6]) {
+    const [disk, clock] = [new SimulatedDisk(), new ManualTime(0)];
+    const metrics: { divergence: { own: string; others: readonly string[] } | undefined } = {
+      divergence: undefined,
+    };
+    const [source, location] = [await grown(1, 0), locationAt(disk, "/backups")];
+    const own = new OwnDirectory({ source, location, clock, logger: recordingLogger([]) }, metrics);
+    const check = async () => {
+      clock.advance(CHECK_MS);
+      await own.update();
+      return metrics.divergence?.others;
+    };
+    await disk.makeDirectory(SECOND);
+    for (let count = 0; count < emptyChecks; count += 1) assert.equal(await check(), undefined);
+    const { name } = nameSnapshotFile({ timeMs: 100, revision: 900, index: 900 });
+    await (await disk.open(`${SECOND}/${name}`, "create")).close();
+    assert.deepEqual(await check(), [`/backups/${INCARNATION}.2-*`]);
+  }
 });
 
 /** An idle member whose writes are all archived. */

@@ -54,6 +54,8 @@ export class OwnDirectory {
   /** The last listing of the location's root. */
   #root = { names: "", atMs: Number.NEGATIVE_INFINITY };
   #surveyDueMs = Infinity;
+  /** Another history of this incarnation has a directory, and no file in it yet. */
+  #awaitsFiles = false;
   #claimedMs = Number.NEGATIVE_INFINITY;
 
   /** Create it when the member has published its attributes, and so has replayed its log. */
@@ -80,7 +82,7 @@ export class OwnDirectory {
     if (!this.#isUsable || nowMs - this.#root.atMs >= CHECK_MS) {
       const { directories } = await location.store.list("");
       const isChanged = directories.join() !== this.#root.names;
-      if (!this.#isUsable || isChanged || nowMs >= this.#surveyDueMs) {
+      if (!this.#isUsable || isChanged || this.#awaitsFiles || nowMs >= this.#surveyDueMs) {
         const isDone = await this.#survey(incarnation, directories);
         // A new directory gets its files later.
         const isOpen = isChanged || !isDone || this.#metrics.divergence !== undefined;
@@ -171,6 +173,10 @@ export class OwnDirectory {
     const siblings = found
       .filter((one) => one.number !== number)
       .map((one) => nameHistory({ incarnation, number: one.number }));
+    this.#awaitsFiles = [...historiesIn(directories)].map(readHistoryName).some((id) => {
+      const isSibling = id.incarnation === incarnation && id.number !== number;
+      return isSibling && !found.some((one) => one.number === id.number);
+    });
     const foreign = [...historiesIn(directories)].filter(
       (name) =>
         ![incarnation, formatId(source.clusterId)].includes(readHistoryName(name).incarnation),
