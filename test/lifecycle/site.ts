@@ -25,6 +25,7 @@ import type { Event } from "./runs.ts";
 
 /** Generous, for busy machines. Only a failing run waits this long. */
 export const WAIT_MS_MAX = 180_000;
+const COMMAND_MS_MAX = 600_000;
 const CACHE = join(ROOT, ".cache", "lifecycle");
 
 /** What a failing run reports. Two runs fail in the same way if they have the same `check`. */
@@ -95,7 +96,7 @@ export class Site implements Setup {
 
   /** Runs a command that is not part of the record. */
   try(command: string) {
-    return run("sh", ["-ec", command], { env: this.#env, deadlineMs: WAIT_MS_MAX });
+    return run("sh", ["-ec", command], { env: this.#env, deadlineMs: COMMAND_MS_MAX });
   }
 
   /** Runs commands that must succeed, and returns all that the last one printed. */
@@ -204,7 +205,7 @@ export class Site implements Setup {
     const words = [
       ...assignments(env),
       has(this, "fleet")
-        ? `./program agent --host-id=h${host} --size=${this.members}`
+        ? `./program agent --host-id=h${host} --size=${this.members} --dead-after=3m`
         : "./program",
       this.identityOf(host),
       `--data-dir=disk/data --listen-client-urls=${client} --advertise-client-urls=${client}`,

@@ -179,13 +179,13 @@ async function logLongLines(site: Site, count: number): Promise<void> {
 }
 
 const BACKUP_CODES = ["backup-failing"];
-const BACKUP_DIRECTORY = /[0-9a-f]{16}[\w.]*-[0-9a-f]+[\w.-]*/g;
+/** How a finding names the directories of one history, without the final "*". */
+const BACKUP_DIRECTORIES = /[0-9a-f]{16}[\w.]*-/g;
 
-async function deleteBackups(site: Site, directory: string): Promise<void> {
-  const files = directory === "" ? "*" : directory;
-  if (has(site, "directory")) return void (await site.retry(`rm -rf backups/${files}`));
-  site.record(`# ${BUCKET}/${files} is deleted.`);
-  await site.bucket!.delete(directory === "" ? "prod/" : `prod/${directory}/`);
+async function deleteBackups(site: Site, prefix: string): Promise<void> {
+  if (has(site, "directory")) return void (await site.retry(`rm -rf backups/${prefix}*`));
+  site.record(`# ${BUCKET}/${prefix}* is deleted.`);
+  await site.bucket!.delete(`prod/${prefix}`);
 }
 
 function bucketFault(fault: Parameters<NonNullable<Site["bucket"]>["front"]["inject"]>[1]): Step {
@@ -287,8 +287,8 @@ const MISHAPS: Readonly<Record<string, Step>> = {
       await site.reconnectApplication();
       // The finding names the directories that the copy has written.
       const byHand = async (findings: readonly Finding[]): Promise<void> => {
-        const named = findings.flatMap(({ action }) => action.match(BACKUP_DIRECTORY) ?? []);
-        for (const directory of new Set(named)) await deleteBackups(site, directory);
+        const named = findings.flatMap(({ action }) => action.match(BACKUP_DIRECTORIES) ?? []);
+        for (const prefix of new Set(named)) await deleteBackups(site, prefix);
       };
       return { codes: ["backup-diverged"], byHand };
     },
