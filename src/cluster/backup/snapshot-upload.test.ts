@@ -7,6 +7,7 @@ import { Fixture } from "../../../test/fixtures/backup.ts";
 import { inlineCodec } from "./codec.ts";
 import { STALLED_MS } from "./limits.ts";
 import { BackupLocation } from "./location.ts";
+import type { OwnDirectory } from "./own-directory.ts";
 import { SnapshotUploader } from "./snapshot-upload.ts";
 import type { BackupParts } from "./types.ts";
 
@@ -31,7 +32,11 @@ async function uploadSlowly(isProgressReported: boolean): Promise<unknown> {
     clock: time,
     timers: time,
   };
-  return new SnapshotUploader(parts as unknown as BackupParts).upload("d");
+  const own = {
+    require: () => undefined,
+    claim: () => Promise.resolve(),
+  } as unknown as OwnDirectory;
+  return new SnapshotUploader(parts as unknown as BackupParts).upload(own, "d");
 }
 
 test("SnapshotUploader: the store takes no chunk for minutes → a stall only if no byte leaves", async () => {

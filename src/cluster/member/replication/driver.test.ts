@@ -79,6 +79,7 @@ function setUp(isStateVoid = false) {
     isHeldBack: () => false,
     isApplyHeld: () => store.isApplyHeld,
     isRead: () => false,
+    disconnected: () => undefined,
     digests: { report: () => undefined, entryDigest: () => undefined },
     filter: filter,
     events: {
