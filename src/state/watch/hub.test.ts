@@ -11,7 +11,13 @@ import { PENDING_CHANGES_MAX } from "./live.ts";
 import type { WatchHub, WatchStream } from "./types.ts";
 
 setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
+const gc = runInNewContext("gc") as () => void;
+
+/** V8 frees ArrayBuffers on another thread. The second collection waits until it has done so. */
+function collectGarbage(): void {
+  gc();
+  gc();
+}
 
 const WORK = 1_000_000;
 const LARGE = "v".repeat(8 * 1024 * 1024);
