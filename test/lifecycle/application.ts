@@ -1,5 +1,7 @@
 /** The cluster's clients: single connections for the checks, and an application that writes. */
+import { subscribe } from "node:diagnostics_channel";
 import { readFileSync } from "node:fs";
+import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
 import { type Method, METHODS, TestClient } from "../harness/client.ts";
@@ -68,6 +70,13 @@ export class Connection {
   }
 }
 
+/** grpc-js can leave the socket of a closed client open, and `pki rotate` would wait for it. */
+const sockets = new Set<Socket>();
+subscribe("net.client.socket", (message) => {
+  const { socket } = message as { socket: Socket };
+  sockets.add(socket.on("close", () => sockets.delete(socket)));
+});
+
 const valueOf = (key: string): string => `the value of ${key}. `.repeat(10);
 
 /**
@@ -96,6 +105,7 @@ export class Application {
     this.#isPaused = true;
     await this.#writing;
     this.#writing = undefined;
+    for (const socket of sockets) if (socket.remotePort === 2379) socket.destroy();
   }
 
   /** Allows the loss of the writes from this number on, as after a restore. */

@@ -92,7 +92,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   "audit-file": {
     since: "0.3.0",
     group: "audit",
-    flags: () => "--audit-log=audit.log --audit-log-maxsize=1",
+    flags: () => "--audit-log=audit/audit.log --audit-log-maxsize=1",
   },
   "audit-pipe": { since: "0.3.0", group: "audit", flags: () => "--audit-log=-" },
   directory: {

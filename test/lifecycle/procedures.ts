@@ -52,6 +52,10 @@ export async function changeProgram(site: Site, program: Program): Promise<void>
   const { features, program: old } = site;
   const kept = active(site).filter((name) => has({ ...setupOf(site), program }, name));
   await changeFeatures(site, kept);
+  // After a rotation, 0.3.0 does not serve a client that still has the old ca.pem.
+  if (program === "0.3.0" && has(site, "secret")) {
+    await site.reconnectApplication({ isRestart: true });
+  }
   [site.program, site.features] = [program, features];
   if (old === "etcd" || program === "etcd") {
     for (const host of site.hosts) {

@@ -117,7 +117,7 @@ export const PROMISES: readonly Promised[] = [
     name: "the audit log has the last write",
     applies: (site) => has(site, "audit-file", "audit-pipe"),
     async check(site, { marker }) {
-      const files = has(site, "audit-file") ? "audit*.log*" : "shipped";
+      const files = has(site, "audit-file") ? "audit/*" : "shipped";
       for (const host of site.hosts) {
         await succeeds(site, `${AS_SERVICE} grep -qF '"${marker.key}"' h${host}/${files}`);
       }

@@ -126,7 +126,7 @@ const PROCEDURES: Readonly<Record<string, Step>> = {
   logrotate: {
     applies: uses("audit-file"),
     async take(site, { host }) {
-      const log = `h${host}/audit.log`;
+      const log = `h${host}/audit/audit.log`;
       await site.sh(
         `mv ${log} ${log}.1 && install -m 0640 -g 4 /dev/null ${log}`,
         `kill -HUP $(cat h${host}/pid)`,
@@ -327,9 +327,14 @@ const MISHAPS: Readonly<Record<string, Step>> = {
   },
   "fill-store": {
     applies: uses("storage-quota"),
-    async take(site) {
+    variants: () => ["plain", "compact-first"],
+    async take(site, { variant }) {
       await flood(site, "overwrites a large value", (to) => to.put("/junk", randomBytes(500_000)));
-      return { codes: ["quota-exceeded"], byHand: () => site.sh("holdfast ctl del /junk") };
+      const byHand = async (): Promise<void> => {
+        const revision = await manual.remove(site, "/junk");
+        if (variant === "compact-first") await manual.compact(site, revision);
+      };
+      return { codes: ["quota-exceeded"], byHand };
     },
   },
   "fill-key-index": {
@@ -383,6 +388,23 @@ const MISHAPS: Readonly<Record<string, Step>> = {
     async take(site) {
       await deleteBackups(site, "");
       return { codes: BACKUP_CODES };
+    },
+  },
+  "empty-backup-file": {
+    applies: uses("directory"),
+    async take(site) {
+      await site.sh('truncate -s 0 "$(ls -t backups/*/*_r[0-9]* | head -1)"');
+      return { codes: BACKUP_CODES };
+    },
+  },
+  "lose-audit-directory": {
+    applies: uses("audit-file"),
+    async take(site, { host }) {
+      const directory = `h${host}/audit`;
+      await site.sh(`rm -r ${directory}`);
+      const create = "mkdir new && install -m 0640 -g 4 /dev/null new/audit.log";
+      const byHand = () => site.sh(`${create} && mv -T new ${directory}`);
+      return { codes: ["audit-log-failing"], byHand };
     },
   },
   "audit-reader-fails": {

@@ -1,0 +1,63 @@
+/** A few fixed lives of a cluster. `npm run lifecycle` plays random ones. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { checkOutRelease } from "../harness/release.ts";
+import { coverageReport, featurePairs } from "./coverage.ts";
+import { type Plan, reduce, reportOf, runPlan, whatIsMissing } from "./runs.ts";
+
+const skip = whatIsMissing();
+
+const PLANS: readonly Plan[] = [
+  {
+    seed: 1,
+    setup: { program: "etcd", members: 3, features: ["own-ca", "priorities", "compression"] },
+    steps: ["migrate", "wipe", "replace", "go-back"],
+  },
+  {
+    seed: 2,
+    setup: { program: "0.3.0", members: 1, features: ["fleet", "secret", "bucket", "encryption"] },
+    steps: ["upgrade", "revoke", "rotate-secret", "restore-backups"],
+  },
+  {
+    seed: 3,
+    setup: {
+      program: "current",
+      members: 1,
+      features: ["auth", "quotas", "storage-quota", "audit-file", "directory"],
+    },
+    steps: ["fill-store=plain", "logrotate", "undo", "downgrade=0.2.0", "grow"],
+  },
+];
+
+describe("lifecycle", { skip, concurrency: 2 }, () => {
+  for (const plan of PLANS) {
+    test(`lifecycle: ${plan.steps.join(", ")} → all checks pass`, async () => {
+      const outcome = await runPlan(plan);
+      assert.ok(outcome.failure === undefined, reportOf(outcome));
+      assert.deepEqual(outcome.plan.steps, plan.steps);
+    });
+  }
+
+  test("lifecycle: SIGHUP ends a member of 0.3.0 → a failure, reduced to that step", async () => {
+    const failed = await runPlan({
+      seed: 4,
+      setup: { program: "current", members: 1, features: ["audit-file"] },
+      steps: ["kill", "logrotate", "undo"],
+      underTest: join(checkOutRelease("0.3.0"), "src", "main.ts"),
+    });
+    assert.equal(failed.failure?.check, "no member exits", reportOf(failed));
+    const reduced = await reduce(failed, 1);
+    assert.deepEqual(reduced.plan.steps, ["logrotate"]);
+    assert.match(reportOf(reduced), /^kill -HUP \$\(cat h1\/pid\)$/m);
+  });
+});
+
+test("coverage report: lists the possible pairs that have not run, and no others", () => {
+  const pairs = featurePairs({ program: "current", members: 1, features: ["secret", "quotas"] });
+  const report = coverageReport(new Set([...pairs, "revoke with auth"]));
+  assert.match(report, /^Pairs of features: 1 of \d+ covered$/m);
+  assert.match(report, /^ {2}not covered: quotas \+ server-certificate, storage-quota$/m);
+  assert.match(report, /^ {2}not covered: revoke with audit-file, audit-pipe, bucket,/m);
+  assert.doesNotMatch(report, /own-ca \+ .*secret/);
+});
