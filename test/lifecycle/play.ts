@@ -26,6 +26,9 @@ function cover(pairs: string[]): void {
 
 function randomStep(): string {
   const setup = setupOf(site);
+  // Few steps apply to the other programs, so a run does not stay on them for long.
+  const isOld = setup.program !== "current";
+  if (isOld && random.chance(0.4)) return setup.program === "etcd" ? "migrate" : "upgrade";
   const byName = [...Map.groupBy(possibleSteps(setup), (step) => step.split("=")[0]).values()];
   const candidates = Array.from({ length: 16 }, () => random.pick(random.pick(byName)));
   return mostNovel(candidates, (step) => stepPairs(setup, step), covered);
