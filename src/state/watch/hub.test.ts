@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { ModelStore, type Recorded, WatchRecorder } from "#fakes";
+import { type Recorded, WatchRecorder } from "#fakes";
 import { requesterOf } from "#scheduler";
-import type { WatchCreateRequest, WatchId } from "#wire";
+import type { WatchId } from "#wire";
 import { KEPT_BYTES_MAX } from "./history.ts";
-import { createWatchHub } from "./hub.ts";
 import { PENDING_CHANGES_MAX } from "./live.ts";
 import type { WatchHub, WatchStream } from "./types.ts";
+import { WORK, OPTIONS, bench, watchOf, texts } from "../../../test/fixtures/watch-hub.ts";
 
 setFlagsFromString("--expose-gc");
 const gc = runInNewContext("gc") as () => void;
@@ -19,85 +19,7 @@ function collectGarbage(): void {
   gc();
 }
 
-const WORK = 1_000_000;
 const LARGE = "v".repeat(8 * 1024 * 1024);
-const OPTIONS = { progressIntervalMs: 1_000, fragmentBytesMax: 1_000_000 };
-
-interface Bench {
-  readonly store: ModelStore;
-  readonly hub: WatchHub;
-  readonly sink: WatchRecorder;
-  readonly stream: WatchStream;
-  readonly put: (key: string, value: string) => number;
-  readonly remove: (key: string, rangeEnd?: string) => void;
-  /** Steps until nothing is left to do, and returns what the sink got since the last time. */
-  readonly settle: () => Recorded[];
-}
-
-function bench(options = OPTIONS): Bench {
-  const store = new ModelStore();
-  const hub = createWatchHub(store, options);
-  const sink = new WatchRecorder();
-  const stream = hub.openStream(sink, 0);
-  return {
-    store,
-    hub,
-    sink,
-    stream,
-    put(key, value) {
-      hub.notify(store.put(key, value));
-      return store.currentRevision;
-    },
-    remove(key, rangeEnd = "") {
-      const changes = store.delete(key, rangeEnd);
-      if (changes !== undefined) hub.notify(changes);
-    },
-    settle() {
-      while (hub.step(WORK));
-      return sink.take();
-    },
-  };
-}
-
-function watchOf(overrides: Partial<WatchCreateRequest>): WatchCreateRequest {
-  return {
-    key: "a",
-    rangeEnd: "",
-    startRevision: 0,
-    progressNotify: false,
-    filters: [],
-    prevKv: false,
-    watchId: 0,
-    fragment: false,
-    ...overrides,
-  };
-}
-
-/** Formats a response as text, such as "put a=1@2" for key a, value 1, revision 2. */
-function textOf(response: Recorded): string {
-  switch (response.kind) {
-    case "events": {
-      const events = response.events.map((event) => {
-        const prev = event.prevValue === undefined ? "" : `<${event.prevValue}`;
-        return `${event.type} ${event.key}=${event.value}@${event.modRevision}${prev}`;
-      });
-      const more = response.isFragment ? " ..." : "";
-      return `${response.watchId}:${response.revision} ${events.join(" ")}${more}`;
-    }
-    case "created":
-      return `created ${response.watchId}:${response.revision}`;
-    case "canceled":
-      return `canceled ${response.watchId}:${response.revision} compact ${response.compactRevision}`;
-    case "refused":
-      return `refused ${response.revision} ${response.reason}`;
-    case "progress":
-      return `progress ${response.watchId}:${response.revision}`;
-  }
-}
-
-function texts(responses: readonly Recorded[]): string[] {
-  return responses.map(textOf);
-}
 
 test("WatchHub: the created response has the current revision and precedes all events (WA-01)", () => {
   const { stream, put, settle } = bench();
@@ -335,105 +257,6 @@ test("WatchHub: prev_kv is omitted if it is compacted when the event is sent (WA
   store.compact(3);
   stream.create(watchOf({ prevKv: true, startRevision: 3 }));
   assert.deepEqual(texts(settle()), ["created 0:4", "0:4 put a=2@3 put a=3@4<2"]);
-});
-
-test("WatchHub: a progress notification is sent only after an interval without events (WA-12)", () => {
-  const { hub, stream, put, settle } = bench();
-  stream.create(watchOf({ progressNotify: true }));
-  stream.create(watchOf({ key: "b", progressNotify: true }));
-  stream.create(watchOf({ key: "c" }));
-  settle();
-  hub.tick(10_000);
-  hub.tick(10_999);
-  put("b", "1");
-  assert.deepEqual(texts(settle()), ["1:2 put b=1@2"]);
-  hub.tick(11_000);
-  assert.deepEqual(texts(settle()), ["progress 0:2"]);
-  hub.tick(11_500);
-  assert.deepEqual(settle(), []);
-  hub.tick(12_000);
-  assert.deepEqual(texts(settle()), ["progress 0:2", "progress 1:2"]);
-});
-
-test("WatchHub: a stream's jitter delays its progress notifications (WA-12)", () => {
-  const { hub } = bench();
-  const sink = new WatchRecorder();
-  const stream = hub.openStream(sink, 100);
-  stream.create(watchOf({ progressNotify: true }));
-  sink.take();
-  hub.tick(1);
-  hub.tick(1_100);
-  assert.deepEqual(sink.take(), []);
-  hub.tick(1_101);
-  assert.deepEqual(texts(sink.take()), ["progress 0:1"]);
-});
-
-test("WatchHub: ticks as far apart as the progress interval → one notification each (WA-12)", () => {
-  const { hub } = bench();
-  const sink = new WatchRecorder();
-  hub.openStream(sink, 100).create(watchOf({ progressNotify: true }));
-  hub.tick(1);
-  hub.tick(1_002);
-  sink.take();
-  for (let tick = 2; tick < 50; tick += 1) {
-    hub.tick(1 + tick * 1_000 + (tick % 2));
-    assert.deepEqual(texts(sink.take()), ["progress 0:1"], `tick ${tick}`);
-  }
-});
-
-test("WatchHub: a postponed progress notification is sent on a later tick (WA-12)", () => {
-  const { hub, sink, stream, put, settle } = bench();
-  stream.create(watchOf({ progressNotify: true, startRevision: 3 }));
-  settle();
-  hub.tick(1);
-  hub.tick(2_000);
-  assert.deepEqual(settle(), [], "the watch has not begun");
-  put("b", "1");
-  put("b", "2");
-  settle();
-  hub.tick(2_001);
-  assert.deepEqual(texts(sink.take()), ["progress 0:3"]);
-});
-
-test("WatchHub: a requested progress response has ID -1 and the current revision (WA-13)", () => {
-  const { stream, put, settle } = bench();
-  stream.create(watchOf({}));
-  settle();
-  put("b", "1");
-  stream.requestProgress();
-  assert.deepEqual(texts(settle()), ["progress -1:2"]);
-  stream.requestProgress();
-  assert.deepEqual(texts(settle()), ["progress -1:2"]);
-});
-
-test("WatchHub: a progress response never overtakes the events up to its revision (WA-13, DV-07)", () => {
-  const { hub, sink, stream, put } = bench();
-  for (let at = 0; at < 500; at += 1) put("a", String(at));
-  stream.create(watchOf({ startRevision: 2 }));
-  stream.requestProgress();
-  stream.requestProgress();
-  put("a", "last");
-  assert.deepEqual(texts(sink.take()), ["created 0:501"]);
-  while (hub.step(10));
-  const log = sink.take();
-  const last = log.pop();
-  assert.deepEqual(last, { kind: "progress", watchId: -1, revision: 502 });
-  const sent = log.flatMap((response) => (response.kind === "events" ? response.events : []));
-  assert.equal(sent.length, 501);
-});
-
-test("WatchHub: a progress request on a full sink is answered once the sink is ready (WA-13, DV-07)", () => {
-  const { sink, stream, put, settle } = bench();
-  stream.create(watchOf({}));
-  sink.capacity = 1;
-  put("a", "1");
-  settle();
-  put("a", "2");
-  stream.requestProgress();
-  assert.deepEqual(settle(), []);
-  sink.capacity = 100;
-  stream.ready();
-  assert.deepEqual(texts(settle()), ["0:3 put a=2@3", "progress -1:3"]);
 });
 
 test("WatchHub: a large response is fragmented between events if the client asks for it (WA-14)", () => {
