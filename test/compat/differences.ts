@@ -27,9 +27,7 @@ function asksKeysOnly(operation: Difference["operation"]): boolean {
 
 /** etcd 3.7 drops the lease of a key without its value. The run against 3.4 compares that lease. */
 function withoutKeyLeases(line: string): string {
-  return line.replace(/\{[^{}]*\}/g, (pair) =>
-    pair.includes('"value":') ? pair : pair.replace(/,"lease":"-?\d+"/, ""),
-  );
+  return line.replace(/"value":"","lease":"-?\d+"/g, '"value":""');
 }
 
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
