@@ -1,12 +1,25 @@
 /** The documented remedy for NOSPACE: delete, compact to the current revision, and disarm. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { METHODS } from "../harness/client.ts";
+import { METHODS, type TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
-import { LAUNCHER_ENV, poll } from "../harness/process.ts";
+import { http, LAUNCHER_ENV, poll } from "../harness/process.ts";
 
 const NO_SPACE = "etcdserver: mvcc: database space exceeded";
 const key = Buffer.from("after");
+const junk = { key: Buffer.from("junk/"), rangeEnd: Buffer.from("junk0") };
+
+/** Long keys fill the store quickly, and their tombstones are as large as their records. */
+async function fill(client: TestClient): Promise<void> {
+  for (let batch = 0; ; batch += 1) {
+    assert.ok(batch < 200, "the writes were never refused");
+    const success = Array.from({ length: 100 }, (_, at) => ({
+      put: { key: Buffer.from(`junk/${batch}/${at}`.padEnd(8_000, ".")) },
+    }));
+    const answer = await client.call(METHODS.txn, { success });
+    if (!answer.ok && answer.refusal.message === NO_SPACE) return;
+  }
+}
 
 for (const flag of ["--memory-limit=256MiB", "--quota-backend-bytes=8000000"]) {
   test(`NOSPACE under ${flag}: keys are deleted at the compacted revision → writes work, also after a crash`, async (t) => {
@@ -18,16 +31,7 @@ for (const flag of ["--memory-limit=256MiB", "--quota-backend-bytes=8000000"]) {
     t.after(() => cluster.dispose());
     const member = cluster.member(0);
     const { client } = member;
-    // Long keys fill the store quickly, and their tombstones are as large as their records.
-    for (let batch = 0; ; batch += 1) {
-      assert.ok(batch < 200, "the writes were never refused");
-      const success = Array.from({ length: 100 }, (_, at) => ({
-        put: { key: Buffer.from(`junk/${batch}/${at}`.padEnd(8_000, ".")) },
-      }));
-      const answer = await client.call(METHODS.txn, { success });
-      if (!answer.ok && answer.refusal.message === NO_SPACE) break;
-    }
-    const junk = { key: Buffer.from("junk/"), rangeEnd: Buffer.from("junk0") };
+    await fill(client);
     const watch = client.watch();
     watch.send({ create: { ...junk, fragment: true } });
     await watch.until((all) => all.length > 0);
@@ -52,3 +56,25 @@ for (const flag of ["--memory-limit=256MiB", "--quota-backend-bytes=8000000"]) {
     await assertWritable();
   });
 }
+
+test("NOSPACE from a key index of 96 MiB: delete and compact → the use falls below the warning of health", async (t) => {
+  const limitBytes = 384 * 1024 * 1024;
+  const cluster = await Cluster.start("holdfast", {
+    members: 1,
+    flags: [`--memory-limit=${limitBytes}`],
+    env: LAUNCHER_ENV,
+  });
+  t.after(() => cluster.dispose());
+  const member = cluster.member(0);
+  const { client } = member;
+  await fill(client);
+  const { header } = await client.must(METHODS.deleteRange, junk);
+  await client.must(METHODS.compact, { revision: header.revision, physical: true });
+  const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
+  await client.must(METHODS.alarm, { action: 2, ...alarm });
+  await poll("the use falls below 70 % of the limit", async () => {
+    const { body } = await http(`${member.clientUrl}/metrics`);
+    return Number(/^holdfast_memory_used_bytes (\S+)$/m.exec(body)?.[1]) < 0.7 * limitBytes;
+  });
+  await client.must(METHODS.put, { key });
+});

@@ -47,6 +47,9 @@ export interface LmdbBackendOptions extends PrefetchSettings {
   readonly overlayBytes?: number | undefined;
 }
 
+/** Ordinary batches end near the overlay's budget. Only a large delete goes this far beyond it. */
+const OVERSIZED_FACTOR = 1.5;
+
 interface Waiting {
   readonly batch: Batch;
   readonly settled: Promise<void>;
@@ -100,6 +103,13 @@ class LmdbBackend implements Backend {
   /** Snapshots whose threads have not opened the file yet. Defragmentation waits for them. */
   readonly #openingSnapshots = new Set<Promise<void>>();
   readonly #snapshots = new Set<StartedSnapshot>();
+  readonly #oversizedBytes: number;
+  /** LMDB still holds the page buffers of an oversized batch. */
+  #isReopenDue = false;
+  /** Set while the file is being reopened. Never rejects. */
+  #reopening: Promise<void> | undefined;
+  /** Set if that left no file to read from. */
+  #reopenFailure: BackendFailed | undefined;
   #isClosed = false;
 
   constructor(
@@ -110,6 +120,7 @@ class LmdbBackend implements Backend {
   ) {
     const { directory, mark, compresses, overlayBytes, ...prefetch } = options;
     this.#overlay = new Overlay(overlayBytes);
+    this.#oversizedBytes = OVERSIZED_FACTOR * (overlayBytes ?? Number.POSITIVE_INFINITY);
     this.#directory = directory;
     this.#mark = mark;
     this.#compresses = compresses;
@@ -197,6 +208,7 @@ class LmdbBackend implements Backend {
 
   /** A replaced store may be closed during a read. That must not be reported as corruption. */
   #readFailure(table: Table, error: unknown): unknown {
+    if (this.#reopenFailure !== undefined) return this.#reopenFailure;
     if (this.#isClosed)
       return new BackendFailed(
         "the store was replaced during the read; retry the request",
@@ -263,6 +275,7 @@ class LmdbBackend implements Backend {
       this.#closeViews.delete(close);
       transaction.done();
       file.release();
+      this.#reopenIfDue();
     };
     this.#closeViews.add(close);
     const database = (table: Table): BinaryDatabase => {
@@ -306,6 +319,7 @@ class LmdbBackend implements Backend {
     void started.ended.then(() => {
       this.#snapshots.delete(started);
       file.release();
+      this.#reopenIfDue();
     });
     const opening = started.viewed.catch(() => undefined);
     this.#openingSnapshots.add(opening);
@@ -342,7 +356,7 @@ class LmdbBackend implements Backend {
   async verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
     if (this.#isClosed) throw new BackendFailed("the store is closed", "CLOSED");
     // Defragmentation would replace the file before it could be checked, so report no progress.
-    if (this.#isDefragmenting) return { bytes: 0, next: lo };
+    if (this.#isDefragmenting || this.#reopening !== undefined) return { bytes: 0, next: lo };
     const { descriptor } = this.#file;
     const reply = await this.#channel.request({
       kind: "verify",
@@ -408,6 +422,49 @@ class LmdbBackend implements Backend {
     old.retire();
   }
 
+  /**
+   * LMDB keeps a buffer for each page of its largest transaction until every thread has closed the
+   * file. After a large delete, that can be a quarter of the memory limit.
+   */
+  #reopenIfDue(): void {
+    if (!this.#isReopenDue || this.#reopening !== undefined || !this.#canReopen) return;
+    this.#reopening = this.#holdWriter().then(async (release) => {
+      if (this.#canReopen) await this.#reopen();
+      this.#reopening = undefined;
+      release();
+      this.#reopenIfDue();
+    });
+  }
+
+  get #canReopen(): boolean {
+    return !this.#isClosed && this.failure === undefined && this.#file.canReopen;
+  }
+
+  async #reopen(): Promise<void> {
+    const file = this.#file;
+    const { path } = file;
+    const released = await this.#channel.request({ kind: "release" });
+    if (released.kind === "failed") {
+      this.#notOpened(path, released.message, released.code);
+      return;
+    }
+    try {
+      // A view may have been opened meanwhile. Its end starts the next attempt.
+      this.#isReopenDue = !file.canReopen;
+      if (!this.#isReopenDue) file.reopen();
+    } catch (error) {
+      this.#reopenFailure = this.#notOpened(path, errorText(error), failureCode(error));
+      return;
+    }
+    const opened = await this.#channel.request({ kind: "open", path });
+    if (opened.kind === "failed") {
+      this.#notOpened(path, opened.message, opened.code);
+      return;
+    }
+    this.#size = opened.size;
+    file.committed();
+  }
+
   #notOpened(path: string, reason: string, code: string): BackendFailed {
     const failure = backendError(`cannot open ${path}: ${reason}`, code);
     this.#fail(failure);
@@ -421,6 +478,7 @@ class LmdbBackend implements Backend {
     try {
       await last;
     } finally {
+      await this.#reopening;
       // LMDB must not be closed with open readers. Later reads on these views fail an assertion.
       for (const closeView of this.#closeViews) closeView();
       const snapshots = [...this.#snapshots];
@@ -455,8 +513,10 @@ class LmdbBackend implements Backend {
     // Reads must see the committed batch in LMDB before its in-memory copy is dropped.
     this.#file.committed();
     this.durable = waiting.batch.applied;
+    if (waiting.batch.bytes > this.#oversizedBytes) this.#isReopenDue = true;
     this.#overlay.dropOldest();
     waiting.resolve();
+    this.#reopenIfDue();
   }
 
   #fail(failure: BackendFailed): void {

@@ -36,6 +36,8 @@ export type WriterRequest =
   | { readonly kind: "batch"; readonly segments: SentSegment[]; readonly forget: number[] }
   | { readonly kind: "copy"; readonly path: string }
   | { readonly kind: "open"; readonly path: string; readonly check?: PageCheck | undefined }
+  /** Closes the file and keeps the thread. "open" must come next. */
+  | { readonly kind: "release" }
   | { readonly kind: "close" }
   | VerifyRequest;
 
@@ -52,8 +54,13 @@ export type SizeReply = { readonly kind: "done"; readonly size: EnvironmentSize 
 type VerifyReply =
   | { readonly kind: "verified"; readonly bytes: number; readonly next: string | undefined }
   | Failure;
-export type WriterReply = SizeReply | VerifyReply;
-export type ReplyTo<Request> = Request extends VerifyRequest ? VerifyReply : SizeReply;
+type ReleaseReply = { readonly kind: "released" } | Failure;
+export type WriterReply = SizeReply | VerifyReply | ReleaseReply;
+export type ReplyTo<Request> = Request extends VerifyRequest
+  ? VerifyReply
+  : Request extends { readonly kind: "release" }
+    ? ReleaseReply
+    : SizeReply;
 
 export interface WriterOptions {
   readonly path: string;
@@ -104,6 +111,7 @@ async function closeFile(): Promise<void> {
   compressor?.close();
   compressor = undefined;
   if (environment !== undefined) await closeStoreEnvironment(environment);
+  environment = undefined;
 }
 
 /**
@@ -224,6 +232,7 @@ async function handle(request: Exclude<WriterRequest, VerifyRequest>): Promise<v
       if (request.check !== undefined) checkFile(request.path, request.check);
       openAt(request.path);
       return;
+    case "release":
     case "close":
       await closeFile();
       return;
@@ -268,6 +277,7 @@ async function serve(request: WriterRequest): Promise<void> {
       port.close();
       return;
     }
+    if (request.kind === "release") return reply({ kind: "released" });
     const size = environmentSize(environment as Environment);
     (environment as Environment).root.resetReadTxn();
     reply({ kind: "done", size });

@@ -1,5 +1,5 @@
 /** A store file that the main thread reads. Once replaced, it closes with its last reader. */
-import { closeSync, openSync } from "node:fs";
+import { closeSync, fstatSync, openSync, statSync } from "node:fs";
 // The global of this name is a getter, which costs as much as reading the clock.
 import { performance } from "node:perf_hooks";
 import type { LogFields } from "#io";
@@ -25,7 +25,7 @@ function emitWarning(message: string, fields?: LogFields): void {
 
 export class OpenFile {
   readonly path: string;
-  readonly environment: Environment;
+  environment: Environment;
   /** Also keeps a removed file's blocks allocated until `closeGradually` frees them. */
   readonly descriptor: number;
   readonly prefetcher: Prefetcher;
@@ -83,6 +83,25 @@ export class OpenFile {
   committed(): void {
     this.environment.root.resetReadTxn();
     this.prefetcher.committed();
+  }
+
+  /** False while a view reads the file, and if its path no longer leads to it. */
+  get canReopen(): boolean {
+    if (this.#readers > 0) return false;
+    const opened = fstatSync(this.descriptor);
+    try {
+      const named = statSync(this.path);
+      return named.ino === opened.ino && named.dev === opened.dev;
+    } catch {
+      // Whatever hides the path, the open file still works.
+      return false;
+    }
+  }
+
+  /** No read can come in between: an environment that never wrote closes synchronously. */
+  reopen(): void {
+    void closeStoreEnvironment(this.environment);
+    this.environment = openStoreEnvironment(this.path);
   }
 
   hold(): void {

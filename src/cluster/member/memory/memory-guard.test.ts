@@ -43,6 +43,17 @@ test("MemoryGuard: use below the mark → nothing is reclaimed or refused", () =
   assert.deepEqual([guard.refusalOf(MIB), guard.reclaims], [undefined, 0]);
 });
 
+test("MemoryGuard: an idle member stays just below the mark → reclaims, but seldom", () => {
+  const { world, guard, tick } = setUp();
+  world.garbage = budgets.high - world.live - 1;
+  tick(120);
+  assert.deepEqual([guard.usedBytes, guard.reclaims], [world.live, 1]);
+  tick();
+  world.live = budgets.high - 1;
+  tick(1_200);
+  assert.deepEqual([guard.reclaims, guard.refusalOf(1)], [3, undefined]);
+});
+
 test("MemoryGuard: garbage fills the memory, twice in a row → reclaimed, and nothing is refused", () => {
   const { world, guard } = setUp();
   for (const reclaims of [1, 2]) {

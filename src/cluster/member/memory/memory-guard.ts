@@ -26,6 +26,10 @@ const REGROWN_SHARE = 1 / 32;
 /** Otherwise it waits this many times its own duration, and longer the longer the shortage is. */
 const PAUSE_FACTOR = 4;
 const BACKOFF_MS_MAX = 5_000;
+/** `health` warns from this share of the limit, so garbage must not keep the use there for long. */
+const WARNED_SHARE = 0.7;
+const WARNED_RECLAIM_MS = 5_000;
+const WARNED_RETRY_MS = 30_000;
 const LOG_INTERVAL_MS = 10_000;
 
 export interface MemoryGuardOptions {
@@ -55,6 +59,7 @@ export class MemoryGuard implements MemberMemory {
   #reclaimedToBytes = 0;
   #reclaimAtMs = 0;
   #logAtMs = 0;
+  #warnedSinceMs: number | undefined;
   /** The compaction whose end the alarm waits for. */
   #awaitedCompaction: number | undefined;
 
@@ -86,6 +91,7 @@ export class MemoryGuard implements MemberMemory {
   /** Called several times a second. */
   tick(): void {
     this.#measure();
+    this.#reclaimIfWarned();
     if (!this.isStateFull) this.#awaitedCompaction = undefined;
     else if (!this.#awaitsCompaction()) this.#options.onStateFull(this.stateBytes);
   }
@@ -99,6 +105,24 @@ export class MemoryGuard implements MemberMemory {
     this.#awaitedCompaction =
       running === undefined ? undefined : (this.#awaitedCompaction ?? running);
     return running !== undefined && running === this.#awaitedCompaction;
+  }
+
+  /** An idle member allocates nothing, so it would never reach the high mark and reclaim there. */
+  #reclaimIfWarned(): void {
+    const { processMemory, clock } = this.#options;
+    const warnedBytes = this.budgets.limit * WARNED_SHARE;
+    if (this.usedBytes < warnedBytes || this.usedBytes >= this.budgets.high) {
+      this.#warnedSinceMs = undefined;
+      return;
+    }
+    const startMs = clock.monotonicMs();
+    this.#warnedSinceMs ??= startMs;
+    if (startMs - this.#warnedSinceMs < WARNED_RECLAIM_MS) return;
+    processMemory.reclaim(warnedBytes);
+    this.reclaims += 1;
+    this.usedBytes = processMemory.usedBytes();
+    // If that did not help, the memory is in use, and another try can wait.
+    this.#warnedSinceMs = startMs + WARNED_RETRY_MS;
   }
 
   #shed(): void {
