@@ -246,10 +246,12 @@ describe("s3 store", { skip: skipWithoutS3 }, () => {
   test("read: the object is replaced before a resumption → an error, never a mix", async (t) => {
     const { store, proxy, path } = await setUp(t);
     await store.write("o", chunksOf(SMALL));
-    proxy.inject(/^GET/, { kind: "cut", afterBytes: 1000 });
+    // A cut that overtakes the first bytes is retried, and that attempt must not get them all.
+    proxy.inject(/^GET/, { kind: "cut", afterBytes: 1000 }, Infinity);
     const chunks = store.read("o")[Symbol.asyncIterator]();
     await chunks.next();
     await server.call("PUT", `/${path}/o`, LARGE.subarray(1, 200_001));
+    proxy.heal();
     await assert.rejects(async () => {
       while ((await chunks.next()).done !== true);
     }, /replaced while it was being read/);
