@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { assert, AssertionError, errorText, type Wait } from "#base";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { outermostKey } from "./lmdb-cursor.ts";
-import { OpenFile, type PrefetchSettings } from "./open-file.ts";
+import { OpenFile } from "./open-file.ts";
 import type { BinaryDatabase, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
@@ -33,6 +33,7 @@ import {
   type BboltSnapshot,
   type Table,
   type VerifiedSlice,
+  type PrefetchSettings,
 } from "./types.ts";
 import { WriterChannel } from "./writer-channel.ts";
 

@@ -10,14 +10,7 @@ import { type BinaryDatabase, type Environment } from "./lmdb-env.ts";
 import { readHead } from "./lmdb-header.ts";
 import { borrowRecord, readRecord, recordSize } from "./lmdb-rows.ts";
 import { Prefetcher } from "./prefetcher.ts";
-import type { Table } from "./types.ts";
-
-export interface PrefetchSettings {
-  /** Lowers the memory for the prefetched records of large reads. */
-  readonly prefetchBytes?: number | undefined;
-  /** Learns of failed prefetch threads. Without it, they cause a process warning. */
-  readonly threads?: ThreadMonitor | undefined;
-}
+import type { PrefetchSettings, Table } from "./types.ts";
 
 function emitWarning(message: string, fields?: LogFields): void {
   process.emitWarning(`${message}: ${JSON.stringify(fields)}`);

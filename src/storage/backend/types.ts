@@ -8,6 +8,7 @@
  *   `commit` rejects with it, and the store must be reopened.
  */
 import type { Wait } from "#base";
+import type { ThreadMonitor } from "#thread";
 
 export const TABLES = [
   "alarm",
@@ -240,4 +241,11 @@ export function shouldCommit(
   if (backend.pendingBytes >= COMMIT_BYTES) return true;
   if (sinceLastMs < interval.intervalMs) return false;
   return backend.pendingOperations > 0 || backend.applied.index !== backend.durable.index;
+}
+
+export interface PrefetchSettings {
+  /** Lowers the memory for the prefetched records of large reads. */
+  readonly prefetchBytes?: number | undefined;
+  /** Learns of failed prefetch threads. Without it, they cause a process warning. */
+  readonly threads?: ThreadMonitor | undefined;
 }
