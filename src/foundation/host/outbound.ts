@@ -8,6 +8,7 @@ export { connect, type ConnectOptions } from "./connect.ts";
 export { systemEntropy } from "./entropy.ts";
 export { NameLookup } from "./name-lookup.ts";
 export { bypassesProxy, isLoopback } from "./no-proxy.ts";
+export { IS_LINUX } from "./platform.ts";
 export { lookupSrv } from "./srv-lookup.ts";
 export { holdingTimers, systemTimers } from "./timers.ts";
 export { trusting } from "./trust-store.ts";

@@ -1,11 +1,12 @@
 /** Shows whether a slow network still takes what was written to a socket some time ago. */
 import { readFile } from "node:fs/promises";
 import type { Socket } from "node:net";
+import { IS_LINUX } from "#host/outbound";
 
 /** The bytes that the kernel holds for `socket`'s peer. Undefined except on Linux. */
 export async function sendQueueBytes(socket: Socket): Promise<number | undefined> {
   const { localPort, remotePort, remoteFamily } = socket;
-  if (localPort === undefined || remotePort === undefined) return undefined;
+  if (!IS_LINUX || localPort === undefined || remotePort === undefined) return undefined;
   const path = `/proc/self/net/${remoteFamily === "IPv6" ? "tcp6" : "tcp"}`;
   // Without the table, only writes count as progress.
   const table = await readFile(path, "latin1").catch(() => "");
