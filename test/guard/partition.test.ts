@@ -62,7 +62,7 @@ async function switchOver(
   link: Link,
 ): Promise<void> {
   t.after(() => cluster.dispose());
-  const guardRun = ["run", "--key=/primary", "--restart=on-fresh", `--max-stale=${maxStaleMs}ms`];
+  const guardRun = ["run", "--restart=on-fresh", `--max-stale=${maxStaleMs}ms`];
   const minority = await cluster.leader();
   const majority = cluster.members.find((member) => member !== minority) as ClusterMember;
   const switchTo = async (key: string, value: string): Promise<void> => {
@@ -86,7 +86,16 @@ async function switchOver(
     });
   }) as [Background[], Background[]];
   const [guarded, unguarded] = [storage(), storage()];
-  const job = startGuard(t, at(minority), ...guardRun, ...kill, "--", SYNC, guarded);
+  const job = startGuard(
+    t,
+    at(minority),
+    ...guardRun,
+    "--key=/primary",
+    ...kill,
+    "--",
+    SYNC,
+    guarded,
+  );
   const plainJob = new Background(SYNC, [unguarded, "dc1"]);
   t.after(() => plainJob.end("SIGKILL"));
   const pidOf = async (one: Background): Promise<number> =>
