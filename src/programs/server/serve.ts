@@ -4,6 +4,7 @@
  * that cannot be parsed prints the usage and exits with 2.
  */
 import { readFile } from "node:fs/promises";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { FlagError } from "#cli";
 import { errorText, userText } from "#base";
 import { failureOf, type HostLogger, openLog, reopenLogsAtHangup, systemTimers } from "#host";
@@ -169,6 +170,8 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
     .then(async () => {
       logger.info("closed Holdfast member");
       await logger.flush();
+      // The log's last write counts as active until its callback has returned.
+      await nextIteration();
       // The exit waits for a write that is stuck, as on a stopped terminal or a hung file system.
       const isWriting = process.getActiveResourcesInfo().some((kind) => kind.startsWith("FSReq"));
       if (isWriting || !(await haveThreadsEnded(THREADS_END_MS)))
