@@ -7,7 +7,6 @@ import { requesterOf } from "#scheduler";
 import type { WatchId } from "#wire";
 import { KEPT_BYTES_MAX } from "./history.ts";
 import { PENDING_CHANGES_MAX } from "./live.ts";
-import type { WatchHub, WatchStream } from "./types.ts";
 import { WORK, OPTIONS, bench, watchOf, texts } from "../../../test/fixtures/watch-hub.ts";
 
 setFlagsFromString("--expose-gc");
