@@ -1,11 +1,10 @@
 /** Warns before a member runs short of memory or disk. etcd and older releases report neither. */
-import { humanBytes } from "#base";
+import { humanBytes, MEMORY_WARNED_SHARE } from "#base";
 import { diagnose, type Finding, type History } from "#runbook";
 import type { MetricsPage } from "./metrics-page.ts";
 import type { MemberPoll } from "./poll.ts";
 
-/** The thresholds of deploy/monitoring/alerts.yaml. */
-const USED_SHARE_MAX = 0.7;
+/** The threshold of deploy/monitoring/alerts.yaml. */
 export const STATE_SHARE_MAX = 0.8;
 /** One reserve is where NOSPACE begins. The second gives the operator time. */
 const DISK_RESERVES = 2;
@@ -36,7 +35,7 @@ export function capacityFindings(
   const bytesOf = (metric: string): number => metrics.value(metric) ?? Number.NaN;
   const found: Finding[] = [];
   const used = shareOf(metrics, "holdfast_memory_used_bytes", "holdfast_memory_limit_bytes");
-  if (used > USED_SHARE_MAX) {
+  if (used > MEMORY_WARNED_SHARE) {
     const limit = humanBytes(bytesOf("holdfast_memory_limit_bytes"));
     found.push(diagnose("memory-nearly-used", { name, percent: Math.round(used * 100), limit }));
   }

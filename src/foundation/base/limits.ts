@@ -24,3 +24,6 @@ export const PRIORITY_DEFAULT = 1;
 export function withinBudget(bytesMax: number, budgetBytes: number | undefined): number {
   return Math.min(bytesMax, budgetBytes ?? bytesMax);
 }
+
+/** `health` warns from this share of the memory limit, as does deploy/monitoring/alerts.yaml. */
+export const MEMORY_WARNED_SHARE = 0.7;

@@ -8,6 +8,7 @@
  * - The state is over its budget: raises NOSPACE, since other members' writes grow it too. This
  *   goes by the state's own size, so that no load on one member can stop the cluster's writes.
  */
+import { MEMORY_WARNED_SHARE } from "#base";
 import { Code, EtcdError } from "#errors";
 import type { Clock, Logger, ProcessMemory, Timers } from "#io";
 import type { MemberMemory } from "../types.ts";
@@ -26,8 +27,7 @@ const REGROWN_SHARE = 1 / 32;
 /** Otherwise it waits this many times its own duration, and longer the longer the shortage is. */
 const PAUSE_FACTOR = 4;
 const BACKOFF_MS_MAX = 5_000;
-/** `health` warns from this share of the limit, so garbage must not keep the use there for long. */
-const WARNED_SHARE = 0.7;
+/** Garbage must not keep the use for long where `health` warns. */
 const WARNED_RECLAIM_MS = 5_000;
 const WARNED_RETRY_MS = 30_000;
 const LOG_INTERVAL_MS = 10_000;
@@ -110,7 +110,7 @@ export class MemoryGuard implements MemberMemory {
   /** An idle member allocates nothing, so it would never reach the high mark and reclaim there. */
   #reclaimIfWarned(): void {
     const { processMemory, clock } = this.#options;
-    const warnedBytes = this.budgets.limit * WARNED_SHARE;
+    const warnedBytes = this.budgets.limit * MEMORY_WARNED_SHARE;
     if (this.usedBytes < warnedBytes || this.usedBytes >= this.budgets.high) {
       this.#warnedSinceMs = undefined;
       return;
