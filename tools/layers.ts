@@ -94,7 +94,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   // `ctl undo --from` reads backups with the code of utl, which it loads only then.
   ctl: {
     uses: ["utl"],
-    only: ["base", "schema", "errors", "wire", "host", "fleet", "clients"],
+    only: ["base", "schema", "errors", "wire", "io", "host", "fleet", "clients"],
     ...PROCESS,
   },
   utl: { never: ["member", "peer", "api"], ...PROCESS },

@@ -53,3 +53,4 @@ export {
 } from "./peers.ts";
 export type { CallMeter } from "./call-meter.ts";
 export type { CallStage, CallTrace, LogProgress } from "./call-trace.ts";
+export { backoffMs, sleep, waitAtMost, yieldToLoop } from "./waiting.ts";
