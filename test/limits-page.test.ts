@@ -15,16 +15,16 @@ import {
   REQUEST_OVERHEAD_BYTES,
   WAITING_BYTES_MAX,
 } from "../src/foundation/scheduler/scheduler.ts";
-import { LEASE_TTL_ELECTIONS_MIN } from "../src/cluster/member/leases/lease-service.ts";
+import { LEASE_TTL_ELECTIONS_MIN } from "../src/cluster/member/features/leases/lease-service.ts";
 import {
   FORWARDED_BYTES_MAX,
   PROPOSALS_MAX,
   QUEUED_BYTES_MAX,
   READS_SHED,
   READS_WAITING_MAX,
-} from "../src/cluster/member/limits.ts";
-import { requestTimeoutMsOf } from "../src/cluster/member/settings.ts";
-import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/store/local-store.ts";
+} from "../src/cluster/member/core/common/limits.ts";
+import { requestTimeoutMsOf } from "../src/cluster/member/core/common/settings.ts";
+import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/core/store/local-store.ts";
 import { readCommandLine } from "../src/programs/server/config/command-line.ts";
 import { resolveConfig } from "../src/programs/server/config/server-config.ts";
 import { NAME_BYTES_MAX, QUOTAS_MAX } from "../src/state/quotas/definition.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { ApplyResponse } from "#apply";
 import { internalRequester, requesterOf } from "#scheduler";
 import { emptyPutRequest } from "#wire";
-import { PROBE_MS } from "../../src/cluster/member/replication/proposal-window.ts";
+import { PROBE_MS } from "../../src/cluster/member/core/replication/proposal-window.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Prng } from "#base";
 import { errors } from "#errors";
 import type { MembershipChange } from "#member";
-import { IndexCheckpointer } from "../../src/cluster/member/store/index-checkpointer.ts";
+import { IndexCheckpointer } from "../../src/cluster/member/core/store/index-checkpointer.ts";
 import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";

@@ -21,7 +21,7 @@ export const CONSENSUS: readonly Mutant[] = [
     story: "The WAL does not persist votes, so a restarted member can vote twice in a term.",
     patches: [
       {
-        file: "src/cluster/member/replication/storage-queue.ts",
+        file: "src/cluster/member/core/replication/storage-queue.ts",
         search: "vote: message.vote, commit",
         replace: "vote: 0n, commit",
       },

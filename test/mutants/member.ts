@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const ACKNOWLEDGED_EARLY = {
-  file: "src/cluster/member/replication/storage-queue.ts",
+  file: "src/cluster/member/core/replication/storage-queue.ts",
   search: `      .then(() => this.#done(write))
       .catch(this.#broken);
   }`,
@@ -35,7 +35,7 @@ export const MEMBER: readonly Mutant[] = [
     story: "A linearizable read does not wait until its read index is applied.",
     patches: [
       {
-        file: "src/cluster/member/replication/read-rounds.ts",
+        file: "src/cluster/member/core/replication/read-rounds.ts",
         search: "if (index <= this.#options.applied()) return this.#answer(round.reads);",
         replace: "if (index >= 0) return this.#answer(round.reads);",
       },
@@ -48,7 +48,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd: after a pause of the process, the response to an earlier ReadIndex request confirmed a later read.",
     patches: [
       {
-        file: "src/cluster/member/replication/read-rounds.ts",
+        file: "src/cluster/member/core/replication/read-rounds.ts",
         search: "const at = this.#rounds.findIndex((round) => round.context.equals(context));",
         replace: "const at = this.#rounds.length - 1;",
       },
@@ -64,7 +64,7 @@ export const MEMBER: readonly Mutant[] = [
     story: "A proposal forwarded to a former leader is proposed again, and may be applied twice.",
     patches: [
       {
-        file: "src/cluster/member/replication/proposals.ts",
+        file: "src/cluster/member/core/replication/proposals.ts",
         search:
           "for (const proposal of this.#open.select(isAbandoned)) this.refuse(proposal, error);",
         replace: `for (const proposal of this.#open.select(isAbandoned)) {
@@ -82,7 +82,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd: a second snapshot arrived while the first was being installed, and the member failed.",
     patches: [
       {
-        file: "src/cluster/member/snapshot/snapshots.ts",
+        file: "src/cluster/member/core/snapshot/snapshots.ts",
         search: 'if (this.#isTaken) throw new Error("another snapshot is being installed");',
         replace: "",
       },
@@ -99,7 +99,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd: a snapshot was installed during a defragmentation, whose copy of the old store then replaced the new one.",
     patches: [
       {
-        file: "src/cluster/member/store/local-store.ts",
+        file: "src/cluster/member/core/store/local-store.ts",
         search: "await this.#defragmenting?.catch(() => undefined);",
         replace: "",
       },
@@ -115,7 +115,7 @@ export const MEMBER: readonly Mutant[] = [
     story: "The same race in the other order: the old store is defragmented while it is replaced.",
     patches: [
       {
-        file: "src/cluster/member/maintenance/maintenance.ts",
+        file: "src/cluster/member/core/snapshot/maintenance.ts",
         search: "await this.#options.snapshots.swapped();",
         replace: "",
       },
@@ -132,7 +132,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd 3.5.0 to 3.5.2: the index that came with a snapshot was overwritten by the member's own older one.",
     patches: [
       {
-        file: "src/cluster/member/snapshot/snapshots.ts",
+        file: "src/cluster/member/core/snapshot/snapshots.ts",
         search: "storage.installSnapshot({ index, term });",
         replace: "storage.installSnapshot({ index: index - 1, term });",
       },
@@ -169,7 +169,7 @@ export const MEMBER: readonly Mutant[] = [
       "grants what the others deny (https://github.com/etcd-io/etcd/issues/14571).",
     patches: [
       {
-        file: "src/cluster/member/store/state-ref.ts",
+        file: "src/cluster/member/core/store/state-ref.ts",
         search: "this.#current = next;",
         replace: `this.#current = next;
     const { auth, authorizer } = previous.machine;
@@ -183,12 +183,12 @@ export const MEMBER: readonly Mutant[] = [
     story: "A former leader keeps expiring leases that were renewed with the new leader.",
     patches: [
       {
-        file: "src/cluster/member/parts.ts",
+        file: "src/cluster/member/core/core.ts",
         search: "if (!this.driver.isLeader && lessor.isPrimary) lessor.demote();",
         replace: "",
       },
       {
-        file: "src/cluster/member/replication/proposals.ts",
+        file: "src/cluster/member/core/replication/proposals.ts",
         search: "if (proposal.isLeaders && !isLeader) {",
         replace: "if (proposal.isLeaders && !isLeader && refusal === undefined) {",
       },

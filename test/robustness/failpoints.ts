@@ -18,8 +18,8 @@ export interface Failpoint {
   readonly way?: "defragment" | "updateMember" | "stayAway";
 }
 
-const STORAGE_QUEUE = "src/cluster/member/replication/storage-queue.ts";
-const SNAPSHOTS = "src/cluster/member/snapshot/snapshots.ts";
+const STORAGE_QUEUE = "src/cluster/member/core/replication/storage-queue.ts";
+const SNAPSHOTS = "src/cluster/member/core/snapshot/snapshots.ts";
 const WRITER = "src/storage/backend/lmdb-writer.ts";
 const COMPACTION = "src/state/mvcc/compaction.ts";
 
@@ -32,7 +32,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   { name: "raftAfterSave", file: STORAGE_QUEUE, before: "write.isDone = true;" },
   {
     name: "raftBeforeSend",
-    file: "src/cluster/member/replication/driver.ts",
+    file: "src/cluster/member/core/replication/driver.ts",
     before: "this.#send(ready.messages);",
   },
   {
@@ -67,12 +67,12 @@ export const FAILPOINTS: readonly Failpoint[] = [
   },
   {
     name: "raftBeforeWALRelease",
-    file: "src/cluster/member/log/log-releaser.ts",
+    file: "src/cluster/member/core/log/log-releaser.ts",
     before: "await wal.purge(settings.walsMax);",
   },
   {
     name: "beforeApplyOneConfChange",
-    file: "src/cluster/member/entry-applier.ts",
+    file: "src/cluster/member/core/entry-applier.ts",
     before: "this.#options.cluster.changes.apply(entry);",
     way: "updateMember",
   },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errors } from "#errors";
-import { PROPOSALS_MAX } from "../../src/cluster/member/limits.ts";
+import { PROPOSALS_MAX } from "../../src/cluster/member/core/common/limits.ts";
 import { emptyPutRequest } from "#wire";
 import { Service } from "./harness.ts";
 

@@ -1,14 +1,18 @@
-export type { StartMode, BootstrapMember, JoinMode } from "./startup/start-mode.ts";
-export { checkDowngrade, parseDowngradeTarget } from "./cluster/cluster-version.ts";
+export type { StartMode, BootstrapMember, JoinMode } from "./core/cluster/start-mode.ts";
+export { checkDowngrade, parseDowngradeTarget } from "./core/cluster/cluster-version.ts";
 export { openMember, type OpenMemberOptions } from "./startup/open-member.ts";
-export type { AppliedEntry, ChangeObserver } from "./change-observer.ts";
-export type { MembershipEffect } from "./cluster/membership.ts";
-export { checkPeerUrls } from "./cluster/peer-urls.ts";
-export { MEMORY_LIMIT_BYTES_MIN, type MemoryBudgets, memoryBudgetsOf } from "./memory/budgets.ts";
+export type { AppliedEntry, ChangeObserver } from "./core/common/change-observer.ts";
+export type { MembershipEffect } from "./core/cluster/membership.ts";
+export { checkPeerUrls } from "./core/cluster/peer-urls.ts";
+export {
+  MEMORY_LIMIT_BYTES_MIN,
+  type MemoryBudgets,
+  memoryBudgetsOf,
+} from "./core/common/budgets.ts";
 export type { RaftMember } from "./raft-member.ts";
-export type { MemberSettings, Retention } from "./settings.ts";
-export type * from "./types.ts";
-export { type AuthSettings, systemCaller } from "./auth/auth-service.ts";
-export { bestReport, discover, type Discovery } from "./startup/discovery.ts";
+export type { MemberSettings, Retention } from "./core/common/settings.ts";
+export type * from "./core/common/types.ts";
+export { type AuthSettings, systemCaller } from "./features/auth/auth-service.ts";
+export { bestReport, discover, type Discovery } from "./core/cluster/discovery.ts";
 export { decideEmptyStart } from "./startup/empty-start.ts";
-export { promised } from "./waiter.ts";
+export { promised } from "./core/common/waiter.ts";

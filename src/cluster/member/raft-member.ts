@@ -12,17 +12,17 @@ import type { RepairEventRow } from "#integrity";
 import type { LogProgress, Timer } from "#io";
 import { NONE } from "#raft";
 import type { AlarmMember, MemberAttributes, RaftOperation, StateDigest } from "#wire";
-import { type FleetAccess, fleetAccessOf } from "./fleet-access.ts";
-import { CLOSE_WAIT_MS, TICK_INTERVAL_MS } from "./limits.ts";
-import type { AppliedLog } from "./log/applied-log.ts";
-import { collectMetrics } from "./metrics.ts";
-import type { MemberParts } from "./parts.ts";
-import type { Proposal } from "./replication/proposals.ts";
-import { requestTimeoutMsOf } from "./settings.ts";
-import type { ChangeObserver } from "./change-observer.ts";
-import type { ApplyTimer } from "./entry-applier.ts";
-import { publish } from "./startup/publish.ts";
-import type { Maintenance } from "./maintenance/maintenance.ts";
+import { type FleetAccess, fleetAccessOf } from "./features/fleet/feature.ts";
+import { CLOSE_WAIT_MS, TICK_INTERVAL_MS } from "./core/common/limits.ts";
+import type { AppliedLog } from "./core/log/applied-log.ts";
+import { collectMetrics } from "./core/metrics.ts";
+import type { MemberParts } from "./core/core.ts";
+import type { Proposal } from "./core/replication/proposals.ts";
+import { requestTimeoutMsOf } from "./core/common/settings.ts";
+import type { ChangeObserver } from "./core/common/change-observer.ts";
+import type { ApplyTimer } from "./core/entry-applier.ts";
+import { publish } from "./core/cluster/publish.ts";
+import type { Maintenance } from "./core/snapshot/maintenance.ts";
 import type {
   ClusterMember,
   Member,
@@ -38,8 +38,8 @@ import type {
   MemberQuotas,
   MemberStatus,
   Waiter,
-} from "./types.ts";
-import { inStage } from "./waiter.ts";
+} from "./core/common/types.ts";
+import { inStage } from "./core/common/waiter.ts";
 
 export class RaftMember implements Member {
   readonly id: bigint;

@@ -3,8 +3,8 @@ import { DataDirectoryError, deriveClusterId, deriveMemberId, formatId } from "#
 import type { Digests, Disk, Logger } from "#io";
 import { type CreateWalOptions, createWal, type WalMetadata, type WalOptions } from "#wal";
 import { encodeConfChange, type Entry, EntryType, marshal } from "#wire";
-import type { StartMode, BootstrapMember } from "./start-mode.ts";
-import { planBootstrapMember } from "../cluster/membership.ts";
+import type { StartMode, BootstrapMember } from "../core/cluster/start-mode.ts";
+import { planBootstrapMember } from "../core/cluster/membership.ts";
 
 export interface CreateLogOptions {
   readonly walDirectory: string;

@@ -11,8 +11,8 @@ import {
   isRestoredAndAwaits,
   joinAs,
   rowAt,
-} from "./discovery.ts";
-import type { JoinMode } from "./start-mode.ts";
+} from "../core/cluster/discovery.ts";
+import type { JoinMode } from "../core/cluster/start-mode.ts";
 
 export interface EmptyMember {
   readonly peerUrls: readonly string[];

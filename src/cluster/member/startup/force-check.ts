@@ -5,7 +5,7 @@
 import { quorumSize } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
 import type { Clock, Logger, PeerMember, PeerReport, Timers } from "#io";
-import { bestReport, discover, type Discovery, peerUrlsOf } from "./discovery.ts";
+import { bestReport, discover, type Discovery, peerUrlsOf } from "../core/cluster/discovery.ts";
 
 /** Peers that could elect a leader get this many election timeouts to do so. */
 const ELECTION_TIMEOUTS = 3;

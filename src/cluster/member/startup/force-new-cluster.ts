@@ -6,7 +6,7 @@ import { forceSingle, formatId } from "#datadir";
 import type { Logger } from "#io";
 import type { Wal } from "#wal";
 import type { ConfState } from "#wire";
-import type { LocalStore } from "../store/local-store.ts";
+import type { LocalStore } from "../core/store/local-store.ts";
 import type { RaftLogFound } from "./log-recovery.ts";
 
 export interface ForceNewClusterOptions {

@@ -12,7 +12,7 @@ import {
   peerUrlsOf,
   rejoinNote,
   rowAt,
-} from "./discovery.ts";
+} from "../core/cluster/discovery.ts";
 
 export interface JoinIncarnationOptions {
   readonly name: string;

@@ -8,7 +8,7 @@ import type { Logger } from "#io";
 import { ManualTime, SimulatedDisk } from "#fakes";
 import { createWal, type Wal } from "#wal";
 import { emptyConfState, EntryType } from "#wire";
-import type { LocalStore } from "../store/local-store.ts";
+import type { LocalStore } from "../core/store/local-store.ts";
 import { openStore } from "./open-store.ts";
 
 const VOTERS = { ...emptyConfState(), voters: [1n, 2n, 3n] };

@@ -14,7 +14,7 @@ import {
   walExists,
   type WalSnapshot,
 } from "#wal";
-import type { LocalStore } from "../store/local-store.ts";
+import type { LocalStore } from "../core/store/local-store.ts";
 import { checkStartMode, StoreBehindLog } from "./log-recovery.ts";
 
 export interface OpenStoreOptions {

@@ -1,0 +1,268 @@
+/**
+ * Carries a membership change from the request through the log to the member table, Raft and the
+ * peer connections. The rules are in membership.ts and reconfig-checks.ts.
+ */
+import { EtcdError, errors } from "#errors";
+import {
+  applyConfChange,
+  asConfChangeV2,
+  configOf,
+  confStateOf,
+  decodeChange,
+  isMember,
+} from "#raft";
+import type { Clock, Digests, PeerNetwork } from "#io";
+import {
+  type ConfChange,
+  ConfChangeType,
+  type ConfChangeV2,
+  type ConfState,
+  decodeConfChange,
+  type Entry,
+  EntryType,
+} from "#wire";
+import type { Driver } from "../replication/driver.ts";
+import type { Leadership } from "./leadership.ts";
+import { CHANGES_WAITING_MAX } from "../common/limits.ts";
+import {
+  applyConfChangeEntry,
+  type MembershipEffect,
+  planAdd,
+  planPromote,
+  planRemove,
+  planUpdate,
+} from "./membership.ts";
+import {
+  checkAdd,
+  checkLearnerReady,
+  checkPromote,
+  checkRemove,
+  type ReconfigView,
+} from "./reconfig-checks.ts";
+import type { ClusterMember, MembershipChange, Waiter } from "../common/types.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+
+export interface ClusterChangesOptions {
+  readonly id: bigint;
+  readonly state: CurrentState<"machine">;
+  readonly driver: Driver;
+  readonly network: PeerNetwork;
+  readonly leadership: Leadership;
+  readonly clock: Clock;
+  readonly digests: Digests;
+  readonly isStrict: boolean;
+  readonly learnersMax: number;
+  /** The configuration at the applied index. */
+  readonly confState: ConfState;
+  readonly newRequestId: () => bigint;
+  readonly onEffect: (effect: MembershipEffect) => void;
+}
+
+/** Past configurations kept, since a snapshot being sent may be from a slightly earlier index. */
+const CONF_STATES_MAX = 64;
+
+interface Pending {
+  readonly change: ConfChange;
+  readonly waiter: Waiter<MembershipChange>;
+  readonly atMs: number;
+}
+
+export class ClusterChanges {
+  readonly #options: ClusterChangesOptions;
+  /** Pending membership changes by request ID, oldest first. */
+  readonly #pending = new Map<bigint, Pending>();
+  /** The error for all requests after `stop`. */
+  #stopError: EtcdError | undefined;
+  /** Recent configurations and the indexes at which they took effect, oldest first. */
+  #confStates: { readonly index: number; readonly confState: ConfState }[];
+  promotions = 0;
+  readonly promotionFailures = new Map<string, number>();
+
+  constructor(options: ClusterChangesOptions) {
+    this.#options = options;
+    this.#confStates = [{ index: 0, confState: options.confState }];
+  }
+
+  /** The configuration at the applied index. */
+  get confState(): ConfState {
+    return this.confStateAt(Number.POSITIVE_INFINITY);
+  }
+
+  /** The configuration at `index`, or the oldest one kept if `index` is before that. */
+  confStateAt(index: number): ConfState {
+    const found = this.#confStates.findLast((row) => row.index <= index) ?? this.#confStates[0];
+    return (found as { confState: ConfState }).confState;
+  }
+
+  /** Resets the configuration history, as after a snapshot was installed. */
+  restore(confState: ConfState): void {
+    this.#confStates = [{ index: 0, confState }];
+  }
+
+  add(
+    peerUrls: readonly string[],
+    isLearner: boolean,
+    waiter: Waiter<MembershipChange>,
+    isReplacement = false,
+  ): void {
+    const { clock, digests, learnersMax, newRequestId } = this.#options;
+    const learners = this.#members().filter((member) => member.isLearner).length;
+    const plan = {
+      requestId: newRequestId(),
+      peerUrls,
+      isLearner,
+      unixSeconds: clock.wallMs() / 1000,
+      // A learner that replaces a lost member may exceed the limit on learners.
+      learnersMax: isReplacement ? Math.max(learnersMax, learners + 1) : learnersMax,
+    };
+    const check = (view: ReconfigView) => (isReplacement ? undefined : checkAdd(view, isLearner));
+    this.#propose(planAdd(plan, digests), check, waiter);
+  }
+
+  remove(id: bigint, waiter: Waiter<MembershipChange>): void {
+    const change = planRemove(this.#options.newRequestId(), id);
+    this.#propose(change, (view) => checkRemove(view, id), waiter);
+  }
+
+  /** Removes a member without strict checks. The caller has verified that a quorum remains. */
+  removeLost(id: bigint, waiter: Waiter<MembershipChange>): void {
+    this.#propose(planRemove(this.#options.newRequestId(), id), () => undefined, waiter);
+  }
+
+  update(id: bigint, peerUrls: readonly string[], waiter: Waiter<MembershipChange>): void {
+    const change = planUpdate(this.#options.newRequestId(), id, peerUrls);
+    this.#propose(change, () => undefined, waiter);
+  }
+
+  /** Promotes a learner. Call it only on the leader, which alone knows the learner's progress. */
+  promote(id: bigint, waiter: Waiter<MembershipChange>): void {
+    this.#promote(id, {
+      done: (change) => {
+        this.promotions += 1;
+        waiter.done(change);
+      },
+      refused: (error) => {
+        this.promotionFailures.set(error.id, (this.promotionFailures.get(error.id) ?? 0) + 1);
+        waiter.refused(error);
+      },
+    });
+  }
+
+  #promote(id: bigint, waiter: Waiter<MembershipChange>): void {
+    const target = this.#members().find((member) => member.id === id);
+    if (target === undefined) return waiter.refused(errors.MemberNotFound);
+    if (!target.isLearner) return waiter.refused(errors.MemberNotLearner);
+    const { driver } = this.#options;
+    const { progress } = driver;
+    const leaderMatch = progress.get(this.#options.id)?.match ?? 0;
+    const refusal = checkLearnerReady(progress.get(id)?.match, leaderMatch);
+    if (refusal !== undefined) return waiter.refused(refusal);
+    const change = planPromote(this.#options.newRequestId(), id);
+    this.#propose(change, ({ members }) => checkPromote(members), waiter);
+  }
+
+  #members(): readonly ClusterMember[] {
+    return this.#options.state.current.machine.members();
+  }
+
+  #propose(
+    change: ConfChange | EtcdError,
+    check: (view: ReconfigView) => EtcdError | undefined,
+    waiter: Waiter<MembershipChange>,
+  ): void {
+    if (this.#stopError !== undefined) return waiter.refused(this.#stopError);
+    if (change instanceof EtcdError) return waiter.refused(change);
+    if (this.#pending.size >= CHANGES_WAITING_MAX) return waiter.refused(errors.TooManyRequests);
+    const { id, clock, network, driver, isStrict } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const view = {
+      members: this.#members(),
+      selfId: id,
+      nowMs,
+      connectedSinceMs: (other: bigint) => network.connectedSinceMs(other),
+    };
+    const refusal = isStrict ? check(view) : undefined;
+    if (refusal !== undefined) return waiter.refused(refusal);
+    this.#pending.set(change.id, { change, waiter, atMs: nowMs });
+    driver.proposeConfChange(change);
+  }
+
+  /** Applies a committed configuration change. Never throws for an entry's content (CL-12). */
+  apply(entry: Entry): void {
+    const machine = this.#options.state.current.machine;
+    if (entry.index <= machine.appliedIndex) return this.#applyToRaftOnly(entry);
+    if (entry.type !== EntryType.CONF_CHANGE) {
+      // Holdfast never proposes a ConfChangeV2, so one is applied as a no-op.
+      const change = decodeChange(entry);
+      if (change !== undefined) this.#takeEffect({ ...change, changes: [] });
+      return machine.advance(entry.index, entry.term);
+    }
+    const outcome = applyConfChangeEntry(entry.data, machine);
+    const confState = this.#takeEffect(outcome.change);
+    machine.putConfState(confState);
+    this.#confStates = [
+      ...this.#confStates.slice(1 - CONF_STATES_MAX),
+      { index: entry.index, confState },
+    ];
+    machine.advance(entry.index, entry.term);
+    if (outcome.kind === "applied") this.#options.onEffect(outcome.effect);
+    const pending = this.#pending.get(outcome.change.id);
+    if (pending === undefined) return;
+    this.#pending.delete(outcome.change.id);
+    if (outcome.kind === "refused") return pending.waiter.refused(outcome.error);
+    const members = this.#members();
+    const member = members.find(({ id }) => id === outcome.change.nodeId);
+    pending.waiter.done({ member, members });
+  }
+
+  /** Passes to Raft a change whose effects are already in a store received from a peer. */
+  #applyToRaftOnly(entry: Entry): void {
+    const change = decodeChange(entry);
+    if (change === undefined) return;
+    const isV1 = entry.type === EntryType.CONF_CHANGE;
+    // An addition that was rejected when the peer applied it is not in the store's configuration.
+    const known = configOf(this.#options.state.current.machine.confState() ?? this.confState);
+    const changes = change.changes.filter(
+      ({ type, nodeId }) =>
+        type === ConfChangeType.REMOVE_NODE || known === undefined || isMember(known, nodeId),
+    );
+    this.restore(this.#takeEffect({ ...change, changes: isV1 ? changes : [] }));
+    if (!isV1) return;
+    const { id } = decodeConfChange(entry.data);
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    // The change's effects came with a peer's store, so whether it succeeded is unknown here.
+    pending?.waiter.refused(errors.Timeout);
+  }
+
+  /**
+   * Applies a committed change and returns the new configuration. If Raft has already accepted a
+   * snapshot, its configuration is newer and must not be reverted by an older entry, so the result
+   * is computed without Raft.
+   */
+  #takeEffect(change: ConfChange | ConfChangeV2): ConfState {
+    const { driver } = this.#options;
+    if (!driver.hasSnapshot) return driver.applyConfChange(change);
+    const config = configOf(this.confState);
+    if (config === undefined) return this.confState;
+    const outcome = applyConfChange(config, "changes" in change ? change : asConfChangeV2(change));
+    return outcome.kind === "refused" ? this.confState : confStateOf(outcome.config);
+  }
+
+  expire(deadlineMs: number): void {
+    for (const [id, { change, waiter, atMs }] of this.#pending) {
+      if (atMs > deadlineMs) return;
+      this.#pending.delete(id);
+      this.#options.driver.dropConfChange(change);
+      waiter.refused(this.#options.leadership.timeoutError(atMs));
+    }
+  }
+
+  /** Rejects all pending and future requests with `error`. */
+  stop(error: EtcdError): void {
+    this.#stopError = error;
+    const pending = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const { waiter } of pending) waiter.refused(error);
+  }
+}

@@ -1,0 +1,383 @@
+/**
+ * Membership and leadership on this member: serves clients' requests to change them, and reacts to
+ * changes from Raft and the log. The other files in this folder are its components.
+ */
+import { formatId } from "#datadir";
+import { errors } from "#errors";
+import { NONE } from "#raft";
+import type {
+  Clock,
+  Digests,
+  Entropy,
+  Logger,
+  PeerMember,
+  PeerNetwork,
+  PeerSurvey,
+  Timers,
+} from "#io";
+import type { ConfState } from "#wire";
+import type { ChangeObserver } from "../common/change-observer.ts";
+import { ClusterChanges } from "./cluster-changes.ts";
+import { ClusterVersionMonitor } from "./cluster-version.ts";
+import type { Driver } from "../replication/driver.ts";
+import { Elections } from "./elections.ts";
+import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
+import { Leadership } from "./leadership.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { MembershipEffect } from "./membership.ts";
+import { removalBlockers, wrongRemovalOrder } from "./reconfig-checks.ts";
+import { confirmRemoval, needsConfirmation } from "./removal-confirmation.ts";
+import { electionTicksOf, type MemberSettings } from "../common/settings.ts";
+import { LeadershipTransfers } from "./leadership-transfers.ts";
+import type { MemberCluster, MembershipChange, Waiter } from "../common/types.ts";
+
+export interface ClusterServiceOptions {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  /** This member's version, such as "3.7.1". */
+  readonly serverVersion: string;
+  readonly state: CurrentState<"alarmSet" | "checkpointer" | "machine">;
+  readonly driver: Driver;
+  readonly network: PeerNetwork;
+  readonly forwarder: LeaderForwarder;
+  /** The configuration at the applied index. */
+  readonly confState: ConfState;
+  readonly settings: MemberSettings;
+  readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader">;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly entropy: Entropy;
+  readonly digests: Digests;
+  readonly logger: Logger;
+  /** The cluster has removed this member. Called once. */
+  readonly onRemoved: () => void;
+  /** Queries peers. If undefined, a removal does not wait until a quorum has applied it. */
+  readonly survey: PeerSurvey | undefined;
+  /** On the leader: whether these members have different state digests. */
+  readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
+  /** Whether rollback protection allows this member to campaign. */
+  readonly mayVote: () => boolean;
+  /** On the leader: the healthy voter with the highest priority; undefined if all are equal. */
+  readonly preferredSuccessor: () => bigint | undefined;
+}
+
+export class ClusterService implements MemberCluster {
+  observer: ChangeObserver | undefined;
+  readonly changes: ClusterChanges;
+  readonly leadership: Leadership;
+  readonly elections: Elections;
+  readonly versions: ClusterVersionMonitor;
+  readonly #options: ClusterServiceOptions;
+  readonly #transfers: LeadershipTransfers;
+  #isRemoved = false;
+  /** Confirmation of this member's own removal, which its exit and the client's response await. */
+  #ownConfirmation: Promise<boolean> | undefined;
+  #isRemovalReported = false;
+  #isStopped = false;
+
+  constructor(options: ClusterServiceOptions) {
+    this.#options = options;
+    const { id, driver, network, settings, state, proposer } = options;
+    const voters = () => this.voters;
+    this.leadership = new Leadership({
+      id,
+      electionTimeoutMs: settings.electionTimeoutMs,
+      connectedSinceMs: (other) => network.connectedSinceMs(other),
+      voters,
+    });
+    this.elections = new Elections({
+      ...options,
+      electionTicks: electionTicksOf(settings),
+      isAdvancing: settings.electionTickAdvance,
+      voters,
+      // Do not fast-forward election ticks while this member may not campaign.
+      isConnected: (other) => options.mayVote() && network.connectedSinceMs(other) !== undefined,
+    });
+    this.#transfers = new LeadershipTransfers(driver, settings.electionTimeoutMs);
+    this.changes = new ClusterChanges({
+      ...options,
+      newRequestId: () => proposer.newRequestId(),
+      leadership: this.leadership,
+      isStrict: settings.strictReconfig,
+      learnersMax: settings.learnersMax,
+      onEffect: (effect) => this.#changed(effect),
+    });
+    this.versions = new ClusterVersionMonitor({
+      ...options,
+      selfId: id,
+      propose: (operation, waiter) => proposer.proposeAsLeader(operation, waiter),
+      members: () => state.current.machine.members(),
+      clusterVersion: () => state.current.machine.clusterVersion,
+      downgrade: () => state.current.machine.downgrade,
+      incarnation: () => state.current.machine.incarnation,
+      isLeader: () => driver.isLeader,
+    });
+  }
+
+  get voters(): readonly bigint[] {
+    return this.changes.confState.voters;
+  }
+
+  get isRemoved(): boolean {
+    return this.#isRemoved;
+  }
+
+  /** A leadership transfer is pending, or this member is stopping and starts none. */
+  get isTransferring(): boolean {
+    return this.#transfers.isPending || this.#isStopped;
+  }
+
+  /** Connects to the members in the member table, and to `knownPeers` from outside the store. */
+  connect(knownPeers: readonly PeerMember[]): void {
+    const { id, state, network } = this.#options;
+    for (const peer of [...knownPeers, ...state.current.machine.members()]) {
+      if (peer.id !== id) network.add(peer.id, peer.peerUrls);
+    }
+  }
+
+  /* Requests from clients */
+
+  add(peerUrls: readonly string[], isLearner: boolean, waiter: Waiter<MembershipChange>): void {
+    this.changes.add(peerUrls, isLearner, waiter);
+  }
+
+  update(id: bigint, peerUrls: readonly string[], waiter: Waiter<MembershipChange>): void {
+    this.changes.update(id, peerUrls, waiter);
+  }
+
+  remove(id: bigint, waiter: Waiter<MembershipChange>): void {
+    const { state, settings, forwarder, driver, network } = this.#options;
+    const { alarmSet, machine } = state.current;
+    const member = machine.members().find((row) => row.id === id);
+    if (member === undefined || !settings.strictReconfig || !alarmSet.isCorrupt) {
+      return this.#remove(id, waiter);
+    }
+    forwarder.ask<readonly PeerMember[]>(
+      {
+        here: (answer) => {
+          if (driver.isLeader) answer.done(this.removalBlockers(id));
+          return driver.isLeader;
+        },
+        there: (leader) => network.removalBlockers(leader, member),
+      },
+      {
+        done: (blockers) =>
+          blockers.length > 0
+            ? waiter.refused(wrongRemovalOrder(blockers))
+            : this.#remove(id, waiter),
+        refused: (error) => waiter.refused(error),
+      },
+    );
+  }
+
+  /** On the leader: the members that must be removed before `id`. */
+  removalBlockers(id: bigint): readonly PeerMember[] {
+    const { state, driver, areKnownToDiffer } = this.#options;
+    const isReplicating = (one: bigint): boolean => driver.progressOf(one)?.state === "replicate";
+    const members = state.current.machine.members();
+    return removalBlockers({ members, isReplicating, areKnownToDiffer }, id);
+  }
+
+  #remove(id: bigint, waiter: Waiter<MembershipChange>): void {
+    const { id: self, driver } = this.#options;
+    const wasVoter = this.voters.includes(id);
+    const confirming: Waiter<MembershipChange> = {
+      done: (change) => {
+        const confirmation = wasVoter ? this.#confirmRemoval(id) : undefined;
+        if (confirmation === undefined) return waiter.done(change);
+        void confirmation.then((isConfirmed) =>
+          isConfirmed ? waiter.done(change) : waiter.refused(errors.Timeout),
+        );
+      },
+      refused: (error) => waiter.refused(error),
+    };
+    if (id !== self || !driver.isLeader) return this.changes.remove(id, confirming);
+    // Transfer leadership first, or the others would have no leader for an election timeout.
+    void this.tryTransferLeadership().then(() => this.changes.remove(id, confirming));
+  }
+
+  /** Waits until a quorum has applied a removal; undefined if the cluster's size needs no wait. */
+  #confirmRemoval(removed: bigint): Promise<boolean> | undefined {
+    const { id, state, survey, settings, clock, timers } = this.#options;
+    const members = state.current.machine.members();
+    const voters = members.filter((member) => !member.isLearner && member.id !== removed);
+    if (survey === undefined || !needsConfirmation(voters.length)) return undefined;
+    const { electionTimeoutMs } = settings;
+    const options = {
+      id,
+      survey,
+      electionTimeoutMs,
+      clock,
+      timers,
+      isStopped: () => this.#isStopped,
+    };
+    if (removed !== id) return confirmRemoval(options, removed, voters);
+    return (this.#ownConfirmation ??= confirmRemoval(options, removed, voters));
+  }
+
+  /** `token` is the caller's, which a leader that runs etcd checks again. */
+  promote(id: bigint, waiter: Waiter<MembershipChange>, token?: string): void {
+    const { forwarder, driver, network } = this.#options;
+    forwarder.ask(
+      {
+        here: (answer) => {
+          if (!driver.isLeader) return false;
+          this.changes.promote(id, answer);
+          return true;
+        },
+        there: async (leader) => {
+          const members = await network.promote(leader, id, token);
+          return { member: members.find((member) => member.id === id), members };
+        },
+      },
+      waiter,
+    );
+  }
+
+  moveLeader(target: bigint, waiter: Waiter<void>): void {
+    const { id, driver, logger, clock } = this.#options;
+    if (this.#isStopped) return waiter.refused(errors.Stopped);
+    if (!driver.isLeader) return waiter.refused(errors.NotLeader);
+    if (!this.voters.includes(target)) return waiter.refused(errors.BadLeaderTransferee);
+    if (target === id) return waiter.done();
+    logger.info("leadership transfer starting", {
+      "local-member-id": formatId(id),
+      "transferee-member-id": formatId(target),
+    });
+    this.#transfers.start(target, clock.monotonicMs(), waiter);
+  }
+
+  /** If this member is leader, transfers leadership by priority, else to the most up-to-date. */
+  tryTransferLeadership(): Promise<void> {
+    const target = this.#bestFollower();
+    if (target === undefined) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.moveLeader(target, { done: resolve, refused: () => resolve() });
+    });
+  }
+
+  #bestFollower(): bigint | undefined {
+    const { id: self, driver, network } = this.#options;
+    if (!driver.isLeader) return undefined;
+    const preferred = this.#options.preferredSuccessor();
+    if (preferred !== undefined) return preferred;
+    const others = [...driver.progress].filter(
+      ([id, { isLearner }]) =>
+        id !== self && !isLearner && network.connectedSinceMs(id) !== undefined,
+    );
+    // CheckQuorum resets `isRecentlyActive`, so right after it no follower counts as active.
+    const active = others.filter(([, { isRecentlyActive }]) => isRecentlyActive);
+    const candidates = active.length > 0 ? active : others;
+    return candidates.sort(([, a], [, b]) => b.match - a.match)[0]?.[0];
+  }
+
+  /* Changes from Raft and the log */
+
+  /** The leader or this member's role changed. */
+  leaderChanged(): void {
+    const { id, driver, clock, logger } = this.#options;
+    const before = this.leadership.leader;
+    this.leadership.update(driver.leader, clock.monotonicMs());
+    this.#transfers.leaderIs(driver.leader);
+    if (driver.isLeader) this.versions.wake();
+    if (before === driver.leader) return;
+    const fields = {
+      "local-member-id": formatId(id),
+      "leader-member-id": formatId(driver.leader),
+      "previous-leader-member-id": formatId(before),
+      term: driver.term,
+    };
+    if (driver.leader === NONE) logger.warn("lost the leader", fields);
+    else if (driver.isLeader) logger.info("became leader", fields);
+    else logger.info("elected leader", fields);
+  }
+
+  #changed(effect: MembershipEffect): void {
+    const { id: self, clusterId, network, logger } = this.#options;
+    const id = effect.kind === "removed" ? effect.id : effect.member.id;
+    const urls = effect.kind === "removed" ? [] : effect.member.peerUrls;
+    logger.info(`${effect.kind} member`, {
+      "cluster-id": formatId(clusterId),
+      "local-member-id": formatId(self),
+      "member-id": formatId(id),
+      "member-peer-urls": urls,
+    });
+    this.observer?.membershipChanged(effect);
+    if (effect.kind === "added" && id !== self) this.#prepareForMember(id, urls);
+    else if (effect.kind === "updated" && id !== self) network.update(id, urls);
+    else if (effect.kind === "removed" && id !== self) network.remove(id);
+    else if (effect.kind === "removed") this.#leave();
+    this.versions.wake();
+  }
+
+  /** A new member will likely need a snapshot, so checkpoint the key index while it starts. */
+  #prepareForMember(id: bigint, peerUrls: readonly string[]): void {
+    const { network, driver, state } = this.#options;
+    network.add(id, peerUrls);
+    if (driver.isLeader) void state.current.checkpointer.refresh();
+  }
+
+  /**
+   * This member has applied its own removal. If another member leads, that leader knows that the
+   * removal is committed. Otherwise the others may not know yet, and still need this member's vote.
+   */
+  #leave(): void {
+    const { id, driver, logger } = this.#options;
+    if (driver.leader !== id && driver.leader !== NONE) return this.removed();
+    logger.info(
+      "removed from the cluster; waiting for a remaining member to confirm before exiting",
+      {
+        "local-member-id": formatId(id),
+      },
+    );
+  }
+
+  /** A remaining member has applied this member's removal. Pending changes are answered first. */
+  removalReported(): void {
+    this.#isRemovalReported = true;
+    if (!this.#options.driver.isChangeWaiting) this.removed();
+  }
+
+  /** Marks this member as removed, and calls `onRemoved` after any needed confirmation. */
+  removed(): void {
+    if (this.#isRemoved) return;
+    this.#isRemoved = true;
+    const { id, onRemoved } = this.#options;
+    // This member keeps voting until its removal is confirmed, or the wait times out.
+    const confirmation = this.#confirmRemoval(id);
+    if (confirmation === undefined) return onRemoved();
+    void confirmation.then(() => this.#isStopped || onRemoved());
+  }
+
+  /** Updates the peer connections after a snapshot. `before` is the previous member list. */
+  restored(confState: ConfState, before: readonly PeerMember[]): void {
+    const { id: self, state, network } = this.#options;
+    this.changes.restore(confState);
+    const gone = new Set(before.map(({ id }) => id));
+    for (const { id, peerUrls } of state.current.machine.members()) {
+      if (gone.delete(id)) network.update(id, peerUrls);
+      else if (id !== self) network.add(id, peerUrls);
+    }
+    gone.delete(self);
+    for (const id of gone) network.remove(id);
+    if (state.current.machine.isRemovedMember(self)) this.removed();
+  }
+
+  /* Timeouts and shutdown */
+
+  /** Times out changes requested before `deadlineMs`, and overdue leadership transfers. */
+  tick(nowMs: number, deadlineMs: number): void {
+    if (this.#isRemovalReported) this.removalReported();
+    this.changes.expire(deadlineMs);
+    this.#transfers.tick(nowMs);
+  }
+
+  /** Fails all pending requests with `Stopped`. */
+  stop(): void {
+    this.versions.close();
+    this.#isStopped = true;
+    this.changes.stop(errors.Stopped);
+    this.#transfers.refuseAll(errors.Stopped);
+  }
+}

@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { PeerRelease } from "#io";
+import type { RaftOperation } from "#wire";
+import type { Waiter } from "../common/types.ts";
+import { encodeFeatureRecord } from "./feature-record.ts";
+import { Features, type FeaturesOptions } from "./features.ts";
+
+const OLD: PeerRelease = { version: "0.1.0", features: [] };
+const NEW: PeerRelease = { version: "0.3.0", features: ["v2"] };
+
+/** Member 1 is the leader. Member 2 has announced the release `NEW`, and is disconnected. */
+function setUp() {
+  const machine = {
+    featureRecord: undefined as string | undefined,
+    members: () => [1n, 2n].map((id) => ({ id, name: `m${id}` })),
+    auth: { isUsed: false },
+    quotas: { isUsed: false },
+    v2: { isActive: false },
+  };
+  const announced = new Map([1n, 2n].map((id) => [id, { ...NEW }]));
+  const proposed: (string | undefined)[] = [];
+  const failures: string[] = [];
+  const features = new Features({
+    id: 1n,
+    state: { current: { machine } },
+    driver: { isLeader: true },
+    network: { releaseOf: (id: bigint) => announced.get(id), connectedSinceMs: () => undefined },
+    proposer: {
+      propose: (operation: RaftOperation, waiter: Waiter<undefined>) => {
+        if (operation.kind === "memberAttributesSet") proposed.push(operation.features);
+        waiter.done(undefined);
+      },
+    },
+    logger: { info: () => undefined, warn: () => undefined },
+    onUnsupported: (error: Error) => failures.push(error.message),
+  } as unknown as FeaturesOptions);
+  const store = (text: string): void => {
+    machine.featureRecord = text;
+    features.reloadRecord();
+  };
+  let nowMs = 0;
+  const tick = (): (string | undefined)[] => {
+    features.tick((nowMs += 1_000), { name: "m1", clientUrls: [] });
+    return proposed.splice(0);
+  };
+  return { features, machine, announced, failures, store, tick };
+}
+
+/** An encoded feature record in which members 1, 2 and so on run `releases`. */
+function recordOf(releases: readonly PeerRelease[], inUse: readonly string[] = []): string {
+  return encodeFeatureRecord(
+    releases.map((release, at) => [BigInt(at + 1), release]),
+    inUse,
+  );
+}
+
+test("Features.reloadRecord: a member's newly recorded release overrides the one that it announced, until it announces again", () => {
+  const { features, announced, store } = setUp();
+  store(recordOf([NEW, OLD]));
+  assert.deepEqual(features.releaseOf(2n), OLD);
+  assert.deepEqual(features.obstacles("v2"), [{ id: 2n, name: "m2", release: OLD }]);
+  announced.set(2n, { ...NEW });
+  assert.deepEqual(features.releaseOf(2n), NEW);
+  store(recordOf([OLD, OLD], ["v2"]));
+  assert.deepEqual(features.obstacles("v2"), [], "only other parts of the record have changed");
+});
+
+test("Features: a member's zone is recorded when it changes, and known while the member is down", () => {
+  const { features, announced, store, tick } = setUp();
+  store(recordOf([NEW, NEW]));
+  announced.set(2n, { ...NEW, zone: "east" });
+  const [record = ""] = tick();
+  announced.delete(2n);
+  store(record);
+  assert.equal(features.releaseOf(2n)?.zone, "east");
+  assert.deepEqual(tick(), []);
+});
+
+test("Features.reloadRecord: stops the member if the cluster uses a feature that it does not know", () => {
+  const { failures, store } = setUp();
+  store(recordOf([NEW, NEW], ["v2"]));
+  assert.equal(failures.length, 0);
+  store(recordOf([NEW, NEW], ["v2", "later"]));
+  assert.match(failures.join(), /lacks \(later\)/);
+});
+
+test("Features.tick: the leader proposes a feature record only if the stored one differs", () => {
+  const { machine, announced, store, tick } = setUp();
+  const current = recordOf([NEW, NEW]);
+  assert.deepEqual(tick(), [current]);
+  const others = ["{", recordOf([NEW]), recordOf([NEW, NEW, NEW]), recordOf([NEW, NEW], ["v2"])];
+  for (const text of [...others, current.replace("{", '{"more":1,')]) {
+    store(text);
+    assert.deepEqual(tick(), [current], text);
+    store(current);
+    assert.deepEqual(tick(), []);
+  }
+  announced.set(2n, { ...NEW, features: ["auth"] });
+  machine.v2.isActive = true;
+  assert.deepEqual(tick(), [recordOf([NEW, { ...NEW, features: ["auth"] }], ["v2"])]);
+});

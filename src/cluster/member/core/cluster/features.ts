@@ -1,0 +1,219 @@
+/**
+ * Feature negotiation: which members can apply which kinds of log entry.
+ *
+ * A member announces its release when it opens a Raft stream. The leader copies the announcements
+ * into the replicated feature record, so they survive restarts and are known while a member is
+ * down. It always writes the whole record, because releases before 0.3.0 skip it: their upgrade
+ * changes the record, and so gives them all of it.
+ */
+import type { Machine } from "#apply";
+import { errorText } from "#base";
+import { formatId } from "#datadir";
+import {
+  isOldRelease,
+  type Logger,
+  PEER_FEATURES,
+  type PeerFeature,
+  type PeerNetwork,
+  type PeerRelease,
+} from "#io";
+import type { MemberAttributes } from "#wire";
+import type { Proposer } from "../replication/proposer.ts";
+import type { StateRef } from "../store/state-ref.ts";
+import type { FeatureObstacle, MemberFeatures } from "../common/types.ts";
+import {
+  decideRelease,
+  decideSupport,
+  decodeFeatureRecord,
+  encodeFeatureRecord,
+  type FeatureRecord,
+  isRecorded,
+  isSameRelease,
+  type ReleaseFacts,
+} from "./feature-record.ts";
+
+/** How often the leader compares the record with the announcements. */
+const UPDATE_PERIOD_MS = 500;
+const EMPTY: FeatureRecord = { members: {}, inUse: [] };
+
+interface FeatureUse {
+  readonly isInUse: (machine: Machine) => boolean;
+  /** The index of the feature's last entry, or "permanent" if its use can never end. */
+  readonly lastIndex: ((machine: Machine) => number) | "permanent";
+}
+
+const USES: Readonly<Record<PeerFeature, FeatureUse>> = {
+  auth: { isInUse: ({ auth }) => auth.isUsed, lastIndex: "permanent" },
+  quota: { isInUse: ({ quotas }) => quotas.isUsed, lastIndex: ({ quotas }) => quotas.lastIndex },
+  v2: { isInUse: ({ v2 }) => v2.isActive, lastIndex: "permanent" },
+};
+
+export interface FeaturesOptions {
+  readonly id: bigint;
+  readonly state: Pick<StateRef, "current">;
+  readonly driver: { readonly isLeader: boolean };
+  readonly network: Pick<PeerNetwork, "releaseOf" | "connectedSinceMs">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly logger: Logger;
+  /** The cluster uses a feature that this release lacks, so the member must stop. */
+  readonly onUnsupported: (error: Error) => void;
+}
+
+export class Features implements MemberFeatures {
+  readonly #options: FeaturesOptions;
+  /** The stored text that `#record` was decoded from. */
+  #text: string | undefined;
+  #record = EMPTY;
+  /** Whether the stored feature record was decoded without dropping any unknown fields. */
+  #isExact = false;
+  /** Releases that members announced before their entry in the feature record last changed. */
+  readonly #superseded = new WeakSet<PeerRelease>();
+  #updateAtMs = 0;
+  #isProposing = false;
+  #wasUnsafeMix = false;
+
+  constructor(options: FeaturesOptions) {
+    this.#options = options;
+  }
+
+  releaseOf(id: bigint): PeerRelease | undefined {
+    return decideRelease(this.#factsOf(id));
+  }
+
+  /** Whether some member is known to run 0.1.0 or 0.2.0. */
+  get hasOldRelease(): boolean {
+    return this.#releases().some(isOldRelease);
+  }
+
+  #releases(): PeerRelease[] {
+    const { machine } = this.#options.state.current;
+    return machine.members().flatMap(({ id }) => this.releaseOf(id) ?? []);
+  }
+
+  #warnOfUnsafeMix(): void {
+    const isUnsafe = this.hasOldRelease && this.#releases().some(({ version }) => version === "");
+    if (isUnsafe && !this.#wasUnsafeMix) {
+      this.#options.logger.warn(
+        "the cluster has both etcd members and Holdfast members older than 0.3.0, whose alarms " +
+          "can make etcd drop acknowledged writes; upgrade those Holdfast members now",
+      );
+    }
+    this.#wasUnsafeMix = isUnsafe;
+  }
+
+  /** Whether the member can apply the feature's entries; undefined if nothing is known about it. */
+  supports(id: bigint, feature: PeerFeature): boolean | undefined {
+    return decideSupport(this.#factsOf(id), feature);
+  }
+
+  obstacles(feature: PeerFeature): FeatureObstacle[] {
+    const { machine } = this.#options.state.current;
+    const obstacles: FeatureObstacle[] = [];
+    for (const { id, name } of machine.members()) {
+      if (id === this.#options.id) continue;
+      const isSupported = this.supports(id, feature);
+      // A member that was added and has not started yet must not stop a feature that is in use.
+      if (isSupported ?? USES[feature].isInUse(machine)) continue;
+      obstacles.push({ id, name, release: this.releaseOf(id) });
+    }
+    return obstacles;
+  }
+
+  /** The index of the last entry of any feature that is no longer in use, or 0. */
+  get lastObsoleteIndex(): number {
+    const { machine } = this.#options.state.current;
+    let index = 0;
+    for (const feature of PEER_FEATURES) {
+      const { isInUse, lastIndex } = USES[feature];
+      if (lastIndex === "permanent" || isInUse(machine)) continue;
+      index = Math.max(index, lastIndex(machine));
+    }
+    return index;
+  }
+
+  /** Call it at start, and whenever the stored record may have changed. */
+  reloadRecord(): void {
+    const text = this.#options.state.current.machine.featureRecord;
+    if (text === this.#text) return;
+    const previous = this.#record;
+    this.#text = text;
+    this.#record = this.#decode(text);
+    this.#isExact = JSON.stringify(this.#record) === text;
+    this.#supersedeAnnouncements(previous);
+    this.#requireSupport();
+  }
+
+  #decode(text: string | undefined): FeatureRecord {
+    try {
+      return text === undefined ? EMPTY : decodeFeatureRecord(text);
+    } catch (error) {
+      this.#options.logger.warn("ignoring an invalid feature record; the leader will replace it", {
+        error: errorText(error),
+      });
+      return EMPTY;
+    }
+  }
+
+  /** A member whose row has changed may have restarted since it announced its release here. */
+  #supersedeAnnouncements(previous: FeatureRecord): void {
+    const { state, network } = this.#options;
+    for (const { id } of state.current.machine.members()) {
+      const key = formatId(id);
+      if (isSameRelease(previous.members[key], this.#record.members[key])) continue;
+      const announced = network.releaseOf(id);
+      if (announced !== undefined) this.#superseded.add(announced);
+    }
+  }
+
+  /** Stops a downgraded member before it serves state that it does not understand. */
+  #requireSupport(): void {
+    const known: readonly string[] = PEER_FEATURES;
+    const missing = this.#record.inUse.filter((feature) => !known.includes(feature));
+    if (missing.length === 0) return;
+    const message =
+      `the cluster uses features that this release of Holdfast lacks (${missing.join(", ")}); ` +
+      "upgrade this member; its data is intact";
+    this.#options.onUnsupported(new Error(message));
+  }
+
+  /** On the leader, proposes an updated feature record if needed, in a member attributes entry. */
+  tick(nowMs: number, attributes: MemberAttributes): void {
+    const { id, state, driver, proposer } = this.#options;
+    if (this.#isProposing || nowMs < this.#updateAtMs) return;
+    this.#updateAtMs = nowMs + UPDATE_PERIOD_MS;
+    this.#warnOfUnsafeMix();
+    if (!driver.isLeader) return;
+    const { machine } = state.current;
+    const members = machine.members();
+    const inUse = PEER_FEATURES.filter((feature) => USES[feature].isInUse(machine));
+    // A single member that uses no feature has nothing to negotiate.
+    if (members.length === 1 && inUse.length === 0 && machine.featureRecord === undefined) return;
+    const releases = members.map((member) => [member.id, this.releaseOf(member.id)] as const);
+    if (this.#isExact && isRecorded(this.#record, releases, inUse)) return;
+    const features = encodeFeatureRecord(releases, inUse);
+    this.#isProposing = true;
+    // If the proposal fails, the stored record is still outdated, so a later tick retries.
+    const settled = (): void => void (this.#isProposing = false);
+    const recorded = (): void => {
+      settled();
+      const versions = releases.map(
+        ([member, release]) =>
+          `${formatId(member)}=${release === undefined ? "unknown" : release.version || "etcd"}`,
+      );
+      this.#options.logger.info("recorded the members' releases", { versions, "in-use": inUse });
+    };
+    proposer.propose(
+      { kind: "memberAttributesSet", memberId: id, attributes, features },
+      { done: recorded, refused: settled },
+    );
+  }
+
+  #factsOf(id: bigint): ReleaseFacts {
+    const { network } = this.#options;
+    const recorded = this.#record.members[formatId(id)];
+    const announced = network.releaseOf(id);
+    const isConnected = id === this.#options.id || network.connectedSinceMs(id) !== undefined;
+    const isCurrent = isConnected || (announced !== undefined && !this.#superseded.has(announced));
+    return { announced, isCurrent, recorded };
+  }
+}

@@ -1,0 +1,27 @@
+/** What a member tells the audit log. The methods run inside the apply loop, and must not throw. */
+import type { ApplyOutcome } from "#apply";
+import type { PeerInfo } from "#io";
+import type { RevisionChanges } from "#mvcc";
+import type { RaftRequest } from "#wire";
+import type { MembershipEffect } from "../cluster/membership.ts";
+
+/** Valid only during the call that it is passed to. */
+export interface AppliedEntry {
+  readonly index: number;
+  readonly request: RaftRequest;
+  readonly outcome: ApplyOutcome;
+  /** Undefined if no key changed. */
+  readonly changes: RevisionChanges | undefined;
+  /** For a transaction that ran: `Machine.lastTxnPath`. */
+  readonly txnPath: readonly boolean[];
+}
+
+export interface ChangeObserver {
+  /** This member proposes its request `sequence`, for the client `peer` or else for itself. */
+  proposed(sequence: number, peer: PeerInfo | undefined): void;
+  /** Called for the entries of all members, also when they are replayed after a crash. */
+  applied(entry: AppliedEntry): void;
+  membershipChanged(effect: MembershipEffect): void;
+  /** A peer's snapshot replaced the store, so the entries that it covers are not reported. */
+  storeReplaced(): void;
+}

@@ -1,0 +1,62 @@
+import type { CommitInterval } from "#backend";
+import type { RollbackProtection } from "#integrity";
+import type { MemoryBudgets } from "./budgets.ts";
+
+/** How much history automatic compaction keeps. */
+export type Retention =
+  | { readonly mode: "off" }
+  | { readonly mode: "revision"; readonly revisions: number }
+  | { readonly mode: "periodic"; readonly periodMs: number };
+
+/** What the operator may set; every field has etcd's default in server/. */
+export interface MemberSettings {
+  readonly quotaBytes: number;
+  /** The backends that the member is given compress values. Default: false. */
+  readonly compressesValues?: boolean;
+  readonly requestBytesMax: number;
+  /** When applied changes are committed to the store. A field that is 0 takes the default. */
+  readonly commitInterval: CommitInterval;
+  readonly snapshotCount: number;
+  /** Entries kept for members that lag, before they need a snapshot (RA-05). */
+  readonly snapshotCatchUpEntries: number;
+  readonly walsMax: number;
+  /** The size at which a WAL segment is cut; the WAL's default when missing. */
+  readonly logSegmentBytes?: number;
+  /** Bytes of the log's newest entries kept in memory; RaftStorage's own limit when missing. */
+  readonly logCacheBytes?: number;
+  /** The limit on log bytes in memory while entries cannot be applied. */
+  readonly logMemoryBytes?: number;
+  /** The delay before the first scrub of the store and WAL; the scrubber's default when missing. */
+  readonly verifyAfterMs?: number;
+  /** V8's heap limit. It bounds leases, and keys per response; no limit when missing. */
+  readonly heapLimitBytes?: number;
+  /** Lowers the limits of queues and buffers; missing without a memory limit. */
+  readonly memory?: MemoryBudgets | undefined;
+  /** Keys that a large request deletes or reads per event-loop iteration; has a default. */
+  readonly applySliceUnits?: number;
+  readonly electionTimeoutMs: number;
+  /** One Raft tick (RA-01). */
+  readonly heartbeatMs: number;
+  /** Once a quorum is connected, the first election need not wait its whole timeout. */
+  readonly electionTickAdvance: boolean;
+  readonly preVote: boolean;
+  /** Leadership moves to the healthy voter with the highest priority. */
+  readonly leaderPriority: number;
+  readonly strictReconfig: boolean;
+  readonly learnersMax: number;
+  readonly compactStepRecords: number;
+  readonly compactRestMs: number;
+  readonly retention: Retention;
+  /** Whether a starting member waits indefinitely for unreachable peers before it votes. */
+  readonly rollbackProtection: RollbackProtection;
+}
+
+/** The election timeout in Raft ticks. */
+export function electionTicksOf({ electionTimeoutMs, heartbeatMs }: MemberSettings): number {
+  return Math.max(2, Math.round(electionTimeoutMs / heartbeatMs));
+}
+
+/** How long a request may wait for the cluster, as in etcd (FR-08). */
+export function requestTimeoutMsOf({ electionTimeoutMs }: MemberSettings): number {
+  return 5_000 + 2 * electionTimeoutMs;
+}

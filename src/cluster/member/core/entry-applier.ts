@@ -1,0 +1,215 @@
+/** Applies committed entries to the state machine, then triggers what follows from them locally. */
+import { ALREADY_APPLIED, type Applying, type ApplyOutcome } from "#apply";
+import { exponentialBounds, Histogram, type Sliced, SlicedTask } from "#base";
+import { EtcdError, errors } from "#errors";
+import type { Consistency } from "#integrity";
+import type { Clock, Logger, Timers } from "#io";
+import type { RevisionChanges } from "#mvcc";
+import { NONE } from "#raft";
+import type { Entry, RaftRequest } from "#wire";
+import type { AuthService } from "../features/auth/auth-service.ts";
+import type { ChangeObserver } from "./common/change-observer.ts";
+import type { Features } from "./cluster/features.ts";
+import type { ClusterService } from "./cluster/cluster-service.ts";
+import type { RaftStorage } from "./log/raft-storage.ts";
+import type { MemberRepair } from "../features/repair/member-repair.ts";
+import type { Applier } from "./replication/apply-queue.ts";
+import type { Driver } from "./replication/driver.ts";
+import type { Proposer } from "./replication/proposer.ts";
+import type { AlarmRaiser } from "./cluster/alarm-raiser.ts";
+import type { MemberSettings } from "./common/settings.ts";
+import type { StateRef } from "./store/state-ref.ts";
+import type { WatchPump } from "./reads/watch-pump.ts";
+
+export interface EntryApplierOptions {
+  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly driver: Pick<Driver, "isLeader" | "leader" | "term" | "proposals" | "reads">;
+  readonly storage: Pick<RaftStorage, "setApplied">;
+  readonly cluster: Pick<ClusterService, "changes" | "elections" | "leadership" | "versions">;
+  readonly proposer: Pick<Proposer, "isOfEarlierRun" | "releaseHeld">;
+  readonly alarms: Pick<AlarmRaiser, "applied">;
+  readonly consistency: Pick<Consistency, "entry">;
+  readonly repair: Pick<MemberRepair, "recheckSpaceAlarm">;
+  readonly auth: Pick<AuthService, "applied">;
+  readonly features: Pick<Features, "reloadRecord">;
+  readonly watch: Pick<WatchPump, "hub" | "step">;
+  readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+/** Observes how long applies take. Times are monotonic milliseconds. */
+export interface ApplyTimer {
+  applied(kind: string, isSuccess: boolean, startMs: number): void;
+  /** A compaction that was applied at `startMs` has finished deleting obsolete revisions. */
+  compacted(startMs: number): void;
+}
+
+export class EntryApplier implements Applier {
+  timer: ApplyTimer | undefined;
+  observer: ChangeObserver | undefined;
+  /** Counts of operations applied since startup, excluding those that arrived in a snapshot. */
+  readonly operations = {
+    puts: 0,
+    deletes: 0,
+    txns: 0,
+    leasesGranted: 0,
+    leasesRevoked: 0,
+  };
+  readonly leaseTtlSeconds = new Histogram(exponentialBounds(1, 2, 24));
+  readonly #options: EntryApplierOptions;
+  #hasWarnedOfV2 = false;
+  /** What the current entry changed, kept for the observer. */
+  #changes: RevisionChanges | undefined;
+  readonly #batchListeners: (() => void)[] = [];
+
+  constructor(options: EntryApplierOptions) {
+    this.#options = options;
+    this.#subscribe();
+    options.state.onReplaced(() => this.#subscribe());
+  }
+
+  /** Calls `listener` after each batch, once its waiters have their results. */
+  onBatchApplied(listener: () => void): void {
+    this.#batchListeners.push(listener);
+  }
+
+  #subscribe(): void {
+    this.#options.state.current.machine.onChanges = (changes) => this.#onChanges(changes);
+  }
+
+  #onChanges(changes: RevisionChanges): void {
+    for (const { type } of changes.changes) {
+      if (type === "put") this.operations.puts += 1;
+      else this.operations.deletes += 1;
+    }
+    this.operations.puts += changes.unlisted?.puts ?? 0;
+    this.operations.deletes += changes.unlisted?.deletes ?? 0;
+    if (this.observer !== undefined) this.#changes = changes;
+    this.#options.watch.hub.notify(changes);
+  }
+
+  get lastWork(): number {
+    return this.#options.state.current.machine.lastWork;
+  }
+
+  applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying {
+    const { consistency, state, clock } = this.#options;
+    const startMs = this.timer === undefined ? 0 : clock.monotonicMs();
+    consistency.entry(entry.data);
+    const started = state.current.machine.applyInSlices(entry.index, entry.term, request, isWaited);
+    if (started instanceof SlicedTask)
+      return SlicedTask.start(this.#finish(entry.index, request, started, startMs));
+    this.#observe(entry.index, request, started);
+    if (request.operation.kind !== "put") this.#applied(request, started);
+    this.#timed(request, started, startMs);
+    return started;
+  }
+
+  *#finish(
+    index: number,
+    request: RaftRequest,
+    task: SlicedTask<ApplyOutcome>,
+    startMs: number,
+  ): Sliced<ApplyOutcome> {
+    const outcome = yield* this.#options.state.current.atomically(task);
+    this.#observe(index, request, outcome);
+    this.#applied(request, outcome);
+    this.#timed(request, outcome, startMs);
+    return outcome;
+  }
+
+  #observe(index: number, request: RaftRequest, outcome: ApplyOutcome): void {
+    if (this.observer === undefined || outcome === ALREADY_APPLIED) return;
+    const changes = this.#changes;
+    this.#changes = undefined;
+    const txnPath = this.#options.state.current.machine.lastTxnPath;
+    this.observer.applied({ index, request, outcome, changes, txnPath });
+  }
+
+  #timed({ operation }: RaftRequest, outcome: ApplyOutcome, startMs: number): void {
+    const { timer } = this;
+    if (timer === undefined) return;
+    const isSuccess = !(outcome instanceof EtcdError);
+    timer.applied(operation.kind, isSuccess, startMs);
+    if (operation.kind === "compaction" && isSuccess) void this.#timeCompaction(startMs);
+  }
+
+  async #timeCompaction(startMs: number): Promise<void> {
+    await this.#options.state.current.compactionWorker.finished();
+    this.timer?.compacted(startMs);
+  }
+
+  #applied({ header, operation }: RaftRequest, outcome: ApplyOutcome): void {
+    // An attributes entry updates the feature record even if it fails for a removed member.
+    if (operation.kind === "memberAttributesSet") this.#options.features.reloadRecord();
+    if (outcome instanceof EtcdError) return;
+    const { state, cluster, proposer, repair, auth } = this.#options;
+    if (operation.kind === "txn") this.operations.txns += 1;
+    else if (operation.kind === "leaseGrant") this.#granted(operation.leaseGrant.ttlSeconds);
+    else if (operation.kind === "leaseRevoke") this.operations.leasesRevoked += 1;
+    else if (operation.kind === "compaction") state.current.compactionWorker.wake();
+    else if (operation.kind === "auth")
+      auth.applied(operation.auth, state.current.machine.appliedIndex);
+    else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
+    else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
+    else if (operation.kind === "clusterVersionSet") proposer.releaseHeld();
+    else if (operation.kind === "alarm") {
+      if (proposer.isOfEarlierRun(header)) repair.recheckSpaceAlarm();
+      else this.#options.alarms.applied(operation.alarm);
+    }
+  }
+
+  #granted(ttlSeconds: number): void {
+    this.operations.leasesGranted += 1;
+    this.leaseTtlSeconds.observe(ttlSeconds);
+  }
+
+  #warnOfV2(): void {
+    if (this.#hasWarnedOfV2) return;
+    this.#hasWarnedOfV2 = true;
+    this.#options.logger.warn(
+      "an etcd member wrote v2 keys, which Holdfast does not take over; " +
+        "export them before you remove the last etcd member",
+    );
+  }
+
+  applyConfChange(entry: Entry): void {
+    this.#options.cluster.changes.apply(entry);
+  }
+
+  pass(entry: Entry): void {
+    const { state, driver, cluster, settings, timers } = this.#options;
+    state.current.machine.advance(entry.index, entry.term);
+    if (entry.data.length > 0) return;
+    if (driver.isLeader && entry.term === driver.term) this.#becamePrimary();
+    // An empty entry starts a term. Proposals sent to an earlier leader are lost if they are not in
+    // the log by now, unless that leader is alive and forwards them, which can take longer than a
+    // heartbeat on distant or busy members.
+    const { electionTimeoutMs, heartbeatMs } = settings;
+    const graceMs = cluster.leadership.isHandedOver ? electionTimeoutMs / 2 : heartbeatMs;
+    timers.after(graceMs, () =>
+      driver.proposals.abandonBefore(entry.term, errors.TimeoutDueToLeaderFail),
+    );
+  }
+
+  /** All entries of earlier terms are applied, so this leader may expire leases (RA-07, LE-09). */
+  #becamePrimary(): void {
+    const { state, cluster, clock, settings } = this.#options;
+    const { lessor } = state.current;
+    if (lessor.isPrimary) return;
+    lessor.promote(clock.monotonicMs(), settings.electionTimeoutMs);
+    cluster.versions.wake();
+  }
+
+  appliedTo(index: number): void {
+    const { state, driver, storage, cluster, watch, timers } = this.#options;
+    storage.setApplied(index);
+    driver.reads.appliedTo(index);
+    for (const listener of this.#batchListeners) listener();
+    state.current.pacer.applied();
+    watch.step();
+    if (driver.leader === NONE) timers.soon(() => cluster.elections.campaignIfAlone());
+  }
+}

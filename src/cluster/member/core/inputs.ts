@@ -1,0 +1,85 @@
+/** What a member's components are built from (parts.ts). */
+import type { Backend } from "#backend";
+import type { DataDirectory, SnapshotInbox } from "#datadir";
+import type { EventLog } from "#integrity";
+import type {
+  Clock,
+  ClusterOrigin,
+  Digests,
+  Disk,
+  Entropy,
+  Logger,
+  PeerHandler,
+  PeerMember,
+  PeerNetwork,
+  ProcessMemory,
+  Timers,
+} from "#io";
+import type { MaintenancePacer } from "#scheduler";
+import type { Wal } from "#wal";
+import type { AuthSettings } from "../features/auth/auth-service.ts";
+import type { StoredLog } from "./log/raft-storage.ts";
+import type { BootState } from "../features/repair/rollback-recovery.ts";
+import type { MemberSettings } from "./common/settings.ts";
+import type { SnapshotsOptions } from "./snapshot/snapshots.ts";
+import type { LocalStore } from "./store/local-store.ts";
+import type { Discovery } from "./cluster/discovery.ts";
+
+/** What every component may use: the member's identity, its settings and the injected I/O. */
+export interface MemberEnvironment {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  /** Reported to peers, for example "3.7.1". */
+  readonly serverVersion: string;
+  readonly settings: MemberSettings;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly entropy: Entropy;
+  readonly digests: Digests;
+  readonly logger: Logger;
+}
+
+/** What startup recovered from the data directory. */
+export interface RecoveredMember {
+  readonly paths: DataDirectory;
+  readonly local: LocalStore;
+  /** Already in use by `local`, which resumes an interrupted compaction. */
+  readonly maintenancePacer: MaintenancePacer;
+  /** Set when `local` is empty because the store was lost, and a peer must send its own. */
+  readonly storeLoss: Error | undefined;
+  readonly wal: Wal;
+  readonly log: StoredLog;
+  /** Index of the newest snapshot record in the WAL. */
+  readonly snapshotIndex: number;
+  readonly inbox: SnapshotInbox;
+  readonly eventLog: EventLog;
+  readonly boot: BootState;
+  /** Members known from outside the log, which a joining member needs to find the others. */
+  readonly knownPeers: readonly PeerMember[];
+  /** The data directory's incarnation at startup, known even if the store was lost. */
+  readonly incarnation: string | undefined;
+  /** Whether the cluster was bootstrapped empty or from a backup. Used while the store is empty. */
+  readonly origin: ClusterOrigin | undefined;
+}
+
+/** What the member's owner provides, and is notified of. */
+export interface MemberOwner {
+  readonly name: string;
+  readonly discovery?: Discovery;
+  readonly tokenId?: string | undefined;
+  readonly keptMinorVersion?: number | undefined;
+  readonly auth: AuthSettings;
+  readonly progressIntervalMs: number;
+  /** Needed to keep to the limit in `settings.memory`. */
+  readonly processMemory?: ProcessMemory | undefined;
+  readonly openBackend: SnapshotsOptions["openBackend"];
+  readonly openStore: (backend: Backend) => Promise<LocalStore>;
+  readonly openNetwork: (handler: PeerHandler) => PeerNetwork;
+  /** The member was given a new id after a disk rollback: close it and open it again. */
+  readonly onReplaced: () => void;
+  /** The member cannot continue, and the process is expected to exit. Called once. */
+  readonly onFatal: (error: Error) => void;
+  /** The cluster removed this member. Called once. */
+  readonly onRemoved: () => void;
+}

@@ -1,0 +1,103 @@
+/** Delivers watch events from the member's current store, in steps of bounded work. */
+import { toError } from "#base";
+import type { Clock, Entropy } from "#io";
+import { internalRequester, type Scheduler } from "#scheduler";
+import {
+  createWatchHub,
+  type WatchedStore,
+  type WatchHub,
+  type WatchSink,
+  type WatchStream,
+} from "#watch";
+import { WATCH_STEP_WORK, WATCH_STEPS_MAX } from "../common/limits.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+
+export interface WatchPumpOptions {
+  readonly state: CurrentState<"store">;
+  /** The member is quarantined: no event is delivered. */
+  readonly isPaused: () => boolean;
+  readonly progressIntervalMs: number;
+  readonly fragmentBytesMax: number;
+  readonly budgetBytes?: number | undefined;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly entropy: Entropy;
+  /** Reading events from the store failed. */
+  readonly onBroken: (error: Error) => void;
+}
+
+export class WatchPump {
+  readonly hub: WatchHub;
+  readonly #options: WatchPumpOptions;
+  /** One pass over the changes serves the watches of many clients, so they share one place. */
+  readonly #requester = internalRequester("watch delivery");
+  #isScheduled = false;
+  /** The last `step` left work undone. */
+  #isBehind = false;
+
+  constructor(options: WatchPumpOptions) {
+    this.#options = options;
+    const { state, progressIntervalMs, fragmentBytesMax, budgetBytes } = options;
+    const watched: WatchedStore = {
+      get isCold() {
+        return state.current.store.isCold;
+      },
+      prefetchKeys: (keys) => state.current.store.prefetchKeys(keys),
+      prefetchChanges: (main, sub, maxChanges) =>
+        state.current.store.prefetchChanges(main, sub, maxChanges),
+      get currentRevision() {
+        return state.current.store.currentRevision;
+      },
+      get compactRevision() {
+        return state.current.store.compactRevision;
+      },
+      get: (key: string, revision: number) => state.current.store.get(key, revision),
+      changesFrom: (lo: number, maxChanges: number) =>
+        state.current.store.changesFrom(lo, maxChanges),
+      nextChange: (key: string, end: string, lo: number) =>
+        state.current.store.nextChange(key, end, lo),
+      changesWithin: (main: number, sub: number, maxChanges: number) =>
+        state.current.store.changesWithin(main, sub, maxChanges),
+    };
+    this.hub = createWatchHub(watched, { progressIntervalMs, fragmentBytesMax, budgetBytes });
+    this.hub.onWork = () => this.#schedule();
+  }
+
+  openStream(sink: WatchSink): WatchStream {
+    // Jitter progress notifications by up to a tenth of the interval (WA-12).
+    const { entropy, progressIntervalMs } = this.#options;
+    const share = entropy.bytes(2).readUInt16BE(0) / 0x1_0000;
+    return this.hub.openStream(sink, (share * progressIntervalMs) / 10);
+  }
+
+  /** Delivers what was just applied, unless a backlog of events is waiting for its turn. */
+  step(): void {
+    if (!this.#isBehind || !this.#options.scheduler.isContended) this.#deliver();
+  }
+
+  #deliver(): void {
+    const { clock, scheduler, isPaused, onBroken } = this.#options;
+    this.#isBehind = false;
+    if (isPaused()) return;
+    try {
+      const endMs = clock.monotonicMs() + scheduler.turnMs;
+      for (let steps = 1; this.hub.step(WATCH_STEP_WORK); steps += 1) {
+        if (steps < WATCH_STEPS_MAX && clock.monotonicMs() < endMs) continue;
+        this.#isBehind = true;
+        this.#schedule();
+        return;
+      }
+    } catch (error) {
+      onBroken(toError(error));
+    }
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#options.scheduler.later(this.#requester, () => {
+      this.#isScheduled = false;
+      this.#deliver();
+    });
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Decides when the leader announces its commit index: normally with the next append, at once if a
+ * follower's client waits, and for a configuration change only once the commit index is durable.
+ */
+import type { RawNode } from "#raft";
+import type { Timers } from "#io";
+import type { Message } from "#wire";
+import { COMMIT_NOTIFY_DELAY_MS } from "../common/limits.ts";
+
+export interface CommitNotifierOptions {
+  readonly node: RawNode;
+  readonly timers: Timers;
+  /** The node has something to send. */
+  readonly wake: () => void;
+}
+
+export class CommitNotifier {
+  readonly #options: CommitNotifierOptions;
+  /** The first log index that a follower's client is waiting for; 0 = none. */
+  #firstAwaited = 0;
+  #lastAwaited = 0;
+  #isSharePlanned = false;
+  /** Commit indexes at or above this are withheld from followers until they are durable here. */
+  #heldFrom = Number.POSITIVE_INFINITY;
+
+  constructor(options: CommitNotifierOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Marks the newest entries so that their commit is announced at once: followers' clients wait for
+   * them, or they change the membership (a removed member gets no later append).
+   */
+  awaitNewest(): void {
+    const { raft } = this.#options.node;
+    if (raft.role !== "leader") return;
+    this.#lastAwaited = raft.log.lastIndex();
+    if (this.#firstAwaited === 0) this.#firstAwaited = this.#lastAwaited;
+  }
+
+  /** A commit must be announced at once, or as soon as it is durable. */
+  get isAwaited(): boolean {
+    return this.#firstAwaited !== 0 || this.isHeld;
+  }
+
+  /**
+   * Followers learn a new commit index with the next append or after a short delay, and at once if
+   * their clients wait for it. A separate announcement costs a round trip per follower.
+   */
+  share(): void {
+    const { node, timers, wake } = this.#options;
+    if (!node.hasUnsharedCommit) return;
+    const { committed } = node.raft.log;
+    if (this.#firstAwaited !== 0 && committed >= this.#firstAwaited) {
+      this.#firstAwaited = this.#lastAwaited > committed ? committed + 1 : 0;
+      node.shareCommit();
+    } else if (!this.#isSharePlanned) {
+      this.#isSharePlanned = true;
+      timers.after(COMMIT_NOTIFY_DELAY_MS, () => {
+        this.#isSharePlanned = false;
+        node.shareCommit(committed);
+        // Under steady writes, appends have already carried the commit index, so there is no Ready.
+        this.share();
+        if (node.hasReady()) wake();
+      });
+    }
+  }
+
+  /* Configuration changes (docs/design/replication.md) */
+
+  /** A commit index is withheld until it is durable: the caller must sync it and call `durable`. */
+  get isHeld(): boolean {
+    return this.#heldFrom !== Number.POSITIVE_INFINITY;
+  }
+
+  /** The commit index advanced to `commit`. The value on disk is `durableCommit`. */
+  committed(commit: number, durableCommit: number): void {
+    // A new leader does not scan earlier entries for configuration changes. It sets
+    // `pendingConfIndex` to the last of them, so any of them may be a change.
+    const { pendingConfIndex } = this.#options.node.raft;
+    if (pendingConfIndex <= durableCommit || commit <= durableCommit || this.isHeld) return;
+    this.#heldFrom = durableCommit + 1;
+  }
+
+  /** Caps the commit index of an outgoing message at what may be announced. */
+  limit(message: Message): void {
+    if (message.commit >= this.#heldFrom) message.commit = this.#heldFrom - 1;
+  }
+
+  /** The commit index is durable up to `commit`. */
+  durable(commit: number): void {
+    if (commit < this.#heldFrom) return;
+    const { node } = this.#options;
+    const untold = this.#heldFrom;
+    const { pendingConfIndex, log } = node.raft;
+    const isMoreHeld = pendingConfIndex > commit && log.committed > commit;
+    this.#heldFrom = isMoreHeld ? commit + 1 : Number.POSITIVE_INFINITY;
+    node.tellCommitAgain(untold);
+    this.#options.wake();
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Runs requests that only the leader can answer: locally if this member leads, otherwise over the
+ * network. Retries until there is an answer or the request times out (LE-04).
+ */
+import { EtcdError, errors } from "#errors";
+import { NONE } from "#raft";
+import type { Timers } from "#io";
+import { FORWARD_RETRY_MS, FORWARDED_REQUESTS_MAX } from "../common/limits.ts";
+import type { Waiter } from "../common/types.ts";
+
+export interface LeaderForwarderOptions {
+  readonly id: bigint;
+  readonly timers: Timers;
+  readonly nowMs: () => number;
+  readonly timeoutMs: number;
+  /** The leader's ID, or 0n if none is known. */
+  readonly leader: () => bigint;
+  readonly isStopped: () => boolean;
+}
+
+export interface LeaderRequest<T> {
+  /** Answers locally. Returns false if this member is not the leader, or is not ready yet. */
+  here(waiter: Waiter<T>): boolean;
+  there(leader: bigint): Promise<T>;
+}
+
+export class LeaderForwarder {
+  readonly #options: LeaderForwarderOptions;
+  #open = 0;
+
+  constructor(options: LeaderForwarderOptions) {
+    this.#options = options;
+  }
+
+  /** Errors that only reflect a change of leader are retried. */
+  ask<T>(request: LeaderRequest<T>, waiter: Waiter<T>): void {
+    if (this.#open >= FORWARDED_REQUESTS_MAX) return waiter.refused(errors.TooManyRequests);
+    this.#open += 1;
+    const deadlineMs = this.#options.nowMs() + this.#options.timeoutMs;
+    const answer: Waiter<T> = {
+      done: (result) => {
+        this.#open -= 1;
+        waiter.done(result);
+      },
+      refused: (error) => {
+        const final = isAboutLeadership(error) ? this.#end(deadlineMs) : error;
+        if (final === undefined) {
+          this.#options.timers.after(FORWARD_RETRY_MS, () => this.#attempt(request, answer));
+          return;
+        }
+        this.#open -= 1;
+        waiter.refused(final);
+      },
+    };
+    this.#attempt(request, answer);
+  }
+
+  #attempt<T>(request: LeaderRequest<T>, answer: Waiter<T>): void {
+    if (this.#options.isStopped()) return answer.refused(errors.Stopped);
+    if (request.here(answer)) return;
+    const leader = this.#options.leader();
+    if (leader === NONE || leader === this.#options.id) return answer.refused(errors.NoLeader);
+    request.there(leader).then(answer.done, (error: unknown) => {
+      answer.refused(error instanceof EtcdError ? error : errors.NoLeader);
+    });
+  }
+
+  /** The error that ends the retries, or undefined to retry. */
+  #end(deadlineMs: number): EtcdError | undefined {
+    if (this.#options.isStopped()) return errors.Stopped;
+    return this.#options.nowMs() + FORWARD_RETRY_MS > deadlineMs ? errors.Timeout : undefined;
+  }
+}
+
+function isAboutLeadership(error: EtcdError): boolean {
+  return (
+    error === errors.NotPrimaryLessor ||
+    error === errors.NotLeader ||
+    error === errors.NoLeader ||
+    error === errors.TimeoutWaitAppliedIndex
+  );
+}

@@ -1,0 +1,256 @@
+/**
+ * Tracks the proposals of this member's clients. Each is queued for the next batch, submitted to
+ * Raft, and open until its entry is applied here. Entries are matched to proposals by request ID,
+ * so a member never decodes its own entries.
+ *
+ * A submitted proposal whose leader was lost may or may not be committed. Only those that are still
+ * queued go to the next leader.
+ */
+import type { ApplyResponse } from "#apply";
+import { IdTable, withinBudget } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { Requester } from "#scheduler";
+import {
+  type RaftRequest,
+  type RaftRequestHeader,
+  readRaftRequestHeader,
+  ENTRY_DIGEST_BYTES,
+} from "#wire";
+import {
+  FORWARDED_BYTES_MAX,
+  PROPOSALS_MAX,
+  QUEUED_BYTES_MAX,
+  SUBMITTED_MAX,
+} from "../common/limits.ts";
+import type { Waiter } from "../common/types.ts";
+import { costOf, ProposalQueue, type Queued, type Capacity } from "./proposal-queue.ts";
+
+const UNLIMITED: Capacity = {
+  capacity: Number.POSITIVE_INFINITY,
+  capacityForLight: Number.POSITIVE_INFINITY,
+};
+
+export interface Proposal extends Queued {
+  readonly request: RaftRequest;
+  /** Undefined once the proposal has been answered. */
+  waiter: Waiter<ApplyResponse> | undefined;
+  /** Monotonic time at which it was made. */
+  readonly atMs: number;
+  /** Valid only while this member leads, so it is never forwarded. */
+  readonly isLeaders: boolean;
+  /** The term in which it was submitted to Raft; 0 while it is queued. */
+  term: number;
+}
+
+/** The data of a normal entry that a follower forwarded. */
+interface Forwarded extends Queued {
+  readonly request?: undefined;
+  readonly atMs: number;
+}
+
+/** What goes into one MsgProp: own proposals first, then those that followers forwarded. */
+export interface ProposalBatch {
+  readonly data: Buffer[];
+  readonly own: readonly Proposal[];
+  readonly forwarded: readonly Forwarded[];
+  /** What the batch counts in the proposal window. */
+  readonly cost: number;
+}
+
+export class Proposals {
+  /** Proposals that were refused or dropped because too many were waiting. */
+  shed = 0;
+  readonly #memberPrefix: number;
+  readonly #queuedBytesMax: number;
+  readonly #forwardedBytesMax: number;
+  readonly #queue = new ProposalQueue<Proposal | Forwarded>();
+  /** Proposals that are held back until `release` is called. They can still time out. */
+  #held: Proposal[] = [];
+  #forwardedBytes = 0;
+  /** Queued and submitted proposals, by request sequence number. */
+  readonly #open = new IdTable<Proposal>();
+  /** How many of the open proposals are submitted. */
+  #submitted = 0;
+  readonly #header: RaftRequestHeader = {
+    memberPrefix: 0,
+    sequence: 0,
+    username: "",
+    authRevision: 0,
+  };
+
+  constructor(memberPrefix: number, budgetBytes?: number) {
+    this.#queuedBytesMax = withinBudget(QUEUED_BYTES_MAX, budgetBytes);
+    this.#forwardedBytesMax = withinBudget(FORWARDED_BYTES_MAX, budgetBytes);
+    this.#memberPrefix = memberPrefix;
+  }
+
+  /** The number of proposals that have not been answered yet. */
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /** The number of proposals, local or forwarded, that wait for a batch. */
+  get waiting(): number {
+    return this.#queue.size;
+  }
+
+  /** Another local proposal has to displace one. */
+  get isFull(): boolean {
+    return this.#open.size >= PROPOSALS_MAX || this.#queue.cost >= this.#queuedBytesMax;
+  }
+
+  get isWaiting(): boolean {
+    return this.#queue.size > 0;
+  }
+
+  add(proposal: Proposal): void {
+    this.#queue.push(proposal);
+    this.#open.set(proposal.request.header.sequence, proposal);
+  }
+
+  hold(proposal: Proposal): void {
+    this.#held.push(proposal);
+    this.#open.set(proposal.request.header.sequence, proposal);
+  }
+
+  /** Queues the held proposals for the next batch. */
+  release(): void {
+    for (const proposal of this.#held) this.#queue.push(proposal);
+    this.#held = [];
+  }
+
+  /** Queues the data of a normal entry from a follower. If too much waits, the heaviest loses. */
+  addForwarded(data: Buffer, nowMs: number, requester: Requester): void {
+    this.#forwardedBytes += data.length;
+    this.#queue.push({ data, atMs: nowMs, requester });
+    while (this.#forwardedBytes > this.#forwardedBytesMax) {
+      if (!this.shedHeaviest("followers")) return;
+    }
+  }
+
+  /**
+   * Refuses the newest queued proposal of the client with the most queued, or drops that of the
+   * follower with the most. Returns false if none of them has one queued.
+   */
+  shedHeaviest(among: "clients" | "followers"): boolean {
+    const queued = this.#queue.popHeaviest(among);
+    if (queued === undefined) return false;
+    this.shed += 1;
+    if (queued.request === undefined) this.#forwardedBytes -= queued.data.length;
+    else this.refuse(queued, errors.TooManyRequests);
+    return true;
+  }
+
+  /** The next batch, or undefined if there is none. If Raft drops it, call `requeue`. */
+  take(isLeader: boolean, refusal: EtcdError, window = UNLIMITED): ProposalBatch | undefined {
+    const capacity =
+      this.#submitted < SUBMITTED_MAX
+        ? window
+        : { capacity: 0, capacityForLight: window.capacityForLight };
+    const own: Proposal[] = [];
+    const forwarded: Forwarded[] = [];
+    let cost = 0;
+    for (const proposal of this.#queue.take(capacity)) {
+      if (proposal.request === undefined) {
+        this.#forwardedBytes -= proposal.data.length;
+        forwarded.push(proposal);
+      } else if (proposal.waiter === undefined) {
+        continue;
+      } else if (proposal.isLeaders && !isLeader) {
+        this.refuse(proposal, refusal);
+        continue;
+      } else {
+        own.push(proposal);
+      }
+      cost += costOf(proposal);
+    }
+    if (cost === 0) return undefined;
+    const data = own.map((proposal) => proposal.data);
+    for (const proposal of forwarded) data.push(proposal.data);
+    return { data, own, forwarded, cost };
+  }
+
+  /** The batch was submitted to Raft in `term`. */
+  submitted(batch: ProposalBatch, term: number): void {
+    for (const proposal of batch.own) proposal.term = term;
+    this.#submitted += batch.own.length;
+  }
+
+  requeue(batch: ProposalBatch): void {
+    this.#queue.unshift([...batch.own, ...batch.forwarded]);
+    for (const { data } of batch.forwarded) this.#forwardedBytes += data.length;
+  }
+
+  /** Removes and returns the unanswered local proposal whose entry is `data`; undefined if none. */
+  claim(data: Buffer): Proposal | undefined {
+    if (this.#open.size === 0 || !readRaftRequestHeader(data, this.#header)) return undefined;
+    if (this.#header.memberPrefix !== this.#memberPrefix) return undefined;
+    const proposal = this.#open.get(this.#header.sequence);
+    // Two member IDs can share their low 16 bits, so the data is compared too.
+    if (proposal === undefined) return undefined;
+    if (proposal.data !== data && !isEntryOf(proposal.data, data)) return undefined;
+    this.#close(proposal);
+    return proposal;
+  }
+
+  /**
+   * Fails the proposals made before `deadlineMs`, oldest first. Submitted ones may still be
+   * committed; queued ones, local or forwarded, are dropped.
+   */
+  expire(deadlineMs: number, errorOf: (proposal: Proposal) => EtcdError): void {
+    for (const proposal of this.#open.select(({ atMs }) => atMs <= deadlineMs)) {
+      this.refuse(proposal, errorOf(proposal));
+    }
+    if (this.#held.length > 0) this.#held = this.#held.filter(({ waiter }) => waiter !== undefined);
+    this.#queue.retain((queued) => {
+      if (queued.request !== undefined) return queued.waiter !== undefined;
+      if (queued.atMs <= deadlineMs) this.#forwardedBytes -= queued.data.length;
+      return queued.atMs > deadlineMs;
+    });
+  }
+
+  /** Fails the proposals submitted before `term`, whose outcome is unknown. */
+  abandonBefore(term: number, error: EtcdError): void {
+    const isAbandoned = (proposal: Proposal): boolean =>
+      proposal.term !== 0 && proposal.term < term;
+    for (const proposal of this.#open.select(isAbandoned)) this.refuse(proposal, error);
+  }
+
+  /** The proposals that were submitted to Raft and are not answered yet, oldest first. */
+  get underWay(): Proposal[] {
+    return this.#open.select(({ term }) => term !== 0);
+  }
+
+  isOpen(proposal: Proposal): boolean {
+    return this.#open.get(proposal.request.header.sequence) === proposal;
+  }
+
+  refuseAll(error: EtcdError): void {
+    const open = this.#open.select();
+    this.#queue.retain(() => false);
+    this.#held = [];
+    this.#forwardedBytes = 0;
+    for (const proposal of open) this.refuse(proposal, error);
+  }
+
+  /** Fails an open proposal. */
+  refuse(proposal: Proposal, error: EtcdError): void {
+    const { waiter } = proposal;
+    proposal.waiter = undefined;
+    this.#close(proposal);
+    waiter?.refused(error);
+  }
+
+  #close({ request, term }: Proposal): void {
+    if (this.#open.delete(request.header.sequence) && term !== 0) this.#submitted -= 1;
+  }
+}
+
+/** Whether `data` is what was proposed, with or without the leader's digest appended. */
+function isEntryOf(proposed: Buffer, data: Buffer): boolean {
+  const more = data.length - proposed.length;
+  if (more === 0) return proposed.equals(data);
+  return (
+    more === ENTRY_DIGEST_BYTES && data.compare(proposed, 0, undefined, 0, proposed.length) === 0
+  );
+}

@@ -1,0 +1,174 @@
+/**
+ * Turns an operation into a proposal for the next batch: gives it a request id, and rejects it
+ * early when the quota, memory, the queue or the size limit forbids it, or the member is stopping.
+ *
+ * Writes are held until a new or restored cluster has set its first version, because that entry
+ * carries the incarnation. Data without one could not be told from another cluster's.
+ */
+import { type ApplyResponse, costOfOperation, mayChangeData } from "#apply";
+import { ANONYMOUS, type Caller } from "#auth";
+import { Code, EtcdError, errors } from "#errors";
+import type { Clock, Timers } from "#io";
+import type { Requester } from "#scheduler";
+import {
+  AlarmAction,
+  type AlarmRequest,
+  isHiddenFromEtcd,
+  marshalRaftRequest,
+  type RaftOperation,
+  type RaftRequest,
+  type RaftRequestHeader,
+} from "#wire";
+import type { ChangeObserver } from "../common/change-observer.ts";
+import type { Lifecycle } from "../common/lifecycle.ts";
+import type { Driver } from "./driver.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { MemberMemory, Waiter } from "../common/types.ts";
+
+export interface ProposerOptions {
+  readonly id: bigint;
+  /** Wall time at startup. It seeds request ids, so that those of an earlier run do not repeat. */
+  readonly wallMs: number;
+  readonly requestBytesMax: number;
+  readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
+  readonly hasClusterVersion: () => boolean;
+  /** Whether some member is known to run 0.1.0 or 0.2.0. */
+  readonly hasOldRelease: () => boolean;
+  readonly driver: Pick<Driver, "proposals" | "wake">;
+  readonly lifecycle: Pick<Lifecycle, "isStopped">;
+  readonly memory?: Pick<MemberMemory, "refusalOf"> | undefined;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly onQuotaExceeded: (quotaBytes: number, inUseBytes: number) => void;
+}
+
+const TOO_MANY_LEASES = new EtcdError(
+  "TooManyLeases",
+  Code.RESOURCE_EXHAUSTED,
+  "holdfast: too many leases for this member's memory; revoke unused leases, " +
+    "share leases between keys, or raise " +
+    "the memory limit and --max-old-space-size in NODE_OPTIONS on every member",
+);
+
+export class Proposer {
+  readonly #options: ProposerOptions;
+  readonly #memberPrefix: number;
+  readonly #firstSequence: number;
+  /** Request sequence number, below 2^48: Unix milliseconds (40 bits) and a counter, as in etcd. */
+  #sequence: number;
+  /** Proposals that were rejected before Raft saw them, or timed out. */
+  failed = 0;
+  observer: ChangeObserver | undefined;
+
+  constructor(options: ProposerOptions) {
+    this.#options = options;
+    this.#memberPrefix = Number(options.id & 0xffffn);
+    this.#sequence = (options.wallMs % 2 ** 40) * 256;
+    this.#firstSequence = this.#sequence;
+  }
+
+  /**
+   * Proposes `operation`, through the leader if need be. Never calls the waiter synchronously.
+   * Without a `requester`, it goes ahead of clients' proposals.
+   */
+  propose(
+    operation: RaftOperation,
+    waiter: Waiter<ApplyResponse>,
+    caller = ANONYMOUS,
+    requester?: Requester,
+  ): void {
+    this.#propose(operation, waiter, caller, false, requester);
+  }
+
+  /** For decisions that only the leader may make: fails instead of going to another leader. */
+  proposeAsLeader(
+    operation: RaftOperation,
+    waiter: Waiter<ApplyResponse>,
+    caller = ANONYMOUS,
+  ): void {
+    this.#propose(operation, waiter, caller, true);
+  }
+
+  #propose(
+    operation: RaftOperation,
+    waiter: Waiter<ApplyResponse>,
+    { username, authRevision, peer }: Caller,
+    isLeaders: boolean,
+    requester?: Requester,
+  ): void {
+    const { state, driver, lifecycle, requestBytesMax } = this.#options;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (lifecycle.isStopped) return this.#refuse(waiter, errors.Stopped);
+    const cost = costOfOperation(operation);
+    if (cost > 0) {
+      const { quota, backend } = state.current;
+      if (!quota.admits(cost, nowMs)) {
+        this.#options.onQuotaExceeded(quota.limitBytes, backend.sizeBytes().inUse);
+        return this.#refuse(waiter, errors.NoSpace);
+      }
+      const refusal = this.#options.memory?.refusalOf(cost);
+      if (refusal !== undefined) return this.#refuse(waiter, refusal);
+    }
+    if (operation.kind === "leaseGrant" && !state.current.hasLeaseCapacity) {
+      return this.#refuse(waiter, TOO_MANY_LEASES);
+    }
+    const request: RaftRequest = {
+      header: {
+        memberPrefix: this.#memberPrefix,
+        sequence: this.#nextSequence(),
+        username,
+        authRevision,
+      },
+      operation: operation.kind === "alarm" ? this.#alarmOperation(operation.alarm) : operation,
+    };
+    const data = marshalRaftRequest(request);
+    if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
+    const { proposals } = driver;
+    if (proposals.isFull && !proposals.shedHeaviest("clients")) {
+      return this.#refuse(waiter, errors.TooManyRequests);
+    }
+    this.observer?.proposed(request.header.sequence, peer);
+    const proposal = { data, request, waiter, atMs: nowMs, isLeaders, term: 0, requester };
+    if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
+      return proposals.hold(proposal);
+    }
+    proposals.add(proposal);
+    driver.wake();
+  }
+
+  /** Marks a single-member alarm as skippable, unless a 0.1 or 0.2 member needs it for repairs. */
+  #alarmOperation(alarm: AlarmRequest): RaftOperation {
+    const isScoped = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
+    const isOptional = isScoped && !this.#options.hasOldRelease();
+    return { kind: "alarm", alarm: isOptional ? { ...alarm, isOptional } : alarm };
+  }
+
+  /** Call it when the cluster version may have been set. */
+  releaseHeld(): void {
+    const { driver, hasClusterVersion } = this.#options;
+    if (!hasClusterVersion()) return;
+    driver.proposals.release();
+    driver.wake();
+  }
+
+  /** Built like etcd's request IDs: 16 bits of the member's id, then the sequence number. */
+  newRequestId(): bigint {
+    return (BigInt(this.#memberPrefix) << 48n) | BigInt(this.#nextSequence());
+  }
+
+  /** Whether this member proposed the request before a restart, even if its clock was ahead. */
+  isOfEarlierRun({ memberPrefix, sequence }: RaftRequestHeader): boolean {
+    const isOfNow = sequence > this.#firstSequence && sequence <= this.#sequence;
+    return memberPrefix === this.#memberPrefix && !isOfNow;
+  }
+
+  #nextSequence(): number {
+    this.#sequence += 1;
+    return this.#sequence;
+  }
+
+  #refuse(waiter: Waiter<ApplyResponse>, error: EtcdError): void {
+    this.failed += 1;
+    this.#options.timers.soon(() => waiter.refused(error));
+  }
+}

@@ -1,0 +1,48 @@
+/** Makes a local read linearizable: waits until all that was committed before it is applied. */
+import { errors } from "#errors";
+import type { Requester } from "#scheduler";
+import type { Lifecycle } from "../common/lifecycle.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { Waiter } from "../common/types.ts";
+import type { Driver } from "./driver.ts";
+
+export interface ReadBarrierOptions {
+  readonly id: bigint;
+  readonly lifecycle: Pick<Lifecycle, "isStopped">;
+  readonly state: CurrentState<"lessor">;
+  readonly driver: Pick<Driver, "applied" | "committed" | "isLeader" | "nowMs" | "reads" | "wake">;
+  readonly cluster: { readonly voters: readonly bigint[] };
+  readonly rollback: { readonly quarantine: string | undefined };
+}
+
+export class ReadBarrier {
+  readonly #options: ReadBarrierOptions;
+
+  constructor(options: ReadBarrierOptions) {
+    this.#options = options;
+  }
+
+  /** May call the waiter before it returns. For `isProbe` see `Member.probe`. */
+  readIndex(waiter: Waiter<void>, isProbe = false, requester?: Requester): void {
+    const { lifecycle, rollback, driver } = this.#options;
+    if (lifecycle.isStopped) return waiter.refused(errors.Stopped);
+    if (rollback.quarantine !== undefined) return waiter.refused(errors.Corrupt);
+    // A sole voter needs no ReadIndex round (KV-10), unless entries wait to be applied: one of them
+    // may promote another member, which may already have acknowledged it to a client.
+    const isCaughtUp = driver.applied >= driver.committed;
+    if (isCaughtUp && this.isPrimary && this.#isOnlyVoter()) return waiter.done();
+    driver.reads.add(waiter, driver.nowMs, isProbe, requester);
+    driver.wake();
+  }
+
+  /** This member leads and has applied the first entry of its term (RA-07). */
+  get isPrimary(): boolean {
+    const { driver, state } = this.#options;
+    return driver.isLeader && state.current.lessor.isPrimary;
+  }
+
+  #isOnlyVoter(): boolean {
+    const { voters } = this.#options.cluster;
+    return voters.length === 1 && voters[0] === this.#options.id;
+  }
+}

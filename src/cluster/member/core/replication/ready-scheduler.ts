@@ -1,0 +1,71 @@
+/**
+ * Schedules the Ready loop: at the end of the event-loop iteration, which gathers a batch, or
+ * sooner for a step of a single write (docs/design/replication.md).
+ *
+ * Invariant: passes never nest, and until `stop` every wake-up is followed by a pass.
+ */
+import { afterCallback } from "#base";
+import type { Timers } from "#io";
+import { READY_RUNS_MAX } from "../common/limits.ts";
+
+export interface ReadySchedulerOptions {
+  readonly timers: Timers;
+  /** One run of the Ready loop. Must not throw. */
+  readonly work: () => void;
+  /** Called after the last of a series of consecutive `work` calls. */
+  readonly ended: () => void;
+}
+
+export class ReadyScheduler {
+  readonly #options: ReadySchedulerOptions;
+  #isScheduled = false;
+  #isHurried = false;
+  /** There was a wake-up since the last `work` began. */
+  #hasWork = false;
+  #isStopped = false;
+
+  constructor(options: ReadySchedulerOptions) {
+    this.#options = options;
+  }
+
+  wake(): void {
+    this.#hasWork = true;
+    if (this.#isScheduled || this.#isStopped) return;
+    this.#isScheduled = true;
+    this.#options.timers.soon(this.#runPass);
+  }
+
+  /**
+   * Like `wake`, but runs the Ready loop right after the current callback. A second wake-up before
+   * then indicates load, so the run is deferred to the end of the event-loop iteration.
+   */
+  wakeNow(): void {
+    if (this.#isScheduled || this.#isHurried) return this.wake();
+    this.#hasWork = true;
+    this.#isHurried = true;
+    afterCallback(this.#runHurriedPass);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  readonly #runHurriedPass = (): void => {
+    this.#isHurried = false;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#runPass();
+  };
+
+  /** Wake-ups that `work` itself causes are handled in the same pass, up to a limit. */
+  readonly #runPass = (): void => {
+    for (let round = 0; round < READY_RUNS_MAX; round += 1) {
+      if (!this.#hasWork || this.#isStopped) break;
+      this.#hasWork = false;
+      this.#options.work();
+    }
+    this.#isScheduled = false;
+    if (this.#hasWork) this.wake();
+    this.#options.ended();
+  };
+}

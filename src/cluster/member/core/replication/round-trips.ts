@@ -1,0 +1,49 @@
+/** How far away a member's peers are, for its timers and windows (docs/design/replication.md). */
+import type { PeerNetwork } from "#io";
+import type { RawNode } from "#raft";
+import { COMMIT_NOTIFY_DELAY_MS, LOCAL_ROUND_TRIP_MS_MAX } from "../common/limits.ts";
+
+/** Times are 0 on a local network, and until they have been measured. */
+export interface RoundTrips {
+  /** Until a quorum of the connected voters has responded to this member. */
+  readonly quorumMs: number;
+  /** The longer of `quorumMs` and the round trip to the leader. A write takes up to twice this. */
+  readonly requestMs: number;
+  /** To the farthest connected member. */
+  readonly farthestMs: number;
+  /** The members that respond noticeably later than the nearest quorum. */
+  readonly distant: readonly bigint[];
+}
+
+export const LOCAL_ROUND_TRIPS: RoundTrips = {
+  quorumMs: 0,
+  requestMs: 0,
+  farthestMs: 0,
+  distant: [],
+};
+
+export function roundTripsOf(
+  { id: self, lead, tracker }: Pick<RawNode["raft"], "id" | "lead" | "tracker">,
+  network: Pick<PeerNetwork, "roundTripMs">,
+): RoundTrips {
+  const peers = tracker.ids.flatMap((id) => {
+    const ms = id === self ? undefined : network.roundTripMs?.(id);
+    return ms === undefined ? [] : [{ id, ms }];
+  });
+  if (peers.length === 0) return LOCAL_ROUND_TRIPS;
+  peers.sort((a, b) => a.ms - b.ms);
+  const needed = tracker.quorumSize - (tracker.isVoter(self) ? 1 : 0);
+  const nearest = peers.filter(({ id }) => tracker.isVoter(id)).slice(0, needed);
+  const quorumMs = nearest.at(-1)?.ms ?? 0;
+  const leaderMs = peers.find(({ id }) => id === lead)?.ms ?? 0;
+  return {
+    quorumMs: unlessLocal(quorumMs),
+    requestMs: unlessLocal(Math.max(quorumMs, leaderMs)),
+    farthestMs: unlessLocal(peers.at(-1)?.ms ?? 0),
+    distant: peers.filter(({ ms }) => ms > quorumMs + COMMIT_NOTIFY_DELAY_MS).map(({ id }) => id),
+  };
+}
+
+function unlessLocal(ms: number): number {
+  return ms <= LOCAL_ROUND_TRIP_MS_MAX ? 0 : Math.ceil(ms);
+}

@@ -1,0 +1,423 @@
+/**
+ * Sends a snapshot of the store to a follower that is too far behind or corrupt, and installs one
+ * that is received (Ongaro's thesis 5.1; RA-05, PE-04).
+ *
+ * A received snapshot is turned into a store beside the current one before Raft hears of it. When
+ * Raft accepts it, only a WAL record and two renames remain.
+ */
+import { type AppliedPoint, type Backend, META_DIGEST } from "#backend";
+import { errorText, exponentialBounds, Histogram } from "#base";
+import {
+  type DataDirectory,
+  encodeV2Store,
+  importStore,
+  installStore,
+  membershipIn,
+  openBboltSnapshot,
+  openSnapshotForEtcd,
+  openNativeSnapshot,
+  type SnapshotInbox,
+  type SnapshotName,
+  takeStore,
+} from "#datadir";
+import type {
+  Clock,
+  Disk,
+  Logger,
+  PeerNetwork,
+  SnapshotArrival,
+  SnapshotFormat,
+  SnapshotSource,
+  Timers,
+} from "#io";
+import { deleteQuotas } from "#quotas";
+import type { MaintenancePacer } from "#scheduler";
+import type { Wal } from "#wal";
+import {
+  type ConfState,
+  decodeStateDigest,
+  emptyRaftMessage,
+  type Message,
+  MessageType,
+  type Snapshot,
+  type SnapshotMetadata,
+} from "#wire";
+import { OLD_STORE_KEPT_MS } from "../common/limits.ts";
+import type { LocalStore } from "../store/local-store.ts";
+import { pacedSnapshot } from "./paced-snapshot.ts";
+import { type DamageReporter, reportingDamage } from "./report-damage.ts";
+import type { ClusterChanges } from "../cluster/cluster-changes.ts";
+import type { LogReleaser, SentSnapshot } from "../log/log-releaser.ts";
+import type { Driver } from "../replication/driver.ts";
+import type { StateRef } from "../store/state-ref.ts";
+import type { RaftStorage } from "../log/raft-storage.ts";
+
+/** Marks a MsgSnap that replaces only the store, and leaves the log alone. */
+const RESYNC = Buffer.from("resync", "latin1");
+
+class StoreNotWanted extends Error {
+  constructor() {
+    super("snapshot rejected: this member does not need a repair");
+  }
+}
+
+/** Keeps a corrupt or diverged state from spreading, and says when one needs replacing. */
+export interface IntegrityGate {
+  readonly isQuarantined: boolean;
+  /** This member's store is bad, and it would accept a peer's now. */
+  readonly wantsStore: boolean;
+  /** Resolves when the state at `index` may be sent to `to`; rejects if peers contradict it. */
+  attested(index: number, to: bigint): Promise<void>;
+  /** Resolves when the local log reaches `point`, so that applying can continue from there. */
+  reaches(point: AppliedPoint): Promise<void>;
+}
+
+export interface SnapshotsOptions extends DamageReporter {
+  readonly id: bigint;
+  readonly state: Pick<StateRef, "current" | "replace">;
+  readonly driver: Pick<
+    Driver,
+    "allApplied" | "committed" | "isInstalling" | "receive" | "snapshotSent" | "term"
+  >;
+  readonly network: Pick<PeerNetwork, "isHoldfast" | "sendSnapshot" | "takesStores">;
+  readonly changes: Pick<ClusterChanges, "confState" | "confStateAt">;
+  /** Keeps the log from being released while a snapshot is in flight. */
+  readonly logHold: Pick<LogReleaser, "hold" | "unhold">;
+  readonly pacer: MaintenancePacer;
+  readonly integrity: IntegrityGate;
+  readonly inbox: SnapshotInbox;
+  readonly disk: Disk;
+  readonly paths: DataDirectory;
+  readonly wal: Wal;
+  readonly storage: RaftStorage;
+  /** `isChecked` skips verifying the pages, for a store that was just open under another path. */
+  readonly openBackend: (
+    directory: string,
+    how?: { readonly isChecked: boolean },
+  ) => Promise<Backend>;
+  readonly openStore: (backend: Backend) => Promise<LocalStore>;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export class Snapshots {
+  /** Time from receiving the first byte of a snapshot until its file is complete. */
+  readonly saveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
+  readonly #options: SnapshotsOptions;
+  /** Members with a snapshot in flight. It is undefined while it is being opened. */
+  readonly #sending = new Map<bigint, SentSnapshot | undefined>();
+  #arrivingCount = 0;
+  /** A received snapshot is being imported, or waits for Raft to install it. */
+  #isTaken = false;
+  #installing: Promise<void> | undefined;
+  /** Set while the store is being replaced. */
+  #swapping: Promise<void> | undefined;
+  /** Replaced stores whose reads may still be under way. */
+  readonly #replaced = new Set<LocalStore>();
+  /** Outgoing snapshots that are being opened. */
+  readonly #preparing = new Set<Promise<void>>();
+  /** Members whose last transfer failed. They get the bbolt format on the next attempt. */
+  readonly #bboltNext = new Set<bigint>();
+  #isClosed = false;
+
+  constructor(options: SnapshotsOptions) {
+    this.#options = options;
+  }
+
+  get isInstalling(): boolean {
+    return this.#installing !== undefined;
+  }
+
+  /** A snapshot is being received or installed. */
+  get isArriving(): boolean {
+    return this.#arrivingCount > 0 || this.#isTaken;
+  }
+
+  /** Reads of a store that was replaced may still be under way. */
+  get isOldStoreRead(): boolean {
+    return this.#replaced.size > 0;
+  }
+
+  /* Sending */
+
+  /** Sends at most one snapshot per member at a time: the network would refuse a second. */
+  send(message: Message): void {
+    const { to } = message;
+    if (this.#sending.has(to)) {
+      const { driver, timers } = this.#options;
+      timers.soon(() => driver.snapshotSent(to, true));
+      return;
+    }
+    const sent = this.#send(message).finally(() => this.#preparing.delete(sent));
+    this.#preparing.add(sent);
+  }
+
+  /**
+   * Sends a snapshot to a member whose log is intact but whose store is not. Raft considers that
+   * member up to date, so it is not involved.
+   */
+  resync(to: bigint): void {
+    const { id, driver } = this.#options;
+    const message = { ...emptyRaftMessage(), type: MessageType.SNAP, from: id, to };
+    this.send({ ...message, term: driver.term, context: RESYNC });
+  }
+
+  /** The snapshot may be newer than the one Raft asked for; the message is updated to match. */
+  async #send(message: Message): Promise<void> {
+    const { state, driver, network, changes, logHold, integrity } = this.#options;
+    const { logger, pacer } = this.#options;
+    const { to, context } = message;
+    this.#sending.set(to, undefined);
+    logHold.hold();
+    try {
+      // etcd up to 3.6 reads the membership from here, so it must match the snapshot.
+      const v2Store = (): Buffer => encodeV2Store(membershipIn(state.current.backend));
+      const data = v2Store();
+      const opened = await reportingDamage(this.#options, () => this.#openSource(to));
+      const { snapshot: source, applied } = opened;
+      try {
+        if (!this.#isClosed && source.format !== "store" && !data.equals(v2Store())) {
+          throw new Error("the membership changed meanwhile; it will be created again");
+        }
+        if (!this.#isClosed) await integrity.attested(applied.index, to);
+      } catch (error) {
+        source.close();
+        throw error;
+      }
+      if (this.#isClosed) return source.close();
+      const metadata = { ...applied, confState: changes.confStateAt(applied.index) };
+      const snapshot = { data, metadata };
+      const digest = state.current.chain.at(applied.index);
+      const named = digest === undefined ? message : { ...message, digest };
+      const isResync = context.equals(RESYNC);
+      const sent = isResync ? pacedSnapshot(source, pacer.begin()) : source;
+      this.#sending.set(to, { to, index: applied.index, sizeBytes: source.sizeBytes });
+      network.sendSnapshot({ ...named, snapshot }, sent);
+    } catch (error) {
+      logger.error("failed to create a snapshot of the store", {
+        error: errorText(error),
+      });
+      this.sent(to, true);
+      driver.snapshotSent(to, true);
+    }
+  }
+
+  /** Opens the store file with its key index if the receiver takes that format, else bbolt. */
+  async #openSource(to: bigint): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
+    const { state, network, disk, paths, timers } = this.#options;
+    const { backend, checkpointer } = state.current;
+    const isCompressed = backend.compression !== "none";
+    if (!this.#bboltNext.has(to) && network.takesStores?.(to, isCompressed) === true) {
+      await checkpointer.refresh();
+      const opened = await openNativeSnapshot({ backend, disk, directory: paths.store });
+      if (opened !== undefined) return opened;
+    }
+    return (network.isHoldfast(to) ? openBboltSnapshot : openSnapshotForEtcd)({ backend, timers });
+  }
+
+  /** The transfer ended, successfully or not. */
+  sent(to: bigint, isFailure: boolean): void {
+    if (isFailure && !this.#bboltNext.has(to)) this.#bboltNext.add(to);
+    else this.#bboltNext.delete(to);
+    const delivered = isFailure ? undefined : this.#sending.get(to);
+    if (this.#sending.delete(to)) this.#options.logHold.unhold(delivered);
+  }
+
+  /* Receiving */
+
+  offset(name: SnapshotName): Promise<number> {
+    return this.#options.inbox.offset(name);
+  }
+
+  async receive(arrival: SnapshotArrival): Promise<void> {
+    this.#arrivingCount += 1;
+    try {
+      await this.#receive(arrival);
+    } catch (error) {
+      this.#options.logger.warn("failed to receive a snapshot; the sender may retry", {
+        error: errorText(error),
+      });
+      throw error;
+    } finally {
+      this.#arrivingCount -= 1;
+    }
+  }
+
+  async #receive(arrival: SnapshotArrival): Promise<void> {
+    const isResync = arrival.message.context.equals(RESYNC);
+    const { wantsStore } = this.#options.integrity;
+    // Accept even an unrequested replacement store once unapplied entries fill the memory limit, or
+    // this member would stop acknowledging entries.
+    if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
+    const { inbox } = this.#options;
+    const { message, format = "bbolt" } = arrival;
+    const metadata = message.snapshot?.metadata;
+    if (metadata === undefined) throw new Error("a snapshot message without a snapshot");
+    const { index, term } = metadata;
+    const startMs = this.#options.clock.monotonicMs();
+    const path = await inbox.receive({
+      from: message.from,
+      index,
+      term,
+      format,
+      // A store received for a repair is read in full at once, so keep it in the OS page cache.
+      isCold: arrival.isCold === true && !isResync,
+      offset: arrival.offset,
+      chunks: arrival.chunks,
+      checksum: () => arrival.checksum(),
+    });
+    this.saveSeconds.observe((this.#options.clock.monotonicMs() - startMs) / 1000);
+    try {
+      // There is only one directory for an incoming store.
+      if (this.#isTaken) throw new Error("another snapshot is being installed");
+      await this.#importAndOffer({ path, format }, message, metadata);
+    } finally {
+      await inbox.remove(path);
+    }
+  }
+
+  async #importAndOffer(
+    file: { readonly path: string; readonly format: SnapshotFormat },
+    message: Message,
+    metadata: SnapshotMetadata,
+  ): Promise<void> {
+    const { driver, disk, paths } = this.#options;
+    this.#isTaken = true;
+    try {
+      await this.#import(file, message, metadata);
+      const isResync = message.context.equals(RESYNC);
+      // A full in-memory log cannot reach the snapshot's index, so let Raft install the snapshot.
+      const isBeyondLog = this.#options.storage.isFull && metadata.index > driver.committed;
+      if (!isResync || isBeyondLog) driver.receive(message);
+      if (driver.isInstalling(metadata.index)) return;
+      if (isResync) await this.#replace(message, metadata);
+      // Raft has no use for it, and it is as large as the store.
+      else await disk.remove(paths.incoming);
+    } finally {
+      // Allow the next snapshot to be received, unless Raft is still installing this one.
+      if (!driver.isInstalling(metadata.index)) this.#isTaken = false;
+    }
+  }
+
+  /** Replaces the store and keeps the log. Entries that the new store covers are skipped. */
+  async #replace(message: Message, point: AppliedPoint): Promise<void> {
+    const { state, driver, changes, integrity, logger } = this.#options;
+    if (message.term < driver.term) throw new Error("the sender is no longer the leader");
+    await integrity.reaches(point);
+    const { index } = state.current.backend.applied;
+    if (point.index < index)
+      throw new Error(`the snapshot's index ${point.index} is below the applied index ${index}`);
+    // Check again after the wait: a store that is healthy again is not replaced.
+    if (!integrity.wantsStore || this.#isClosed) throw new StoreNotWanted();
+    await this.#swap(() => changes.confState, { keepsReplaced: true });
+    logger.info("replaced the store with a peer's snapshot", {
+      index: point.index,
+      revision: state.current.store.currentRevision,
+    });
+  }
+
+  async #import(
+    { path, format }: { readonly path: string; readonly format: SnapshotFormat },
+    { digest, context, from }: Message,
+    { index, term }: SnapshotMetadata,
+  ): Promise<void> {
+    const { disk, timers, paths, openBackend, logger } = this.#options;
+    const point = { index, term };
+    logger.info("installing a snapshot", { ...point, format, path });
+    const options = { disk, snapshotPath: path, directory: paths.incoming, openBackend, point };
+    if (format === "bbolt") {
+      // An etcd cluster restored from a Holdfast snapshot has quota rows, but ignores them.
+      const finish = (backend: Backend): void => {
+        const isOurs = decodeStateDigest(backend.get("meta", META_DIGEST))?.index === index;
+        if (!isOurs && !this.#options.network.isHoldfast(from)) deleteQuotas(backend);
+      };
+      await importStore({ ...options, timers, finish });
+    } else {
+      const yieldToLoop = (): Promise<void> => new Promise((resolve) => timers.soon(resolve));
+      const areRecordsChecked = context.equals(RESYNC);
+      await takeStore({ ...options, yieldToLoop, digest, areRecordsChecked });
+    }
+  }
+
+  /** Installs a snapshot that Raft has accepted, discarding the log before it. */
+  install(snapshot: Snapshot): Promise<void> {
+    this.#installing = this.#install(snapshot.metadata).finally(() => {
+      this.#installing = undefined;
+      this.#isTaken = false;
+    });
+    return this.#installing;
+  }
+
+  async #install(metadata: SnapshotMetadata): Promise<void> {
+    const { state, driver, integrity, wal, storage, logger } = this.#options;
+    const { index, term, confState } = metadata;
+    await wal.installSnapshot({ index, term, confState });
+    await driver.allApplied(() => integrity.isQuarantined);
+    const confStateOf = (local: LocalStore): ConfState => {
+      if (local.machine.confState() === undefined) local.machine.putConfState(confState);
+      storage.installSnapshot({ index, term });
+      return confState;
+    };
+    await this.#swap(confStateOf, { keepsReplaced: integrity.isQuarantined });
+    logger.info("applied snapshot", {
+      index,
+      term,
+      revision: state.current.store.currentRevision,
+    });
+  }
+
+  /** Replaces the current store with the imported one. The old store is closed later. */
+  #swap(
+    confStateOf: (local: LocalStore) => ConfState,
+    how: { readonly keepsReplaced: boolean },
+  ): Promise<void> {
+    this.#swapping = this.#swapNow(confStateOf, how).finally(() => {
+      this.#swapping = undefined;
+    });
+    return this.#swapping;
+  }
+
+  async #swapNow(
+    confStateOf: (local: LocalStore) => ConfState,
+    how: { readonly keepsReplaced: boolean },
+  ): Promise<void> {
+    const { state, disk, paths, openBackend, openStore } = this.#options;
+    const old = state.current;
+    await old.retire();
+    await installStore({ disk, paths }, how);
+    const backend = await openBackend(paths.store, { isChecked: true });
+    const local = await openStore(backend);
+    state.replace(local, confStateOf(local));
+    this.#dropLater(old);
+  }
+
+  /**
+   * Resolves when the store is not being replaced. During a replacement, the store's directory name
+   * already refers to the new store.
+   */
+  async swapped(): Promise<void> {
+    while (this.#swapping !== undefined) await this.#swapping;
+  }
+
+  #dropLater(old: LocalStore): void {
+    this.#replaced.add(old);
+    this.#options.timers.after(OLD_STORE_KEPT_MS, () => {
+      if (!this.#replaced.delete(old)) return;
+      old.drop().catch((error: unknown) => {
+        const text = errorText(error);
+        this.#options.logger.warn("cannot close a store that was replaced", { error: text });
+      });
+    });
+  }
+
+  /** Await this before closing the store, since snapshots being opened still read from it. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.#preparing);
+    await this.#installing?.catch(() => undefined);
+    await this.#swapping?.catch(() => undefined);
+    for (const old of this.#replaced) await old.drop();
+    this.#replaced.clear();
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Keeps the key index checkpoint fresh, so that the next start need not read every record. Checks
+ * every few seconds, and writes one when a restart would have much to read.
+ */
+import { errorText } from "#base";
+import type { CheckpointingStore } from "#mvcc";
+import type { Clock, Logger, Timer, Timers } from "#io";
+import { dutyCycle } from "./duty-cycle.ts";
+import { CHECKPOINT_CHECK_MS } from "../common/limits.ts";
+
+export interface IndexCheckpointerOptions {
+  readonly store: CheckpointingStore;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+/** Why a checkpoint is written. Before a snapshot ("member") or shutdown, it is not throttled. */
+type Trigger = "routine" | "member" | "stop";
+
+export class IndexCheckpointer {
+  readonly #options: IndexCheckpointerOptions;
+  readonly #timer: Timer;
+  #running: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(options: IndexCheckpointerOptions) {
+    this.#options = options;
+    this.#timer = options.timers.every(CHECKPOINT_CHECK_MS, () => this.#check("routine"));
+  }
+
+  /**
+   * Call it before sending the store to a member. Resolves when the checkpoint is nearly up to
+   * date, or cannot be written. Never rejects.
+   */
+  refresh(): Promise<void> {
+    return this.#writeDue("member");
+  }
+
+  /** Writes a final checkpoint if one is due. */
+  async close(): Promise<void> {
+    this.#timer.cancel();
+    await this.#writeDue("stop");
+    await this.stop();
+  }
+
+  /** Waits for the running write, and starts no more. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer.cancel();
+    await this.#running;
+  }
+
+  /** Waits for the running write, then writes a checkpoint if one is still due. */
+  async #writeDue(trigger: Trigger): Promise<void> {
+    await this.#running;
+    this.#check(trigger);
+    await this.#running;
+  }
+
+  #check(trigger: Trigger): void {
+    if (
+      this.#isStopped ||
+      this.#running !== undefined ||
+      !this.#options.store.isCheckpointDue(trigger !== "routine")
+    )
+      return;
+    this.#running = this.#write(trigger).finally(() => {
+      this.#running = undefined;
+    });
+  }
+
+  /** A start without a checkpoint is only slower, so a failure is logged and retried later. */
+  async #write(trigger: Trigger): Promise<void> {
+    const { store, clock, timers } = this.#options;
+    try {
+      await store.checkpoint(trigger === "routine" ? dutyCycle(clock, timers) : undefined);
+    } catch (error) {
+      this.#options.logger.warn("failed to write the key index checkpoint", {
+        error: errorText(error),
+      });
+    }
+  }
+}

@@ -1,0 +1,375 @@
+/**
+ * A member's copy of the replicated state: the MVCC store, state machine, leases and alarms, with
+ * the workers that commit and compact it. One object, because a snapshot replaces all of it.
+ */
+import { type AlarmSet, openAlarms } from "#alarm";
+import {
+  type ApplyOutcome,
+  type ApplySettings,
+  createMachine,
+  DEFAULT_APPLY_SETTINGS,
+  executeRange,
+  type Machine,
+  type ReadTxnOutcome,
+  startReadTxn,
+} from "#apply";
+import type { AppliedPoint, Backend, CommitInterval } from "#backend";
+import { type Key, type Sliced, type SlicedTask, type Wait, withinBudget } from "#base";
+import { UnresolvedMismatches, type EffectLog, type StateChain } from "#integrity";
+import { type EtcdError, errors } from "#errors";
+import { type Lessor, openLessor } from "#lease";
+import {
+  type CheckpointingStore,
+  type HashOutcome,
+  openStore,
+  type RangeCursor,
+  type RangeQuery,
+} from "#mvcc";
+import type { Clock, Disk, Logger, Timers } from "#io";
+import type { MaintenancePacer } from "#scheduler";
+import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
+import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
+import { CommitPacer } from "./commit-pacer.ts";
+import { IndexCheckpointer } from "./index-checkpointer.ts";
+import { BackendQuota } from "./backend-quota.ts";
+import { CompactionWorker } from "./compaction-worker.ts";
+import type { MemoryBudgets } from "../common/budgets.ts";
+import { hashStore } from "./store-snapshot.ts";
+
+/** A key in the `local` table, which snapshots do not carry to other members. */
+const REPLACEMENT_KEY = Buffer.from("cure");
+
+/** V8 heap set aside for each lease, and for each key in a response. */
+export const HEAP_BYTES_PER_OBJECT = 768;
+
+/**
+ * Leases may take this share of the state's budget, and more until the state as a whole reaches the
+ * second. `health` has warned by then.
+ */
+const LEASE_SHARE = 0.25;
+const STATE_SHARE_FOR_LEASES = 0.85;
+
+export interface LocalStoreOptions {
+  readonly directory: string;
+  /** Called after a defragmentation, which may have changed the format of the store. */
+  readonly onRewritten?: () => Promise<void>;
+  readonly settings: {
+    readonly quotaBytes: number;
+    readonly commitInterval: CommitInterval;
+    readonly compactStepRecords: number;
+    readonly compactRestMs: number;
+    readonly heapLimitBytes?: number;
+    readonly memory?: Pick<MemoryBudgets, "heap" | "response" | "state"> | undefined;
+    readonly applySliceUnits?: number;
+  };
+  readonly maintenancePacer: MaintenancePacer;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export interface StoreListener {
+  /** Everything applied up to `point` is on stable storage. */
+  durable(point: AppliedPoint): void;
+  /** A commit or a compaction failed. */
+  failed(error: Error): void;
+}
+
+export class LocalStore {
+  /** The running digest of all applied entries' effects. */
+  readonly chain: StateChain;
+  /** The rows that the most recent entries wrote or deleted, for divergence reports. */
+  readonly effects: EffectLog;
+  /** Members whose digests contradict this state. */
+  readonly unresolvedMismatches: UnresolvedMismatches;
+  readonly backend: Backend;
+  readonly store: CheckpointingStore;
+  readonly lessor: Lessor;
+  readonly alarmSet: AlarmSet;
+  readonly machine: Machine;
+  readonly quota: BackendQuota;
+  readonly pacer: CommitPacer;
+  readonly compactionWorker: CompactionWorker;
+  readonly checkpointer: IndexCheckpointer;
+  /** Most leases, and most keys in one response, that the V8 heap has space for. */
+  readonly #objectsMax: number;
+  readonly #options: LocalStoreOptions;
+  readonly #atomic: AtomicEntryBackend;
+  readonly #applySettings: ApplySettings;
+  #listener: StoreListener | undefined;
+  /** A failure from before `listen` was called. */
+  #earlyFailure: Error | undefined;
+  #defragmenting: Promise<void> | undefined;
+  #isReplacementStore: boolean;
+  /** One client's HashKV has already been allowed to delay the current compaction. */
+  #hasLetHash = false;
+
+  /** Opens the store in `inner`, and takes ownership of it. */
+  static async open(inner: Backend, options: LocalStoreOptions): Promise<LocalStore> {
+    const backend = new AtomicEntryBackend(inner);
+    const lessor = openLessor(backend);
+    const { timers, disk, directory, logger } = options;
+    const store = await openStore(backend, {
+      yieldToLoop: () => new Promise((resolve) => timers.soon(resolve)),
+      checkpoint: { disk, directory },
+      logger,
+    });
+    return new LocalStore(backend, store, lessor, options);
+  }
+
+  private constructor(
+    backend: AtomicEntryBackend,
+    store: CheckpointingStore,
+    lessor: Lessor,
+    options: LocalStoreOptions,
+  ) {
+    const { timers, clock, logger, settings } = options;
+    const onFatal = (error: Error): void => this.#failed(error);
+    this.#options = options;
+    this.backend = backend;
+    this.#atomic = backend;
+    const { heapLimitBytes = Number.POSITIVE_INFINITY, memory } = settings;
+    this.#objectsMax = Math.floor(
+      withinBudget(heapLimitBytes, memory?.heap) / HEAP_BYTES_PER_OBJECT,
+    );
+    this.#applySettings = {
+      ...DEFAULT_APPLY_SETTINGS,
+      sliceUnits: settings.applySliceUnits ?? DEFAULT_APPLY_SETTINGS.sliceUnits,
+      bytesMax: withinBudget(DEFAULT_APPLY_SETTINGS.bytesMax, memory?.response),
+      recordsMax: this.#objectsMax,
+    };
+    this.#isReplacementStore = backend.get("local", REPLACEMENT_KEY) !== undefined;
+    this.chain = backend.chain;
+    this.effects = backend.effects;
+    this.unresolvedMismatches = new UnresolvedMismatches(backend, () => void this.pacer.flush());
+    this.store = store;
+    this.lessor = lessor;
+    this.alarmSet = openAlarms(backend);
+    this.machine = createMachine({
+      backend,
+      store,
+      lessor,
+      alarms: this.alarmSet,
+      settings: this.#applySettings,
+    });
+    this.quota = new BackendQuota(
+      backend,
+      settings.quotaBytes,
+      () => store.keptTombstones.keyBytes,
+    );
+    this.pacer = new CommitPacer({
+      backend,
+      interval: settings.commitInterval,
+      timers,
+      clock,
+      onDurable: (point) => this.#listener?.durable(point),
+      onFatal,
+    });
+    this.compactionWorker = new CompactionWorker({
+      store,
+      backend,
+      flush: () => this.pacer.flush(),
+      clock: options.clock,
+      pacer: options.maintenancePacer,
+      stepRecords: settings.compactStepRecords,
+      restMs: settings.compactRestMs,
+      onFatal,
+      onFinished: () => {
+        this.#hasLetHash = false;
+        logger.info("finished scheduled compaction", {
+          "compact-revision": store.compactRevision,
+        });
+      },
+    });
+    this.checkpointer = new IndexCheckpointer({ store, clock, timers, logger });
+  }
+
+  /** The store is opened before the member that owns it, so the listener comes later. */
+  listen(listener: StoreListener): void {
+    this.#listener = listener;
+    const failure = this.#earlyFailure;
+    if (failure !== undefined) this.#options.timers.soon(() => listener.failed(failure));
+  }
+
+  #failed(error: Error): void {
+    if (this.#listener === undefined) this.#earlyFailure ??= error;
+    else this.#listener.failed(error);
+  }
+
+  /**
+   * This store replaced a corrupt or diverged one, whose alarm may not be cleared yet. Persisted,
+   * so that a restart in between does not replace a healthy store again.
+   */
+  get isReplacementStore(): boolean {
+    return this.#isReplacementStore;
+  }
+
+  set isReplacementStore(isReplacementStore: boolean) {
+    if (isReplacementStore === this.#isReplacementStore) return;
+    this.#isReplacementStore = isReplacementStore;
+    if (isReplacementStore) {
+      this.backend.put("local", REPLACEMENT_KEY, Buffer.from("1"));
+      // Commit this flag now, since the member may restart before the next periodic commit.
+      void this.pacer.flush();
+    } else {
+      this.backend.delete("local", REPLACEMENT_KEY);
+    }
+  }
+
+  /**
+   * Applies the rest of a large entry in steps, with no backend commit in between. If the entry
+   * does not finish, the store stops writing, and a restart applies the entry again from the log.
+   */
+  *atomically(entry: SlicedTask<ApplyOutcome>): Sliced<ApplyOutcome> {
+    let outcome: ApplyOutcome | undefined;
+    this.#atomic.holdCommits();
+    try {
+      while (outcome === undefined) {
+        yield entry.wait;
+        outcome = entry.step();
+      }
+      return outcome;
+    } finally {
+      if (outcome === undefined) this.abandon();
+      else this.#atomic.releaseCommits();
+    }
+  }
+
+  /** The memory that cannot be shed: that of the key index, leases and v2 keys. */
+  get stateBytes(): number {
+    const { store, lessor, machine } = this;
+    const indexBytes = store.stats.indexBytes - store.keptTombstones.indexBytes;
+    return indexBytes + lessor.size * HEAP_BYTES_PER_OBJECT + machine.v2.sizeBytes;
+  }
+
+  /**
+   * Leases leave part of the state's budget to keys, so a client that leaks them makes grants fail,
+   * and does not raise NOSPACE for every write.
+   */
+  get hasLeaseCapacity(): boolean {
+    const { size } = this.lessor;
+    const budgetBytes = this.#options.settings.memory?.state;
+    if (size >= this.#objectsMax) return false;
+    if (budgetBytes === undefined) return true;
+    const leaseBytes = size * HEAP_BYTES_PER_OBJECT;
+    return (
+      leaseBytes < budgetBytes * LEASE_SHARE ||
+      this.stateBytes < budgetBytes * STATE_SHARE_FOR_LEASES
+    );
+  }
+
+  /** Undefined if the lease has too many keys for one response. */
+  leasedKeys(lease: bigint): Key[] | undefined {
+    return this.store.leasedKeys(lease, this.#objectsMax);
+  }
+
+  prepareRange(request: RangeRequest): Wait {
+    const { store } = this;
+    if (request.rangeEnd !== "") return store.prepareCount(request);
+    return store.isCold && !request.countOnly ? store.prefetchKeys([request]) : undefined;
+  }
+
+  range(request: RangeRequest): RangeResponse | EtcdError {
+    const { store } = this;
+    return executeRange(store, request, store.currentRevision);
+  }
+
+  openRange(query: RangeQuery): RangeCursor | EtcdError {
+    const cursor = this.store.openRange(query);
+    if (cursor === "compacted") return errors.Compacted;
+    if (cursor === "future") return errors.FutureRev;
+    return cursor;
+  }
+
+  readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+    return startReadTxn(this.store, request, this.#applySettings);
+  }
+
+  /** The hash of all tables, as etcd's Hash (MA-05). */
+  async hash(): Promise<number> {
+    await this.pacer.flush();
+    return hashStore(this.backend, this.#options.timers);
+  }
+
+  /** Computes HashKV. Client calls, which pass no `rest` throttle, may wait for a compaction. */
+  async hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
+    if (rest === undefined && this.store.isCompacting) {
+      // Compaction waits for running hashes, so admit only one new hash per compaction.
+      if (this.#hasLetHash) await this.compactionWorker.finished();
+      else this.#hasLetHash = true;
+    }
+    const outcome = await this.store.hashKv(revision, rest);
+    if (outcome === "compacted") return errors.Compacted;
+    if (outcome === "future") return errors.FutureRev;
+    return outcome;
+  }
+
+  defragment(): Promise<void> {
+    this.#defragmenting ??= this.#defragment().finally(() => {
+      this.#defragmenting = undefined;
+    });
+    return this.#defragmenting;
+  }
+
+  get isDefragmenting(): boolean {
+    return this.#defragmenting !== undefined;
+  }
+
+  async #defragment(): Promise<void> {
+    const before = this.backend.sizeBytes();
+    await this.pacer.flush();
+    await this.backend.defragment();
+    await this.#options.onRewritten?.();
+    const after = this.backend.sizeBytes();
+    this.#options.logger.info("finished defragmenting", {
+      "size-before-bytes": before.total,
+      "size-after-bytes": after.total,
+    });
+  }
+
+  /** Resolves when the deletions of all compactions are done and on disk (CP-02). */
+  async compactionFinished(): Promise<void> {
+    await this.compactionWorker.finished();
+    await this.pacer.flush();
+  }
+
+  /** Flushes and closes the store. With `hasFailed`, closes it without flushing. */
+  async close(hasFailed: boolean): Promise<void> {
+    if (hasFailed) await this.retire();
+    else {
+      this.compactionWorker.close();
+      await this.checkpointer.close();
+      await this.pacer.close();
+    }
+    await this.backend.close();
+  }
+
+  /**
+   * Stops all writes after an entry failed midway, so that a restart finds the state before that
+   * entry. Reads continue until this store is replaced.
+   */
+  abandon(): void {
+    this.backend.abandon();
+    this.compactionWorker.close();
+    void this.checkpointer.stop();
+  }
+
+  /**
+   * Prepares for replacement: once this resolves, nothing more is written. Running reads continue
+   * until `drop`.
+   */
+  async retire(): Promise<void> {
+    this.compactionWorker.close();
+    while (this.#atomic.entryEnd !== undefined) await this.#atomic.entryEnd;
+    await this.checkpointer.stop();
+    // A failure is reported to the caller of `defragment`.
+    await this.#defragmenting?.catch(() => undefined);
+    await this.pacer.stop();
+  }
+
+  /** Closes a store that has been replaced. */
+  drop(): Promise<void> {
+    return this.backend.close();
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Exports a consistent view of the whole store, as a bbolt file (MA-07) or as etcd's hash (MA-05).
+ */
+import { type Backend, type ReadView, TABLES, type Table } from "#backend";
+import type { Digests, Timers } from "#io";
+import { openBboltSnapshot } from "#datadir";
+import { type BucketRow, type BucketSource, hashBuckets } from "#snapshot";
+import type { SnapshotStream } from "../common/types.ts";
+
+/** Size of one message of the Snapshot RPC, as in etcd. */
+const CHUNK_BYTES = 32 * 1024;
+const SLICE_ROWS = 512;
+const SLICE_BYTES = 256 * 1024;
+const NOTHING = Buffer.alloc(0);
+const ZERO = Buffer.alloc(1);
+
+export interface SnapshotOptions {
+  readonly backend: Backend;
+  readonly timers: Timers;
+  readonly digests: Digests;
+  /** The storage version reported in each SnapshotResponse. */
+  readonly version: string;
+}
+
+/** The store's view stays open until the iteration finishes or is abandoned. */
+export function openSnapshot(options: SnapshotOptions): SnapshotStream {
+  return { version: options.version, chunks: chunksOf(options) };
+}
+
+async function* chunksOf(options: SnapshotOptions): SnapshotStream["chunks"] {
+  const { snapshot } = await openBboltSnapshot(options);
+  const hash = options.digests.sha256();
+  let remainingBytes = snapshot.sizeBytes;
+  try {
+    for await (const chunk of snapshot.read(0)) {
+      hash.update(chunk);
+      for (let lo = 0; lo < chunk.length; lo += CHUNK_BYTES) {
+        const blob = chunk.subarray(lo, lo + CHUNK_BYTES);
+        remainingBytes -= blob.length;
+        yield { remainingBytes, blob };
+      }
+    }
+    yield { remainingBytes: 0, blob: hash.digest() };
+  } finally {
+    snapshot.close();
+  }
+}
+
+export async function hashStore(backend: Backend, timers: Timers): Promise<number> {
+  const view = backend.openReadView();
+  try {
+    return await hashBuckets(bucketsOf(backend, view, timers));
+  } finally {
+    view.close();
+  }
+}
+
+function bucketsOf(backend: Backend, view: ReadView, timers: Timers): BucketSource[] {
+  const byName = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
+  return byName.map((table) => ({ name: table, open: () => rowsOf(backend, view, table, timers) }));
+}
+
+function rowsOf(backend: Backend, view: ReadView, table: Table, timers: Timers) {
+  let lo: Buffer | undefined = NOTHING;
+  const next = async (): Promise<BucketRow[] | undefined> => {
+    if (lo === undefined) return undefined;
+    await new Promise<void>((resolve) => timers.soon(resolve));
+    if (table === "key") await backend.prefetchScan(lo, SLICE_ROWS, SLICE_BYTES);
+    const rows = view.scan(table, lo, undefined, SLICE_ROWS, SLICE_BYTES);
+    const last = rows.at(-1);
+    lo = last === undefined ? undefined : Buffer.concat([last.key, ZERO]);
+    return last === undefined ? undefined : rows;
+  };
+  return { next };
+}

@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ANONYMOUS, applyAuthRequest, AuthStore } from "#auth";
+import { MemoryBackend } from "#fakes/memory-backend";
+import { errors } from "#errors";
+import { systemDigests, systemEntropy } from "#host";
+import { ManualTime, plainHasher } from "#fakes";
+import type { AuthRequest } from "#wire";
+import type { FeatureObstacle } from "../../core/common/types.ts";
+import { AuthService, type AuthServiceOptions } from "./auth-service.ts";
+import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
+
+const never = (): boolean => false;
+
+/** Sets up member 1 of two. Each proposal runs `world.beforeApply` and is then applied at once. */
+function setUp() {
+  const world = { obstacles: [] as FeatureObstacle[], nowMs: 0, beforeApply: () => {} };
+  const members = () => [1n, 2n].map((id) => ({ id, name: `m${id}` }));
+  const machine = { auth: new AuthStore(new MemoryBackend()), appliedIndex: 0, members };
+  let replaced = (_replacement: unknown): void => {};
+  const apply = (request: AuthRequest) => {
+    machine.appliedIndex += 1;
+    const error = applyAuthRequest(machine.auth, request);
+    if (error === undefined) service.applied(request, machine.appliedIndex);
+    return error;
+  };
+  const service: AuthService = new AuthService({
+    id: 1n,
+    auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 1_000 },
+    state: {
+      current: { machine },
+      onReplaced: (listener: typeof replaced) => void (replaced = listener),
+    },
+    driver: world,
+    proposer: {
+      propose: (
+        { auth }: { auth: AuthRequest },
+        waiter: { done(r: unknown): void; refused(e: unknown): void },
+      ) => {
+        world.beforeApply();
+        const error = apply(auth);
+        if (error === undefined) waiter.done({ kind: "auth", index: machine.appliedIndex });
+        else waiter.refused(error);
+      },
+    },
+    barrier: { readIndex: (waiter: { done(): void }) => waiter.done() },
+    features: { obstacles: () => world.obstacles },
+    clock: new ManualTime(),
+    digests: systemDigests,
+    entropy: systemEntropy,
+    logger: { info() {}, warn() {} },
+  } as unknown as AuthServiceOptions);
+  const password = async (text: string) => ({
+    name: "root",
+    password: "",
+    hashedPassword: (await service.hashPassword(text)).toString("base64"),
+  });
+  const enable = async () => {
+    apply({ type: "userAdd", ...(await password("pw")), options: undefined });
+    apply({ type: "userGrantRole", user: "root", role: "root" });
+    apply({ type: "enable" });
+  };
+  const replace = (auth: AuthStore) => {
+    const previous = { machine: { ...machine } };
+    machine.auth = auth;
+    replaced({ previous });
+  };
+  return { world, service, apply, password, enable, replace };
+}
+
+test("AuthService: proposes no change while a member lacks support for authentication, or was never reached", async () => {
+  const { world, service } = setUp();
+  const addRole = (name: string) => service.change({ type: "roleAdd", name }, ANONYMOUS);
+  const obstacle = { id: 2n, name: "m2" };
+  world.obstacles = [{ ...obstacle, release: { version: "0.1.0", features: [] } }];
+  await assert.rejects(
+    service.change({ type: "enable" }, ANONYMOUS),
+    /m2 \(2\) runs a Holdfast without/,
+  );
+  world.obstacles = [{ ...obstacle, release: undefined }];
+  await assert.rejects(addRole("a"), /m2 \(2\) has not been reached/);
+  world.obstacles = [];
+  await addRole("a");
+  // etcd has authentication without announcing it.
+  world.obstacles = [{ ...obstacle, release: { version: "", features: [] } }];
+  await addRole("b");
+  assert.deepEqual(service.store.roleNames(), ["a", "b"]);
+});
+
+test("AuthService: a simple token stays valid while it is used, and expires when unused (AR-01)", async () => {
+  const { world, service, enable } = setUp();
+  await enable();
+  const token = await service.login("root", "pw", never);
+  assert.match(token, /^[a-zA-Z]{16}\.3$/);
+  const users = [900, 1_800, 2_900].map(
+    (nowMs) => ((world.nowMs = nowMs), service.callerOf(token, "client")?.username),
+  );
+  assert.deepEqual(users, ["root", "root", undefined]);
+});
+
+test("AuthService: a login gets no token if the password changes while it is in progress", async () => {
+  const { world, service, apply, password, enable } = setUp();
+  await enable();
+  const changed = await password("new");
+  world.beforeApply = () => void apply({ type: "userChangePassword", ...changed });
+  await assert.rejects(service.login("root", "pw", never), errors.AuthFailed);
+});
+
+test("AuthService: a snapshot with a new password invalidates old tokens, and notifies onChange listeners", async () => {
+  const { service, enable, replace } = setUp();
+  await enable();
+  const token = await service.login("root", "pw", never);
+  const other = setUp();
+  await other.enable();
+  other.apply({ type: "userChangePassword", ...(await other.password("new")) });
+  let changes = 0;
+  service.onChange(() => void (changes += 1));
+  replace(other.service.store as AuthStore);
+  assert.deepEqual([service.callerOf(token, "client"), changes], [undefined, 1]);
+});
+
+test("Passwords: a flood of guesses is checked one at a time from a bounded queue, skipping canceled calls", async () => {
+  const gate = Promise.withResolvers<boolean>();
+  let checks = 0;
+  const hasher = {
+    ...plainHasher(),
+    verify: () => {
+      checks += 1;
+      return gate.promise;
+    },
+  };
+  const passwords = new Passwords(hasher, systemDigests, systemEntropy);
+  const guess = (at: number) =>
+    passwords.matches(`${at}`, Buffer.from("h"), () => at > 1).catch((error) => error.id);
+  const guesses = Array.from({ length: PASSWORD_CHECKS_WAITING_MAX + 2 }, (_, at) => guess(at));
+  assert.equal(await guesses.at(-1), "TooManyRequests");
+  assert.equal(checks, 1);
+  gate.resolve(false);
+  assert.deepEqual((await Promise.all(guesses)).slice(0, 3), [false, false, "Timeout"]);
+  assert.equal(checks, 2);
+});

@@ -1,0 +1,304 @@
+/**
+ * The part of authentication that is not replicated state: passwords are checked and tokens are
+ * issued and resolved here. Users, roles and permissions are in auth/, inside the state machine.
+ */
+import type { ApplyResponse } from "#apply";
+import { ANONYMOUS, type Authorizer, type AuthReader, type Caller, ROOT } from "#auth";
+import { formatId } from "#datadir";
+import { Code, EtcdError, errors } from "#errors";
+import type {
+  Clock,
+  Digests,
+  Entropy,
+  Logger,
+  PasswordHasher,
+  TokenRejection,
+  TokenSigner,
+} from "#io";
+import type { Requester } from "#scheduler";
+import type { AuthRequest } from "#wire";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
+import type { StateRef } from "../../core/store/state-ref.ts";
+import type { MemberAuth, MemberFeatures } from "../../core/common/types.ts";
+import { promised } from "../../core/common/waiter.ts";
+import { Passwords } from "./passwords.ts";
+import { RejectionLog } from "./rejection-log.ts";
+import { SignedTokens } from "./signed-tokens.ts";
+import { newTokenPrefix, simpleTokenOf, SimpleTokens, tokenIndexOf } from "./simple-tokens.ts";
+
+const SWEEP_INTERVAL_MS = 30_000;
+
+export interface AuthSettings {
+  readonly hasher: PasswordHasher;
+  /** Signs JWTs; undefined if simple tokens are used. */
+  readonly signer: TokenSigner | undefined;
+  readonly simpleTokenTtlMs: number;
+}
+
+export interface AuthServiceOptions {
+  readonly id: bigint;
+  readonly auth: AuthSettings;
+  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly driver: { readonly nowMs: number };
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly barrier: Pick<ReadBarrier, "readIndex">;
+  readonly features: Pick<MemberFeatures, "obstacles">;
+  readonly clock: Clock;
+  readonly digests: Digests;
+  readonly entropy: Entropy;
+  readonly logger: Logger;
+}
+
+/** The identity under which a member itself revokes expired leases. */
+export function systemCaller({ isEnabled, revision }: AuthReader): Caller {
+  return isEnabled ? { username: ROOT, authRevision: revision } : ANONYMOUS;
+}
+
+export class AuthService implements MemberAuth {
+  readonly #options: AuthServiceOptions;
+  readonly #passwords: Passwords;
+  readonly #simple: SimpleTokens;
+  readonly #signed: SignedTokens | undefined;
+  /** Separate rate-limited logs, so that a flood of bad tokens cannot hide password guessing. */
+  readonly #tokenLog: RejectionLog;
+  readonly #passwordLog: RejectionLog;
+  readonly #listeners = new Set<() => void>();
+  #sweepAtMs = 0;
+
+  constructor(options: AuthServiceOptions) {
+    this.#options = options;
+    const { auth, state, clock, digests, entropy } = options;
+    this.#passwords = new Passwords(auth.hasher, digests, entropy);
+    this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
+    this.#signed = auth.signer && new SignedTokens(auth.signer, clock);
+    this.#tokenLog = new RejectionLog(options.logger, clock);
+    this.#passwordLog = new RejectionLog(options.logger, clock);
+    state.onReplaced(({ previous }) => this.#stateReplaced(previous.machine.auth));
+    this.#warnIfSuspended();
+  }
+
+  get store(): AuthReader {
+    return this.#options.state.current.machine.auth;
+  }
+
+  get authorizer(): Authorizer {
+    return this.#options.state.current.machine.authorizer;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /* Tokens */
+
+  callerOf(token: string, remoteAddress: string): Caller | undefined {
+    const found = this.#signed?.callerOf(token) ?? this.#simpleCallerOf(token);
+    if (!("cause" in found)) return found;
+    this.#tokenLog.warn("invalid auth token", { ...found, "remote-addr": remoteAddress });
+    return undefined;
+  }
+
+  userOf(token: string): string | undefined {
+    const found = this.#signed?.callerOf(token);
+    if (found === undefined) return this.#simple.userOf(token, this.#options.driver.nowMs);
+    return "cause" in found ? undefined : found.username;
+  }
+
+  #simpleCallerOf(token: string): Caller | TokenRejection {
+    const username = this.#simple.use(token, this.#options.driver.nowMs);
+    if (username === undefined) return this.#simple.rejectionOf(token);
+    return { username, authRevision: this.store.revision };
+  }
+
+  logOutdated({ username, authRevision }: Caller, remoteAddress: string): void {
+    const { revision } = this.store;
+    this.#tokenLog.warn("outdated auth token", {
+      cause:
+        authRevision < revision
+          ? "users or roles have changed since it was issued"
+          : "it was issued before a restore, by another cluster, or by a member that is ahead",
+      user: username,
+      "token-auth-revision": authRevision,
+      "auth-revision": revision,
+      "remote-addr": remoteAddress,
+    });
+  }
+
+  prepare(token: string, requester?: Requester): Promise<void> | undefined {
+    const signed = this.#signed;
+    if (signed !== undefined) {
+      // Verify the JWT even if auth is disabled: it may be enabled before the call is authorized.
+      return signed.needsVerification(token) ? signed.verify(token, requester) : undefined;
+    }
+    const { state, driver } = this.#options;
+    if (!this.store.isEnabled || this.#simple.use(token, driver.nowMs) !== undefined) {
+      return undefined;
+    }
+    // Another member may have issued the token in an entry that is not applied here yet.
+    const isAhead = (tokenIndexOf(token) ?? 0) > state.current.machine.appliedIndex;
+    return isAhead ? this.#catchUp(requester) : undefined;
+  }
+
+  #catchUp(requester: Requester | undefined): Promise<void> {
+    return promised((waiter) => this.#options.barrier.readIndex(waiter, false, requester));
+  }
+
+  async login(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<string> {
+    await this.#catchUp(requester);
+    for (;;) {
+      const caller = await this.checkPassword(name, password, isAbandoned, requester);
+      if (this.#signed !== undefined) return this.#signed.issue(caller);
+      const checked = this.store.user(name)?.passwordHash;
+      const simpleToken = newTokenPrefix(this.#options.entropy);
+      const index = await this.#propose(
+        { type: "authenticate", name, simpleToken },
+        ANONYMOUS,
+        requester,
+      );
+      // Recheck the password: a change applied just before this login would not revoke the token.
+      if (this.#hasPassword(name, checked)) return simpleTokenOf(simpleToken, index);
+    }
+  }
+
+  /* Passwords */
+
+  async checkPassword(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<Caller> {
+    for (;;) {
+      if (!this.store.isEnabled) throw errors.AuthNotEnabled;
+      const user = this.store.user(name);
+      if (user?.options?.noPassword === true) throw errors.NoPasswordUser;
+      const hash = user?.passwordHash;
+      if (
+        hash === undefined ||
+        !(await this.#passwords.matches(password, hash, isAbandoned, requester))
+      ) {
+        // An unknown name is not logged: people type their password into the wrong field.
+        this.#passwordLog.warn("invalid authentication was requested", {
+          cause: user === undefined ? "no such user" : "wrong password",
+          user: user?.name ?? "(unknown)",
+        });
+        throw errors.AuthFailed;
+      }
+      if (this.#hasPassword(name, hash))
+        return { username: name, authRevision: this.store.revision };
+    }
+  }
+
+  #hasPassword(name: string, hash: Buffer | undefined): boolean {
+    return hash !== undefined && this.store.user(name)?.passwordHash.equals(hash) === true;
+  }
+
+  hashPassword(password: string): Promise<Buffer> {
+    return this.#passwords.hash(password);
+  }
+
+  /* Changes */
+
+  async change(request: AuthRequest, caller: Caller): Promise<void> {
+    this.#requireSupport();
+    await this.#propose(request, caller);
+  }
+
+  /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
+  #requireSupport(): void {
+    for (const { id, name, release } of this.#options.features.obstacles("auth")) {
+      // etcd members announce no features, but do support authentication.
+      if (name === "" || release?.version === "") continue;
+      const problem =
+        release === undefined
+          ? "has not been reached, so it may lack authentication; start it or remove it first"
+          : "runs a Holdfast without authentication; upgrade it first";
+      const message = `etcdserver: not capable: member ${name} (${formatId(id)}) ${problem}`;
+      throw new EtcdError("AuthNotSupported", Code.FAILED_PRECONDITION, message);
+    }
+  }
+
+  /** Proposes an auth request, and resolves to the index of its log entry. */
+  async #propose(auth: AuthRequest, caller: Caller, requester?: Requester): Promise<number> {
+    const response = await promised<ApplyResponse>((waiter) =>
+      this.#options.proposer.propose({ kind: "auth", auth }, waiter, caller, requester),
+    );
+    if (response.kind !== "auth") throw errors.Stopped;
+    return response.index;
+  }
+
+  /** Called on every member for each auth request that succeeded, before the next entry. */
+  applied(request: AuthRequest, index: number): void {
+    const { driver, logger } = this.#options;
+    switch (request.type) {
+      case "authenticate":
+        if (this.#signed !== undefined) return;
+        return this.#simple.add(
+          simpleTokenOf(request.simpleToken, index),
+          request.name,
+          driver.nowMs,
+        );
+      case "disable":
+        logger.info("disabled authentication");
+        return this.#simple.revoke(() => true);
+      case "enable":
+        logger.info("enabled authentication");
+        return this.#notify();
+      case "userChangePassword":
+        return this.#simple.revoke((username) => username === request.name);
+      case "userDelete":
+        this.#simple.revoke((username) => username === request.name);
+        return this.#notify();
+      // A grant can also take a permission away, by replacing READWRITE with WRITE.
+      case "roleGrantPermission":
+      case "roleRevokePermission":
+      case "roleDelete":
+      case "userRevokeRole":
+        return this.#notify();
+      case "status":
+      case "userAdd":
+      case "userGet":
+      case "userGrantRole":
+      case "userList":
+      case "roleAdd":
+      case "roleGet":
+      case "roleList":
+        return;
+    }
+  }
+
+  /** Revokes outdated tokens after a snapshot, which may hold auth changes never applied here. */
+  #stateReplaced(before: AuthReader): void {
+    this.#simple.revoke(
+      (name) => !this.store.isEnabled || !this.#hasPassword(name, before.user(name)?.passwordHash),
+    );
+    this.#warnIfSuspended();
+    this.#notify();
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  #warnIfSuspended(): void {
+    if (this.store.mode !== "suspended") return;
+    this.#options.logger.warn(
+      "authentication is not enforced: this store was restored with --without-auth, and any client " +
+        "can read and write every key; run `holdfast ctl auth enable` to enforce its users and " +
+        "roles, or `holdfast ctl auth disable` to end this warning",
+    );
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.#sweepAtMs) return;
+    this.#sweepAtMs = nowMs + SWEEP_INTERVAL_MS;
+    this.#simple.dropExpired(nowMs);
+  }
+}

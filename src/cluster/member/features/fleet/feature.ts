@@ -1,0 +1,74 @@
+/** What the fleet agent (`holdfast agent`, which manages membership) may do with its member. */
+import type { ApplyResponse } from "#apply";
+import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
+import type { MemberParts } from "../../core/core.ts";
+import type { Waiter } from "../../core/common/types.ts";
+
+export interface LogPosition {
+  readonly committed: number;
+  readonly applied: number;
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+}
+
+export interface FleetAccess {
+  logPosition(): LogPosition;
+  /** The fleet agents' replicated state, as stored; undefined if there is none. */
+  record(): string | undefined;
+  /** The size of the store's file. */
+  storeBytes(): number;
+  isConnected(id: bigint): boolean;
+  /** Dials a peer at these URLs. The member list does not change. */
+  redirect(id: bigint, peerUrls: readonly string[]): void;
+  leaderPriority(id: bigint): number;
+  /** From now on, priorities move leadership only to members that `allows` accepts. */
+  limitPriorityTransfers(allows: (id: bigint) => boolean): void;
+
+  /* Only on the leader */
+
+  /** Time since the peer last took part in Raft. */
+  silentMs(id: bigint): number;
+  /** The last index that the peer has stored. */
+  matchIndex(id: bigint): number;
+  /** Replicates the fleet agents' state in a member attributes entry, which etcd can apply. */
+  commitRecord(record: string, attributes: MemberAttributes, waiter: Waiter<ApplyResponse>): void;
+  clearRollbackAlarm(id: bigint, waiter: Waiter<ApplyResponse>): void;
+  /** Membership changes skip the delay of --strict-reconfig-check: the caller checks the quorum. */
+  addLearner(peerUrls: readonly string[], waiter: Waiter<unknown>): void;
+  remove(id: bigint, waiter: Waiter<unknown>): void;
+  promote(id: bigint, waiter: Waiter<unknown>): void;
+  setPeerUrls(id: bigint, peerUrls: readonly string[], waiter: Waiter<unknown>): void;
+  transferLeadership(id: bigint, waiter: Waiter<unknown>): void;
+}
+
+export function fleetAccessOf(parts: MemberParts): FleetAccess {
+  const { environment, driver, state, network, rollback, proposer, cluster } = parts;
+  return {
+    logPosition: () => {
+      const { committed, applied, lastTerm, lastIndex } = driver;
+      return { committed, applied, lastTerm, lastIndex };
+    },
+    record: () => state.current.machine.fleetRecord,
+    storeBytes: () => state.current.backend.sizeBytes().total,
+    isConnected: (id) => network.connectedSinceMs(id) !== undefined,
+    redirect: (id, peerUrls) => network.update(id, peerUrls),
+    leaderPriority: (id) => parts.priorities.of(id),
+    limitPriorityTransfers: (allows) => void (parts.priorityTransfers.allows = allows),
+    silentMs: (id) => (id === environment.id ? 0 : rollback.detector.silentMs(id)),
+    matchIndex: (id) => driver.progressOf(id)?.match ?? 0,
+    commitRecord: (fleet, attributes, waiter) =>
+      proposer.proposeAsLeader(
+        { kind: "memberAttributesSet", memberId: environment.id, attributes, fleet },
+        waiter,
+      ),
+    clearRollbackAlarm: (memberId, waiter) => {
+      const alarm = { action: AlarmAction.DEACTIVATE, memberId, alarm: AlarmType.TIME_TRAVEL };
+      proposer.proposeAsLeader({ kind: "alarm", alarm }, waiter);
+    },
+    addLearner: (peerUrls, waiter) => cluster.changes.add(peerUrls, true, waiter, true),
+    remove: (id, waiter) => cluster.changes.removeLost(id, waiter),
+    promote: (id, waiter) => cluster.changes.promote(id, waiter),
+    setPeerUrls: (id, peerUrls, waiter) => cluster.changes.update(id, peerUrls, waiter),
+    transferLeadership: (id, waiter) => cluster.moveLeader(id, waiter),
+  };
+}

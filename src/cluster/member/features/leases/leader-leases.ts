@@ -1,0 +1,108 @@
+/**
+ * The leader's duties for leases: revoke what expired, replicate remaining times, answer renewals.
+ * Everything that changes a lease goes through the log; this only proposes.
+ */
+import type { Lessor } from "#lease";
+import { type EtcdError, errors } from "#errors";
+import type { Clock, Timer, Timers } from "#io";
+import type { LeaseCheckpoint } from "#wire";
+import type { Waiter } from "../../core/common/types.ts";
+import {
+  LEASE_CHECKPOINTS_MAX,
+  LEASE_SCAN_INTERVAL_MS,
+  LEASES_EXPIRED_MAX,
+} from "../../core/common/limits.ts";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import { IGNORE_RESULT } from "../../core/common/waiter.ts";
+import { systemCaller } from "../auth/auth-service.ts";
+
+export interface LeaderLeasesOptions {
+  readonly state: CurrentState<"lessor" | "machine">;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly proposer: Pick<Proposer, "proposeAsLeader">;
+}
+
+export class LeaderLeases {
+  readonly #state: LeaderLeasesOptions["state"];
+  readonly #clock: Clock;
+  readonly #proposer: LeaderLeasesOptions["proposer"];
+  readonly #timer: Timer;
+  #expired = 0;
+  #renewed = 0;
+
+  constructor(options: LeaderLeasesOptions) {
+    this.#state = options.state;
+    this.#clock = options.clock;
+    this.#proposer = options.proposer;
+    this.#timer = options.timers.every(LEASE_SCAN_INTERVAL_MS, () => this.#scan());
+  }
+
+  /** Counts of expired leases and of renewals since startup. */
+  get stats(): { expired: number; renewed: number } {
+    return { expired: this.#expired, renewed: this.#renewed };
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+
+  #lessor(): Lessor {
+    return this.#state.current.lessor;
+  }
+
+  /** A lease whose revocation fails is found again by the next scan. */
+  #scan(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const expired = this.#lessor().expired(nowMs, LEASES_EXPIRED_MAX);
+    this.#expired += expired.length;
+    const caller = systemCaller(this.#state.current.machine.auth);
+    for (const id of expired)
+      this.#proposer.proposeAsLeader(
+        { kind: "leaseRevoke", leaseRevoke: { id } },
+        IGNORE_RESULT,
+        caller,
+      );
+    this.#checkpoint(this.#lessor().dueCheckpoints(nowMs, LEASE_CHECKPOINTS_MAX));
+  }
+
+  #checkpoint(checkpoints: LeaseCheckpoint[]): void {
+    if (checkpoints.length === 0) return;
+    this.#proposer.proposeAsLeader(
+      { kind: "leaseCheckpoint", checkpoints },
+      {
+        done: () => undefined,
+        refused: (error) => {
+          if (isNeverProposed(error)) this.#lessor().checkpointsDropped(checkpoints);
+        },
+      },
+    );
+  }
+
+  /**
+   * Renews in memory. If a shorter remaining TTL is checkpointed, the response waits until that is
+   * cleared: a restart must not expire the lease earlier than the client was told.
+   */
+  keepAlive(id: bigint, waiter: Waiter<number>): void {
+    const ttlSeconds = this.#lessor().renew(id, this.#clock.monotonicMs());
+    if (ttlSeconds > 0) this.#renewed += 1;
+    if (ttlSeconds === 0 || !this.#lessor().needsCheckpointClear(id))
+      return waiter.done(ttlSeconds);
+    this.#proposer.proposeAsLeader(
+      { kind: "leaseCheckpoint", checkpoints: [{ id, remainingTtlSeconds: 0 }] },
+      {
+        done: () => waiter.done(ttlSeconds),
+        refused: (error) => waiter.refused(error),
+      },
+    );
+  }
+}
+
+function isNeverProposed(error: EtcdError): boolean {
+  return (
+    error === errors.TooManyRequests ||
+    error === errors.Stopped ||
+    error === errors.NotPrimaryLessor
+  );
+}

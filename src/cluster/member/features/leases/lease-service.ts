@@ -1,0 +1,156 @@
+/** Serves lease requests from clients and peers. The leader answers; followers forward to it. */
+import { Code, EtcdError, errors } from "#errors";
+import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "#io";
+import type { Requester } from "#scheduler";
+import type { LeaderForwarder } from "../../core/replication/leader-forwarder.ts";
+import { LeaderLeases } from "./leader-leases.ts";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { MemberLeases, Waiter } from "../../core/common/types.ts";
+
+/** The shortest TTL, in election timeouts. */
+export const LEASE_TTL_ELECTIONS_MIN = 1.5;
+
+const TOO_MANY_KEYS = new EtcdError(
+  "TooManyLeaseKeys",
+  Code.RESOURCE_EXHAUSTED,
+  "holdfast: the lease has too many keys to list within the leader's heap; ask without keys",
+);
+
+export interface LeaseServiceOptions {
+  readonly state: CurrentState<"lessor" | "leasedKeys" | "machine">;
+  readonly barrier: Pick<ReadBarrier, "isPrimary" | "readIndex">;
+  /** After a stall another member may lead, and may have expired the lease (LE-04). */
+  readonly stalls: { readonly isLeadershipUnconfirmed: boolean };
+  readonly proposer: Pick<Proposer, "proposeAsLeader">;
+  readonly forwarder: LeaderForwarder;
+  readonly network: Pick<PeerNetwork, "keepAlive" | "leaseTimes">;
+  readonly electionTimeoutMs: number;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly entropy: Entropy;
+}
+
+export class LeaseService implements MemberLeases {
+  readonly #options: LeaseServiceOptions;
+  readonly #leaderLeases: LeaderLeases;
+
+  constructor(options: LeaseServiceOptions) {
+    this.#options = options;
+    const { state, clock, timers, proposer } = options;
+    this.#leaderLeases = new LeaderLeases({ state, clock, timers, proposer });
+  }
+
+  get stats(): LeaderLeases["stats"] {
+    return this.#leaderLeases.stats;
+  }
+
+  close(): void {
+    this.#leaderLeases.close();
+  }
+
+  list(): bigint[] {
+    return this.#options.state.current.lessor.list();
+  }
+
+  newId(): bigint {
+    const id = this.#options.entropy.bytes(8).readBigUInt64BE(0) & 0x7fff_ffff_ffff_ffffn;
+    return id === 0n ? 1n : id;
+  }
+
+  /** At least 1.5 election timeouts, rounded up to whole seconds (LE-02). */
+  effectiveTtlSeconds(ttlSeconds: number): number {
+    const leastSeconds = Math.ceil(
+      (LEASE_TTL_ELECTIONS_MIN * this.#options.electionTimeoutMs) / 1000,
+    );
+    return Math.max(ttlSeconds, leastSeconds);
+  }
+
+  keepAlive(leaseId: bigint, waiter: Waiter<number>): void {
+    const { forwarder, network } = this.#options;
+    forwarder.ask<number>(
+      {
+        here: (answer) => this.renewHere(leaseId, answer),
+        there: (leader) => network.keepAlive(leader, leaseId),
+      },
+      {
+        done: (ttlSeconds) => waiter.done(ttlSeconds),
+        refused: (error) =>
+          error === errors.LeaseNotFound ? waiter.done(0) : waiter.refused(error),
+      },
+    );
+  }
+
+  /** Returns false if this member is not the primary lessor. */
+  renewHere(leaseId: bigint, waiter: Waiter<number>): boolean {
+    const { barrier, stalls } = this.#options;
+    if (!barrier.isPrimary) return false;
+    if (stalls.isLeadershipUnconfirmed) {
+      this.#renewInRound(leaseId, waiter);
+      return true;
+    }
+    this.#leaderLeases.keepAlive(leaseId, {
+      // A leader that was deposed without knowing it has missed later grants and renewals.
+      done: (ttlSeconds) => {
+        if (ttlSeconds > 0) waiter.done(ttlSeconds);
+        else this.#renewInRound(leaseId, waiter);
+      },
+      refused: (error) => waiter.refused(error),
+    });
+    return true;
+  }
+
+  /** Renews after a ReadIndex round has confirmed this member's leadership. */
+  #renewInRound(leaseId: bigint, waiter: Waiter<number>): void {
+    const { barrier } = this.#options;
+    barrier.readIndex({
+      done: () => {
+        if (barrier.isPrimary) this.#leaderLeases.keepAlive(leaseId, waiter);
+        else waiter.refused(errors.NotPrimaryLessor);
+      },
+      refused: () => waiter.refused(errors.NotPrimaryLessor),
+    });
+  }
+
+  times(
+    leaseId: bigint,
+    withKeys: boolean,
+    waiter: Waiter<LeaseAnswer>,
+    requester?: Requester,
+  ): void {
+    const { forwarder, network } = this.#options;
+    forwarder.ask(
+      {
+        here: (answer) => this.timesHere(leaseId, withKeys, answer, requester),
+        there: (leader) => network.leaseTimes(leader, leaseId, withKeys),
+      },
+      waiter,
+    );
+  }
+
+  /** Returns false if this member is not the primary lessor. */
+  timesHere(
+    leaseId: bigint,
+    withKeys: boolean,
+    waiter: Waiter<LeaseAnswer>,
+    requester?: Requester,
+  ): boolean {
+    const { barrier, clock } = this.#options;
+    if (!barrier.isPrimary) return false;
+    const read: Waiter<void> = {
+      done: () => {
+        if (!barrier.isPrimary) return waiter.refused(errors.NotPrimaryLessor);
+        const { current } = this.#options.state;
+        const keys = withKeys ? current.leasedKeys(leaseId) : [];
+        if (keys === undefined) return waiter.refused(TOO_MANY_KEYS);
+        const times = current.lessor.timeToLive(leaseId, clock.monotonicMs());
+        if (times === undefined) waiter.done({ ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] });
+        else waiter.done({ ...times, keys });
+      },
+      refused: (error) => waiter.refused(error),
+    };
+    barrier.readIndex(read, false, requester);
+    return true;
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * Reads and changes the priority record on a running member.
+ *
+ * The record travels whole, in a field of the member attributes entry that etcd and older releases
+ * skip. Any member may write it. The state machine takes only a higher revision than the one it
+ * has, so of two concurrent changes one is repeated on top of the other.
+ */
+import { priorityRevisionOf } from "#apply";
+import { errorText } from "#base";
+import { formatId } from "#datadir";
+import { Code, EtcdError, errors } from "#errors";
+import { isOldRelease, type Logger, type PeerRelease, releaseText } from "#io";
+import type { Features } from "../../core/cluster/features.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { MemberSettings } from "../../core/common/settings.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { ClusterMember, MemberPriorities, MemberPriority } from "../../core/common/types.ts";
+import { promised } from "../../core/common/waiter.ts";
+import {
+  decodeRecord,
+  EMPTY_RECORD,
+  type Named,
+  PRIORITY_MAX,
+  type PriorityRecord,
+  rowOf,
+  withFlag,
+  withOverride,
+} from "./record.ts";
+
+/** How often a member compares the record with its flag. */
+const CHECK_PERIOD_MS = 500;
+/** Attempts of one change that concurrent changes overtake. If exceeded: `too many requests`. */
+const ATTEMPTS_MAX = 10;
+
+const OUT_OF_RANGE = new EtcdError(
+  "InvalidPriority",
+  Code.INVALID_ARGUMENT,
+  `holdfast: a leader priority must be 0 to ${PRIORITY_MAX}`,
+);
+
+export interface PrioritiesOptions {
+  readonly id: bigint;
+  readonly settings: Pick<MemberSettings, "leaderPriority">;
+  readonly state: CurrentState<"machine">;
+  readonly driver: Pick<Driver, "leader" | "term">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly features: Pick<Features, "releaseOf">;
+  readonly logger: Logger;
+}
+
+export class Priorities implements MemberPriorities {
+  readonly #options: PrioritiesOptions;
+  /** The stored text that `#decoded` was decoded from. */
+  #text: string | undefined;
+  #decoded = EMPTY_RECORD;
+  /** `#releasesNow()` when this member last wrote the priority record or had no need to. */
+  #releases: string | undefined;
+  #checkAtMs = 0;
+
+  constructor(options: PrioritiesOptions) {
+    this.#options = options;
+  }
+
+  /** A new object after every write, also one that changed nothing. */
+  get record(): PriorityRecord {
+    const text = this.#options.state.current.machine.priorityRecord;
+    if (text === this.#text) return this.#decoded;
+    const decoded = text === undefined ? EMPTY_RECORD : decodeRecord(text);
+    if (decoded === undefined) this.#options.logger.warn("ignoring an invalid priority record");
+    this.#text = text;
+    this.#decoded = decoded ?? EMPTY_RECORD;
+    return this.#decoded;
+  }
+
+  get #members(): readonly ClusterMember[] {
+    return this.#options.state.current.machine.members();
+  }
+
+  get #memberIds(): string[] {
+    return this.#members.map(({ id }) => formatId(id));
+  }
+
+  of(id: bigint): number {
+    const { flag, override } = rowOf(this.record, formatId(id));
+    return override ?? flag;
+  }
+
+  list(): MemberPriority[] {
+    return this.#members.map(({ id, name }) => {
+      const { flag, override } = rowOf(this.record, formatId(id));
+      return { id, name, priority: this.of(id), flag, isOverridden: override !== undefined };
+    });
+  }
+
+  /** Whether all members have the same priority, so that priorities decide nothing. */
+  get areEqual(): boolean {
+    if (this.record.rows.length === 0) return true;
+    return new Set(this.#members.map(({ id }) => this.of(id))).size <= 1;
+  }
+
+  get isHeld(): boolean {
+    return this.record.heldTerm === this.#options.driver.term;
+  }
+
+  async set(id: bigint, priority: number | undefined): Promise<void> {
+    if (priority !== undefined && priority > PRIORITY_MAX) throw OUT_OF_RANGE;
+    const member = this.#member(id);
+    if (priority !== undefined) this.#requireSupport(member);
+    else if (this.record === EMPTY_RECORD) return;
+    await this.#update((record) => withOverride(record, named(member), priority, this.#memberIds));
+    const fields = { "member-id": formatId(id), priority: this.of(id) };
+    this.#options.logger.info("changed a member's leader priority", fields);
+  }
+
+  #member(id: bigint): ClusterMember {
+    const member = this.#members.find((row) => row.id === id);
+    if (member === undefined) throw errors.MemberNotFound;
+    return member;
+  }
+
+  #requireSupport({ id, name }: ClusterMember): void {
+    const release = this.#options.features.releaseOf(id);
+    if (release === undefined || !lacksPriorities(release)) return;
+    const runs = releaseText(release);
+    throw new EtcdError(
+      "PrioritiesNotSupported",
+      Code.FAILED_PRECONDITION,
+      `holdfast: member ${name || formatId(id)} runs ${runs}, which has no leader priorities; ` +
+        "upgrade it first",
+    );
+  }
+
+  hold(): void {
+    if (this.areEqual) return;
+    const { driver, logger } = this.#options;
+    const { leader, term } = driver;
+    const fields = { "leader-member-id": formatId(leader), term };
+    const held = (record: PriorityRecord): PriorityRecord => ({
+      ...record,
+      heldTerm: Math.max(term, record.heldTerm ?? 0),
+    });
+    this.#update(held).then(
+      () => logger.info("move-leader holds the leader; priorities do not move it", fields),
+      (error: unknown) =>
+        logger.warn("could not hold the leader; priorities may undo move-leader", {
+          ...fields,
+          error: errorText(error),
+        }),
+    );
+  }
+
+  async release(): Promise<void> {
+    if (this.record === EMPTY_RECORD) return;
+    await this.#update((record) => ({ ...record, heldTerm: undefined }));
+  }
+
+  /**
+   * Records this member's flag, and rewrites the record when some member may have an outdated one.
+   * Call it once the member is published.
+   */
+  tick(nowMs: number): void {
+    if (nowMs < this.#checkAtMs) return;
+    this.#checkAtMs = nowMs + CHECK_PERIOD_MS;
+    const { logger } = this.#options;
+    const releases = this.#releasesNow();
+    const { record } = this;
+    if (this.#releases === undefined || record === EMPTY_RECORD) this.#releases = releases;
+    if (this.#releases === releases && this.#withOwnFlag(record) === undefined) return;
+    this.#checkAtMs = Number.POSITIVE_INFINITY;
+    // Another member's write serves the upgraded member just as well.
+    const change = (now: PriorityRecord): PriorityRecord | undefined =>
+      this.#withOwnFlag(now) ?? (now === record ? now : undefined);
+    void this.#update(change)
+      .then(
+        () => void (this.#releases = releases),
+        (error: unknown) =>
+          logger.debug("could not write the priority record yet", { error: errorText(error) }),
+      )
+      .finally(() => (this.#checkAtMs = nowMs + CHECK_PERIOD_MS));
+  }
+
+  /**
+   * Changes when a member is upgraded, since it skipped all earlier writes. Also changes when a
+   * member that skips them begins or ceases to lead, since its snapshots lack the record.
+   */
+  #releasesNow(): string {
+    const { state, driver, features } = this.#options;
+    const leader = features.releaseOf(driver.leader);
+    const oldLeaderTerm = leader !== undefined && lacksPriorities(leader) ? driver.term : 0;
+    return `${oldLeaderTerm} ${state.current.machine.featureRecord}`;
+  }
+
+  #withOwnFlag(record: PriorityRecord): PriorityRecord | undefined {
+    const { id, settings } = this.#options;
+    const self = this.#members.find((member) => member.id === id);
+    return self && withFlag(record, named(self), settings.leaderPriority, this.#memberIds);
+  }
+
+  /** Replicates `change` of the record, unless it returns undefined. Rejects with an EtcdError. */
+  async #update(change: (record: PriorityRecord) => PriorityRecord | undefined): Promise<void> {
+    const { id, state, proposer } = this.#options;
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+      const changed = change(this.record);
+      if (changed === undefined) return;
+      const revision = priorityRevisionOf(state.current.machine.priorityRecord) + 1;
+      const priorities = JSON.stringify({ ...changed, revision });
+      const { name, clientUrls } = this.#member(id);
+      const attributes = { name, clientUrls: [...clientUrls] };
+      const entry = { kind: "memberAttributesSet", memberId: id, attributes, priorities } as const;
+      await promised((waiter) => proposer.propose(entry, waiter));
+      if (state.current.machine.priorityRecord === priorities) return;
+    }
+    throw errors.TooManyRequests;
+  }
+}
+
+/** etcd, which has no Holdfast version, and Holdfast before 0.3.0. */
+function lacksPriorities(release: PeerRelease): boolean {
+  return release.version === "" || isOldRelease(release);
+}
+
+function named({ id, name }: ClusterMember): Named {
+  return { id: formatId(id), name };
+}

@@ -1,0 +1,302 @@
+/**
+ * On the leader, tracks which voters are healthy and caught up, and transfers leadership when
+ * choice.ts says so. Every member counts the failures of the others, since any may lead next.
+ */
+import { formatId } from "#datadir";
+import type { Logger, PeerNetwork } from "#io";
+import { NONE } from "#raft";
+import { diagnose, type Finding } from "#runbook";
+import type { Message } from "#wire";
+import type { ClusterService } from "../../core/cluster/cluster-service.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+import type { MemberSettings } from "../../core/common/settings.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import {
+  type Candidate,
+  chooseLeader,
+  FORGET_TIMEOUTS,
+  isInBackoff,
+  timeoutsLeft,
+} from "./choice.ts";
+import type { Priorities } from "./priorities.ts";
+import type { PriorityRecord } from "./record.ts";
+
+export interface PriorityTransfersOptions {
+  readonly id: bigint;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
+  readonly priorities: Pick<Priorities, "areEqual" | "isHeld" | "of" | "record">;
+  readonly state: CurrentState<"alarmSet" | "backend" | "machine">;
+  readonly driver: Pick<
+    Driver,
+    "committed" | "isLeader" | "leader" | "nowMs" | "progressOf" | "term" | "transferTerm"
+  >;
+  readonly cluster: Pick<ClusterService, "isTransferring" | "moveLeader" | "voters">;
+  readonly network: Pick<PeerNetwork, "connectedSinceMs">;
+  /** Whether these members have different state digests. */
+  readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
+  readonly logger: Logger;
+}
+
+/** What this leader has seen of a voter on its current connection. */
+interface Follower {
+  readonly connectedSinceMs: number | undefined;
+  answeredAtMs: number;
+  /** Undefined if it reports no state digest, as etcd does not. */
+  applied: number | undefined;
+  /** The members that it has no connection to. etcd and releases up to 0.3 report none. */
+  disconnected: readonly bigint[];
+  /** Undefined while it is not healthy. */
+  healthySinceMs: number | undefined;
+}
+
+const NOBODY: readonly bigint[] = [];
+
+export class PriorityTransfers {
+  /** Transfers that priorities caused and that succeeded. */
+  count = 0;
+  /** Whether priorities may move leadership to a member now. The fleet agent replaces it. */
+  allows: (id: bigint) => boolean = () => true;
+  /** What this member tells the leader: the members that it cannot reach, if priorities differ. */
+  disconnected: readonly bigint[] | undefined;
+  readonly #options: PriorityTransfersOptions;
+  readonly #followers = new Map<bigint, Follower>();
+  /** The commit index at the ticks of the last election timeout, oldest first. */
+  #commits: { readonly atMs: number; readonly index: number }[] = [];
+  readonly #failures = new Map<bigint, { readonly count: number; readonly atMs: number }>();
+  #lastLeader = NONE;
+  /** The member that transferred leadership to this one, until it goes silent or reconnects. */
+  #resigned: { readonly id: bigint; readonly connectedSinceMs: number | undefined } | undefined;
+  #record: PriorityRecord | undefined;
+
+  constructor(options: PriorityTransfersOptions) {
+    this.#options = options;
+  }
+
+  /** The leader or this member's role changed. */
+  leaderChanged(): void {
+    const { driver, priorities, network } = this.#options;
+    this.#forgetFollowers();
+    if (driver.leader === NONE) return;
+    const previous = this.#lastLeader;
+    this.#lastLeader = driver.leader;
+    if (previous === NONE || priorities.areEqual) return;
+    this.#forgetFailures();
+    const wasTransferred = driver.transferTerm === driver.term;
+    // A transfer for a clean restart is no failure, and only the new leader can tell if it was one.
+    if (wasTransferred && !driver.isLeader) return;
+    if (priorities.of(previous) > priorities.of(driver.leader)) this.#failed(previous);
+    if (!wasTransferred) return;
+    this.#resigned = { id: previous, connectedSinceMs: network.connectedSinceMs(previous) };
+  }
+
+  /** A follower answered this leader. */
+  answered({ from, digest, disconnected }: Message): void {
+    if (this.#followers.size === 0) return;
+    const follower = this.#followers.get(from);
+    if (follower === undefined) return;
+    follower.answeredAtMs = this.#options.driver.nowMs;
+    follower.disconnected = disconnected ?? NOBODY;
+    // The response to an append reports an index that is rounded down.
+    follower.applied = digest && Math.max(follower.applied ?? 0, digest.index);
+  }
+
+  /** For a leader that must resign: the healthy voter with the highest priority, if they differ. */
+  successor(): bigint | undefined {
+    const { priorities, driver } = this.#options;
+    const matchOf = (id: bigint): number => driver.progressOf(id)?.match ?? 0;
+    const healthy = [...this.#followers].filter(([id, one]) => this.#isHealthy(id, one));
+    return healthy
+      .map(([id]) => id)
+      .sort(
+        (a, b) =>
+          Number(this.allows(b)) - Number(this.allows(a)) ||
+          this.#strandedBy(a).length - this.#strandedBy(b).length ||
+          priorities.of(b) - priorities.of(a) ||
+          matchOf(b) - matchOf(a),
+      )[0];
+  }
+
+  tick(): void {
+    const { id, driver, priorities, cluster, state } = this.#options;
+    const { areEqual } = priorities;
+    this.disconnected = areEqual ? undefined : this.#ownDisconnected();
+    if (!driver.isLeader || areEqual) return this.#forgetFollowers();
+    this.#forgetFailures();
+    this.#sampleCommit();
+    const candidates = cluster.voters.flatMap((one) => (one === id ? [] : this.#observe(one)));
+    // Until it has applied an entry of its own term, this leader may have an outdated record.
+    const isCurrent = state.current.backend.applied.term === driver.term;
+    if (!isCurrent || priorities.isHeld || cluster.isTransferring) return;
+    const target = chooseLeader(priorities.of(id), candidates);
+    if (target !== undefined) this.#transfer(target);
+  }
+
+  /** On the leader: why each connected voter with a higher priority does not lead. */
+  findings(): Finding[] {
+    const { id: self, priorities, cluster } = this.#options;
+    const preferred = [...this.#followers].filter(
+      ([id, follower]) =>
+        cluster.voters.includes(id) &&
+        priorities.of(id) > priorities.of(self) &&
+        !this.#isSilent(follower),
+    );
+    if (preferred.length === 0) return [];
+    if (priorities.isHeld) return [diagnose("leader-held", { name: this.#nameOf(self) })];
+    return preferred.map(([id, follower]) => this.#explain(id, follower));
+  }
+
+  #explain(id: bigint, follower: Follower): Finding {
+    const name = this.#nameOf(id);
+    const waiting = (cause: string): Finding =>
+      diagnose("preferred-leader-waiting", { name, cause });
+    const peers = this.#strandedBy(id).map((peer) => this.#nameOf(peer));
+    if (peers.length > 0) return diagnose("preferred-leader-disconnected", { name, peers });
+    if (!this.allows(id)) return waiting("the fleet restarts or drains its host");
+    const candidate = this.#candidateOf(id, follower);
+    if (candidate === undefined) return waiting("it lags behind the leader or has an alarm");
+    if (!isInBackoff(candidate)) return waiting("it has been healthy for only a moment");
+    const { electionTimeoutMs } = this.#options.settings;
+    const seconds = Math.ceil((timeoutsLeft(candidate) * electionTimeoutMs) / 1_000);
+    const cause = candidate.hasResigned
+      ? "it gave up leadership and kept running, as a member with a slow disk does"
+      : `it has lost leadership, or failed to take it, ${candidate.failures} times`;
+    return diagnose("preferred-leader-backoff", { name, cause, seconds });
+  }
+
+  #nameOf(id: bigint): string {
+    const members = this.#options.state.current.machine.members();
+    return members.find((member) => member.id === id)?.name || formatId(id);
+  }
+
+  #ownDisconnected(): bigint[] | undefined {
+    const { id: self, state, network } = this.#options;
+    const ids = state.current.machine
+      .members()
+      .map(({ id }) => id)
+      .filter((id) => id !== self && network.connectedSinceMs(id) === undefined);
+    return ids.length === 0 ? undefined : ids;
+  }
+
+  /** The members that this leader serves, and that `id` could not serve as leader. */
+  #strandedBy(id: bigint): bigint[] {
+    const { network } = this.#options;
+    const disconnected = this.#followers.get(id)?.disconnected ?? NOBODY;
+    return disconnected.filter((peer) => network.connectedSinceMs(peer) !== undefined);
+  }
+
+  #forgetFollowers(): void {
+    this.#resigned = undefined;
+    if (this.#commits.length === 0) return;
+    this.#followers.clear();
+    this.#commits = [];
+  }
+
+  /** Forgets old failures, and all of them when the record is written, as by an operator. */
+  #forgetFailures(): void {
+    const { priorities, driver, settings } = this.#options;
+    if (priorities.record !== this.#record) {
+      this.#record = priorities.record;
+      this.#failures.clear();
+      this.#resigned = undefined;
+    }
+    const oldestMs = driver.nowMs - FORGET_TIMEOUTS * settings.electionTimeoutMs;
+    for (const [id, { atMs }] of this.#failures) if (atMs < oldestMs) this.#failures.delete(id);
+  }
+
+  #failed(id: bigint): void {
+    const count = (this.#failures.get(id)?.count ?? 0) + 1;
+    this.#failures.set(id, { count, atMs: this.#options.driver.nowMs });
+  }
+
+  #sampleCommit(): void {
+    const { driver, settings } = this.#options;
+    const oldestMs = driver.nowMs - settings.electionTimeoutMs;
+    this.#commits = this.#commits.filter(({ atMs }) => atMs >= oldestMs);
+    this.#commits.push({ atMs: driver.nowMs, index: driver.committed });
+  }
+
+  /** The commit index of `agoMs` ago, or the oldest one known. */
+  #committed(agoMs: number): number {
+    const { nowMs, committed } = this.#options.driver;
+    return this.#commits.find(({ atMs }) => atMs >= nowMs - agoMs)?.index ?? committed;
+  }
+
+  /** Updates what is known of a voter, and returns it if it is a candidate. */
+  #observe(id: bigint): Candidate[] {
+    const { driver, network } = this.#options;
+    const { nowMs } = driver;
+    const connectedSinceMs = network.connectedSinceMs(id);
+    let follower = this.#followers.get(id);
+    if (follower === undefined || follower.connectedSinceMs !== connectedSinceMs) {
+      follower = {
+        connectedSinceMs,
+        answeredAtMs: nowMs,
+        applied: 0,
+        disconnected: NOBODY,
+        healthySinceMs: undefined,
+      };
+      this.#followers.set(id, follower);
+    }
+    if (id === this.#resigned?.id) {
+      const hasStopped =
+        connectedSinceMs === undefined || connectedSinceMs !== this.#resigned.connectedSinceMs;
+      if (hasStopped) this.#failures.delete(id);
+      if (hasStopped || this.#isSilent(follower)) this.#resigned = undefined;
+    }
+    const isHealthy = this.#isHealthy(id, follower) && this.#strandedBy(id).length === 0;
+    follower.healthySinceMs = isHealthy ? (follower.healthySinceMs ?? nowMs) : undefined;
+    const candidate = this.#candidateOf(id, follower);
+    return candidate !== undefined && this.allows(id) ? [candidate] : [];
+  }
+
+  #candidateOf(id: bigint, { healthySinceMs }: Follower): Candidate | undefined {
+    const { driver, priorities, settings } = this.#options;
+    if (healthySinceMs === undefined) return undefined;
+    return {
+      id,
+      priority: priorities.of(id),
+      healthyTimeouts: (driver.nowMs - healthySinceMs) / settings.electionTimeoutMs,
+      failures: this.#failures.get(id)?.count ?? 0,
+      hasResigned: id === this.#resigned?.id,
+    };
+  }
+
+  #isSilent({ connectedSinceMs, answeredAtMs }: Follower): boolean {
+    const { driver, settings } = this.#options;
+    const silentMs = driver.nowMs - answeredAtMs;
+    return connectedSinceMs === undefined || silentMs > settings.electionTimeoutMs;
+  }
+
+  /** Writes pause until the new leader has the whole log, and reads until it has applied it. */
+  #isHealthy(id: bigint, follower: Follower): boolean {
+    const { id: self, driver, state, settings, areKnownToDiffer } = this.#options;
+    const { electionTimeoutMs } = settings;
+    const progress = driver.progressOf(id);
+    if (progress?.state !== "replicate" || this.#isSilent(follower)) return false;
+    if (progress.match < this.#committed(electionTimeoutMs / 2)) return false;
+    if ((follower.applied ?? progress.match) < this.#committed(electionTimeoutMs)) return false;
+    const hasAlarm = state.current.alarmSet.list().some(({ memberId }) => memberId === id);
+    return !hasAlarm && !areKnownToDiffer([self, id]);
+  }
+
+  #transfer({ id, priority }: Candidate): void {
+    const { id: self, cluster, priorities, logger } = this.#options;
+    const fields = {
+      "transferee-member-id": formatId(id),
+      "transferee-priority": priority,
+      "local-priority": priorities.of(self),
+    };
+    logger.info("transferring leadership to a member with a higher priority", fields);
+    cluster.moveLeader(id, {
+      done: () => void (this.count += 1),
+      refused: (error) => {
+        logger.warn("could not transfer leadership to a member with a higher priority", {
+          ...fields,
+          error: error.message,
+        });
+        this.#failed(id);
+        this.#followers.delete(id);
+      },
+    });
+  }
+}

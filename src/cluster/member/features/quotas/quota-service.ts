@@ -1,0 +1,159 @@
+/**
+ * Prefix and user quotas on a running member: changes them, limits request rates, drives the
+ * initial count of a prefix, and reports requests that go over a limit. Prefix limits are enforced
+ * by the state machine. For --quota-backend-bytes, see alarms/backend-quota.ts.
+ */
+import type { ApplyResponse } from "#apply";
+import type { Caller } from "#auth";
+import { formatId } from "#datadir";
+import { Code, EtcdError, RATE_QUOTA_EXCEEDED } from "#errors";
+import { type Clock, type Logger, releaseText } from "#io";
+import { checkQuota, describeQuota, type Excess, type QuotaReader, quotaNotFound } from "#quotas";
+import { EMPTY_QUOTA, type QuotaAction, type QuotaSpec } from "#wire";
+import type { Features } from "../../core/cluster/features.ts";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { StateRef } from "../../core/store/state-ref.ts";
+import type { MemberQuotas, QuotaStatus } from "../../core/common/types.ts";
+import { promised } from "../../core/common/waiter.ts";
+import { RateLimiter } from "./rate-limiter.ts";
+
+/** A quota that is exceeded is logged at most this often. */
+const LOG_PERIOD_MS = 10_000;
+
+export interface QuotaServiceOptions {
+  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly driver: { readonly isLeader: boolean };
+  readonly proposer: Pick<Proposer, "propose" | "proposeAsLeader">;
+  readonly features: Pick<Features, "obstacles">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class QuotaService implements MemberQuotas {
+  readonly exceeded: MemberQuotas["exceeded"] = {
+    refused: { bytes: 0, keys: 0, rate: 0 },
+    warned: { bytes: 0, keys: 0, rate: 0 },
+  };
+  readonly #options: QuotaServiceOptions;
+  /** Both are keyed by a quota's definition, so they start afresh when it is set again. */
+  readonly #limiters = new WeakMap<QuotaSpec, RateLimiter>();
+  readonly #logged = new WeakMap<QuotaSpec, { atMs: number; skipped: number }>();
+  #isCounting = false;
+
+  constructor(options: QuotaServiceOptions) {
+    this.#options = options;
+    const subscribe = (): void => {
+      this.#table.onExcess = (excess) => this.#report(excess);
+    };
+    subscribe();
+    options.state.onReplaced(subscribe);
+  }
+
+  get #table(): QuotaReader {
+    return this.#options.state.current.machine.quotas;
+  }
+
+  list(): QuotaStatus[] {
+    const nowMs = this.#options.clock.monotonicMs();
+    const prefixes = this.#table.prefixes.map(({ spec, bytes, keys, uncountedFrom }) => {
+      return { spec, bytes, keys, isCounting: uncountedFrom !== undefined, requestsPerSecond: 0 };
+    });
+    const users = [...this.#table.users.values()].map((spec) => {
+      const requestsPerSecond = this.#limiters.get(spec)?.requestsPerSecond(nowMs) ?? 0;
+      return { spec, bytes: 0, keys: 0, isCounting: false, requestsPerSecond };
+    });
+    return [...prefixes, ...users.sort((a, b) => (a.spec.user < b.spec.user ? -1 : 1))];
+  }
+
+  /* Changes */
+
+  async set(spec: QuotaSpec, caller: Caller): Promise<void> {
+    const refusal = checkQuota(spec) ?? this.#checkMembers();
+    if (refusal !== undefined) throw refusal;
+    await this.#propose("set", spec, caller);
+  }
+
+  async delete({ prefix, user }: QuotaSpec, caller: Caller): Promise<void> {
+    const spec = { ...EMPTY_QUOTA, prefix, user };
+    // Without any quota, the cluster may have members that cannot apply the entry.
+    if (!this.#table.has(spec)) throw quotaNotFound(spec);
+    await this.#propose("delete", spec, caller);
+  }
+
+  #checkMembers(): EtcdError | undefined {
+    const [obstacle] = this.#options.features.obstacles("quota");
+    if (obstacle === undefined) return undefined;
+    const { id, name, release } = obstacle;
+    const problem =
+      release === undefined
+        ? "has not been reached, so it may lack quotas; start it or remove it first"
+        : `runs ${releaseText(release)}, which has no quotas; upgrade it or remove it first`;
+    const member = name === "" ? formatId(id) : `${name} (${formatId(id)})`;
+    const message = `holdfast: cannot set a quota: member ${member} ${problem}`;
+    return new EtcdError("QuotasNotSupported", Code.FAILED_PRECONDITION, message);
+  }
+
+  #propose(action: QuotaAction, quota: QuotaSpec, caller: Caller): Promise<ApplyResponse> {
+    const { proposer } = this.#options;
+    return promised((waiter) => proposer.propose({ kind: "quota", action, quota }, waiter, caller));
+  }
+
+  /** On the leader, proposes the steps of an unfinished initial count, one after the other. */
+  tick(): void {
+    const { driver, proposer, logger } = this.#options;
+    if (this.#isCounting || !driver.isLeader) return;
+    const counting = this.#table.prefixes.find(({ uncountedFrom }) => uncountedFrom !== undefined);
+    if (counting === undefined) return;
+    this.#isCounting = true;
+    const quota = { ...EMPTY_QUOTA, prefix: counting.spec.prefix };
+    // After a failure the count is still unfinished, so a later tick retries.
+    const refused = (): void => void (this.#isCounting = false);
+    const done = (): void => {
+      this.#isCounting = false;
+      const { uncountedFrom, keys, bytes } = counting;
+      if (uncountedFrom === undefined) {
+        logger.info("counted a quota's keys", { quota: describeQuota(quota), keys, bytes });
+      }
+      this.tick();
+    };
+    proposer.proposeAsLeader({ kind: "quota", action: "count", quota }, { done, refused });
+  }
+
+  /* Request rates */
+
+  get limitsUsers(): boolean {
+    return this.#table.users.size > 0;
+  }
+
+  admit(user: string): EtcdError | undefined {
+    const spec = this.#table.users.get(user);
+    if (spec === undefined) return undefined;
+    let limiter = this.#limiters.get(spec);
+    if (limiter === undefined) {
+      limiter = new RateLimiter();
+      this.#limiters.set(spec, limiter);
+    }
+    const limit = spec.requestsPerSecondMax;
+    if (limiter.take(this.#options.clock.monotonicMs(), limit)) return undefined;
+    const text = `${describeQuota(spec)} is over its limit of ${limit} requests per second on this member`;
+    this.#report({ spec, kind: "rate", text });
+    if (spec.isWarnOnly) return undefined;
+    return new EtcdError(
+      "RateQuotaExceeded",
+      Code.RESOURCE_EXHAUSTED,
+      `${RATE_QUOTA_EXCEEDED}: ${text}; retry later, or raise the limit with ` +
+        "`holdfast ctl quota set`",
+    );
+  }
+
+  #report({ spec, kind, text }: Excess): void {
+    const { clock, logger } = this.#options;
+    const action = spec.isWarnOnly ? "warned" : "refused";
+    this.exceeded[action][kind] += 1;
+    const nowMs = clock.monotonicMs();
+    const last = this.#logged.get(spec);
+    if (last !== undefined && nowMs - last.atMs < LOG_PERIOD_MS) return void (last.skipped += 1);
+    this.#logged.set(spec, { atMs: nowMs, skipped: 0 });
+    logger.warn("quota exceeded", { detail: text, action, "not-logged": last?.skipped ?? 0 });
+  }
+}

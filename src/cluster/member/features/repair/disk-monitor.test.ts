@@ -1,0 +1,210 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { RepairEvent, EventLog } from "#integrity";
+import type { Disk } from "#io";
+import { ManualTime } from "#fakes";
+import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
+import { DiskMonitor } from "./disk-monitor.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+
+const GIB = 1024 ** 3;
+
+function setUp(before: { kind: string }[] = []) {
+  const time = new ManualTime();
+  const space = { freeBytes: 100 * GIB, totalBytes: 200 * GIB };
+  const driver = {
+    leader: 1n,
+    isLeader: true,
+    committed: 10,
+    ownMatch: 10,
+    heldSinceMs: undefined as number | undefined,
+  };
+  const state = {
+    hasQuota: true,
+    hasAlarm: false,
+    isCleared: true,
+    isAlone: false,
+    isDispensable: false,
+    done: [] as string[],
+  };
+  const monitor = new DiskMonitor({
+    disk: { space: () => Promise.resolve({ ...space }) } as unknown as Disk,
+    paths: ["/data"],
+    timers: time,
+    driver: driver as unknown as Driver,
+    alarms: {
+      get hasNoSpace() {
+        return state.hasAlarm;
+      },
+      diskLow: (isScoped: boolean) => void state.done.push(isScoped ? "raise for one" : "raise"),
+      diskRecovered: () => {
+        state.done.push("clear");
+        return state.isCleared;
+      },
+    } as unknown as AlarmRaiser,
+    hasQuota: () => state.hasQuota,
+    isDispensable: () => state.isDispensable,
+    tryTransferLeadership: () => Promise.resolve(void state.done.push("transfer leadership")),
+    isAlone: () => state.isAlone,
+    electionTimeoutMs: 1_000,
+    eventLog: {
+      rows: before,
+      note: ({ kind }: RepairEvent) => void state.done.push(kind),
+    } as unknown as EventLog,
+  });
+  const check = async (): Promise<string[]> => {
+    time.advance(1_000);
+    for (let turn = 0; turn < 5; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+    return state.done.splice(0);
+  };
+  return { monitor, driver, space, state, check };
+}
+
+test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and free space clears it (QU-02)", async () => {
+  const { monitor, space, check, state } = setUp();
+  assert.deepEqual(await check(), []);
+  space.freeBytes = GIB / 2;
+  assert.deepEqual(await check(), ["space", "raise"]);
+  assert.deepEqual(await check(), ["raise"], "the alarm may have been refused");
+  space.freeBytes = 2 * GIB;
+  assert.deepEqual(await check(), ["room"]);
+  state.isCleared = false;
+  monitor.tick(0);
+  state.isCleared = true;
+  monitor.tick(50);
+  monitor.tick(10_050);
+  monitor.tick(10_100);
+  assert.deepEqual(state.done.splice(0), ["clear", "clear", "clear"], "until it stays gone");
+  space.freeBytes = 0;
+  state.hasQuota = false;
+  await check();
+  space.freeBytes = 2 * GIB;
+  assert.deepEqual(await check(), ["room"], "the quota is used up as well: not its alarm");
+  monitor.tick(200);
+  assert.deepEqual(state.done, []);
+  monitor.close();
+});
+
+// Regression: one full disk made the whole cluster reject writes. With etcd the other two go on.
+test("DiskMonitor: if a quorum remains without this member, its NOSPACE alarm applies only to itself, and leadership is transferred", async () => {
+  const { monitor, space, check, state } = setUp();
+  state.isDispensable = true;
+  space.freeBytes = 0;
+  assert.deepEqual(await check(), ["space", "raise for one", "transfer leadership"]);
+  assert.deepEqual(await check(), ["raise for one"]);
+  state.isDispensable = false;
+  assert.deepEqual(await check(), ["raise"], "another one is gone");
+  state.isDispensable = true;
+  state.hasQuota = false;
+  assert.deepEqual(await check(), ["raise"], "the quota is used up as well");
+  monitor.close();
+});
+
+test("DiskMonitor: an alarm from before a restart is cleared when there is space (QU-02)", async () => {
+  const { monitor, check, state } = setUp([
+    { kind: "room" },
+    { kind: "space" },
+    { kind: "damage" },
+  ]);
+  assert.deepEqual(await check(), ["room"]);
+  monitor.tick(0);
+  assert.deepEqual(state.done, ["clear"]);
+  monitor.close();
+});
+
+// Regression: the disk was too full to write the event log, and the process exited.
+test("DiskMonitor: an alarm from before a restart is cleared even if the event log lacks it (QU-02)", async () => {
+  const { monitor, check, state } = setUp();
+  state.hasAlarm = true;
+  assert.deepEqual(await check(), ["room"]);
+  monitor.tick(0);
+  assert.deepEqual(state.done, ["clear"]);
+  monitor.close();
+});
+
+// Regression: the alarm was proposed just before the restart, and committed late for lack of a
+// leader.
+test("DiskMonitor: a NOSPACE alarm proposed before a restart and applied after the first disk check is cleared (QU-02)", async () => {
+  const { monitor, space, check, state } = setUp();
+  assert.deepEqual(await check(), []);
+  state.hasAlarm = true;
+  monitor.oldAlarm();
+  monitor.tick(0);
+  assert.deepEqual(state.done.splice(0), ["clear"]);
+  space.freeBytes = 0;
+  await check();
+  monitor.oldAlarm();
+  monitor.tick(50);
+  assert.deepEqual(state.done, [], "the disk is full");
+  monitor.close();
+});
+
+// Regression: every alarm in the first ten seconds, even for an exceeded quota, was treated as one
+// from before the restart.
+test("DiskMonitor: an alarm raised for another reason stays although there is space (QU-02)", async () => {
+  const { monitor, check, state } = setUp();
+  assert.deepEqual(await check(), []);
+  state.hasAlarm = true;
+  monitor.tick(0);
+  assert.deepEqual(state.done, []);
+  monitor.close();
+});
+
+// Regression (seed 2617): a leader logged the alarm and died of its full disk. After 15 s without a
+// leader the alarm committed, but the monitor had stopped watching and never cleared it.
+test("DiskMonitor: keeps clearing NOSPACE, which may commit late, until there has been a leader for ten seconds (QU-02)", async () => {
+  const { monitor, driver, check, state } = setUp([{ kind: "space" }]);
+  driver.leader = 0n;
+  assert.deepEqual(await check(), ["room"]);
+  for (const nowMs of [0, 5_000, 15_000]) monitor.tick(nowMs);
+  driver.leader = 1n;
+  for (const nowMs of [15_050, 25_000, 25_050, 25_100]) monitor.tick(nowMs);
+  assert.equal(state.done.length, 6, "not after ten seconds under a leader");
+  monitor.close();
+});
+
+test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers leadership, at most once a minute", () => {
+  const { monitor, driver, state } = setUp();
+  monitor.tick(0);
+  driver.committed = 20;
+  monitor.tick(100);
+  monitor.tick(1_900);
+  assert.deepEqual(state.done, []);
+  monitor.tick(2_100);
+  assert.deepEqual(state.done.splice(0), ["slow disk", "transfer leadership"]);
+  monitor.tick(4_000);
+  assert.deepEqual(state.done, [], "the others' disks may be the same one");
+  driver.ownMatch = 20;
+  monitor.tick(70_000);
+  driver.committed = 30;
+  monitor.tick(71_000);
+  monitor.tick(74_000);
+  assert.deepEqual(state.done, ["slow disk", "transfer leadership"]);
+  monitor.close();
+});
+
+/** The store's disk hung, or the WAL's did while recording the commit of a membership change. */
+test("DiskMonitor: a leader whose disk blocks client requests transfers leadership, unless it is the only voter", () => {
+  const { monitor, driver, state } = setUp();
+  driver.heldSinceMs = 1_000;
+  state.isAlone = true;
+  monitor.tick(4_000);
+  assert.deepEqual(state.done, []);
+  state.isAlone = false;
+  monitor.tick(2_900);
+  assert.deepEqual(state.done, []);
+  monitor.tick(3_000);
+  assert.deepEqual(state.done, ["slow disk", "transfer leadership"]);
+  monitor.close();
+});
+
+test("DiskMonitor: a slow write causes no transfer on a follower, or while the commit index is not ahead", () => {
+  const { monitor, driver, state } = setUp();
+  driver.ownMatch = 15;
+  for (let nowMs = 0; nowMs < 10_000; nowMs += 500) monitor.tick(nowMs);
+  driver.isLeader = false;
+  driver.committed = 50;
+  for (let nowMs = 10_000; nowMs < 20_000; nowMs += 500) monitor.tick(nowMs);
+  assert.deepEqual(state.done, []);
+  monitor.close();
+});

@@ -1,0 +1,186 @@
+/**
+ * Responds to a nearly full disk with the NOSPACE alarm, and to a leader's slow disk with a
+ * leadership transfer.
+ */
+import { DiskSpace, type EventLog } from "#integrity";
+import { NONE } from "#raft";
+import type { Disk, DiskSpaceFound, Timers } from "#io";
+import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+
+/** A leader whose disk stalls for this many election timeouts transfers leadership. */
+const SLOW_ELECTION_TIMEOUTS = 2;
+/** Minimum time between transfers, since the members may share one slow disk. */
+const TRANSFER_INTERVAL_MS = 60_000;
+/** How long to keep clearing NOSPACE under a leader: a timed-out alarm proposal may yet commit. */
+const LATE_ALARM_MS = 10_000;
+const WITHIN_LIMITS = ", and the store is within its quota and the memory limit";
+
+export interface DiskMonitorOptions {
+  readonly disk: Disk;
+  readonly paths: readonly string[];
+  readonly timers: Timers;
+  readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
+  readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "diskLow" | "diskRecovered">;
+  /** Whether the store is within its quota and memory. If not, NOSPACE must not be cleared. */
+  readonly hasQuota: () => boolean;
+  /** Whether a quorum remains if this member can accept no more writes. */
+  readonly isDispensable: () => boolean;
+  readonly tryTransferLeadership: () => Promise<void>;
+  /** Whether there is no other voter to transfer leadership to. */
+  readonly isAlone: () => boolean;
+  readonly electionTimeoutMs: number;
+  readonly eventLog: EventLog;
+}
+
+export class DiskMonitor {
+  readonly #options: DiskMonitorOptions;
+  readonly #space: DiskSpace;
+  #isLow: boolean;
+  /** Whether the last check found enough free space. */
+  #hasSpace = false;
+  /** Whether the NOSPACE alarm is being cleared. */
+  #isClearing = false;
+  /** Since when the NOSPACE alarm has been absent while there was a leader. */
+  #goneSinceMs: number | undefined;
+  #transferredAtMs = Number.NEGATIVE_INFINITY;
+  #nowMs = 0;
+  /** The local durable index at the last tick, and since when it has been stalled there. */
+  #durable = { index: 0, sinceMs: 0 };
+
+  constructor(options: DiskMonitorOptions) {
+    this.#options = options;
+    const { disk, paths, timers, eventLog } = options;
+    const last = eventLog.rows.findLast(({ kind }) => kind === "space" || kind === "room");
+    this.#isLow = last?.kind === "space";
+    this.#space = new DiskSpace({
+      disk,
+      paths,
+      timers,
+      // Assume that space was low before the restart: a full disk may have left no record of it.
+      wasLow: true,
+      onLow: (path, freeBytes, reserveBytes) => this.#onLowSpace(path, freeBytes, reserveBytes),
+      onRecovered: () => this.#onSpaceRecovered(),
+    });
+  }
+
+  /** Called several times a second. */
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (this.#isClearing) this.#clear(nowMs);
+    this.#watchLeader(nowMs);
+  }
+
+  #clear(nowMs: number): void {
+    const { alarms, driver } = this.#options;
+    // Without a leader, a pending alarm proposal can stay uncommitted indefinitely.
+    if (!alarms.diskRecovered() || driver.leader === NONE) {
+      this.#goneSinceMs = undefined;
+      return;
+    }
+    this.#goneSinceMs ??= nowMs;
+    this.#isClearing = nowMs - this.#goneSinceMs < LATE_ALARM_MS;
+  }
+
+  #watchLeader(nowMs: number): void {
+    const { electionTimeoutMs, eventLog, isAlone } = this.#options;
+    const sinceMs = Math.min(this.#behindSinceMs(nowMs), this.#blockingSinceMs(nowMs));
+    const heldMs = nowMs - sinceMs;
+    if (heldMs < SLOW_ELECTION_TIMEOUTS * electionTimeoutMs || isAlone()) return;
+    if (!this.#mayTransfer) return;
+    const { committed, ownMatch } = this.#options.driver;
+    eventLog.note({
+      kind: "slow disk",
+      found: `a disk write on the leader has been pending for ${heldMs} ms`,
+      why:
+        ownMatch < committed
+          ? `followers have written up to index ${committed}, this member up to ${ownMatch}`
+          : "client requests are waiting for the WAL or the store",
+      done: "transferring leadership",
+    });
+    this.#transferLeadership();
+  }
+
+  get #mayTransfer(): boolean {
+    return this.#nowMs - this.#transferredAtMs >= TRANSFER_INTERVAL_MS;
+  }
+
+  #transferLeadership(): void {
+    this.#transferredAtMs = this.#nowMs;
+    void this.#options.tryTransferLeadership();
+  }
+
+  /** Since when this leader's WAL has been stalled behind the commit index; else `nowMs`. */
+  #behindSinceMs(nowMs: number): number {
+    const { isLeader, committed, ownMatch } = this.#options.driver;
+    if (!isLeader || ownMatch !== this.#durable.index || ownMatch >= committed) {
+      this.#durable = { index: ownMatch, sinceMs: nowMs };
+    }
+    return this.#durable.sinceMs;
+  }
+
+  /** Since when client requests have been blocked on this leader's disk; else `nowMs`. */
+  #blockingSinceMs(nowMs: number): number {
+    const { isLeader, heldSinceMs } = this.#options.driver;
+    return isLeader && heldSinceMs !== undefined ? heldSinceMs : nowMs;
+  }
+
+  /** The result of the last check; undefined before the first, or if it failed. */
+  spaceAt(path: string): DiskSpaceFound | undefined {
+    return this.#space.found.get(path);
+  }
+
+  close(): void {
+    this.#space.close();
+  }
+
+  #onLowSpace(path: string, freeBytes: number, reserveBytes: number): void {
+    const { alarms, eventLog, driver, isDispensable, hasQuota } = this.#options;
+    const isMemberScoped = isDispensable() && hasQuota();
+    this.#hasSpace = false;
+    this.#isClearing = false;
+    if (!this.#isLow) {
+      this.#isLow = true;
+      eventLog.note({
+        kind: "space",
+        found: `${freeBytes} bytes are free on the disk of ${path}`,
+        why: `${reserveBytes} bytes are reserved for deletes, compactions and leases`,
+        done: isMemberScoped
+          ? "the NOSPACE alarm is raised for this member only; a quorum of the others has space"
+          : "the NOSPACE alarm is raised: writes that need space are rejected",
+      });
+    }
+    alarms.diskLow(isMemberScoped);
+    // The member exits if the disk fills up. Transfer leadership now to avoid an election then.
+    if (isMemberScoped && driver.isLeader && this.#mayTransfer) this.#transferLeadership();
+  }
+
+  /** Clears a NOSPACE alarm from before a restart that committed after the first disk check. */
+  oldAlarm(): void {
+    const { alarms, hasQuota } = this.#options;
+    if (this.#hasSpace && alarms.hasNoSpace) this.#startClearing(hasQuota());
+  }
+
+  #startClearing(isOurs: boolean): void {
+    this.#isClearing = isOurs;
+    this.#goneSinceMs = undefined;
+  }
+
+  #onSpaceRecovered(): void {
+    const { hasQuota, eventLog, alarms } = this.#options;
+    this.#hasSpace = true;
+    if (!this.#isLow && (!alarms.hasNoSpace || alarms.needsOperator)) return;
+    const wasLow = this.#isLow;
+    this.#isLow = false;
+    const isOurs = hasQuota() && !alarms.needsOperator;
+    this.#startClearing(isOurs);
+    eventLog.note({
+      kind: "room",
+      found: wasLow ? "the disk has free space again" : "NOSPACE was raised before this start",
+      why: `free space is at least 1.5 times the reserve${isOurs ? WITHIN_LIMITS : ""}`,
+      done: isOurs
+        ? "the NOSPACE alarm is cleared"
+        : "the NOSPACE alarm stays: the quota or the memory limit is reached, or it was raised by hand",
+    });
+  }
+}

@@ -1,0 +1,312 @@
+/**
+ * Surveys peers of another incarnation, whose messages integrity/incarnation-filter.ts drops. Until
+ * both sides have an incarnation, it also keeps a restored cluster apart from an empty one.
+ *
+ * If this member holds data, the conflict is reported and an operator decides. If it has never
+ * stored anything, it bootstrapped only because it could not reach its cluster, and it rejoins that
+ * cluster as soon as it finds its leader, or a restored member that is waiting for it.
+ */
+import { mayChangeData } from "#apply";
+import { errorText } from "#base";
+import { asideLabel, formatId, requestOf, writeRejoin } from "#datadir";
+import type { IncarnationSide } from "#runbook";
+import type { IncarnationFilter } from "#integrity";
+import type { Clock, ClusterOrigin, Disk, Logger, PeerCaller, PeerMember, PeerReport } from "#io";
+import { NONE } from "#raft";
+import type { RaftStorage } from "../../core/log/raft-storage.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+import {
+  bestReport,
+  discover,
+  type Discovery,
+  hasServed,
+  holdsData,
+  isRestoredAndAwaits,
+  joinAs,
+  rejoinNote,
+  rowAt,
+} from "../../core/cluster/discovery.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+
+const SURVEY_PERIOD_MS = 1_000;
+/** How many peers of other cluster incarnations have their URLs remembered; the oldest go first. */
+const CALLERS_MAX = 32;
+/** Unapplied entries larger than this in total are assumed to include a write. */
+const UNAPPLIED_BYTES_MAX = 1024 * 1024;
+
+export interface IncarnationMonitorOptions {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  readonly name: string;
+  readonly dataDirectory: string;
+  readonly own: () => string | undefined;
+  readonly origin: () => ClusterOrigin | undefined;
+  /** Hash of this member's --initial-cluster-token. */
+  readonly tokenId: string | undefined;
+  /** Whether rollback-recovery.ts is already replacing this member. */
+  readonly isBeingReplaced: () => boolean;
+  readonly filter: IncarnationFilter;
+  /** Undefined: peers cannot be surveyed, and conflicts are filtered without being reported. */
+  readonly discovery: Discovery | undefined;
+  readonly state: CurrentState<"machine" | "store">;
+  readonly storage: Pick<RaftStorage, "entries" | "lastIndex">;
+  readonly driver: Pick<Driver, "applied" | "lastIndex" | "leader">;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Asks the owner to close and reopen the member. */
+  readonly onReplaced: () => void;
+}
+
+export interface IncarnationConflict {
+  readonly ours: IncarnationSide;
+  readonly theirs: IncarnationSide;
+  /** Our cluster has no leader, or was bootstrapped while a member of the other one was down. */
+  readonly isBlocking: boolean;
+  /** The members of the other incarnation, according to its own member list. */
+  readonly peers: readonly PeerMember[];
+}
+
+export class IncarnationMonitor {
+  readonly #options: IncarnationMonitorOptions;
+  readonly #callers = new Map<bigint, readonly string[]>();
+  /** Members of other incarnations found by the last survey. */
+  #foreign: readonly PeerReport[] = [];
+  #surveyAtMs = Number.NEGATIVE_INFINITY;
+  #isSurveying = false;
+  #afterSurvey: (() => void) | undefined;
+  /** The ID of another cluster incarnation that lists, or will list, our URLs as a new member. */
+  #relistedBy: string | undefined;
+  /** Since the last poll, a peer was refused because either it or we began from a backup. */
+  #hasRefusedOrigin = false;
+  #isDone = false;
+
+  constructor(options: IncarnationMonitorOptions) {
+    this.#options = options;
+  }
+
+  /** Whether a peer's HTTP request may be served. */
+  admits(caller: PeerCaller): boolean {
+    const { id, incarnation, peerUrls } = caller;
+    const { filter, own } = this.#options;
+    const isOtherOrigin = this.#isOtherOrigin(caller);
+    this.#hasRefusedOrigin ||= isOtherOrigin;
+    if (incarnation !== undefined && incarnation !== own()) {
+      this.#callers.set(id, peerUrls);
+      const [oldest = id] = this.#callers.keys();
+      if (this.#callers.size > CALLERS_MAX) this.#callers.delete(oldest);
+    }
+    return filter.admits(id, incarnation) && !isOtherOrigin;
+  }
+
+  /** Whether exactly one of the two clusters was restored. False if both have incarnation IDs. */
+  #isOtherOrigin({ incarnation, origin }: Pick<PeerCaller, "incarnation" | "origin">): boolean {
+    const { own, origin: ownOrigin } = this.#options;
+    if (origin === undefined || (incarnation !== undefined && own() !== undefined)) return false;
+    return origin !== (ownOrigin() ?? origin);
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.#surveyAtMs || this.#isSurveying || this.#isDone) return;
+    const { filter, own, driver } = this.#options;
+    // A joining member sees its leader's incarnation before applying it, which is no conflict.
+    const isJoining = own() === undefined && driver.leader !== NONE;
+    const meetsOrigin =
+      this.#hasRefusedOrigin || this.#foreign.some((one) => this.#isOtherOrigin(one));
+    const meetsIncarnation = filter.others.length > 0 || this.#relistedBy !== undefined;
+    if (isJoining || !(meetsOrigin || meetsIncarnation)) {
+      this.#foreign = [];
+      return;
+    }
+    this.#surveyAtMs = nowMs + SURVEY_PERIOD_MS;
+    this.#startSurvey();
+  }
+
+  /**
+   * Handles a peer's report that this member's ID was removed. Calls `removed`, unless the removal
+   * was in another cluster incarnation, which lists this member's peer URLs under a newer ID.
+   */
+  checkRemoval(removed: () => void): void {
+    const { own, filter } = this.#options;
+    if (own() !== undefined && filter.others.length === 0) return removed();
+    if (this.#isSurveying) this.#afterSurvey = removed;
+    else this.#startSurvey(removed);
+  }
+
+  #startSurvey(then?: () => void): void {
+    const { logger } = this.#options;
+    this.#isSurveying = true;
+    this.#hasRefusedOrigin = false;
+    this.#afterSurvey = then;
+    void this.#survey()
+      .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
+      .finally(() => {
+        this.#isSurveying = false;
+        if (this.#relistedBy === undefined && !this.#isDone) this.#afterSurvey?.();
+      });
+  }
+
+  async #survey(): Promise<void> {
+    const { id: self, discovery, filter, own, state } = this.#options;
+    if (discovery === undefined) return;
+    const members = state.current.machine.members();
+    const urls = [
+      ...members.flatMap(({ peerUrls }) => peerUrls),
+      ...filter.others.flatMap((id) => this.#callers.get(id) ?? []),
+    ];
+    const reports = await discover(discovery, urls);
+    const isForeign = (one: PeerReport): boolean =>
+      (one.incarnation ?? own()) !== own() || this.#isOtherOrigin(one);
+    this.#foreign = reports.filter(isForeign);
+    this.#relistedBy = this.#foreign.find((one) => {
+      if (one.incarnation === undefined) return false;
+      const row = rowAt(one, discovery.peerUrls);
+      return row === undefined ? one.replacing.length > 0 : row.id !== self;
+    })?.incarnation;
+    const candidates = own() === undefined ? reports : this.#foreign;
+    await this.#rejoinIfEmpty(candidates, discovery.peerUrls);
+  }
+
+  /** Whether this member has no data, and no write in its log that may have been acknowledged. */
+  #isEmpty(): boolean {
+    const { state, storage } = this.#options;
+    const { applied, lastIndex } = this.#options.driver;
+    if (state.current.machine.holdsData) return false;
+    if (applied >= lastIndex) return true;
+    if (lastIndex > storage.lastIndex()) return false;
+    const entries = storage.entries(applied + 1, lastIndex + 1, UNAPPLIED_BYTES_MAX);
+    if (typeof entries === "string" || entries.length < lastIndex - applied) return false;
+    return !entries.some((entry) => {
+      const operation = requestOf(entry)?.operation;
+      return operation !== undefined && mayChangeData(operation);
+    });
+  }
+
+  /** Whether the peer has this member's cluster ID or token. Earlier releases report no tokens. */
+  #isRelated({ clusterId, tokenIds }: PeerReport): boolean {
+    const { tokenId } = this.#options;
+    if (clusterId === this.#options.clusterId || tokenIds === undefined) return true;
+    return tokenId !== undefined && tokenIds.includes(tokenId);
+  }
+
+  /** The status reported by a peer whose cluster this member should join if it has no data. */
+  #clusterToJoin(reports: readonly PeerReport[], urls: readonly string[]): PeerReport | undefined {
+    const { id, clusterId, own, origin, state } = this.#options;
+    const awaits = (one: PeerReport): boolean =>
+      one.origin === "restored" && this.#isRelated(one) && isRestoredAndAwaits(one, urls);
+    const restored = origin() === "empty" ? bestReport(reports.filter(awaits)) : undefined;
+    if (restored !== undefined) return restored;
+    const report = bestReport(reports.filter((one) => one.clusterId === clusterId));
+    if (report?.isLeader !== true) return undefined;
+    // This member has already joined a restored member, and is only waiting for its data.
+    if (origin() === "restored" && report.origin === "empty") return undefined;
+    // A member that is listed under its own ID and has no incarnation ID yet only has to catch up.
+    const canCatchUp = own() === undefined && !this.#isOtherOrigin(report);
+    if (canCatchUp && rowAt(report, urls)?.id === id) return undefined;
+    // If two empty clusters list each other's members, the one with fewer members joins the other.
+    const isLarger = report.members.length > state.current.machine.members().length;
+    return holdsData(report) || own() === undefined || isLarger ? report : undefined;
+  }
+
+  async #rejoinIfEmpty(reports: readonly PeerReport[], urls: readonly string[]): Promise<void> {
+    const { id, own, dataDirectory, disk, clock, logger } = this.#options;
+    if (this.#isDone || this.#options.isBeingReplaced() || !this.#isEmpty()) return;
+    const report = this.#clusterToJoin(reports, urls);
+    const row = report && rowAt(report, urls);
+    if (report === undefined || row === undefined) return;
+    // A write that arrives before the member closes is not lost: the data is only moved aside.
+    const reason = own() === undefined ? "empty" : (`incarnation-${own()}` as const);
+    const note = rejoinNote(joinAs(report, row), asideLabel(clock.wallMs(), reason));
+    await writeRejoin(disk, dataDirectory, note);
+    if (this.#isDone) return;
+    this.#isDone = true;
+    logger.warn("this member has no data and found its cluster running; rejoining it", {
+      "local-member-id": formatId(id),
+      incarnation: report.incarnation,
+    });
+    this.#options.onReplaced();
+  }
+
+  /**
+   * The ID of another cluster incarnation that lists this member, if this member holds only a new
+   * cluster's first writes and has no incarnation ID. Other cases are reported as conflicts.
+   */
+  get strandedFrom(): string | undefined {
+    const { own, origin, driver, state, isBeingReplaced } = this.#options;
+    const incarnation = this.#relistedBy;
+    if (incarnation === undefined || own() !== undefined || isBeingReplaced()) return undefined;
+    if (driver.leader !== NONE || this.#isEmpty()) return undefined;
+    if (!state.current.machine.holdsData) return incarnation;
+    const theyHoldData = this.#foreign.some(
+      (one) => one.incarnation === incarnation && holdsData(one),
+    );
+    return origin() === "empty" && theyHoldData ? incarnation : undefined;
+  }
+
+  /** The polled peers whose data belongs to another cluster history than this member's. */
+  #conflictingPeers(): PeerReport[] {
+    const { own, state, driver } = this.#options;
+    if (own() !== undefined) {
+      // The peers may have been polled before this member applied the same incarnation ID.
+      return this.#foreign.filter(
+        (one) => one.incarnation !== own() && (one.incarnation !== undefined || holdsData(one)),
+      );
+    }
+    if (!state.current.machine.holdsData || driver.leader !== NONE) return [];
+    if (this.strandedFrom !== undefined) return [];
+    // While this member has no incarnation, a peer's may be the one that it is about to apply.
+    return this.#foreign.filter(
+      (one) =>
+        one.incarnation !== undefined &&
+        (this.#isOtherOrigin(one) || one.incarnation === this.#relistedBy),
+    );
+  }
+
+  /** One conflict for each other incarnation that responded to the last survey. */
+  conflicts(): IncarnationConflict[] {
+    if (this.#foreign.length === 0) return [];
+    const foreign = this.#conflictingPeers();
+    const { id, name, own, state, driver, discovery } = this.#options;
+    const { store, machine } = state.current;
+    const members = machine.members();
+    const rowsOf = (reports: readonly PeerReport[]) => {
+      const urls = reports.flatMap((one) => ownRow(one)?.peerUrls ?? []);
+      return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
+    };
+    const away = rowsOf(foreign);
+    const ours = {
+      incarnation: own(),
+      members: members
+        .filter((row) => row.id === id || (row.name !== "" && !away.includes(row)))
+        .map((row) => (row.id === id ? name : row.name)),
+      keys: store.keyCount,
+      revision: store.currentRevision,
+      isEmpty: !machine.holdsData,
+    };
+    // Peers with another cluster token are unrelated, unless they were restored from this cluster.
+    const isRival = (one: PeerReport): boolean =>
+      this.#isRelated(one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
+    const groups = Map.groupBy(foreign, (report) => report.incarnation);
+    return [...groups].map(([other, reports]) => ({
+      ours,
+      theirs: {
+        incarnation: other,
+        members: [...new Set(reports.map((one) => ownRow(one)?.name || formatId(one.id)))],
+        keys: bestReport(reports)?.data?.keys ?? 0,
+        revision: bestReport(reports)?.data?.revision ?? 0,
+        isEmpty: !reports.some(holdsData),
+      },
+      peers: reports.flatMap((one) => ownRow(one) ?? []),
+      isBlocking:
+        driver.leader === NONE || rowsOf(reports.filter(isRival)).some((row) => !hasServed(row)),
+    }));
+  }
+
+  close(): void {
+    this.#isDone = true;
+  }
+}
+
+function ownRow({ id, members }: PeerReport): PeerMember | undefined {
+  return members.find((row) => row.id === id);
+}

@@ -1,0 +1,88 @@
+/**
+ * The last steps of a member that has rejoined under a new id: it gets its former role back, clears
+ * the TIME_TRAVEL alarm of its old id, and removes the file that tracks the rejoin.
+ */
+import type { ApplyResponse } from "#apply";
+import { formatId, type Rejoin, removeRejoin } from "#datadir";
+import { EtcdError } from "#errors";
+import type { EventLog } from "#integrity";
+import type { Disk } from "#io";
+import { NONE } from "#raft";
+import { AlarmAction, AlarmType } from "#wire";
+import type { ClusterService } from "../../core/cluster/cluster-service.ts";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { MembershipChange } from "../../core/common/types.ts";
+import { promised } from "../../core/common/waiter.ts";
+
+export interface RejoinCompletionOptions {
+  readonly id: bigint;
+  readonly rejoin: Rejoin | undefined;
+  readonly dataDirectory: string;
+  readonly cluster: Pick<ClusterService, "changes" | "leadership" | "promote">;
+  readonly state: CurrentState<"alarmSet">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly disk: Disk;
+  readonly eventLog: EventLog;
+}
+
+export class RejoinCompletion {
+  readonly #options: RejoinCompletionOptions;
+  #rejoin: Rejoin | undefined;
+
+  constructor(options: RejoinCompletionOptions) {
+    this.#options = options;
+    this.#rejoin = options.rejoin;
+  }
+
+  /** This member has replaced a voter, and is still a learner. */
+  get awaitsPromotion(): boolean {
+    const { id, cluster } = this.#options;
+    const row = this.#rejoin?.members.find((member) => member.id === id);
+    return (
+      row?.isLearner === true && !row.staysLearner && !cluster.changes.confState.voters.includes(id)
+    );
+  }
+
+  /** Takes the next step, if one is left and possible. Not to be called while one is running. */
+  async step(): Promise<void> {
+    const { id, cluster, disk, dataDirectory, eventLog } = this.#options;
+    const rejoin = this.#rejoin;
+    if (rejoin === undefined || cluster.leadership.leader === NONE) return;
+    const { learners, voters } = cluster.changes.confState;
+    const isLearner = learners.includes(id);
+    const staysLearner = rejoin.members.some((row) => row.id === id && row.staysLearner);
+    if (isLearner && !staysLearner) return this.#promote();
+    if (!isLearner && !voters.includes(id)) return;
+    await this.#clearAlarm(rejoin.oldId);
+    await removeRejoin(disk, dataDirectory);
+    this.#rejoin = undefined;
+    eventLog.note(
+      {
+        kind: "time travel",
+        found: `member ${formatId(rejoin.oldId)} had lost its data or left another incarnation`,
+        why: "it has caught up with the leader",
+        done: `rejoined as ${isLearner ? "learner" : "voter"} ${formatId(id)}; any old data is in member.quarantine-*`,
+      },
+      "info",
+    );
+  }
+
+  async #promote(): Promise<void> {
+    const { id, cluster } = this.#options;
+    try {
+      await promised<MembershipChange>((waiter) => cluster.promote(id, waiter));
+    } catch (error) {
+      // The leader refuses the promotion until this member has caught up.
+      if (!(error instanceof EtcdError)) throw error;
+    }
+  }
+
+  async #clearAlarm(memberId: bigint): Promise<void> {
+    const { state, proposer } = this.#options;
+    const alarm = { action: AlarmAction.DEACTIVATE, memberId, alarm: AlarmType.TIME_TRAVEL };
+    const rows = state.current.alarmSet.list();
+    if (!rows.some((row) => row.memberId === memberId && row.alarm === alarm.alarm)) return;
+    await promised<ApplyResponse>((waiter) => proposer.propose({ kind: "alarm", alarm }, waiter));
+  }
+}

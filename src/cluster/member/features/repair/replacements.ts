@@ -1,0 +1,138 @@
+/**
+ * The leader's side of replacing a member that lost acknowledged state: the old id is removed, and
+ * a learner with the same peer URLs is added.
+ *
+ * The old id's TIME_TRAVEL alarm is set from before the removal until the new member has the old
+ * one's role, so that the next leader can continue an interrupted replacement.
+ */
+import { errors } from "#errors";
+import {
+  type Logger,
+  type LostMember,
+  type PeerMember,
+  type PeerNetwork,
+  RUNS_ELSEWHERE,
+} from "#io";
+import { AlarmAction, AlarmType } from "#wire";
+import type { ApplyResponse } from "#apply";
+import { formatId } from "#datadir";
+import type { ClusterChanges } from "../../core/cluster/cluster-changes.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
+import type { MemberSettings } from "../../core/common/settings.ts";
+import { promised } from "../../core/common/waiter.ts";
+import { quorumSize } from "#base";
+import { NONE } from "#raft";
+import type { ClusterMember, MembershipChange } from "../../core/common/types.ts";
+
+export interface ReplacementsOptions {
+  readonly id: bigint;
+  readonly state: CurrentState<"alarmSet" | "machine">;
+  readonly driver: Pick<Driver, "isLeader" | "leader">;
+  readonly network: Pick<PeerNetwork, "connectedSinceMs" | "replace">;
+  readonly changes: Pick<ClusterChanges, "add" | "removeLost">;
+  /** `silentMs` is the time since a member last took part in Raft. */
+  readonly detector: { silentMs(id: bigint): number };
+  readonly barrier: Pick<ReadBarrier, "readIndex">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
+  readonly logger: Logger;
+}
+
+export class Replacements {
+  readonly #options: ReplacementsOptions;
+  /** Only one replacement runs at a time. */
+  #isBusy = false;
+
+  constructor(options: ReplacementsOptions) {
+    this.#options = options;
+  }
+
+  /** A rolled-back member may not know the leader, which may have joined after the disk copy. */
+  replaceOrForward(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
+    const { driver, network } = this.#options;
+    const { leader, isLeader } = driver;
+    const isForwarded = from === lost.id && !isLeader && leader !== NONE && leader !== lost.id;
+    const forwarded = isForwarded ? network.replace?.(leader, lost) : undefined;
+    return forwarded ?? this.replace(lost);
+  }
+
+  /** Resolves to all members, the new one first. Safe to retry after a failure at any step. */
+  async replace(lost: LostMember): Promise<readonly PeerMember[]> {
+    if (!this.#options.driver.isLeader) throw errors.NotLeader;
+    if (this.#isBusy) throw errors.TooManyRequests;
+    this.#isBusy = true;
+    try {
+      return await this.#replace(lost);
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  async #replace(lost: LostMember): Promise<readonly PeerMember[]> {
+    const { state, changes, logger, barrier } = this.#options;
+    // Catch up first. A stale member list may lack the requester, which would then conclude that it
+    // was removed.
+    await promised<void>((waiter) => barrier.readIndex(waiter));
+    const row = this.#members().find(({ id }) => id === lost.id);
+    const isMarked = state.current.alarmSet
+      .list()
+      .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === lost.id);
+    // An operator removed the requester, so it must not be added back.
+    if (row === undefined && !isMarked) throw errors.MemberNotFound;
+    if (row !== undefined) {
+      this.#check(row);
+      // The requester must first record that it is a voter: after its removal, the next leader may
+      // have no other way to learn that.
+      if (lost.staysLearner === true && !row.isLearner) throw errors.MemberNotLearner;
+      logger.warn("replacing a member that lost acknowledged state with a learner", {
+        "member-id": formatId(lost.id),
+        "member-peer-urls": row.peerUrls,
+      });
+      const alarm = { memberId: lost.id, alarm: AlarmType.TIME_TRAVEL, isScoped: true };
+      const action = AlarmAction.ACTIVATE;
+      await promised<ApplyResponse>((waiter) =>
+        this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter),
+      );
+      // A removal proposed by the previous leader may have been applied in the meantime.
+      if (this.#members().some(({ id }) => id === lost.id)) {
+        await promised<MembershipChange>((waiter) => changes.removeLost(lost.id, waiter));
+      }
+    }
+    return this.#add(row ?? lost);
+  }
+
+  /** Throws unless the member is silent and a quorum is connected without it. */
+  #check(row: ClusterMember): void {
+    const { id: self, network, detector, settings } = this.#options;
+    const { electionTimeoutMs } = settings;
+    // The member is still active in Raft, so the request comes from a duplicate process.
+    if (detector.silentMs(row.id) < electionTimeoutMs) throw RUNS_ELSEWHERE;
+    const voters = this.#members().filter(({ isLearner }) => !isLearner);
+    const others = voters.filter(
+      ({ id }) => id !== row.id && (id === self || network.connectedSinceMs(id) !== undefined),
+    );
+    if (others.length < quorumSize(voters.length)) throw errors.Unhealthy;
+  }
+
+  /** Adds the successor as a learner. It is promoted later if the lost member was a voter. */
+  async #add({ peerUrls, isLearner }: LostMember): Promise<readonly PeerMember[]> {
+    const isThere = (member: ClusterMember): boolean =>
+      member.peerUrls.some((url) => peerUrls.includes(url));
+    const present = this.#members().find(isThere);
+    if (present !== undefined && present.name !== "") throw errors.PeerURLExist;
+    if (present === undefined) {
+      const { changes } = this.#options;
+      await promised<MembershipChange>((waiter) => changes.add(peerUrls, true, waiter, true));
+    }
+    const added = this.#members().filter(isThere);
+    const successors = added.map((member) => ({ ...member, staysLearner: isLearner }));
+    return [...successors, ...this.#members().filter((member) => !isThere(member))];
+  }
+
+  #members(): readonly ClusterMember[] {
+    return this.#options.state.current.machine.members();
+  }
+}

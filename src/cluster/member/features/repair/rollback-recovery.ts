@@ -1,0 +1,379 @@
+/**
+ * Runs the rollback detector (integrity/rollback-detector.ts) and, when it finds that this member
+ * has lost Raft state, takes the member through the states of recovery-state.ts.
+ */
+import { errorText } from "#base";
+import {
+  asideLabel,
+  bootEpochPaths,
+  type DataDirectory,
+  formatId,
+  type Loss,
+  lossIn,
+  type Rejoin,
+  type StoredBootEpoch,
+  withBoot,
+  withLoss,
+  writeBootEpoch,
+  writeRejoin,
+} from "#datadir";
+import { type EventLog, RollbackDetector, type RollbackDetectorView } from "#integrity";
+import type { Clock, Disk, Logger, PeerMember, PeerNetwork } from "#io";
+import { type Evidence, NONE } from "#raft";
+import type { Message, Watermark } from "#wire";
+import type { ClusterService } from "../../core/cluster/cluster-service.ts";
+import {
+  BLOCKED_REPEAT_MS,
+  CONTACT_HEARTBEATS,
+  REPLACE_RETRY_MS,
+} from "../../core/common/limits.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+import type { Proposer } from "../../core/replication/proposer.ts";
+import type { MemberSettings } from "../../core/common/settings.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import {
+  afterRecording,
+  type Blockage,
+  isFinal,
+  type RecoveryState,
+  transition,
+} from "./recovery-state.ts";
+import { RejoinCompletion } from "./rejoin-completion.ts";
+import { type ReplacementOutcome, requestReplacement } from "./replacement-request.ts";
+import { PeerWatermarkFile, WitnessFile } from "./watermark-files.ts";
+
+/** A replacement that takes longer than this many election timeouts is reported as blocked. */
+const BLOCKED_TIMEOUTS = 4;
+
+/** What startup read from the disk, and the boot epoch that it chose. */
+export interface BootState {
+  readonly paths: DataDirectory;
+  readonly stored: StoredBootEpoch;
+  readonly watermarks: readonly Watermark[];
+  readonly rejoin: Rejoin | undefined;
+  /** The witness file on another volume, and the watermarks that it held. */
+  readonly witness:
+    | { readonly path: string; readonly watermarks: readonly Watermark[] }
+    | undefined;
+}
+
+export interface RollbackRecoveryOptions {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  readonly boot: BootState;
+  /** The members in peers.json, including this one. */
+  readonly knownPeers: readonly PeerMember[];
+  readonly settings: MemberSettings;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly eventLog: EventLog;
+  readonly driver: Driver;
+  readonly cluster: Pick<ClusterService, "changes" | "leadership" | "promote">;
+  readonly state: CurrentState<"alarmSet" | "machine">;
+  readonly network: Pick<PeerNetwork, "mayRespond" | "releaseOf" | "replace" | "send">;
+  readonly proposer: Pick<Proposer, "propose">;
+  /** Asks the owner to close and reopen the member. Called once. */
+  readonly onReplaced: () => void;
+  readonly onRemoved: () => void;
+}
+
+export class RollbackRecovery {
+  readonly detector: RollbackDetector;
+  readonly #options: RollbackRecoveryOptions;
+  /** The boot epoch file's content as written at this startup, without any loss found later. */
+  readonly #bootEpoch: StoredBootEpoch;
+  readonly #watermarks: PeerWatermarkFile;
+  readonly #witness: WitnessFile | undefined;
+  readonly #rejoin: RejoinCompletion;
+  readonly #startedAtMs: number;
+  #state: RecoveryState = { name: "healthy" };
+  #nowMs: number;
+  #steppedAtMs = Number.NEGATIVE_INFINITY;
+  /** Steps run one at a time, so that writes of the epoch file never overlap. */
+  #isStepping = false;
+  #bootRecorded: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(options: RollbackRecoveryOptions) {
+    this.#options = options;
+    const { boot, settings, clock, id, driver, disk, logger } = options;
+    const nowMs = clock.monotonicMs();
+    this.#nowMs = nowMs;
+    this.#startedAtMs = nowMs;
+    this.#bootEpoch = withBoot(boot.stored, driver.lastIndex);
+    const view = (): RollbackDetectorView => this.#view();
+    const detector = new RollbackDetector({
+      id,
+      bootEpoch: this.#bootEpoch,
+      watermarks: boot.watermarks,
+      protection: settings.rollbackProtection,
+      nowMs,
+      waitMs: (other) => this.#handshakeWaitMs(other),
+      view,
+      others: () => this.#others(),
+      isRemoved: (other) => options.state.current.machine.isRemovedMember(other),
+      send: (message) => this.#send(message),
+      save: () => this.#watermarks.save(),
+      onNewBootEpoch: (other) => driver.forgetPromises(other),
+      proven: (loss) => this.#lossFound(loss),
+    });
+    this.detector = detector;
+    const path = bootEpochPaths(boot.paths).watermarks;
+    this.#watermarks = new PeerWatermarkFile({ path, disk, logger, detector, nowMs });
+    const own = { id, bootEpoch: boot.stored, view, isDurable: () => driver.isDurable };
+    this.#witness = boot.witness && new WitnessFile({ ...own, ...boot.witness, disk, logger });
+    const rejoining = { rejoin: boot.rejoin, dataDirectory: boot.paths.root };
+    this.#rejoin = new RejoinCompletion({ ...options, ...rejoining });
+  }
+
+  /** Called once the member runs. A quarantine from an earlier start still holds. */
+  start(): void {
+    const { stored, witness } = this.#options.boot;
+    const loss = lossIn(stored);
+    if (loss !== undefined) return this.detector.prove(loss);
+    this.#bootRecorded = this.#recordBoot();
+    for (const watermark of witness?.watermarks ?? []) this.detector.witnessed(watermark);
+  }
+
+  /* Status */
+
+  get state(): RecoveryState {
+    return this.#state;
+  }
+
+  /** The evidence for the quarantine, for operators; undefined if there is none. */
+  get quarantine(): string | undefined {
+    const state = this.#state;
+    if (state.name === "healthy") return undefined;
+    return state.name === "duplicate" ? "another process runs as this member" : state.loss.evidence;
+  }
+
+  get isBeingReplaced(): boolean {
+    return this.#state.name !== "healthy" && this.#state.name !== "unknown-to-leader";
+  }
+
+  /** This member has replaced a voter, and is still a learner. */
+  get awaitsPromotion(): boolean {
+    return this.#rejoin.awaitsPromotion;
+  }
+
+  /** Why the replacement makes no progress; undefined while it may still succeed by itself. */
+  get blockage(): Blockage | undefined {
+    const refused = this.#state.name === "requesting" ? this.#state.refused : undefined;
+    const waitMs = BLOCKED_TIMEOUTS * this.#options.settings.electionTimeoutMs;
+    return refused && this.#nowMs - refused.sinceMs >= waitMs ? refused.blockage : undefined;
+  }
+
+  /** Peers' errors for this member's last request to be replaced, other than "not the leader". */
+  get refusals(): readonly string[] {
+    return (this.#state.name === "requesting" && this.#state.refused?.messages) || [];
+  }
+
+  /** The voters that `strict` protection has long been waiting for; undefined if it is not. */
+  get awaited(): readonly bigint[] | undefined {
+    const isLong = this.#nowMs - this.#startedAtMs >= BLOCKED_REPEAT_MS;
+    return isLong && this.detector.isSuspect ? this.detector.missing : undefined;
+  }
+
+  /* What the detector reads and sends */
+
+  #view(): RollbackDetectorView {
+    const { term, vote, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk } =
+      this.#options.driver;
+    const votedTerm = vote === NONE ? Math.max(0, term - 1) : term;
+    return { term, votedTerm, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk };
+  }
+
+  #others(): { id: bigint; isVoter: boolean }[] {
+    const { voters, learners } = this.#options.cluster.changes.confState;
+    const rows = [
+      ...voters.map((id) => ({ id, isVoter: true })),
+      ...learners.map((id) => ({ id, isVoter: false })),
+    ];
+    return rows.filter(({ id }) => id !== this.#options.id);
+  }
+
+  #handshakeWaitMs(other: bigint): number {
+    const { network, settings } = this.#options;
+    // etcd has no handshake, and does not repeat a MsgTimeoutNow that is dropped during the wait.
+    if (network.releaseOf(other)?.version === "") return 0;
+    // Connecting to a distant peer and the handshake take up to seven round trips.
+    if (network.mayRespond?.(other) === true) return settings.electionTimeoutMs;
+    return CONTACT_HEARTBEATS * settings.heartbeatMs;
+  }
+
+  #send(message: Message): void {
+    if (this.#isClosed || !this.detector.sends(message)) return;
+    this.#options.network.send(message);
+  }
+
+  /* Events */
+
+  /** Raft saw a message that is impossible if all disks are intact. */
+  evidence(found: Evidence): void {
+    if (found.kind === "commitBeyondLog") {
+      const evidence = `index ${found.commit} is committed, but its log ends at ${found.lastIndex}`;
+      this.detector.prove({ reason: "rolled-back", evidence });
+    } else if (found.kind === "conflictBelowCommit") {
+      const { index, term, ownTerm } = found;
+      const evidence = `log diverges at index ${index}: local term ${ownTerm}, leader's term ${term}`;
+      const reason = this.detector.isLossAccepted ? "overruled" : "diverged";
+      this.detector.prove({ reason, evidence });
+    }
+  }
+
+  /** Leaves Raft because a peer has found another process at this member's peer URL. */
+  duplicated(): void {
+    if (isFinal(this.#state)) return;
+    this.detector.silence();
+    this.#enter({ name: "duplicate" });
+  }
+
+  #lossFound(loss: Loss): void {
+    const { boot, eventLog } = this.#options;
+    if (boot.stored.lost === undefined) {
+      const outcome =
+        loss.reason === "diverged"
+          ? {
+              why: "the leader lacks entries that this member knows to be committed",
+              done: "leaving Raft and keeping the data until an operator chooses a history",
+            }
+          : {
+              why: "the disk lacks state that this member had acknowledged",
+              done: "disk rollback detected; leaving Raft and asking the leader to replace this member",
+            };
+      eventLog.note({ kind: "time travel", found: loss.evidence, ...outcome });
+    }
+    this.#enter({ name: "recording", loss });
+    void this.#step();
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.detector.tick(nowMs);
+    if (this.#state.name === "healthy" && !this.#isClosed) this.#witness?.tick(nowMs);
+    this.#watermarks.tick(nowMs);
+    if (nowMs - this.#steppedAtMs < REPLACE_RETRY_MS || this.#isStepping) return;
+    this.#steppedAtMs = nowMs;
+    void this.#step();
+  }
+
+  /* Steps */
+
+  #enter(next: RecoveryState): void {
+    this.#state = transition(this.#state, next);
+  }
+
+  /** Runs the current recovery state's work. On failure the state is kept, and the work retried. */
+  async #step(): Promise<void> {
+    if (this.#isStepping || this.#isClosed) return;
+    this.#isStepping = true;
+    const from = this.#state;
+    let next: RecoveryState | undefined;
+    try {
+      next = await this.#work(from);
+    } catch (error) {
+      const fields = { error: errorText(error) };
+      this.#options.logger.warn("cannot rejoin the cluster yet; retrying", fields);
+    }
+    this.#isStepping = false;
+    // An event that arrived during the step takes precedence over its result.
+    if (next === undefined || this.#state !== from) return;
+    this.#enter(next);
+    if (next.name === "replaced") this.#options.onReplaced();
+  }
+
+  /** Resolves to the next state, or to undefined to stay in this one. */
+  async #work(state: RecoveryState): Promise<RecoveryState | undefined> {
+    switch (state.name) {
+      case "healthy":
+        return void (await this.#rejoin.step());
+      case "recording":
+        await this.#bootRecorded;
+        await this.#writeEpoch(withLoss(this.#bootEpoch, state.loss));
+        return afterRecording(state.loss);
+      case "awaiting-operator":
+        if (!this.detector.isLossAccepted) return undefined;
+        return { name: "recording", loss: { ...state.loss, reason: "overruled" } };
+      case "requesting":
+      case "unknown-to-leader": {
+        const outcome = await this.#request(state.loss);
+        return this.#isClosed ? undefined : this.#afterRequest(state, outcome);
+      }
+      case "replaced":
+      case "duplicate":
+        return undefined;
+    }
+  }
+
+  async #recordBoot(): Promise<void> {
+    try {
+      await this.#writeEpoch(this.#bootEpoch);
+    } catch (error) {
+      const fields = { error: errorText(error) };
+      this.#options.logger.warn("cannot record this start in the boot epoch file", fields);
+    }
+  }
+
+  #writeEpoch(content: StoredBootEpoch): Promise<void> {
+    const { disk, boot } = this.#options;
+    return writeBootEpoch(disk, bootEpochPaths(boot.paths).bootEpoch, content);
+  }
+
+  #request({ wasVoter }: Loss): Promise<ReplacementOutcome> {
+    const { id, state, knownPeers, network } = this.#options;
+    // If the store was lost with the WAL, or this member's row was already removed, only
+    // peers.json has its URLs.
+    const row = [...state.current.machine.members(), ...knownPeers].find((one) => one.id === id);
+    const isLearner = row?.isLearner === true && wasVoter !== true;
+    // A store copied before any member was added lists no peers; peers.json does.
+    const peers = new Set([...this.#others(), ...knownPeers].map((other) => other.id));
+    peers.delete(id);
+    const lost = { id, peerUrls: row?.peerUrls ?? [], isLearner, staysLearner: isLearner };
+    return requestReplacement(network, peers, lost);
+  }
+
+  async #afterRequest(
+    state: RecoveryState & { name: "requesting" | "unknown-to-leader" },
+    outcome: ReplacementOutcome,
+  ): Promise<RecoveryState | undefined> {
+    const { loss } = state;
+    if (outcome.kind === "granted") {
+      await this.#writeRejoinNote(loss, outcome.members);
+      return { name: "replaced", loss };
+    }
+    if (outcome.kind === "was-voter") {
+      return { name: "recording", loss: { ...loss, wasVoter: true } };
+    }
+    if (outcome.kind === "unknown-member") {
+      if (state.name === "requesting" && this.#state === state) {
+        this.#enter({ name: "unknown-to-leader", loss });
+      }
+      return void this.#options.onRemoved();
+    }
+    if (state.name === "unknown-to-leader") return undefined;
+    if (outcome.kind === "busy") return { name: "requesting", loss };
+    const sinceMs = state.refused?.sinceMs ?? this.#nowMs;
+    return { name: "requesting", loss, refused: { ...outcome, sinceMs } };
+  }
+
+  async #writeRejoinNote({ reason }: Loss, members: readonly PeerMember[]): Promise<void> {
+    const { id: oldId, clusterId, disk, clock, boot, logger } = this.#options;
+    const [added] = members;
+    if (added === undefined) throw new Error("the response lists no member");
+    const label = asideLabel(clock.wallMs(), reason === "empty" ? "empty" : "time-travel");
+    const note = { stage: "moving", label, clusterId, oldId, id: added.id, members } as const;
+    await writeRejoin(disk, boot.paths.root, note);
+    logger.warn("moving the data aside and rejoining under a new member id", {
+      "old-member-id": formatId(oldId),
+      "member-id": formatId(added.id),
+    });
+  }
+
+  async close(): Promise<void> {
+    await this.#bootRecorded;
+    await this.#watermarks.close();
+    this.#isClosed = true;
+  }
+}

@@ -1,0 +1,120 @@
+/** Names this member's state in the terms of runbook/, for its log and its status pages. */
+import { formatId } from "#datadir";
+import { diagnose, type Finding, findingText } from "#runbook";
+import type { IncarnationFilter } from "#integrity";
+import type { Logger } from "#io";
+import { BLOCKED_REPEAT_MS } from "../../core/common/limits.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { IncarnationMonitor } from "./incarnation-monitor.ts";
+import type { RollbackRecovery } from "./rollback-recovery.ts";
+import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";
+import type { MemberFinding } from "../../core/common/types.ts";
+
+export interface SelfDiagnosisOptions {
+  readonly id: bigint;
+  readonly name: string;
+  readonly state: CurrentState<"backend" | "machine" | "store">;
+  readonly incarnations: Pick<IncarnationMonitor, "conflicts" | "strandedFrom">;
+  readonly filter: Pick<IncarnationFilter, "of" | "others">;
+  readonly rollback: Pick<
+    RollbackRecovery,
+    "awaited" | "awaitsPromotion" | "blockage" | "refusals" | "state"
+  >;
+  readonly stateRepair: Pick<StateRepair, "hasGivenUp" | "isQuarantined">;
+  readonly logger: Logger;
+}
+
+export class SelfDiagnosis {
+  readonly #options: SelfDiagnosisOptions;
+  /** When each current state was last logged. */
+  readonly #loggedAtMs = new Map<string, number>();
+
+  constructor(options: SelfDiagnosisOptions) {
+    this.#options = options;
+  }
+
+  findings(): MemberFinding[] {
+    const { incarnations } = this.#options;
+    const conflicts = incarnations.conflicts().map(({ ours, theirs, isBlocking, peers }) => ({
+      ...diagnose("incarnation-conflict", { name: "", ours, theirs }),
+      isBlocking,
+      peers: peers.map((row) => ({
+        name: row.name,
+        peerUrls: row.peerUrls,
+        clientUrls: row.clientUrls,
+      })),
+    }));
+    const faults = [this.#lostData(), this.#badStore()].flatMap((finding) =>
+      finding === undefined ? [] : [{ ...finding, isBlocking: true }],
+    );
+    const waiting = this.#waiting();
+    return [...conflicts, ...faults, ...(waiting ? [{ ...waiting, isBlocking: false }] : [])];
+  }
+
+  #waiting(): Finding | undefined {
+    const { name, rollback } = this.#options;
+    if (rollback.state.name !== "healthy") return undefined;
+    if (rollback.awaitsPromotion) return diagnose("rejoining", { name });
+    const missing = rollback.awaited?.map((id) => this.#nameOf(id));
+    return missing && diagnose("rollback-check-pending", { name, missing });
+  }
+
+  #lostData(): Finding | undefined {
+    const { name, rollback, state, filter, incarnations } = this.#options;
+    const incarnation = incarnations.strandedFrom;
+    if (incarnation !== undefined) return diagnose("stranded", { name, incarnation });
+    const { state: recovery, blockage } = rollback;
+    if (recovery.name === "healthy") return undefined;
+    if (recovery.name === "duplicate" || blockage === "duplicate") {
+      return diagnose("duplicate-member", { name });
+    }
+    const { machine, store } = state.current;
+    const { reason, evidence } = recovery.loss;
+    const facts = { name, evidence, revision: store.currentRevision };
+    if (reason === "diverged") return diagnose("diverged", facts);
+    if (blockage === undefined)
+      return diagnose(reason === "empty" ? "empty" : "rolled-back", facts);
+    if (machine.incarnation === undefined && store.currentRevision <= 1) {
+      const [peer = 0n] = filter.others;
+      return diagnose("empty-no-quorum", { name, incarnation: filter.of(peer) });
+    }
+    if (reason === "overruled") return diagnose("diverged-no-quorum", facts);
+    return diagnose(reason === "forked" ? "rolled-back-forked" : "rolled-back-no-quorum", facts);
+  }
+
+  #badStore(): Finding | undefined {
+    const { id, name, stateRepair } = this.#options;
+    if (!stateRepair.isQuarantined) return undefined;
+    return stateRepair.hasGivenUp
+      ? diagnose("faulty-hardware", { name, id: formatId(id), repairs: REPAIRS_PER_DAY_MAX })
+      : diagnose("store-repair", { name });
+  }
+
+  #nameOf(id: bigint): string {
+    const members = this.#options.state.current.machine.members();
+    return members.find((member) => member.id === id)?.name || formatId(id);
+  }
+
+  /** Logs each state when it begins, again while it lasts, and when it ends. */
+  tick(nowMs: number): void {
+    const { logger, rollback } = this.#options;
+    const findings = this.findings();
+    for (const state of this.#loggedAtMs.keys()) {
+      if (findings.some((finding) => finding.state === state)) continue;
+      this.#loggedAtMs.delete(state);
+      logger.info("no longer in this state", { state });
+    }
+    for (const finding of findings) {
+      const { state, severity } = finding;
+      const loggedAtMs = this.#loggedAtMs.get(state) ?? Number.NEGATIVE_INFINITY;
+      if (nowMs - loggedAtMs < BLOCKED_REPEAT_MS) continue;
+      this.#loggedAtMs.set(state, nowMs);
+      const { refusals, awaited } = rollback;
+      logger[severity === "error" ? "error" : "warn"](findingText(finding), {
+        state,
+        ...(refusals.length > 0 && { refusals }),
+        ...(awaited !== undefined && { missing: awaited.map(formatId) }),
+      });
+    }
+  }
+}

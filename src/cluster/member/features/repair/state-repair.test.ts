@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryBackend } from "#fakes/memory-backend";
+import { UnresolvedMismatches, type EventLog } from "#integrity";
+import type { Disk, Logger, Timers } from "#io";
+import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
+import type { AppliedLog } from "../../core/log/applied-log.ts";
+import type { ClusterService } from "../../core/cluster/cluster-service.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+import type { LocalStore } from "../../core/store/local-store.ts";
+import { StateRepair } from "./state-repair.ts";
+
+const ID = 2n;
+
+/** A follower. `state.scoped` lists the members with a member-scoped CORRUPT alarm. */
+function setUp() {
+  const state = { scoped: [] as bigint[], done: [] as string[], term: 0, targets: [] as bigint[] };
+  const local = {
+    alarmSet: state,
+    backend: { applied: { index: 7, term: 1 } },
+    unresolvedMismatches: new UnresolvedMismatches(new MemoryBackend(), () => undefined),
+    isReplacementStore: false,
+    chain: { isKnown: false, adopt: () => false },
+  };
+  const driver = {
+    get isLeader() {
+      return state.term > 0;
+    },
+    get term() {
+      return state.term;
+    },
+    applied: 7,
+    roundTrips: { farthestMs: 0 },
+    storeCaughtUp: () => undefined,
+    // The last peer lags.
+    progress: new Map([1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }])),
+    transferLeader: (to: bigint) => void state.targets.push(to),
+  };
+  const alarms = {
+    healed: () => void state.done.push("healed"),
+    repeat: () => void state.done.push("repeat"),
+  };
+  const eventLog = {
+    note: ({ kind }: { kind: string }) => void state.done.push(`note ${kind}`),
+    recent: () => 0,
+  };
+  const repair = new StateRepair({
+    id: ID,
+    state: { current: local as unknown as LocalStore },
+    driver: driver as unknown as Driver,
+    cluster: {
+      voters: [1n, ID, 3n, 4n],
+      changes: { confState: { voters: [], learners: [] } },
+    } as unknown as ClusterService,
+    alarms: alarms as unknown as AlarmRaiser,
+    settings: { heartbeatMs: 100 },
+    isInstalling: () => false,
+    resync: () => undefined,
+    damage: undefined,
+    timers: {} as Timers,
+    eventLog: eventLog as unknown as EventLog,
+    disk: {} as Disk,
+    directory: "/data",
+    appliedLog: {} as AppliedLog,
+    logger: {} as Logger,
+  });
+  return { repair, state, local };
+}
+
+// Regression: a divergent member that had once received a snapshot cleared its CORRUPT alarm at
+// once, served wrong data, and refused a new store until its next start.
+test("StateRepair: an earlier catch-up snapshot does not count as the repair of a later divergence", () => {
+  const { repair, state } = setUp();
+  repair.tick(0);
+  repair.storeReplaced();
+  repair.tick(50);
+  state.scoped.push(ID);
+  repair.tick(100);
+  assert.equal(repair.isQuarantined, true);
+  assert.equal(repair.isApplyHeld, true);
+  assert.equal(repair.wantsStore, true);
+  assert.deepEqual(state.done, ["note quarantined"]);
+  repair.storeReplaced();
+  repair.tick(150);
+  assert.equal(repair.isApplyHeld, false);
+  assert.deepEqual(state.done, ["note quarantined", "note replaced", "healed"]);
+});
+
+test("StateRepair: a CORRUPT alarm applied just after the replacement store arrived is cleared without a second replacement", () => {
+  const { repair, state } = setUp();
+  repair.tick(0);
+  repair.storeReplaced();
+  state.scoped.push(ID);
+  repair.tick(50);
+  assert.equal(repair.wantsStore, false);
+  assert.deepEqual(state.done, ["note quarantined", "healed"]);
+});
+
+test("StateRepair: a member that starts with a replacement store clears its alarm, then resets isReplacementStore", () => {
+  const { repair, state, local } = setUp();
+  local.isReplacementStore = true;
+  state.scoped.push(ID);
+  assert.equal(repair.isApplyHeld, false);
+  repair.tick(0);
+  assert.deepEqual(state.done, ["note quarantined", "healed"]);
+  state.scoped.length = 0;
+  repair.tick(50);
+  assert.equal(local.isReplacementStore, false);
+});
+
+test("StateRepair: if a replacement store is corrupt too, isReplacementStore is reset and another store is requested", () => {
+  const { repair, local } = setUp();
+  local.isReplacementStore = true;
+  repair.damaged(new Error("a record is gone"));
+  assert.equal(repair.wantsStore, true);
+  assert.equal(local.isReplacementStore, false);
+});
+
+// Regression: two members had each lost their store without knowing of the other, and passed
+// leadership back and forth twenty times a second although three healthy members were available.
+test("StateRepair: a quarantined leader rotates its transfer target by term among the most up-to-date peers", () => {
+  const { repair, state } = setUp();
+  state.scoped.push(ID);
+  const targets = [5, 6, 7].map((term) => {
+    state.term = term;
+    repair.tick(term);
+    repair.tick(term);
+    return state.targets.splice(0);
+  });
+  assert.deepEqual(targets, [
+    [3n, 3n],
+    [1n, 1n],
+    [3n, 3n],
+  ]);
+});

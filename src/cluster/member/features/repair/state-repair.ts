@@ -1,0 +1,317 @@
+/**
+ * Repairs this member when its store is corrupt or its state differs from the majority's
+ * (integrity/ detects both). It stops serving and applying, receives the leader's store, and then
+ * clears its alarm.
+ *
+ *   healthy -> quarantined (its CORRUPT alarm is set) -> repaired (new store, applying again)
+ *           -> healthy (alarm cleared)
+ *
+ * Its WAL and votes remain valid throughout, so it keeps taking part in Raft.
+ */
+import { errorText } from "#base";
+import {
+  Consistency,
+  type DivergenceRange,
+  type EventLog,
+  type StateChain,
+  writeDivergence,
+} from "#integrity";
+import type { AppliedPoint } from "#backend";
+import { formatId } from "#datadir";
+import type { Disk, Logger, Timers } from "#io";
+import { AlarmType } from "#wire";
+import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
+import type { AppliedLog } from "../../core/log/applied-log.ts";
+import type { ClusterService } from "../../core/cluster/cluster-service.ts";
+import type { Driver } from "../../core/replication/driver.ts";
+import {
+  DIGEST_WAIT_HEARTBEATS,
+  DIGEST_WAIT_MS_MIN,
+  QUARANTINE_REPEAT_MS,
+  RESYNC_WAIT_MS,
+} from "../../core/common/limits.ts";
+import type { MemberSettings } from "../../core/common/settings.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+
+const POLL_MS = 20;
+/** After this many store replacements in a day, the hardware is presumed faulty. */
+export const REPAIRS_PER_DAY_MAX = 3;
+const DAY_MS = 24 * 3_600_000;
+/** Limits on the entries in a divergence report. */
+const DIVERGENCE_ENTRIES_MAX = 1_000;
+const DIVERGENCE_BYTES_MAX = 4 * 1024 * 1024;
+
+export interface StateRepairOptions {
+  readonly id: bigint;
+  readonly state: CurrentState;
+  readonly driver: Driver;
+  readonly settings: Pick<MemberSettings, "heartbeatMs">;
+  readonly cluster: Pick<ClusterService, "changes" | "voters">;
+  readonly alarms: Pick<AlarmRaiser, "allAgree" | "corrupt" | "healed" | "repeat">;
+  /** Whether a received store is being installed. */
+  readonly isInstalling: () => boolean;
+  /** Sends this member's store to another one. */
+  readonly resync: (id: bigint) => void;
+  /** Corruption that was found in the store at startup. */
+  readonly damage: Error | undefined;
+  readonly timers: Timers;
+  readonly eventLog: EventLog;
+  readonly disk: Disk;
+  /** Where divergence reports are written. */
+  readonly directory: string;
+  readonly appliedLog: AppliedLog;
+  readonly logger: Logger;
+}
+
+export class StateRepair {
+  readonly consistency: Consistency;
+  readonly #options: StateRepairOptions;
+  #damage: Error | undefined;
+  #wasQuarantined = false;
+  #repeatAtMs: number | undefined;
+
+  constructor(options: StateRepairOptions) {
+    this.#options = options;
+    this.#damage = options.damage;
+    const { id, state, driver, cluster, alarms, resync, eventLog } = options;
+    this.consistency = new Consistency({
+      id,
+      chain: (): StateChain => state.current.chain,
+      unresolvedMismatches: () => state.current.unresolvedMismatches,
+      isLeader: () => driver.isLeader,
+      undecidedMsMax: () => this.#digestWaitMs(),
+      members: () => membersOf(cluster),
+      quarantined: () => state.current.alarmSet.scoped,
+      needsStore: (other) => driver.progressOf(other)?.state === "snapshot",
+      raise: (member) => alarms.corrupt(member),
+      isAllStopped: () =>
+        state.current.alarmSet.isCorrupt &&
+        state.current.alarmSet
+          .list()
+          .some((row) => row.memberId === 0n && row.alarm === AlarmType.CORRUPT),
+      resume: () => alarms.allAgree(),
+      transferLeadership: (to) => this.#transferLeadership(to),
+      resync,
+      note: (event) => eventLog.note(event),
+      diverged: (member, range) => void this.#writeDivergence(member, range),
+    });
+  }
+
+  /** Whether client requests are rejected, because this member's responses could be wrong. */
+  get isQuarantined(): boolean {
+    return this.consistency.isSuspect || this.#isFaulty;
+  }
+
+  /** Whether this member is waiting for a peer's store. */
+  get wantsStore(): boolean {
+    return this.isApplyHeld && !this.hasGivenUp;
+  }
+
+  /** The store was replaced too often. The hardware is suspect, and an operator must act. */
+  get hasGivenUp(): boolean {
+    return this.#options.eventLog.recent("replaced", DAY_MS) >= REPAIRS_PER_DAY_MAX;
+  }
+
+  /** Whether applying is paused, because the store is about to be replaced. */
+  get isApplyHeld(): boolean {
+    return this.#isFaulty && !this.#isRepaired && !this.#options.isInstalling();
+  }
+
+  /** Reports a corrupt or missing record in this member's store. */
+  damaged(error: Error): void {
+    if (this.#damage !== undefined) return;
+    this.#damage = error;
+    this.#options.state.current.isReplacementStore = false;
+    this.#options.eventLog.note({
+      kind: "damage",
+      found: error.message,
+      why: "the store is corrupt",
+      done: "requesting a peer's store",
+    });
+  }
+
+  /** Whether the store has been replaced since the quarantine began. */
+  get #isRepaired(): boolean {
+    return this.#options.state.current.isReplacementStore;
+  }
+
+  get #isFaulty(): boolean {
+    return this.#damage !== undefined || this.#isDivergent;
+  }
+
+  get #isDivergent(): boolean {
+    const { scoped } = this.#options.state.current.alarmSet;
+    return scoped.length > 0 && scoped.includes(this.#options.id);
+  }
+
+  tick(nowMs: number): void {
+    this.consistency.tick(nowMs);
+    const isFaulty = this.#isFaulty;
+    if (isFaulty !== this.#wasQuarantined) this.#quarantineChanged(isFaulty, nowMs);
+    if (!isFaulty) {
+      // A snapshot received while healthy must not count as the repair of a later fault.
+      this.#options.state.current.isReplacementStore = false;
+      return;
+    }
+    const { driver, alarms, id, cluster } = this.#options;
+    if (this.#isRepaired) return alarms.healed();
+    if (driver.isLeader) this.#transferLeadership(cluster.voters.filter((other) => other !== id));
+    // Repeat the CORRUPT alarm: this member applies nothing, so it would not notice a disarm.
+    if (this.#repeatAtMs === undefined || nowMs < this.#repeatAtMs) return;
+    this.#repeatAtMs = nowMs + QUARANTINE_REPEAT_MS;
+    alarms.repeat(id);
+  }
+
+  #quarantineChanged(isFaulty: boolean, nowMs: number): void {
+    const { eventLog, driver } = this.#options;
+    const found = `applied up to index ${driver.applied}`;
+    this.#wasQuarantined = isFaulty;
+    // Only this member knows of local corruption, so raise the alarm at once.
+    const delayMs = this.#isDivergent ? QUARANTINE_REPEAT_MS : 0;
+    this.#repeatAtMs = isFaulty ? nowMs + delayMs : undefined;
+    if (isFaulty) {
+      const why = this.#isDivergent
+        ? "its state differs from the majority's"
+        : "its store is corrupt or missing";
+      eventLog.note({
+        kind: "quarantined",
+        found,
+        why,
+        done: "quarantined: serving no clients until a peer's store is installed; still voting",
+      });
+      if (this.hasGivenUp) this.#reportFaultyHardware();
+      return;
+    }
+    eventLog.note({
+      kind: "healed",
+      found,
+      why: "a peer's store is installed and the alarm is cleared",
+      done: "repair complete; serving clients again",
+    });
+    // Resume applying the entries that were held back.
+    driver.storeCaughtUp();
+  }
+
+  #reportFaultyHardware(): void {
+    this.#options.eventLog.note({
+      kind: "hardware",
+      found: `its store was replaced ${REPAIRS_PER_DAY_MAX} times within a day`,
+      why: "repeated corruption points to faulty memory, disk or controller",
+      done:
+        "staying in quarantine; move this member to another machine: " +
+        `holdfast ctl member replace ${formatId(this.#options.id)}`,
+    });
+  }
+
+  #transferLeadership(to: readonly bigint[]): void {
+    const { driver, state } = this.#options;
+    const { scoped } = state.current.alarmSet;
+    const { progress } = driver;
+    const matchOf = (id: bigint): number => progress.get(id)?.match ?? 0;
+    const sound = to.filter((id) => !scoped.includes(id));
+    // Pick an up-to-date new leader: a lagging one could need a snapshot of this untrusted store.
+    const furthest = Math.max(...sound.map(matchOf));
+    const candidates = sound.filter((id) => matchOf(id) === furthest);
+    // Vary the choice by term: a peer that has lost its store too would hand leadership back.
+    const target = candidates[driver.term % candidates.length];
+    if (target !== undefined) driver.transferLeader(target);
+  }
+
+  /** Never rejects, since the report is only a debugging aid. */
+  async #writeDivergence(member: bigint, { after, upTo }: DivergenceRange): Promise<void> {
+    const { id, state, disk, directory, appliedLog, logger } = this.#options;
+    const effects = state.current.effects.of(after, upTo);
+    try {
+      const lo = Math.max(after + 1, upTo - DIVERGENCE_ENTRIES_MAX + 1);
+      const read = await appliedLog.read(lo, upTo + 1, DIVERGENCE_BYTES_MAX);
+      const entries = read === "released" ? [] : read;
+      const ids = { member: formatId(member), writer: formatId(id) };
+      const path = await writeDivergence(disk, directory, {
+        ...ids,
+        after,
+        upTo,
+        entries,
+        effects,
+      });
+      logger.info("wrote a divergence report", { path });
+    } catch (error) {
+      const text = errorText(error);
+      logger.warn("cannot write the divergence report", { error: text });
+    }
+  }
+
+  /**
+   * Guards the sending of a store, since a recipient of a wrong state would then confirm it.
+   * Resolves once a quorum confirms the digest at `index`, or after a timeout if no mismatch is
+   * unresolved; otherwise rejects. Under the cluster-wide CORRUPT alarm some member is known to
+   * differ, so the timeout suffices only if no remaining voter could contradict this state.
+   */
+  async attested(index: number, to: bigint): Promise<void> {
+    const { consistency } = this;
+    if (await this.#within(this.#digestWaitMs(), () => consistency.isAttested(index, to))) return;
+    const { isCorrupt } = this.#options.state.current.alarmSet;
+    if (!consistency.hasUnresolvedMismatch && (!isCorrupt || consistency.isUncontested(index, to)))
+      return;
+    throw new Error(`peers report a different state digest at index ${index}`);
+  }
+
+  /** Followers report their digests in their responses to heartbeats. */
+  #digestWaitMs(): number {
+    const { settings, driver } = this.#options;
+    const reportMs = settings.heartbeatMs + driver.roundTrips.farthestMs;
+    return Math.max(DIGEST_WAIT_MS_MIN, DIGEST_WAIT_HEARTBEATS * reportMs);
+  }
+
+  /** Resolves once the log is committed and durable up to a received store's applied index. */
+  async reaches({ index }: AppliedPoint): Promise<void> {
+    const { driver } = this.#options;
+    const isThere = (): boolean => Math.min(driver.committed, driver.durableIndex) >= index;
+    if (await this.#within(RESYNC_WAIT_MS, isThere)) return;
+    throw new Error(
+      `the received store is at index ${index}, but the log only at ${driver.committed}`,
+    );
+  }
+
+  /** Polls `condition`, and resolves to whether it became true within `waitMs`. */
+  #within(waitMs: number, condition: () => boolean): Promise<boolean> {
+    const { timers } = this.#options;
+    return new Promise((resolve) => {
+      let waitedMs = 0;
+      const poll = (): void => {
+        if (condition()) return resolve(true);
+        waitedMs += POLL_MS;
+        if (waitedMs >= waitMs) return resolve(false);
+        timers.after(POLL_MS, poll);
+      };
+      poll();
+    });
+  }
+
+  /** Called after this member's store was replaced. */
+  storeReplaced(): void {
+    const staysQuarantined = this.#isFaulty && this.hasGivenUp;
+    if (this.#isFaulty) {
+      this.#options.eventLog.note({
+        kind: "replaced",
+        found: `the new store is at index ${this.#options.state.current.backend.applied.index}`,
+        why: "the old store was corrupt, missing or divergent",
+        done: "installed a peer's store; the old one is kept as store.damaged-*",
+      });
+    }
+    this.consistency.storeReplaced();
+    // On faulty hardware the member stays quarantined; the new store only lets it apply entries.
+    if (!staysQuarantined) {
+      this.#damage = undefined;
+      this.#options.state.current.isReplacementStore = true;
+    }
+    this.#options.driver.storeCaughtUp();
+  }
+}
+
+function membersOf({ changes }: StateRepairOptions["cluster"]): { id: bigint; isVoter: boolean }[] {
+  const { voters, learners } = changes.confState;
+  return [
+    ...voters.map((id) => ({ id, isVoter: true })),
+    ...learners.map((id) => ({ id, isVoter: false })),
+  ];
+}

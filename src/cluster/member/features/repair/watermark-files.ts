@@ -1,0 +1,114 @@
+/** Persists the rollback detector's watermarks: the peers', and this member's on another volume. */
+import { errorText } from "#base";
+import { writeWatermarks } from "#datadir";
+import type { RollbackDetector, RollbackDetectorView } from "#integrity";
+import type { Disk, Logger } from "#io";
+import type { BootEpoch, Watermark } from "#wire";
+import { WATERMARKS_SAVE_MS } from "../../core/common/limits.ts";
+
+interface FileOptions {
+  readonly path: string;
+  readonly disk: Disk;
+  readonly logger: Logger;
+}
+
+export interface PeerWatermarkFileOptions extends FileOptions {
+  readonly detector: Pick<RollbackDetector, "watermarks" | "forgetRemoved">;
+  readonly nowMs: number;
+}
+
+/** Persists the highest terms, votes and log indexes that this member has seen from its peers. */
+export class PeerWatermarkFile {
+  readonly #options: PeerWatermarkFileOptions;
+  #saving: Promise<boolean> = Promise.resolve(true);
+  #nowMs: number;
+  #savedAtMs: number;
+  #isClosed = false;
+
+  constructor(options: PeerWatermarkFileOptions) {
+    this.#options = options;
+    this.#nowMs = options.nowMs;
+    this.#savedAtMs = options.nowMs;
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    const isDue = nowMs - this.#savedAtMs >= WATERMARKS_SAVE_MS;
+    if (isDue && this.#options.detector.watermarks.isDirty) void this.save();
+  }
+
+  /** Resolves to whether the current watermarks are durable. Never rejects. */
+  save(): Promise<boolean> {
+    this.#saving = this.#saving.then(() => this.#write());
+    return this.#saving;
+  }
+
+  async #write(): Promise<boolean> {
+    const { detector, disk, path, logger } = this.#options;
+    const { watermarks } = detector;
+    if (!watermarks.isDirty || this.#isClosed) return !this.#isClosed;
+    detector.forgetRemoved();
+    watermarks.isDirty = false;
+    this.#savedAtMs = this.#nowMs;
+    try {
+      await writeWatermarks(disk, path, watermarks.all());
+      return true;
+    } catch (error) {
+      watermarks.isDirty = true;
+      logger.warn("cannot write the peer watermark file", { error: errorText(error) });
+      return false;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.save();
+    this.#isClosed = true;
+    await this.#saving;
+  }
+}
+
+export interface WitnessFileOptions extends FileOptions {
+  readonly id: bigint;
+  readonly bootEpoch: BootEpoch;
+  readonly view: () => RollbackDetectorView;
+  /** Whether the term and vote of `view` are on disk. */
+  readonly isDurable: () => boolean;
+}
+
+/** Records this member's durable term, vote and log index on another volume, never in advance. */
+export class WitnessFile {
+  readonly #options: WitnessFileOptions;
+  #written: Watermark | undefined;
+  #writtenAtMs = Number.NEGATIVE_INFINITY;
+  #isWriting = false;
+
+  constructor(options: WitnessFileOptions) {
+    this.#options = options;
+  }
+
+  tick(nowMs: number): void {
+    if (this.#isWriting || nowMs - this.#writtenAtMs < WATERMARKS_SAVE_MS) return;
+    const { id, bootEpoch, view, isDurable } = this.#options;
+    const now = view();
+    const before = this.#written;
+    const { term, votedTerm } = isDurable() ? now : (before ?? { term: 0, votedTerm: 0 });
+    const stable = now.applied;
+    if (before?.stable === stable && before.term === term && before.votedTerm === votedTerm) return;
+    const { epoch, nonce, base } = bootEpoch;
+    this.#writtenAtMs = nowMs;
+    void this.#write({ id, epoch, nonce, base, term, votedTerm, ackTerm: 0, match: 0, stable });
+  }
+
+  async #write(watermark: Watermark): Promise<void> {
+    const { disk, path, logger } = this.#options;
+    this.#isWriting = true;
+    try {
+      await writeWatermarks(disk, path, [watermark]);
+      this.#written = watermark;
+    } catch (error) {
+      logger.warn("cannot write the rollback witness file", { path, error: errorText(error) });
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+}
