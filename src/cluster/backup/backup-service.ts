@@ -13,7 +13,6 @@ import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
 import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
 import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
-import { joinChains, readHistory } from "./history.ts";
 import {
   CLOSE_MS,
   collectMsFor,
@@ -235,7 +234,7 @@ export class BackupService {
     if (this.#snapshotting !== undefined) return undefined;
     const { clock, location, settings, logger } = this.#parts;
     const { own, directory } = place;
-    const chain = listed ?? (await this.#readChain(place));
+    const chain = listed ?? (await own.read(directory)).chain;
     await this.#makeDirectory(directory);
     // A killed process may have left a partial snapshot, and the next one may be hours away.
     const onRemoved = (path: string): void => logger.info("removed an incomplete backup", { path });
@@ -272,14 +271,6 @@ export class BackupService {
     });
     archiver.resume(chain);
     return archiver;
-  }
-
-  /** The backups that this member continues. */
-  async #readChain({ own, directory, role }: Place): Promise<Chain> {
-    const found = await readHistory(this.#parts.location.store, directory);
-    await own.compare(directory, found);
-    const chains = found.map(({ chain }) => chain);
-    return joinChains(role === undefined ? chains.slice(0, 1) : chains);
   }
 
   /** Starts over if the member has moved to another directory. Undefined if it is too early. */

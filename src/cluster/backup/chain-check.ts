@@ -3,7 +3,6 @@
  * and the WAL from there on without a gap. It reads names and sizes from the newest snapshot on.
  */
 import { type Chain, endOf, latestFilesOf, reachOf } from "./chain.ts";
-import { joinChains, readHistory } from "./history.ts";
 import { CHECK_MS, listedAfter } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
@@ -39,9 +38,9 @@ export class ChainCheck {
     const mayBeRepaired = this.damage !== undefined && snapshots !== this.#checked.snapshots;
     const isDue = mayBeRepaired || atMs - this.#checked.atMs >= CHECK_MS;
     if (!isDue || lastSnapshot === undefined) return undefined;
-    let chain = await this.#list(own, directory, listedAfter(lastSnapshot.timeMs));
+    let { chain } = await own.read(directory, { after: listedAfter(lastSnapshot.timeMs) });
     // Names sort by the uploader's clock, so a short listing may miss files.
-    if (damageOf(chain, archivedIndex) !== undefined) chain = await this.#list(own, directory);
+    if (damageOf(chain, archivedIndex) !== undefined) ({ chain } = await own.read(directory));
     const damage = damageOf(chain, archivedIndex) ?? (await this.#findEmptyFile(chain));
     if (damage !== undefined && this.damage === undefined) {
       logger.error("the backups cannot restore the latest state; taking a new snapshot", {
@@ -60,14 +59,5 @@ export class ChainCheck {
       if ((bytes ?? (await local?.sizeOf(path))) === 0) return `${store.describe(path)} is empty`;
     }
     return undefined;
-  }
-
-  /** The chain that this member is responsible for. */
-  async #list(own: OwnDirectory, directory: string, after?: string): Promise<Chain> {
-    const { location, settings } = this.#parts;
-    const found = await readHistory(location.store, directory, undefined, after);
-    await own.compare(directory, found);
-    const chains = found.map(({ chain }) => chain);
-    return joinChains(settings.hasOneUploader === true ? chains : chains.slice(0, 1));
   }
 }

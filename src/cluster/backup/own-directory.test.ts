@@ -106,7 +106,8 @@ test("OwnDirectory: a member that joins members restored from disk copies uses t
   const source = Object.assign(await FakeMember.open(), { id: 0x4n });
   const location = locationAt(disk, "/backups");
   await source.write(309);
-  const parts = { source, location, clock: new ManualTime(0), logger: recordingLogger([]) };
+  const [clock, logger] = [new ManualTime(0), recordingLogger([])];
+  const parts = { source, location, clock, logger, settings: {} };
   const own = `/backups/${await new OwnDirectory(parts, { divergence: undefined }).update()}`;
   await put(own, [snapshot(250, 650), segment(251, 310, 710)]);
   const { directory, segments } = await locatePlan(location, IN_SECOND);
@@ -120,7 +121,8 @@ test("OwnDirectory: a copy's directory gets its first file late → the next che
       divergence: undefined,
     };
     const [source, location] = [await grown(1, 0), locationAt(disk, "/backups")];
-    const own = new OwnDirectory({ source, location, clock, logger: recordingLogger([]) }, metrics);
+    const parts = { source, location, clock, logger: recordingLogger([]), settings: {} };
+    const own = new OwnDirectory(parts, metrics);
     const check = async () => {
       clock.advance(CHECK_MS);
       await own.update();

@@ -8,7 +8,7 @@
  * continues in a new history (directory-names.ts), and a restore asks which history to use.
  */
 import { formatId } from "#datadir";
-import { readChain } from "./chain.ts";
+import { type Chain, readChain } from "./chain.ts";
 import {
   type HistoryId,
   historyOf,
@@ -17,20 +17,22 @@ import {
   readHistoryName,
 } from "./directory-names.ts";
 import { DirectoryLeft } from "./errors.ts";
-import { type MemberChain, readHistory } from "./history.ts";
+import { joinChains, type MemberChain, readHistory } from "./history.ts";
 import { type FoundHistory, historyAfter, historyAtStart } from "./history-choice.ts";
 import { findLaterIncarnations } from "./later-incarnations.ts";
 import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SURVEY_MS } from "./limits.ts";
 import { lastIndexOf, LogMatcher } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
-import type { BackupMetrics, BackupParts } from "./types.ts";
+import type { BackupMetrics, BackupParts, BackupSettings } from "./types.ts";
 
 /** Two copies that met in a new directory skip up to this many numbers. */
 const SKIP_MAX = 97;
 /** After this long without a write, the next one is preceded by a listing of all members' files. */
 const PAUSE_MS = 15_000;
 
-type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger">;
+type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger"> & {
+  readonly settings: Pick<BackupSettings, "hasOneUploader">;
+};
 
 interface Current extends HistoryId {
   readonly directory: string;
@@ -107,6 +109,21 @@ export class OwnDirectory {
   }
 
   /**
+   * Lists the history as `readHistory` does, and compares it. `chain` is what the member continues:
+   * all members' files if they take turns to upload, and otherwise its own.
+   */
+  async read(
+    directory: string,
+    { isWanted, after }: { isWanted?: (memberId: bigint) => boolean; after?: string } = {},
+  ): Promise<{ found: MemberChain[]; chain: Chain }> {
+    const { location, settings } = this.#parts;
+    const found = await readHistory(location.store, directory, isWanted, after);
+    await this.compare(directory, found);
+    const continued = settings.hasOneUploader === true ? found : found.slice(0, 1);
+    return { found, chain: joinChains(continued.map(({ chain }) => chain)) };
+  }
+
+  /**
    * Call it before writing the file at `path`, which ends at `lastIndex`. Lists the
    * recent files, and rejects with DirectoryLeft if some are a copy's.
    */
@@ -114,20 +131,14 @@ export class OwnDirectory {
     const { source, location, clock } = this.#parts;
     this.require(directory);
     const after = listedAfter(clock.wallMs() - CHECK_MS);
-    const { store } = location;
     const nowMs = clock.monotonicMs();
     // Only a history that stood still can have been continued by a copy of another member.
-    const found =
-      nowMs - this.#claimedMs > PAUSE_MS
-        ? await readHistory(store, directory, undefined, after)
-        : [
-            {
-              memberId: source.id,
-              name: directory,
-              chain: await readChain(store, directory, after),
-            },
-          ];
-    await this.compare(directory, found);
+    if (nowMs - this.#claimedMs > PAUSE_MS) {
+      await this.read(directory, { after });
+    } else {
+      const chain = await readChain(location.store, directory, after);
+      await this.compare(directory, [{ memberId: source.id, name: directory, chain }]);
+    }
     this.#claimedMs = nowMs;
     this.#matcher.willWrite(path, lastIndex);
   }

@@ -1,27 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ManualTime } from "#fakes";
+import { type Line, recordingLogger } from "../../../test/fixtures/backup.ts";
 import { snapshotAt } from "../../../test/fixtures/backup-files.ts";
-import type { OwnDirectory } from "./own-directory.ts";
 import { Pruner } from "./prune.ts";
-import type { BackupParts } from "./types.ts";
 
-const OWNER = { compare: () => Promise.resolve() } as unknown as OwnDirectory;
+const chain = { directory: "aa-1", snapshots: [snapshotAt(1), snapshotAt(2)], segments: [] };
+const OWNER = {
+  read: () => Promise.resolve({ found: [{ memberId: 1n, name: "aa-1", chain }], chain }),
+};
 
 /** A location with one expired snapshot, whose removal fails with `code`. */
-function failingWith(code: string): { pruner: Pruner; warnings: string[] } {
-  const warnings: string[] = [];
-  const store = {
-    describe: String,
-    list: () => Promise.resolve({ objects: [snapshotAt(1), snapshotAt(2)], directories: [] }),
-    remove: () => Promise.reject(Object.assign(new Error(code), { code })),
-  };
-  const parts = {
-    location: { store },
-    clock: { monotonicMs: () => 0, wallMs: () => 10_000 },
-    settings: { retentionMs: 1_000, periodMs: 1_000 },
-    logger: { warn: (message: string) => warnings.push(message) },
-  };
-  return { pruner: new Pruner(parts as unknown as BackupParts), warnings };
+function failingWith(code: string): { pruner: Pruner; warnings: Line[] } {
+  const warnings: Line[] = [];
+  const remove = () => Promise.reject(Object.assign(new Error(code), { code }));
+  const pruner = new Pruner({
+    source: { isRemovedMember: () => false },
+    location: { store: { describe: String, remove, removeUnfinished: remove } },
+    clock: new ManualTime(10_000),
+    settings: { retentionMs: 1_000 },
+    logger: recordingLogger(warnings),
+  });
+  return { pruner, warnings };
 }
 
 test("Pruner: removal is denied → the file stays in the chain, with one warning", async () => {

@@ -3,24 +3,31 @@
  * clusters and of earlier incarnations are for an operator to remove.
  */
 import { errorText } from "#base";
+import type { ObjectStore } from "#io";
 import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
 import { codeOf } from "./errors.ts";
-import { joinChains, type MemberChain, readHistory } from "./history.ts";
+import type { MemberChain } from "./history.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import { expiredFiles } from "./retention.ts";
-import type { BackupParts } from "./types.ts";
+import type { BackupParts, BackupSettings, BackupSource } from "./types.ts";
 
 type BackupFile = SnapshotFile | SegmentFile;
 
+interface Parts extends Pick<BackupParts, "clock" | "logger"> {
+  readonly source: Pick<BackupSource, "isRemovedMember">;
+  readonly settings: Pick<BackupSettings, "retentionMs" | "retentionTiers" | "hasOneUploader">;
+  readonly location: { store: Pick<ObjectStore, "describe" | "remove" | "removeUnfinished"> };
+}
+
 export class Pruner {
-  readonly #parts: BackupParts;
+  readonly #parts: Parts;
   /** Former members whose interrupted uploads were removed. */
   readonly #cleaned = new Set<bigint>();
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #isFailing = false;
 
-  constructor(parts: BackupParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
   }
 
@@ -30,30 +37,27 @@ export class Pruner {
    * and with DirectoryLeft, before it removes anything, if a copy of the cluster wrote some files.
    */
   async prune(
-    owner: OwnDirectory,
+    owner: Pick<OwnDirectory, "read">,
     directory: string,
     periodMs: number,
   ): Promise<Chain | undefined> {
-    const { source, location, clock } = this.#parts;
+    const { source, clock } = this.#parts;
     const settings = { ...this.#parts.settings, periodMs };
     if (clock.monotonicMs() < this.#pausedUntilMs) return undefined;
     const isShared = settings.hasOneUploader === true;
     const isWanted = (id: bigint): boolean => isShared || source.isRemovedMember(id);
-    const found = await readHistory(location.store, directory, isWanted);
-    await owner.compare(directory, found);
-    const chains = found.map(({ chain }) => chain);
-    const [own] = chains as [Chain];
+    const { found, chain } = await owner.read(directory, { isWanted });
+    const chains = found.map((one) => one.chain);
     const nowMs = clock.wallMs();
     const expired = expiredFiles(chains, settings, nowMs);
     if (!isShared) {
       // Each member's directory must be enough for a restore.
-      for (const file of [...own.snapshots, ...own.segments]) expired.delete(file);
-      for (const file of expiredFiles([own], settings, nowMs)) expired.add(file);
+      for (const file of [...chain.snapshots, ...chain.segments]) expired.delete(file);
+      for (const file of expiredFiles([chain], settings, nowMs)) expired.add(file);
     }
     const removed = await this.#remove([...expired]);
     if (settings.retentionMs === Infinity) this.#pause();
     else await this.#cleanFormerMembers(found);
-    const chain = isShared ? joinChains(chains) : own;
     return {
       directory: chain.directory,
       snapshots: chain.snapshots.filter((file) => !removed.has(file)),
