@@ -3,30 +3,32 @@
  * the WAL in between, and removes expired files. Each member writes to its own directory. With
  * `hasOneUploader`, it does so only while no other member does (takeover.ts).
  *
+ * This class does the work. archive-state.ts and snapshot-state.ts decide when.
+ *
  * Backups only read from the member, which never waits for them. A failed backup is logged, counted
  * in the metrics and retried; it does not affect the member.
  */
 import { errorText } from "#base";
 import type { Timer } from "#io";
+import { ARCHIVE_START, type ArchiveEvent, nextArchiveState, stallOf } from "./archive-state.ts";
 import type { Chain } from "./chain.ts";
 import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
 import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
 import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
-import {
-  CLOSE_MS,
-  collectMsFor,
-  GAP_SNAPSHOT_MS,
-  RETRIES_MAX,
-  RETRY_MS,
-  STALLED_MS,
-} from "./limits.ts";
+import { CLOSE_MS, collectMsFor } from "./limits.ts";
 import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { OwnDirectory } from "./own-directory.ts";
 import { Pruner } from "./prune.ts";
 import { SnapshotMismatch } from "./snapshot-file.ts";
-import { snapshotDelayMs, snapshotPeriodMs } from "./snapshot-period.ts";
+import { snapshotPeriodMs } from "./snapshot-period.ts";
+import {
+  nextSnapshotState,
+  retryDelayMs,
+  SNAPSHOT_START,
+  type SnapshotEvent,
+} from "./snapshot-state.ts";
 import { SnapshotUploader } from "./snapshot-upload.ts";
 import { Timeline } from "./timeline.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
@@ -39,6 +41,8 @@ interface Place {
   /** Undefined if this member always uploads. */
   readonly role: UploadRole | undefined;
   readonly check: ChainCheck;
+  /** Undefined while the member stands by, or has to start over. */
+  archiver?: LogArchiver | undefined;
 }
 
 export class BackupService {
@@ -70,23 +74,15 @@ export class BackupService {
   #own: OwnDirectory | undefined;
   #place: Place | undefined;
   #lock: { release(): Promise<void> } | undefined;
-  #archiver: LogArchiver | undefined;
+  #hasWarnedOfPlain = false;
+  /** Changed only by `#archiveEvent`. */
+  #archive = ARCHIVE_START;
+  /** Changed only by `#snapshotEvent`. */
+  #snapshots = SNAPSHOT_START;
   #snapshotTimer: Timer | undefined;
-  #retries = 0;
-  #snapshotDueMs = 0;
-  #snapshotStartedMs = Number.NEGATIVE_INFINITY;
-  #isGapOpen = false;
-  /** After a failure, WAL archiving is suspended until this time. */
-  #collectFromMs = 0;
-  #collectStartedMs = 0;
-  /** Why the last attempt failed; undefined if it succeeded. */
-  #collectError: string | undefined;
-  #snapshotError: string | undefined;
+  /** The latest poll and the latest snapshot, which may have ended. */
   #collecting: Promise<void> | undefined;
   #snapshotting: Promise<void> | undefined;
-  #hasWarnedOfPlain = false;
-  #isClosed = false;
-  #isAbandoned = false;
 
   constructor(parts: BackupParts) {
     this.#parts = parts;
@@ -104,18 +100,16 @@ export class BackupService {
 
   /** Resolves when no snapshot or archiving is in progress. For tests. */
   async idle(): Promise<void> {
-    while (this.#collecting !== undefined || this.#snapshotting !== undefined) {
-      await this.#collecting;
-      await this.#snapshotting;
-    }
+    do await Promise.all([this.#collecting, this.#snapshotting]);
+    while (this.#archive.kind === "collecting" || this.#isSnapshotting);
   }
 
   /** Waits up to CLOSE_MS to complete the open WAL file, and abandons any other work. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
-    this.#isClosed = true;
+    this.#archiveEvent({ kind: "closing" });
+    this.#snapshotEvent({ kind: "close" });
     this.#collector.cancel();
-    this.#snapshotTimer?.cancel();
     this.#uploader.stop();
     const timeout = Promise.withResolvers<string>();
     const deadline = this.#parts.timers.after(CLOSE_MS, () =>
@@ -128,7 +122,7 @@ export class BackupService {
     }
     await Promise.race([this.#snapshotting, timeout.promise]);
     deadline.cancel();
-    this.#isAbandoned = true;
+    this.#archiveEvent({ kind: "closed" });
     await this.#parts.location.close();
     await this.#unlock();
   }
@@ -137,87 +131,90 @@ export class BackupService {
   async #archiveRest(): Promise<undefined> {
     await this.#collecting;
     // An earlier failure has been logged.
-    if (this.#collectError !== undefined) return;
-    await this.#archiver?.collect();
-    await this.#archiver?.finish();
+    if (this.#archive.error !== undefined) return;
+    await this.#place?.archiver?.collect();
+    await this.#place?.archiver?.finish();
   }
 
   get #storeBytes(): number {
     return this.#parts.source.status().dbSizeInUseBytes;
   }
 
+  get #isClosed(): boolean {
+    return this.#snapshots.phase.kind === "closed";
+  }
+
+  get #isSnapshotting(): boolean {
+    return this.#snapshots.phase.kind === "running";
+  }
+
   #tick(): void {
-    if (!this.#isClosed)
-      this.metrics.periodMs = snapshotPeriodMs(this.#parts.settings, this.#storeBytes);
+    if (this.#isClosed) return;
+    const { clock, source, settings } = this.#parts;
+    this.metrics.periodMs = snapshotPeriodMs(settings, this.#storeBytes);
     this.#place?.role?.tick();
-    const { clock, source } = this.#parts;
     const nowMs = clock.monotonicMs();
-    if (this.#isClosed || source.isQuarantined) this.#timeline.clear();
+    if (source.isQuarantined) this.#timeline.clear();
     else if (this.#own !== undefined) {
       const { applied, revision } = source.position;
       const mark = { ...applied, revision, timeMs: clock.wallMs(), atMs: nowMs };
       this.#timeline.record(mark, this.metrics.archivedIndex);
     }
-    const isStalled = this.#collecting !== undefined && nowMs - this.#collectStartedMs > STALLED_MS;
-    const stall = isStalled ? `archiving the WAL takes over ${STALLED_MS / 1000} s` : undefined;
-    this.metrics.problem =
-      this.#collectError ?? this.#snapshotError ?? stall ?? this.#place?.check.damage;
-    if (this.#isClosed || this.#collecting !== undefined || nowMs < this.#collectFromMs) return;
-    this.#collectStartedMs = nowMs;
-    this.#collecting = this.#collect().finally(() => {
-      this.#collecting = undefined;
-    });
+    const error = this.#archive.error ?? this.#snapshots.failure?.error;
+    this.metrics.problem = error ?? stallOf(this.#archive, nowMs) ?? this.#place?.check.damage;
+    this.#archiveEvent({ kind: "tick" });
   }
 
-  /** Never rejects. */
-  async #collect(): Promise<void> {
-    try {
-      if (this.#parts.source.isQuarantined) throw new MemberQuarantined();
-      const place = await this.#updatePlace();
-      if (place === undefined) return;
-      const { own, directory, role } = place;
-      const listed = await role?.update(own, directory, this.#collectError !== undefined);
-      this.metrics.isUploading = role?.isUploading ?? true;
-      if (this.metrics.isUploading) {
-        this.#archiver ??= await this.#begin(place, listed);
-        if (this.#archiver === undefined) return;
-        await this.#archiver.collect();
-        await this.#checkChain(place);
-      } else {
-        this.#standBy();
-      }
-      if (this.#collectError !== undefined) this.#parts.logger.info("WAL archiving resumed");
-      this.#collectError = undefined;
-    } catch (error) {
-      this.#collectFailed(error);
-    }
-  }
-
-  #collectFailed(error: unknown): void {
-    if (error instanceof BackupStopped || this.#isClosed) return;
+  /** Advances the state of archiving, and starts the poll that it asks for. */
+  #archiveEvent(event: ArchiveEvent): void {
     const { clock, logger, settings } = this.#parts;
-    // The disk may have been replaced: start over with a new archiver.
-    if (codeOf(error) === "ENOENT") this.#archiver = undefined;
-    this.metrics.segmentFailures += 1;
-    this.#collectFromMs = clock.monotonicMs() + RETRY_MS;
-    const wasFailing = this.#collectError !== undefined;
-    this.#collectError = errorText(error);
-    if (wasFailing) return;
-    logger.error("cannot archive the WAL; retrying every 15 s", {
-      location: settings.location,
-      error: errorText(error),
-    });
+    const before = this.#archive;
+    this.#archive = nextArchiveState(before, event, clock.monotonicMs());
+    const { kind, error } = this.#archive;
+    if (before.error !== undefined && error === undefined) logger.info("WAL archiving resumed");
+    if (before.error === undefined && error !== undefined) {
+      const { location } = settings;
+      logger.error("cannot archive the WAL; retrying every 15 s", { location, error });
+    }
+    if (kind !== "collecting" || before.kind === "collecting") return;
+    this.#collecting = this.#collect()
+      .catch((thrown: unknown) => this.#collectFailed(thrown))
+      .then((outcome) => this.#archiveEvent(outcome));
   }
 
-  /** No snapshot is in progress, and the other member archives the entries of the open file. */
+  async #collect(): Promise<ArchiveEvent> {
+    if (this.#parts.source.isQuarantined) throw new MemberQuarantined();
+    const place = await this.#updatePlace();
+    if (place === undefined) return { kind: "skipped" };
+    const { own, directory, role } = place;
+    const listed = await role?.update(own, directory, this.#archive.error !== undefined);
+    this.metrics.isUploading = role?.isUploading ?? true;
+    if (this.metrics.isUploading) {
+      if (place.archiver === undefined && this.#isSnapshotting) return { kind: "skipped" };
+      place.archiver ??= await this.#begin(place, listed);
+      await place.archiver.collect();
+      await this.#checkChain(place);
+    } else {
+      this.#standBy();
+    }
+    return { kind: "succeeded" };
+  }
+
+  #collectFailed(error: unknown): ArchiveEvent {
+    if (error instanceof BackupStopped || this.#isClosed) return { kind: "skipped" };
+    // The disk may have been replaced: start over with a new archiver.
+    if (codeOf(error) === "ENOENT" && this.#place !== undefined) this.#place.archiver = undefined;
+    this.metrics.segmentFailures += 1;
+    return { kind: "failed", error: errorText(error) };
+  }
+
+  /** The other member archives the entries of the open file. */
   #standBy(): void {
-    this.#snapshotTimer?.cancel();
-    this.#archiver = undefined;
-    this.#isGapOpen = false;
-    this.#retries = 0;
-    this.#snapshotError = undefined;
+    this.#snapshotEvent({ kind: "standBy" });
     this.metrics.restorable = undefined;
-    if (this.#place !== undefined) this.#place.check.damage = undefined;
+    if (this.#place === undefined) return;
+    this.#place.archiver = undefined;
+    this.#place.check.damage = undefined;
   }
 
   async #checkChain(place: Place): Promise<void> {
@@ -225,15 +222,13 @@ export class BackupService {
     if (damaged === undefined) return;
     this.#reportRestorable(damaged);
     // The check is repeated after a snapshot, and one that failed is retried.
-    if (this.#snapshotting === undefined && this.#snapshotError === undefined)
-      this.#gapFound(place);
+    if (this.#isSnapshotting || this.#snapshots.failure !== undefined) return;
+    this.#snapshotEvent({ kind: "gap" });
   }
 
-  /** Starts archiving and schedules the first snapshot. Returns undefined if it is too early. */
-  async #begin(place: Place, listed: Chain | undefined): Promise<LogArchiver | undefined> {
-    if (this.#snapshotting !== undefined) return undefined;
+  /** Starts archiving and schedules the first snapshot. */
+  async #begin({ own, directory }: Place, listed: Chain | undefined): Promise<LogArchiver> {
     const { clock, location, settings, logger } = this.#parts;
-    const { own, directory } = place;
     const chain = listed ?? (await own.read(directory)).chain;
     await this.#makeDirectory(directory);
     // A killed process may have left a partial snapshot, and the next one may be hours away.
@@ -251,16 +246,16 @@ export class BackupService {
       own,
       directory,
       timeline: this.#timeline,
-      isAbandoned: () => this.#isAbandoned,
+      isAbandoned: () => this.#archive.kind === "closed",
       periodMs: settings.logPeriodMs,
       budgetBytes: settings.budgetBytes,
       metrics: this.metrics,
-      onGap: () => this.#gapFound(place),
+      onGap: () => this.#snapshotEvent({ kind: "gap" }),
     });
     const newest = chain.snapshots.at(-1);
     if (newest !== undefined) this.metrics.lastSnapshot = newest;
-    if (newest === undefined) this.#scheduleSnapshot(place, 0);
-    else this.#scheduleRegular(place, Math.max(0, clock.wallMs() - newest.timeMs));
+    const ageMs = newest === undefined ? Infinity : Math.max(0, clock.wallMs() - newest.timeMs);
+    this.#snapshotEvent({ kind: "begin", ageMs });
     logger.info("scheduled backups started", {
       directory: location.store.describe(directory),
       "period-ms": this.metrics.periodMs,
@@ -280,7 +275,7 @@ export class BackupService {
     if (own === undefined || directory === undefined) return undefined;
     if (directory === this.#place?.directory) return this.#place;
     // A snapshot for the former directory is about to be canceled.
-    if (this.#snapshotting !== undefined) return undefined;
+    if (this.#isSnapshotting) return undefined;
     const parts = this.#parts;
     const { metrics } = this;
     this.#standBy();
@@ -294,9 +289,8 @@ export class BackupService {
         this.#place === undefined ? own.startRevision : parts.source.position.revision,
       ),
     );
-    const isSnapshotting = (): boolean => this.#snapshotting !== undefined;
     const role = parts.settings.hasOneUploader
-      ? new UploadRole(parts, metrics, isSnapshotting)
+      ? new UploadRole(parts, metrics, () => this.#isSnapshotting)
       : undefined;
     role?.tick();
     this.#place = { own, directory, role, check: new ChainCheck(parts, metrics) };
@@ -339,51 +333,29 @@ export class BackupService {
 
   /* Snapshots */
 
-  /** Schedules the snapshot that follows one of `ageMs`. The store's size may change meanwhile. */
-  #scheduleRegular(place: Place, ageMs: number): void {
-    if (this.#isClosed) return;
+  /** Advances the state of snapshots, and sets the timer or starts the snapshot that it asks for. */
+  #snapshotEvent(event: SnapshotEvent): void {
     const { settings, timers, clock } = this.#parts;
-    const logBytes = this.#archiver?.bytesSinceSnapshot ?? 0;
-    const storeBytes = this.#storeBytes;
-    const delayMs = snapshotDelayMs(settings, { ageMs, logBytes, storeBytes });
-    if (delayMs === 0 || settings.isPeriodBySize !== true) {
-      return this.#scheduleSnapshot(place, delayMs);
+    const nowMs = clock.monotonicMs();
+    const logBytes = this.#place?.archiver?.bytesSinceSnapshot ?? 0;
+    const sizes = () => ({ logBytes, storeBytes: this.#storeBytes });
+    const before = this.#snapshots.phase;
+    this.#snapshots = nextSnapshotState(this.#snapshots, event, { settings, nowMs, sizes });
+    const { phase } = this.#snapshots;
+    if (phase === before) return;
+    this.#snapshotTimer?.cancel();
+    if ("atMs" in phase) {
+      const delayMs = Math.max(0, phase.atMs - nowMs);
+      this.#snapshotTimer = timers.after(delayMs, () => this.#snapshotEvent({ kind: "timer" }));
+    } else if (phase.kind === "running" && before.kind !== "running") {
+      // Only `#begin` ends the standby, and it has a place.
+      this.#snapshotting = this.#snapshot(this.#place as Place);
     }
-    this.#snapshotTimer?.cancel();
-    this.#snapshotDueMs = Infinity;
-    const startMs = clock.monotonicMs();
-    this.#snapshotTimer = timers.after(delayMs, () => {
-      this.#scheduleRegular(place, ageMs + Math.max(delayMs, clock.monotonicMs() - startMs));
-    });
   }
 
-  #scheduleSnapshot(place: Place, delayMs: number): void {
-    if (this.#isClosed) return;
-    this.#snapshotTimer?.cancel();
-    this.#snapshotDueMs = this.#parts.clock.monotonicMs() + delayMs;
-    this.#snapshotTimer = this.#parts.timers.after(delayMs, () => {
-      this.#isGapOpen = false;
-      this.#snapshotting = this.#snapshot(place).finally(() => {
-        this.#snapshotting = undefined;
-      });
-    });
-  }
-
-  /** Schedules an early snapshot: only one that starts after a gap in the archive closes it. */
-  #gapFound(place: Place): void {
-    if (this.#isGapOpen) return;
-    this.#isGapOpen = true;
-    // A running snapshot schedules the next one when it finishes.
-    if (this.#snapshotting !== undefined) return;
-    const nowMs = this.#parts.clock.monotonicMs();
-    const soonMs = Math.max(0, this.#snapshotStartedMs + GAP_SNAPSHOT_MS - nowMs);
-    this.#scheduleSnapshot(place, Math.min(soonMs, this.#snapshotDueMs - nowMs));
-  }
-
-  /** Takes a snapshot and schedules the next one. Never rejects. */
+  /** Never rejects. */
   async #snapshot(place: Place): Promise<void> {
-    const { settings, logger } = this.#parts;
-    let nextMs = settings.periodMs;
+    const { settings, logger, location } = this.#parts;
     try {
       place.own.require(place.directory);
       // The disk may have been replaced by an empty one.
@@ -391,34 +363,29 @@ export class BackupService {
       // Prune first: the new snapshot may need the space of expired files.
       await this.#prune(place);
       await this.#takeSnapshot(place);
-      this.#retries = 0;
-      this.#snapshotError = undefined;
+      this.#snapshotEvent({ kind: "stored" });
       await this.#prune(place);
     } catch (error) {
       if (error instanceof BackupStopped || this.#isClosed) return;
-      this.#snapshotError = errorText(error);
+      this.#snapshotEvent({ kind: "failed", error: errorText(error) });
       this.metrics.snapshotFailures += 1;
       if (error instanceof SnapshotMismatch) this.metrics.snapshotMismatches += 1;
-      this.#retries = this.#retries >= RETRIES_MAX ? 0 : this.#retries + 1;
-      if (this.#retries > 0) nextMs = Math.min(nextMs, RETRY_MS);
       logger.error("cannot back up the store", {
-        directory: this.#parts.location.store.describe(place.directory),
+        directory: location.store.describe(place.directory),
         error: errorText(error),
-        "next-attempt-ms": nextMs,
+        "next-attempt-ms": retryDelayMs(this.#snapshots, settings),
       });
     } finally {
-      if (this.#isGapOpen) this.#scheduleSnapshot(place, Math.min(nextMs, GAP_SNAPSHOT_MS));
-      else if (this.#snapshotError !== undefined) this.#scheduleSnapshot(place, nextMs);
-      else this.#scheduleRegular(place, 0);
+      this.#snapshotEvent({ kind: "ended" });
     }
   }
 
   async #takeSnapshot(place: Place): Promise<void> {
     const { location, clock, logger } = this.#parts;
     const startMs = clock.monotonicMs();
-    this.#snapshotStartedMs = startMs;
+    this.#snapshotEvent({ kind: "uploading" });
     const { file, bytes, isVerified } = await this.#uploader.upload(place.own, place.directory);
-    this.#archiver?.snapshotTaken();
+    place.archiver?.snapshotTaken();
     this.metrics.snapshots += 1;
     this.metrics.bytesWritten += bytes;
     this.metrics.lastSnapshot = file;
