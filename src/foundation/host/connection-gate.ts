@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import type { Logger } from "#io";
+import { type Logger, waitAtMost } from "#io";
 import { IS_LINUX } from "./platform.ts";
+import { holdingTimers } from "./timers.ts";
 
 /** File descriptors reserved for files, threads, listeners and connections to other members. */
 const DESCRIPTORS_RESERVED = 80;
@@ -143,13 +144,8 @@ export class ConnectionGate {
   /** Settles when no connection is open, or after `limitMs`. */
   async emptied(limitMs: number): Promise<void> {
     if (this.#open.size === 0) return;
-    await new Promise<void>((resolve) => {
-      const limit = setTimeout(resolve, limitMs);
-      this.#onEmpty = () => {
-        clearTimeout(limit);
-        resolve();
-      };
-    });
+    const empty = new Promise<void>((resolve) => (this.#onEmpty = resolve));
+    await waitAtMost(holdingTimers, limitMs, empty);
   }
 
   /** Closes every connection at once, the waiting ones too. */

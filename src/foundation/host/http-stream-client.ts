@@ -3,7 +3,7 @@ import type { ClientRequest, ClientRequestArgs, IncomingMessage } from "node:htt
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import type { HttpClient, HttpClientRequest, HttpClientResponse } from "#io";
+import { type HttpClient, type HttpClientRequest, type HttpClientResponse, yieldToLoop } from "#io";
 import { isValidForHost } from "./certificate-names.ts";
 import { HostError } from "./host-error.ts";
 import { failed, IncomingBody, joinHeaders } from "./http-body.ts";
@@ -12,6 +12,7 @@ import { NameLookup } from "./name-lookup.ts";
 import { Agent, request as openRequest } from "./node-http.ts";
 import type { TlsMaterial } from "./tls-material.ts";
 import { SECRET_PROTOCOL } from "./tls-transition.ts";
+import { systemTimers } from "./timers.ts";
 
 export interface HttpClientOptions {
   /** For https and unixs URLs: the client certificate and the trusted CAs. */
@@ -290,15 +291,11 @@ async function pump(
     if (!isTaken) await drained(outgoing, writeTimeoutMs);
     if (bytesSinceYield < YIELD_BYTES) continue;
     bytesSinceYield = 0;
-    await yieldToLoop();
+    await yieldToLoop(systemTimers);
   }
   if (outgoing.destroyed) return;
   if (trailers) outgoing.addTrailers(trailers());
   outgoing.end();
-}
-
-function yieldToLoop(): Promise<void> {
-  return new Promise((resolve) => void setImmediate(resolve));
 }
 
 function drained(outgoing: ClientRequest, timeoutMs: number | undefined): Promise<void> {

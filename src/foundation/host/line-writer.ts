@@ -1,8 +1,9 @@
 import { fstat, ftruncate, write } from "node:fs";
 import { promisify } from "node:util";
-import type { LineSink } from "#io";
+import { type LineSink, sleep, waitAtMost, yieldToLoop } from "#io";
 import type { LogFile } from "./log-file.ts";
 import { unblockOutput } from "./print.ts";
+import { holdingTimers, systemTimers } from "./timers.ts";
 
 const NEWLINE = 0x0a;
 const EAGAIN_WAIT_MS = 10;
@@ -84,10 +85,7 @@ export class LineWriter implements LineSink {
 
   /** Resolves when all lines so far have reached the kernel, or after `limitMs`. */
   async flush(limitMs: number): Promise<void> {
-    let limit: NodeJS.Timeout | undefined;
-    const expired = new Promise((resolve) => (limit = setTimeout(resolve, limitMs)));
-    await Promise.race([this.#writing, expired]);
-    clearTimeout(limit);
+    await waitAtMost(holdingTimers, limitMs, this.#writing);
   }
 
   async close(limitMs: number): Promise<number> {
@@ -100,11 +98,12 @@ export class LineWriter implements LineSink {
     return `${this.#batch.toString()}${this.#waiting}`.split("\n").length - 1;
   }
 
+  /** No timer here keeps the process alive, so that a stalled reader cannot hold up an exit. */
   async #drain(): Promise<void> {
     const { batchMs, retryMs } = this.#options;
     do {
       if (this.#batch.length === 0) {
-        await pause(batchMs);
+        await (batchMs === undefined ? yieldToLoop(systemTimers) : sleep(systemTimers, batchMs));
         this.#batch = Buffer.from(this.#waiting);
         this.#waiting = "";
       }
@@ -115,7 +114,7 @@ export class LineWriter implements LineSink {
       } catch (error) {
         this.error = error as Error;
         if (retryMs === undefined) this.#batch = Buffer.alloc(0);
-        else await pause(retryMs);
+        else await sleep(systemTimers, retryMs);
       }
     } while (!this.#isClosed && (this.pendingBytes > 0 || this.#isReopenDue));
     this.#writing = undefined;
@@ -135,7 +134,7 @@ export class LineWriter implements LineSink {
           if (partial > 0 && typeof target !== "number") await cutOff(descriptor, partial);
           throw error;
         }
-        await pause(EAGAIN_WAIT_MS);
+        await sleep(systemTimers, EAGAIN_WAIT_MS);
       }
       const isAll = partial === this.#batch.length;
       const whole = isAll ? partial : this.#batch.subarray(0, partial).lastIndexOf(NEWLINE) + 1;
@@ -151,11 +150,4 @@ async function cutOff(descriptor: number, bytes: number): Promise<void> {
   const stats = await promisify(fstat)(descriptor);
   if (stats.isFile() && stats.size >= bytes)
     await promisify(ftruncate)(descriptor, stats.size - bytes);
-}
-
-/** The timer does not keep the process alive, so that a stalled reader cannot hold up an exit. */
-function pause(ms: number | undefined): Promise<void> {
-  return new Promise((resolve) =>
-    ms === undefined ? setImmediate(resolve) : setTimeout(resolve, ms).unref(),
-  );
 }

@@ -17,7 +17,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { LogBudget, userPem } from "#base";
-import type { Logger } from "#io";
+import { type Logger, waitAtMost } from "#io";
 import { warningPeriodMs, warnOfExpiry } from "./certificate-expiry.ts";
 import { commonNameOf, isValidForHost } from "./certificate-names.ts";
 import { readPem } from "./der.ts";
@@ -26,6 +26,7 @@ import type { Credentials, PortCredentials } from "./pki/port-credentials.ts";
 import { readRevokedSerials, serialKey } from "./revocations.ts";
 import { protocolOptions, type TlsProtocol } from "./tls-names.ts";
 import { refuseEncryptedKey, trusting } from "./trust-store.ts";
+import { holdingTimers } from "./timers.ts";
 
 /** How long a handshake waits for a slow disk before it uses the files that were read last. */
 const REFRESH_WAIT_MS_MAX = 250;
@@ -210,12 +211,7 @@ export class TlsMaterial {
     this.#refreshing ??= this.#reload().finally(() => {
       this.#refreshing = undefined;
     });
-    let limit: NodeJS.Timeout | undefined;
-    const tooLong = new Promise<void>((resolve) => {
-      limit = setTimeout(resolve, REFRESH_WAIT_MS_MAX);
-    });
-    await Promise.race([this.#refreshing, tooLong]);
-    clearTimeout(limit);
+    await waitAtMost(holdingTimers, REFRESH_WAIT_MS_MAX, this.#refreshing);
   }
 
   async #reload(): Promise<void> {

@@ -5,7 +5,11 @@
 import type { Timers } from "./time.ts";
 
 /** Resolves to true after `delayMs`, or to false as soon as `signal` is aborted. */
-export function sleep(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<boolean> {
+export function sleep(
+  timers: Pick<Timers, "after">,
+  delayMs: number,
+  signal?: AbortSignal,
+): Promise<boolean> {
   if (signal?.aborted === true) return Promise.resolve(false);
   return new Promise((resolve) => {
     const wake = (): void => {
@@ -25,7 +29,7 @@ export function yieldToLoop(timers: Pick<Timers, "soon">): Promise<void> {
 
 /** Settles like `work`, or resolves to undefined after `limitMs`. The work is not cancelled. */
 export function waitAtMost<T>(
-  timers: Timers,
+  timers: Pick<Timers, "after">,
   limitMs: number,
   work: Promise<T> | undefined,
 ): Promise<T | undefined> {

@@ -19,7 +19,7 @@ import { Pki } from "../../../test/harness/pki.ts";
 import { ACCESS_KEY, s3Env, SECRET_KEY } from "../../../test/harness/s3.ts";
 import { Failure } from "./failure.ts";
 import { partBytesFor } from "./upload.ts";
-import { backoffMs } from "./waiting.ts";
+import { retryDelayMs } from "./waiting.ts";
 
 const MIB = 1024 * 1024;
 
@@ -253,7 +253,7 @@ test("partBytesFor: twice the estimate fits into 10 000 parts", () => {
 
 test("backoffMs: doubles with jitter up to 20 s, and obeys throttling and Retry-After", () => {
   const delay = (traits: object, attempt: number, jitter: number): number =>
-    backoffMs(new Failure("", traits), attempt, 250, jitter);
+    retryDelayMs(new Failure("", traits), attempt, 250, jitter);
   assert.deepEqual(
     [delay({}, 1, 0), delay({}, 1, 1), delay({}, 3, 1), delay({}, 99, 1)],
     [125, 250, 1000, 20_000],

@@ -2,7 +2,8 @@
 import { createHash } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import aws4 from "aws4";
-import type { Clock, Logger } from "#io";
+import { type Clock, type Logger, sleep, yieldToLoop } from "#io";
+import { holdingTimers } from "#host";
 import type { Credentials } from "./credential-services.ts";
 import type { CredentialCache } from "./credentials.ts";
 import {
@@ -15,7 +16,7 @@ import {
 } from "./failure.ts";
 import { bucketUrl, REGION, type Settings } from "./settings.ts";
 import { type HttpResponse, readDocument, type Transport } from "./transport.ts";
-import { afterAttempts, backoffMs, nextIteration, sleep, unlessAborted } from "./waiting.ts";
+import { afterAttempts, retryDelayMs, unlessAborted } from "./waiting.ts";
 import { type Element, rootOf, textOf } from "./xml.ts";
 
 /** Hashing this much takes under 1 ms. Up to four parts are hashed at a time. */
@@ -114,7 +115,10 @@ export class S3Client {
     const attemptsMax = settings.attemptsMax * (request.isLongTransfer === true ? 2 : 1);
     if (attempt >= attemptsMax) throw afterAttempts(error, attempt);
     log?.debug("retrying an S3 request", { method, key, attempt, error: error.message });
-    await sleep(backoffMs(error, attempt, timing.backoffMs, Math.random()), signal);
+    const delayMs = retryDelayMs(error, attempt, timing.backoffMs, Math.random());
+    // Keeps the process alive, so that a command does not exit between two attempts.
+    await sleep(holdingTimers, delayMs, signal);
+    signal.throwIfAborted();
   }
 
   async #send(
@@ -195,7 +199,7 @@ async function headersOfBody(request: S3Request): Promise<Record<string, string>
   const isData = method === "PUT";
   const hash = createHash(isData ? "md5" : "sha256");
   for (let at = 0; at < body.length; at += HASH_SLICE_BYTES) {
-    if (at > 0) await nextIteration();
+    if (at > 0) await yieldToLoop(holdingTimers);
     signal.throwIfAborted();
     hash.update(body.subarray(at, at + HASH_SLICE_BYTES));
   }

@@ -1,7 +1,8 @@
 /** AWS's shared `config` and `credentials` files. Errors give a line's number, never its text. */
 import { constants, open } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { errorText, userText } from "#base";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import { Failure } from "./failure.ts";
 
 /** Lowercase keys. A nested one is "parent.key", such as "s3.addressing_style". */
@@ -93,7 +94,7 @@ export async function readSettingsFile(path: string): Promise<Buffer> {
     for (let bytes = 0; bytes <= FILE_BYTES_MAX; ) {
       const read = await file.read().catch((error: NodeJS.ErrnoException) => {
         if (error.code !== "EAGAIN" || performance.now() > endMs) throw error;
-        return sleep(PIPE_POLL_MS, undefined);
+        return sleep(holdingTimers, PIPE_POLL_MS).then(() => undefined);
       });
       if (read === undefined) continue;
       if (read.bytesRead === 0) return Buffer.concat(chunks);

@@ -1,8 +1,9 @@
 /** Runs store.ts and its credential services on a supervised thread (store-thread.ts). */
 import { on, once } from "node:events";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import type { ObjectListing, ObjectStore } from "#io";
+import { type ObjectListing, type ObjectStore, yieldToLoop } from "#io";
 import { receiveChunks, sendChunks, SupervisedThread, type ThreadMonitor } from "#thread";
+import { holdingTimers } from "#host";
 import { describeObject, parseS3Url, type S3Location } from "./location.ts";
 import type { S3Options } from "./store.ts";
 import type {
@@ -12,7 +13,6 @@ import type {
   StoreRequest,
   StoreThreadData,
 } from "./store-thread.ts";
-import { nextIteration } from "./waiting.ts";
 
 /** A little more than the store itself waits for the service to abort its uploads. */
 const CLOSE_MS_MAX = 1_200;
@@ -102,7 +102,7 @@ class ThreadStore implements ObjectStore {
       port1.close();
       // This releases the source, unless it hangs.
       await closed;
-      await nextIteration();
+      await yieldToLoop(holdingTimers);
     }
   }
 

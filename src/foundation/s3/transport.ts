@@ -3,11 +3,13 @@ import type { Agent, ClientRequest, IncomingHttpHeaders, IncomingMessage } from 
 import { createSecureContext } from "node:tls";
 import { errorText } from "#base";
 import { NameLookup, trusting } from "#host/outbound";
+import { waitAtMost, yieldToLoop } from "#io";
+import { holdingTimers } from "#host";
 import { Failure, invalidResponse } from "./failure.ts";
 import { proxyVariables, TunnelAgent } from "./proxy.ts";
 import { sendQueueBytes } from "./send-queue.ts";
 import type { Env } from "./settings.ts";
-import { nextIteration, unlessAborted } from "./waiting.ts";
+import { unlessAborted } from "./waiting.ts";
 
 // Importing node:http would load all of fetch.
 const http = process.getBuiltinModule("node:http");
@@ -149,7 +151,7 @@ class Exchange {
       if (this.#isOver) return;
       const slice = body.subarray(at, at + SLICE_BYTES);
       await new Promise((resolve) => this.#call.write(slice, resolve));
-      await nextIteration();
+      await yieldToLoop(holdingTimers);
       this.#progressed();
     }
     if (!this.#isOver) this.#call.end(body.length === 0 ? undefined : body.subarray(at));
@@ -179,10 +181,8 @@ class Exchange {
 
   async #consent(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, Math.min(CONTINUE_MS, this.#request.stallMs / 2));
     this.#call.once("continue", resolve).once("close", resolve);
-    await promise;
-    clearTimeout(timer);
+    await waitAtMost(holdingTimers, Math.min(CONTINUE_MS, this.#request.stallMs / 2), promise);
   }
 
   async *#chunks(message: IncomingMessage): AsyncGenerator<Buffer> {

@@ -1,10 +1,11 @@
 /** Writes a stream as one object: in one request if it fits a part, else as a multipart upload. */
 import { setMaxListeners } from "node:events";
 import { humanBytes } from "#base";
+import { yieldToLoop } from "#io";
+import { holdingTimers } from "#host";
 import { documentOf, type Reply, type S3Client, type S3Request } from "./client.ts";
 import { Failure, hasServiceCode, invalidResponse } from "./failure.ts";
 import { listObjects, type UnfinishedUpload } from "./listing.ts";
-import { nextIteration } from "./waiting.ts";
 import { escapeXml, textOf } from "./xml.ts";
 
 const MIB = 1024 * 1024;
@@ -69,7 +70,7 @@ export class Upload {
         filled += slice.length;
         at += slice.length;
         // A source that has its data in memory would otherwise hold the event loop.
-        if (filled % COPY_BYTES < slice.length) await nextIteration();
+        if (filled % COPY_BYTES < slice.length) await yieldToLoop(holdingTimers);
       }
     }
     const body = buffer.subarray(0, filled);

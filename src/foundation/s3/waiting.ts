@@ -1,4 +1,5 @@
 /** Waits that end when an operation is cancelled, and the delays between retries. */
+import { backoffMs } from "#io";
 import { Failure } from "./failure.ts";
 
 const BACKOFF_MS_MAX = 20_000;
@@ -14,20 +15,8 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise
   });
 }
 
-/** Keeps the process alive, so that a command does not exit between two attempts. */
-export async function sleep(delayMs: number, signal: AbortSignal): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const timer = setTimeout(resolve, delayMs);
-  await unlessAborted(promise, signal).finally(() => clearTimeout(timer));
-}
-
-/** Lets the event loop handle pending I/O. */
-export function nextIteration(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}
-
 /** The delay after failed attempt number `attempt`. `jitter` is in [0, 1). */
-export function backoffMs(
+export function retryDelayMs(
   failure: Failure,
   attempt: number,
   baseMs: number,
@@ -35,7 +24,7 @@ export function backoffMs(
 ): number {
   const { isThrottled = false, retryAfterMs = 0 } = failure.traits;
   const firstMs = isThrottled ? baseMs * THROTTLED_FACTOR : baseMs;
-  const ceilingMs = Math.min(firstMs * 2 ** (attempt - 1), BACKOFF_MS_MAX);
+  const ceilingMs = backoffMs(attempt - 1, firstMs, BACKOFF_MS_MAX);
   return Math.max((ceilingMs * (1 + jitter)) / 2, Math.min(retryAfterMs, BACKOFF_MS_MAX));
 }
 

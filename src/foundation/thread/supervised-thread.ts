@@ -1,6 +1,7 @@
 /** A worker thread that is started again, with a backoff, after it throws, exits or hangs. */
 import { type Transferable, Worker } from "node:worker_threads";
 import { errorText } from "#base";
+import { backoffMs } from "#io";
 import type { ThreadMonitor } from "./monitor.ts";
 import { PING } from "./parent.ts";
 
@@ -151,9 +152,8 @@ export class SupervisedThread<Request, Reply> {
 
   #fail(error: unknown): void {
     const { feature, monitor, onFailure } = this.#options;
-    const { backoffMs, stableMs } = this.#timing;
     const cause = errorText(error);
-    const restartMs = Math.min(backoffMs * 2 ** this.#failures, stableMs);
+    const restartMs = backoffMs(this.#failures, this.#timing.backoffMs, this.#timing.stableMs);
     this.#worker = undefined;
     this.#failures += 1;
     this.failure = new Error(`the ${feature} thread failed, and will be restarted: ${cause}`);
