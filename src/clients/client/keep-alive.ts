@@ -129,7 +129,6 @@ export class KeepAliveHub {
     this.#ticker = undefined;
     this.#abort.abort();
     this.#abort = new AbortController();
-    this.#backoff.end();
   }
 
   close(): void {
@@ -150,7 +149,7 @@ export class KeepAliveHub {
       this.#stream = undefined;
       if (this.#keepers.size === 0) break;
       if (this.#core.isTokenRefused(error)) await this.#core.login().catch(() => undefined);
-      await this.#backoff.take();
+      await this.#backoff.take(this.#abort.signal);
     }
     this.#isRunning = false;
   }

@@ -5,7 +5,7 @@
  */
 import { errorText } from "#base";
 import type { ClientGroup, GrpcClient } from "#grpc";
-import type { Clock, Connection, Timer, Timers } from "#io";
+import { backoffMs, type Clock, type Connection, type Timer, type Timers } from "#io";
 import {
   CLIENT_API_VERSION,
   RECONNECT_MS_MAX,
@@ -216,9 +216,9 @@ export class Link {
 
   #backOff(): void {
     const { timers, jitter } = this.#options;
-    const backoffMs = Math.min(RECONNECT_MS_MIN * 2 ** this.#failures, RECONNECT_MS_MAX);
-    this.#failures = Math.min(this.#failures + 1, 16);
-    this.#timer = timers.after(jitter(backoffMs), () => {
+    const delayMs = backoffMs(this.#failures, RECONNECT_MS_MIN, RECONNECT_MS_MAX);
+    this.#failures += 1;
+    this.#timer = timers.after(jitter(delayMs), () => {
       this.#timer = undefined;
       this.#connect();
     });

@@ -7,7 +7,7 @@
  */
 import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
 import { type ClientCall, INCARNATION_FIELD } from "#grpc";
-import type { Timer } from "#io";
+import { backoffMs, type Timer } from "#io";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";
@@ -314,8 +314,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   }
 
   #delayMsOf(round: number): number {
-    const delayMs = Math.min(RETRY_MS_MIN * 2 ** Math.min(round, 16), RETRY_MS_MAX);
-    return this.#core.options.jitter(delayMs);
+    return this.#core.options.jitter(backoffMs(round, RETRY_MS_MIN, RETRY_MS_MAX));
   }
 
   #backOff(round: number): void {

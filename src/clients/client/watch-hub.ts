@@ -98,7 +98,6 @@ export class ClientWatchHub implements WatchHost {
   #stop(): void {
     this.#abort.abort();
     this.#abort = new AbortController();
-    this.#backoff.end();
   }
 
   #send(request: WatchRequest): void {
@@ -133,7 +132,7 @@ export class ClientWatchHub implements WatchHost {
       if (this.#subscriptions.size === 0) break;
       const isNewToken = await this.#renewToken(error);
       if (!isNewToken && PERMANENT_CODES.has(error.code)) this.#failAll(error);
-      else await this.#backoff.take();
+      else await this.#backoff.take(this.#abort.signal);
     }
     this.#isRunning = false;
   }
