@@ -9,7 +9,7 @@
  * ARCHIVE_BUFFER_BYTES is streamed from the log. A backlog of several periods is cut into one file
  * for each (timeline.ts).
  */
-import type { Clock, Logger, Timers } from "#io";
+import { type Clock, type Logger, type Timers, yieldToLoop } from "#io";
 import { type LogPoint, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, reachOf } from "./chain.ts";
@@ -226,7 +226,7 @@ export class LogArchiver {
   async #encodeNext({ writer, end }: OpenSegment): Promise<Buffer> {
     const { source, timers } = this.#options;
     // Entries in memory arrive without I/O, so a long run of them would block the event loop.
-    await new Promise<void>((resolve) => timers.soon(resolve));
+    await yieldToLoop(timers);
     const { index } = writer.last;
     const entries = await source.appliedLog.read(index + 1, end.index + 1, COLLECT_BYTES);
     if (entries === "released") throw new EntriesReleased();

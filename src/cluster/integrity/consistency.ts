@@ -10,6 +10,7 @@
  */
 import { quorumSize } from "#base";
 import { MessageType, readEntryDigest, type StateDigest } from "#wire";
+import { backoffMs } from "#io";
 import { Comparison } from "./comparison.ts";
 import type { DivergenceRange } from "./divergence.ts";
 import { type UnresolvedMismatches, SOME_LEADER } from "./unresolved-mismatches.ts";
@@ -24,7 +25,7 @@ export const RESYNC_RETRY_MS = 5_000;
 const RESYNC_RETRY_MS_MAX = 300_000;
 
 const NOBODY = 0n;
-const FIRST_RESYNC = { dueAtMs: Number.NEGATIVE_INFINITY, delayMs: RESYNC_RETRY_MS };
+const FIRST_RESYNC = { dueAtMs: Number.NEGATIVE_INFINITY, retries: 0 };
 
 export interface ConsistencyMember {
   readonly id: bigint;
@@ -71,7 +72,7 @@ export class Consistency {
   readonly #differing = new Set<bigint>();
   #quarantined: readonly bigint[] = [];
   /** For each member that was sent the store, when to retry. */
-  readonly #resyncs = new Map<bigint, { dueAtMs: number; delayMs: number }>();
+  readonly #resyncs = new Map<bigint, { dueAtMs: number; retries: number }>();
   #undecidedSinceMs: number | undefined;
   #hasEntryMismatch = false;
   /** Newest index at which a leader's digest, carried on an entry, matched the local one. */
@@ -393,10 +394,10 @@ export class Consistency {
     const { id: self, members, resync } = this.#options;
     for (const id of this.#quarantined) {
       if (id === self || !members().some((member) => member.id === id)) continue;
-      const { dueAtMs, delayMs } = this.#resyncs.get(id) ?? FIRST_RESYNC;
+      const { dueAtMs, retries } = this.#resyncs.get(id) ?? FIRST_RESYNC;
       if (nowMs < dueAtMs) continue;
-      const nextMs = Math.min(2 * delayMs, RESYNC_RETRY_MS_MAX);
-      this.#resyncs.set(id, { dueAtMs: nowMs + delayMs, delayMs: nextMs });
+      const delayMs = backoffMs(retries, RESYNC_RETRY_MS, RESYNC_RETRY_MS_MAX);
+      this.#resyncs.set(id, { dueAtMs: nowMs + delayMs, retries: retries + 1 });
       resync(id);
     }
   }

@@ -12,6 +12,7 @@ import {
   type PeerRelease,
   type PeerTraffic,
   type PeerVersions,
+  sleep,
   type SnapshotSource,
   type Timer,
 } from "#io";
@@ -233,7 +234,7 @@ class Network implements PeerNetwork {
     const { clock, http, timers } = this.#context;
     const untilMs = clock.monotonicMs() + CLOSE_MS;
     while (peers.some((peer) => peer.bufferedBytes > 0) && clock.monotonicMs() < untilMs) {
-      await new Promise<void>((resolve) => void timers.after(CLOSE_POLL_MS, resolve));
+      await sleep(timers, CLOSE_POLL_MS);
     }
     for (const peer of peers) peer.stop();
     // From now on, incoming dials are rejected as coming from an unknown member.

@@ -7,7 +7,13 @@
  */
 import { type Counter, storePassMsMax, TransferChecksum } from "#base";
 import { formatId } from "#datadir";
-import type { HttpClientResponse, HttpHeaders, SnapshotSource, Timer } from "#io";
+import {
+  type HttpClientResponse,
+  type HttpHeaders,
+  sleep,
+  type SnapshotSource,
+  waitAtMost,
+} from "#io";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
@@ -58,7 +64,6 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   readonly #stop = new AbortController();
   #isBusy = false;
-  #timer: { readonly timer: Timer; readonly wake: () => void } | undefined;
 
   constructor(context: Context, options: SnapshotSenderOptions) {
     this.#context = context;
@@ -78,8 +83,6 @@ export class SnapshotSender {
 
   stop(): void {
     this.#stop.abort();
-    this.#timer?.timer.cancel();
-    this.#timer?.wake();
   }
 
   async #run(message: Message, source: SnapshotSource): Promise<void> {
@@ -133,15 +136,9 @@ export class SnapshotSender {
           "remote-peer-id": formatId(this.#options.id),
           error: reasonOf(error),
         });
-        await this.#wait(SNAPSHOT_RETRY_MS * attempt);
+        await sleep(this.#context.timers, SNAPSHOT_RETRY_MS * attempt, this.#stop.signal);
       }
     }
-  }
-
-  #wait(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#timer = { timer: this.#context.timers.after(delayMs, resolve), wake: resolve };
-    });
   }
 
   async #post(url: string, message: Message, transfer: Transfer): Promise<void> {
@@ -184,21 +181,14 @@ export class SnapshotSender {
         signal: this.#stop.signal,
       });
     } finally {
-      await this.#within(SNAPSHOT_SILENCE_MS, reading.over());
+      // A hung snapshot read must not delay the result forever.
+      await waitAtMost(this.#context.timers, SNAPSHOT_SILENCE_MS, reading.over());
     }
     const text = (await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
     if (answer.status === 204 || answer.status === 200) return;
     if (isRemoval(answer.status, text)) onRemoved();
     const reason = `status ${answer.status}: ${text.trim().slice(0, 200)}`;
     throw answer.status < 500 ? new SnapshotRejected(reason) : new Error(reason);
-  }
-
-  /** Waits at most `limitMs`, so that a hung snapshot read cannot delay the result forever. */
-  async #within(limitMs: number, settled: Promise<void>): Promise<void> {
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const limit = this.#context.timers.after(limitMs, resolve);
-    await Promise.race([settled, late]);
-    limit.cancel();
   }
 
   async #askForOffer(

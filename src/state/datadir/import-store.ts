@@ -11,7 +11,7 @@
 import { parentOf } from "#base";
 import type { AppliedPoint, Backend, EtcdTable } from "#backend";
 import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "#backend";
-import type { Disk, Timers } from "#io";
+import { type Disk, type Timers, yieldToLoop } from "#io";
 import { BboltFile, type BucketRow } from "#snapshot";
 import { checkRow, RowChecker } from "./row-checker.ts";
 import { SnapshotRefused } from "./errors.ts";
@@ -141,7 +141,7 @@ class Import {
       sinceYield += rows.length;
       if (sinceYield < SLICE_ROWS) continue;
       sinceYield = 0;
-      await new Promise<void>((resolve) => this.#options.timers.soon(resolve));
+      await yieldToLoop(this.#options.timers);
     }
     this.#rows.set(table, count);
     await this.#commitBatch();

@@ -4,7 +4,7 @@
  */
 import { quorumSize } from "#base";
 import { DataDirectoryError, formatId } from "#datadir";
-import type { Clock, Logger, PeerMember, PeerReport, Timers } from "#io";
+import { type Clock, type Logger, type PeerMember, type PeerReport, sleep, type Timers } from "#io";
 import { bestReport, discover, type Discovery, peerUrlsOf } from "../core/cluster/discovery.ts";
 
 /** Peers that could elect a leader get this many election timeouts to do so. */
@@ -40,7 +40,7 @@ export async function checkForce(options: ForceCheckOptions): Promise<void> {
       await refuseIfBehind(options, reports);
       return warnOfSilentPeers(options, all);
     }
-    await new Promise<void>((resolve) => void timers.after(POLL_MS, resolve));
+    await sleep(timers, POLL_MS);
   }
 }
 

@@ -7,7 +7,15 @@
  */
 import type { ApplyResponse, DowngradeInfo } from "#apply";
 import { type EtcdError, errors } from "#errors";
-import type { Entropy, Logger, PeerNetwork, PeerVersions, Timer, Timers } from "#io";
+import {
+  type Entropy,
+  type Logger,
+  type PeerNetwork,
+  type PeerVersions,
+  type Timer,
+  type Timers,
+  waitAtMost,
+} from "#io";
 import type { RaftOperation } from "#wire";
 import type { ClusterMember, Waiter } from "../common/types.ts";
 
@@ -218,28 +226,15 @@ export class ClusterVersionMonitor {
     return true;
   }
 
+  /** Applies a timeout, so that a silent peer cannot block the next poll. */
   #askAll(): Promise<(PeerVersions | undefined)[]> {
-    const { members, selfId, serverVersion, network } = this.#options;
+    const { members, selfId, serverVersion, clusterVersion, network, timers } = this.#options;
+    const timeoutMs = clusterVersion() === undefined ? FIRST_ANSWER_TIMEOUT_MS : ANSWER_TIMEOUT_MS;
     const answers = members().map(({ id }): Promise<PeerVersions | undefined> => {
       if (id === selfId) return Promise.resolve({ server: serverVersion, cluster: "" });
-      return this.#withTimeout(network.versions(id));
+      return waitAtMost(timers, timeoutMs, network.versions(id)).catch(() => undefined);
     });
     return Promise.all(answers);
-  }
-
-  /** Applies a timeout, so that a silent peer cannot block the next poll. */
-  #withTimeout(answer: Promise<PeerVersions>): Promise<PeerVersions | undefined> {
-    return new Promise((resolve) => {
-      const { clusterVersion, timers } = this.#options;
-      const timeoutMs =
-        clusterVersion() === undefined ? FIRST_ANSWER_TIMEOUT_MS : ANSWER_TIMEOUT_MS;
-      const timer = timers.after(timeoutMs, () => resolve(undefined));
-      const settle = (version: PeerVersions | undefined) => {
-        timer.cancel();
-        resolve(version);
-      };
-      answer.then(settle, () => settle(undefined));
-    });
   }
 
   /** A failed proposal needs no handling: the next poll decides again. */

@@ -5,7 +5,7 @@
  */
 import { Prng, quorumSize } from "#base";
 import { NONE } from "#raft";
-import type { Entropy, Timers } from "#io";
+import { backoffMs, type Entropy, type Timers } from "#io";
 import type { Driver } from "../replication/driver.ts";
 
 export interface ElectionsOptions {
@@ -90,8 +90,8 @@ export class Elections {
       if (!this.#isTrying) return;
       driver.campaign();
       const retryMs = Math.max(RETRY_MS, RETRY_ROUND_TRIPS * driver.updateRoundTrips().quorumMs);
-      const backoffMs = retryMs * 2 ** (attempt - 1);
-      this.#tryLater(backoffMs + this.#prng.below(backoffMs), attempt + 1);
+      const waitMs = backoffMs(attempt - 1, retryMs);
+      this.#tryLater(waitMs + this.#prng.below(waitMs), attempt + 1);
     });
   }
 }

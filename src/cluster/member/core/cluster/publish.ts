@@ -4,7 +4,7 @@
  */
 import { formatId } from "#datadir";
 import { type EtcdError, errors } from "#errors";
-import type { Logger, Timers } from "#io";
+import { type Logger, sleep, type Timers } from "#io";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 
@@ -42,7 +42,7 @@ export async function publish(options: PublishOptions): Promise<boolean> {
     if (!isExpected) {
       logger.warn("could not publish this member to the cluster yet", { error: error.message });
     }
-    await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve));
+    await sleep(timers, RETRY_MS);
   }
   const { name, clientUrls } = attributes;
   logger.info("published local member to cluster through raft", {

@@ -25,7 +25,15 @@ import {
   type StepResult,
   TRANSFER_CONTEXT,
 } from "#raft";
-import type { Clock, Entropy, LogProgress, PeerNetwork, Receipt, Timers } from "#io";
+import {
+  type Clock,
+  type Entropy,
+  type LogProgress,
+  type PeerNetwork,
+  type Receipt,
+  sleep,
+  type Timers,
+} from "#io";
 import { internalRequester, type Scheduler } from "#scheduler";
 import {
   type ConfChange,
@@ -472,7 +480,7 @@ export class Driver {
     this.#applyQueue.wake();
     while (!this.#applyQueue.isEmpty && !this.#isStopped) {
       if (isVoid() && !this.#applyQueue.isWithinEntry) this.#applyQueue.skipQueued();
-      else await new Promise<void>((resolve) => void this.#options.timers.after(1, resolve));
+      else await sleep(this.#options.timers, 1);
     }
     this.#isSnapshotRecorded = false;
     // A skipped configuration change no longer waits.
