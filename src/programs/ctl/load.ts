@@ -10,7 +10,7 @@ export interface LoadOptions {
   readonly signal: AbortSignal;
   /** A monotonic clock in milliseconds. */
   readonly now: () => number;
-  readonly sleep: (ms: number) => Promise<void>;
+  readonly sleep: (ms: number) => Promise<unknown>;
   readonly put: (worker: number) => Promise<unknown>;
   /** Called after each put, with the number that have succeeded. */
   readonly onDone: (count: number) => void;

@@ -1,4 +1,5 @@
 import type { GuardRuntime } from "#client/guard";
+import { sleep } from "#io";
 
 /** Never returns early by the clock, as a timer may. Returns at once when `signal` is aborted. */
 export async function sleepUntil(
@@ -7,14 +8,6 @@ export async function sleepUntil(
   signal?: AbortSignal,
 ): Promise<void> {
   while (clock.monotonicMs() < atMs && signal?.aborted !== true) {
-    await new Promise<void>((resolve) => {
-      const wake = (): void => {
-        timer.cancel();
-        signal?.removeEventListener("abort", wake);
-        resolve();
-      };
-      const timer = timers.after(Math.ceil(atMs - clock.monotonicMs()), wake);
-      signal?.addEventListener("abort", wake);
-    });
+    await sleep(timers, Math.ceil(atMs - clock.monotonicMs()), signal);
   }
 }

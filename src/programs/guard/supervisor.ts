@@ -12,6 +12,7 @@ import {
   sameValues,
   type GuardDecision,
 } from "#client/guard";
+import { backoffMs } from "#io";
 import type { SignalEffect } from "./signal-rules.ts";
 
 /** The guard's exit codes, from sysexits.h where one fits. */
@@ -99,7 +100,8 @@ export class Supervisor {
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
   #updatedAtMs = Number.NEGATIVE_INFINITY;
   #waitingFor: StopReason | undefined = undefined;
-  #backoffMs = 0;
+  /** Restarts after an exit since the command last ran for `BACKOFF_MS_MAX`. */
+  #restarts = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #isLastRun = false;
   #failure: Outcome | undefined = undefined;
@@ -172,12 +174,12 @@ export class Supervisor {
     if (this.#failure !== undefined) return this.#finish(this.#failure);
     if (stop === undefined) {
       if (this.#isLastRun || restart !== "always") return this.#finish({ exitCode });
-      const wasStable = nowMs - run.startedAtMs >= BACKOFF_MS_MAX;
-      const doubledMs = Math.min(BACKOFF_MS_MAX, 2 * this.#backoffMs);
-      this.#backoffMs = Math.max(BACKOFF_MS_MIN, wasStable ? 0 : doubledMs);
-      this.#notBeforeMs = nowMs + this.#backoffMs;
+      if (nowMs - run.startedAtMs >= BACKOFF_MS_MAX) this.#restarts = 0;
+      const delayMs = backoffMs(this.#restarts, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
+      this.#restarts += 1;
+      this.#notBeforeMs = nowMs + delayMs;
       const end = exitCode < 0 ? `was killed by signal ${-exitCode}` : `exited with ${exitCode}`;
-      this.#events.log(`the command ${end}; restart in ${this.#backoffMs / 1000}s`);
+      this.#events.log(`the command ${end}; restart in ${delayMs / 1000}s`);
       return;
     }
     const isOver = stop.reason === "changed" ? onChange === "stop" : restart === "never";

@@ -4,11 +4,17 @@
  * that cannot be parsed prints the usage and exits with 2.
  */
 import { readFile } from "node:fs/promises";
-import { setImmediate as nextIteration } from "node:timers/promises";
 import { FlagError } from "#cli";
 import { errorText, userText } from "#base";
-import { failureOf, type HostLogger, openLog, reopenLogsAtHangup, systemTimers } from "#host";
-import type { Logger } from "#io";
+import {
+  failureOf,
+  holdingTimers,
+  type HostLogger,
+  openLog,
+  reopenLogsAtHangup,
+  systemTimers,
+} from "#host";
+import { type Logger, waitAtMost, yieldToLoop } from "#io";
 import { haveThreadsEnded } from "#thread";
 import { checkBackupFlags } from "./config/backup-checks.ts";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
@@ -123,7 +129,7 @@ async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger):
   if (ending !== "restart")
     return await giveUp(logger, "agent stopped after a fatal error", ending);
   logger.info("restarting into the installed version");
-  await Promise.race([agent.close(), new Promise((done) => setTimeout(done, STOP_MS_MAX))]);
+  await waitAtMost(holdingTimers, STOP_MS_MAX, agent.close());
   await logger.flush();
   if (!isStopping) execInstalled();
 }
@@ -171,7 +177,7 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
       logger.info("closed Holdfast member");
       await logger.flush();
       // The log's last write counts as active until its callback has returned.
-      await nextIteration();
+      await yieldToLoop(holdingTimers);
       // The exit waits for a write that is stuck, as on a stopped terminal or a hung file system.
       const isWriting = process.getActiveResourcesInfo().some((kind) => kind.startsWith("FSReq"));
       if (isWriting || !(await haveThreadsEnded(THREADS_END_MS)))

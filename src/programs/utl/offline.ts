@@ -5,11 +5,13 @@ import {
   DirectoryInUse,
   type DirectoryLock,
   giveOwner,
+  holdingTimers,
   hostDisk,
   lockDirectory,
   systemClock,
 } from "#host";
 import { CliError, type CliOutput } from "#cli";
+import { sleep } from "#io";
 
 const POLL_MS = 100;
 const NOTICE_AFTER_MS = 1_000;
@@ -74,7 +76,7 @@ async function takeLock(
         isNoticePrinted = true;
         io.stderr(`waiting for the member to close and release its lock on "${dataDirectory}"\n`);
       }
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await sleep(holdingTimers, POLL_MS);
     }
   }
 }

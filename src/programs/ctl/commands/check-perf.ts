@@ -1,6 +1,8 @@
 /** `check perf` (CT-25): checks throughput and latency under a fixed write rate. */
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
 import { CliExit, durationFlag, Exit, textFlag } from "#cli";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import type { Command } from "../command.ts";
 import { type LoadResult, runLoad } from "../load.ts";
 import { Progress } from "../progress.ts";
@@ -54,7 +56,7 @@ export const checkPerf: Command = {
         durationMsMax,
         signal: interrupt.signal,
         now,
-        sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+        sleep: (ms) => sleep(holdingTimers, ms),
         put: (worker) => clients.put(worker, KEY_BYTES, value),
         onDone: () => bar.show(Math.floor((now() - begin) / 1000)),
       });

@@ -5,6 +5,8 @@ import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printDelete } from "../print/kv.ts";
 import { quote } from "#base";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import { checkSpanFlags, spanOf } from "./spans.ts";
 
 /** Shared by the `del` command and the `del` operation of `txn`. */
@@ -59,12 +61,8 @@ async function warnAndWait({ io }: Context, args: readonly string[]): Promise<vo
       "deleted. Please interrupt the command within next 2 seconds to cancel. " +
       "You can provide `--range` flag to avoid the delay.\n",
   );
-  const isCancelled = await new Promise<boolean>((resolve) => {
-    const timer = setTimeout(() => resolve(false), CANCEL_DELAY_MS);
-    io.onInterrupt(() => {
-      clearTimeout(timer);
-      resolve(true);
-    });
-  });
-  if (isCancelled) throw new CliExit(Exit.INTERRUPTED);
+  const interrupt = new AbortController();
+  io.onInterrupt(() => interrupt.abort());
+  await sleep(holdingTimers, CANCEL_DELAY_MS, interrupt.signal);
+  if (interrupt.signal.aborted) throw new CliExit(Exit.INTERRUPTED);
 }

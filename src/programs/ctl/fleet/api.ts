@@ -1,5 +1,4 @@
 /** The two calls that `ctl fleet` makes: a status page and a gRPC method, both with JSON bodies. */
-import { setTimeout as pause } from "node:timers/promises";
 import type { FleetCommand, FleetStatus } from "#fleet";
 import { errorText } from "#base";
 import { CliError } from "#cli";
@@ -8,6 +7,8 @@ import type { UnaryMethod } from "#client";
 import { Code } from "#errors";
 import type { Context } from "../context.ts";
 import { httpGet } from "#cli/http-get";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 
 const RETRY_MS = 200;
 const NO_AGENT = 'this server runs without an agent; start it as "holdfast agent"';
@@ -35,7 +36,7 @@ export async function sendCommand(context: Context, command: FleetCommand): Prom
         throw new CliError(errorText(error).replace(/^.*desc = /, ""));
       if (code !== Code.UNAVAILABLE || performance.now() > endMs) throw error;
     }
-    await pause(RETRY_MS);
+    await sleep(holdingTimers, RETRY_MS);
   }
 }
 

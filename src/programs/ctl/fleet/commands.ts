@@ -1,8 +1,9 @@
 /** `ctl fleet`: shows and steers a cluster whose hosts run `holdfast agent`. */
-import { setTimeout as pause } from "node:timers/promises";
 import type { FleetStatus } from "#fleet";
 import { errorText } from "#base";
 import { badArgs, CliError, durationFlag, switchFlag, table } from "#cli";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { readStatus, sendCommand } from "./api.ts";
@@ -128,7 +129,7 @@ async function follow(context: Context, isDone: (now: FleetStatus) => boolean): 
       }
       if (isDone(now)) return context.out(planLine(now));
     }
-    await pause(POLL_MS);
+    await sleep(holdingTimers, POLL_MS);
   }
   throw new CliError(`not finished within --timeout; the fleet continues. ${last}`);
 }

@@ -6,7 +6,6 @@ import { allowsColors, CLEAR_SCREEN } from "#base";
 import { CliError, CliExit, durationFlag, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { isPausedFor } from "../pause.ts";
 import {
   type ClusterReader,
   assess,
@@ -16,6 +15,8 @@ import {
   tlsHintOf,
   waitingMembers,
 } from "#health-report";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import { clusterReaderOf } from "./cluster-reader.ts";
 import { changes, reportText, healthJson } from "./show.ts";
 
@@ -117,7 +118,7 @@ async function watch(
   const stop = new AbortController();
   const unhook = context.io.onInterrupt(() => stop.abort());
   try {
-    while (await isPausedFor(pauseMs, stop.signal)) {
+    while (await sleep(holdingTimers, pauseMs, stop.signal)) {
       const now = await checkAgain(context, reader, seen).catch((error: unknown) => {
         if (!hasFailed) context.err(`${(error as Error).message}\n`);
         hasFailed = true;

@@ -1,10 +1,10 @@
 /** Polls the cluster until a condition holds or a timeout expires. */
 import { CliError, type CliIo } from "#cli";
-import { isPausedFor } from "../pause.ts";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import { Progress } from "../progress.ts";
 
 const PAUSE_MS = 200;
-const NEVER = new AbortController().signal;
 
 /** The result of one poll. */
 export type Found<T> =
@@ -52,7 +52,7 @@ export async function waitFor<T>(
         const seconds = options.timeoutMs / 1000;
         throw new CliError(`${found.why}, after ${seconds} s; ${options.hint}`);
       }
-      await isPausedFor(PAUSE_MS, NEVER);
+      await sleep(holdingTimers, PAUSE_MS);
     }
   } finally {
     progress.end();

@@ -1,8 +1,9 @@
 /** `quota set`, `quota list` and `quota delete`. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseSize } from "#base";
 import { badArgs, CliError, countFlag, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
 import type { UnaryMethod } from "#client";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import { AUTH } from "../auth/methods.ts";
 import { printDone } from "../auth/print.ts";
 import type { Command } from "../command.ts";
@@ -152,7 +153,7 @@ async function untilCounted(context: Context, subject: Subject): Promise<QuotaRo
     if (row === undefined) throw new CliError("the quota was set, but has since been deleted");
     if (!row.counting) return row;
     if (polls === 1) context.err("Counting the existing keys; the limits apply afterwards\n");
-    await sleep(COUNT_POLL_MS);
+    await sleep(holdingTimers, COUNT_POLL_MS);
   }
 }
 

@@ -5,7 +5,8 @@ import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { type ClusterReader, type ClusterPoll, pollCluster } from "#health-report";
-import { isPausedFor } from "../pause.ts";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import { isQuitKey, LOAD_FLAGS, showLoad } from "./load.ts";
 import { topPage } from "./page.ts";
 
@@ -66,7 +67,7 @@ async function show(context: Context, flags: Flags, reader: ClusterReader): Prom
   try {
     let before = await takeSample(reader);
     do {
-      if (!(await isPausedFor(flags.durationMs("interval"), stop.signal))) return;
+      if (!(await sleep(holdingTimers, flags.durationMs("interval"), stop.signal))) return;
       const now = await takeSample(reader).catch((error: unknown) => {
         if (!isLive) throw error;
         context.out(`${CLEAR_SCREEN}${errorText(error)}\n`);

@@ -8,9 +8,10 @@ import {
   type LoadColumn,
   pollLoad,
 } from "#health-report";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import type { Context } from "../context.ts";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
-import { isPausedFor } from "../pause.ts";
 import { loadJson, loadPage, type LoadView } from "./load-page.ts";
 
 /** Longer than for the members' view, since this one is for members that are overloaded. */
@@ -87,7 +88,7 @@ async function showLive(
     let page = draw(first.load, view);
     while (!stop.signal.aborted) {
       context.out(CLEAR_SCREEN + page);
-      await isPausedFor(intervalMs, AbortSignal.any([stop.signal, wake.signal]));
+      await sleep(holdingTimers, intervalMs, AbortSignal.any([stop.signal, wake.signal]));
       if (stop.signal.aborted) return;
       wake = new AbortController();
       const asked = view;

@@ -5,8 +5,9 @@ import type { Command } from "../command.ts";
 import { firstOf } from "../commands/lock.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "#cli/http-get";
-import { isPausedFor } from "../pause.ts";
 import { checkMember, clusterVerdict } from "#health-report";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 import { listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 import { V2_FLAGS } from "./flags.ts";
 
@@ -68,7 +69,7 @@ async function reportForever(context: Context, report: () => Promise<unknown>): 
       await Promise.race([report(), firstOf(interrupt.signal)]);
       if (interrupt.signal.aborted) return;
       context.out("\nnext check after 10 second...\n\n");
-    } while (await isPausedFor(PAUSE_MS, interrupt.signal));
+    } while (await sleep(holdingTimers, PAUSE_MS, interrupt.signal));
   } finally {
     interrupt.end();
   }

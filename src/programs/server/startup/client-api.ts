@@ -9,7 +9,7 @@ import { ClientLoad, loadWarnings, meteredMethods } from "#load";
 import type { RaftMember } from "#member";
 import type { Peers } from "#peer";
 import { openRpc, type Rpc } from "#rpc";
-import type { HttpHandler, Logger } from "#io";
+import { type HttpHandler, type Logger, waitAtMost } from "#io";
 import { openV2Api, type V2Api } from "#v2http";
 import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import { clientMemoryWarnings } from "../listeners/client-memory.ts";
@@ -238,13 +238,7 @@ async function closeCalls(
   // Watches and other streams would otherwise last until their clients end them.
   rpc.drain();
   v2.close();
-  await new Promise<void>((resolve) => {
-    const timer = systemTimers.after(DRAIN_MS, resolve);
-    grpc.drain(() => {
-      timer.cancel();
-      resolve();
-    });
-  });
+  await waitAtMost(systemTimers, DRAIN_MS, new Promise<void>((resolve) => grpc.drain(resolve)));
   grpc.close();
   await tracing?.close();
 }

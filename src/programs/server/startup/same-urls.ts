@@ -1,6 +1,8 @@
 /** Compares two lists of peer URLs, as text and then by resolved address. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
+import { holdingTimers } from "#host";
+import { sleep } from "#io";
 
 /** How long a failing DNS lookup is retried, as in etcd. */
 const RESOLVE_MS_MAX = 30_000;
@@ -16,7 +18,7 @@ export const systemResolve: Resolve = async (host) => {
       return (await lookup(host, { order: "ipv4first" })).address;
     } catch (error) {
       if (performance.now() + RETRY_MS > giveUpAtMs) throw error;
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      await sleep(holdingTimers, RETRY_MS);
     }
   }
 };

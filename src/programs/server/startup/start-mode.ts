@@ -2,7 +2,6 @@
  * How a member without a WAL enters its cluster: it rejoins a running cluster that knows its peer
  * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { scaledTimeoutMs } from "#base";
 import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "#datadir";
 import {
@@ -14,7 +13,15 @@ import {
   type StartMode,
 } from "#member";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions, surveyPeers } from "#peer";
-import type { Digests, HttpClient, Logger, PeerMember, PeerReport } from "#io";
+import {
+  type Digests,
+  type HttpClient,
+  type Logger,
+  type PeerMember,
+  type PeerReport,
+  sleep,
+} from "#io";
+import { holdingTimers } from "#host";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";
@@ -74,7 +81,7 @@ export async function decideStartMode(parts: StartModeParts): Promise<StartMode>
   const isAlone =
     config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
   if (reports.length === 0 && (isAlone || !isNew)) {
-    await sleep(scaledTimeoutMs(CALLERS_WAIT_MS, config.flags["election-timeout"]));
+    await sleep(holdingTimers, scaledTimeoutMs(CALLERS_WAIT_MS, config.flags["election-timeout"]));
     reports = await discover({ ...discovery, hints: parts.callers });
   }
   // The address may be reused, so keep only clusters that match by ID, peer URL or member name.

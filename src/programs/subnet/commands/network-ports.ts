@@ -3,7 +3,7 @@ import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
-import type { Logger, Timers } from "#io";
+import { type Logger, sleep, type Timers } from "#io";
 import type { Datagrams, Resolver } from "../agent/ports.ts";
 
 /** traceroute's first port, on which nothing listens by convention. */
@@ -51,7 +51,7 @@ export function systemDatagrams(log: Logger, timers: Timers): Datagrams {
         await once(socket, "connect");
         for (let count = 0; count < ATTEMPTS && !isUp; count += 1) {
           socket.send("holdfast", hear);
-          await new Promise<void>((resolve) => timers.after(ATTEMPT_MS, resolve));
+          await sleep(timers, ATTEMPT_MS);
         }
       } catch (error) {
         log.debug(`there is no route to ${address}`, { error });
