@@ -76,8 +76,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
-  gateway: { only: ["base", "errors", "io", "scheduler", "grpc"] },
-  load: { only: ["base", "errors", "io", "runbook", "grpc"] },
+  gateway: { uses: ["rpc"], only: ["base", "errors", "io", "scheduler", "grpc"] },
+  load: { uses: ["rpc"], only: ["base", "errors", "io", "runbook", "grpc"] },
   profiling: { only: ["base", "io"], ...PROCESS },
   tracing: { only: ["base", "errors", "io", "thread", "grpc"], ...PROCESS },
   v2http: { uses: ["audit", "load"], never: API },
@@ -139,6 +139,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/main.ts": "the process tests under test/ start it",
   "src/programs/server/agent/start-agent.ts": "the suites under test/fleet/ start it",
   "src/programs/server/agent/process-host.ts": "the suites under test/fleet/ start it",
+  "src/programs/server/agent/fleet-service.ts": "test/service/method-policy.test.ts calls it",
   "src/programs/server/run.ts": "the process tests under test/ start it",
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ROUTES } from "../../src/api/gateway/routes.ts";
+import { RpcFixture } from "../fixtures/rpc.ts";
 import { Fleet, type Host } from "../fleet/harness.ts";
 import { AuthClient, request } from "../harness/auth.ts";
 import { METHODS } from "../harness/client.ts";
@@ -86,10 +86,12 @@ async function checkMethods(host: Host, client: AuthClient, paths: Set<string>):
     assert.equal(isOpen, rowOf(path) !== undefined, `${path}: ${statuses.join("; ")}`);
     if (!isOpen) assert.match(statuses.join(), /user name is empty/, path);
   }
-  for (const [route, path] of ROUTES) {
+  for (const [path, { policy }] of new RpcFixture().services.methods) {
     if (rowOf(path) !== undefined) continue;
-    const { status } = await ask(`${host.url}/v3/${route}`, { method: "POST", body: "{}" });
-    assert.notEqual(status, 200, route);
+    for (const route of policy.gateway) {
+      const { status } = await ask(`${host.url}/v3/${route}`, { method: "POST", body: "{}" });
+      assert.notEqual(status, 200, route);
+    }
   }
 }
 

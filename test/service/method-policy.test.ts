@@ -7,12 +7,12 @@ import { test } from "node:test";
 import { Audit } from "#audit";
 import { Code, type EtcdError, errors } from "#errors";
 import { ManualTime } from "#fakes";
-import { fleetMethods } from "#fleet";
 import { JsonGateway } from "#gateway";
 import { LocalCall, wholeMessages } from "#grpc";
 import type { HttpRequest, Logger } from "#io";
 import { ClientLoad, meteredMethods } from "#load";
 import { openRpc } from "#rpc";
+import { fleetService } from "../../src/programs/server/agent/fleet-service.ts";
 import { FakeMember } from "../fixtures/rpc.ts";
 
 /**
@@ -113,17 +113,17 @@ class Probe {
     const logger = { info() {}, error() {}, warn } as unknown as Logger;
     const sink = { write: (line: string) => this.audited.push(JSON.parse(line)) > 0 };
     const world = { clock: time, timers: time, logger };
-    this.rpc = openRpc({
+    const options = {
       ...world,
       member,
       audit: new Audit(member, { ...world, sink: sink as never }),
-      moreMethods: fleetMethods(undefined as never, String),
       trustsCertificates: true,
       txnOpsMax: 128,
       requestBytesMax: 1_000,
       serverVersion: "3.7.1",
       electionTimeoutMs: 1_000,
-    });
+    };
+    this.rpc = openRpc(options, [fleetService(undefined as never)]);
     this.methods = meteredMethods(this.rpc.methods, new ClientLoad({ ...world, slowMs: 1 }));
   }
 
@@ -210,7 +210,7 @@ function auditOf(name: string): string {
   return `${when} ${String(line["operation"])}(${fields.join()})`;
 }
 
-/** Whether the route reaches the method, and whether the gateway then notices a client that left. */
+/** Checks that the route reaches the method. Adds "*" if the gateway sees its client leave. */
 async function throughGateway(name: string, route: string): Promise<string> {
   const { methods, time, member } = new Probe();
   const reached: string[] = [];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeMessage, PrioritySetRequestSchema } from "#wire";
-import { callFields, isAdministration } from "../../src/api/audit/call-fields.ts";
+import { LEADERSHIP } from "../../src/api/rpc/leadership.ts";
 import { DENIED, NO_USER } from "../harness/auth.ts";
 import { GuardedStore } from "./guarded-store.ts";
 
@@ -20,6 +20,7 @@ test("leadership methods: only root may call them, and the audit log describes t
   assert.equal(member.priorities.list()[0]?.priority, 1);
   for (const sent of requests) assert.equal((await store.send(sent, store.root)).status, "OK");
   assert.equal(member.priorities.list()[0]?.priority, 7);
-  assert.ok(isAdministration("PrioritySet") && isAdministration("LeaderRelease"));
-  assert.equal(callFields("PrioritySet", bytes)?.["priority"], 7);
+  const { PrioritySet, LeaderRelease } = LEADERSHIP.methods;
+  assert.deepEqual([PrioritySet?.audit.when, LeaderRelease?.audit.when], ["always", "always"]);
+  assert.equal(PrioritySet?.audit.fields?.(bytes)?.["priority"], 7);
 });

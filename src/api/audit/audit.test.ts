@@ -16,12 +16,14 @@ import {
   type RaftOperation,
   type RequestOp,
 } from "#wire";
+import { RpcFixture } from "../../../test/fixtures/rpc.ts";
 import { Audit } from "./audit.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any
 type Line = Record<string, any>;
 
 const PEER = { address: "10.0.0.7:5000", isTls: false };
+const METHODS = new RpcFixture().services.methods;
 const [SELF, OTHER] = [0xa0001n, 0xb0002n];
 
 function setUp() {
@@ -63,7 +65,7 @@ function setUp() {
     const origin = { peer: { ...PEER, address }, metadata: [], deadlineMs: 0 };
     const ignored = wholeMessages(Boolean, () => undefined);
     const call = new LocalCall({ path, method }, origin, ignored);
-    audit.observeCall(call, request, () => user);
+    audit.observeCall(call, METHODS.get(path)?.policy.audit, request, () => user);
     return call;
   };
   const deny = (address: string, request: Buffer, user?: string): void => {

@@ -3,19 +3,17 @@
  * recorded here, when their call ends. change-recorder.ts records what is applied.
  */
 import { type Caller, parseBasicAuth } from "#auth";
-import type { Key } from "#base";
+import { type Key, MalformedError } from "#base";
 import { Code, type EtcdError } from "#errors";
 import type { ServerCall, ServerStream } from "#grpc";
 import { type HttpHandler, type HttpRequest, identityOfPeer, type PeerInfo } from "#io";
 import type { ChangeObserver, Member } from "#member";
 import { AuditLog, type AuditLogOptions } from "./audit-log.ts";
-import { callFields, deniedKey, isAdministration, operationOf } from "./call-fields.ts";
+import { deniedKey, type MethodAudit } from "./call-fields.ts";
 import { ChangeRecorder } from "./change-recorder.ts";
 import { isDenial } from "./denials.ts";
 import { clientFields, clip, type Fields, keyField } from "./fields.ts";
 
-/** These services call the KV and Lease methods, and return their errors with the code Unknown. */
-const COMPOSITE = /^\/v3(?:lock|election)pb\./;
 /** After these, the request may or may not have taken effect. */
 const UNKNOWN: ReadonlySet<Code> = new Set([
   Code.CANCELLED,
@@ -51,22 +49,27 @@ export class Audit {
   }
 
   /** Call it before anything can end `call`. `request` is undefined for a bidirectional stream. */
-  observeCall(call: ServerStream, request: Buffer | undefined, userOf: UserOf): void {
-    const operation = operationOf(call.path);
-    const isAlways = isAdministration(operation);
+  observeCall(
+    call: ServerStream,
+    method: MethodAudit,
+    request: Buffer | undefined,
+    userOf: UserOf,
+  ): void {
+    const isLogin = method.when === "login";
+    const isAlways = isLogin || method.when === "always";
     // A long call can outlast its token.
     const userAtStart = isAlways ? userOf(call) : undefined;
     call.onStatus = (code, error) => {
       const isDenied = code !== Code.OK && isDenial(error);
       if (!isAlways && !isDenied) return;
       // The inner call has recorded this denial.
-      if (code === Code.UNKNOWN && COMPOSITE.test(call.path)) return;
+      if (code === Code.UNKNOWN && method.when === "composite") return;
       const failure = UNKNOWN.has(code) ? "unknown" : "failed";
       const result = code === Code.OK ? "ok" : isDenied ? "denied" : failure;
-      const isLogin = operation === "Authenticate";
       const user = isLogin ? undefined : (userAtStart ?? userOf(call));
       this.#record({ peer: call.peer, user, result, error }, () => {
-        const fields = request && callFields(operation, request);
+        const operation = method.operation ?? call.path.slice(call.path.lastIndexOf("/") + 1);
+        const fields = request && fieldsOf(method, request);
         return { operation, ...fields, user: isLogin ? this.#known(fields?.["user"]) : clip(user) };
       });
     };
@@ -142,5 +145,15 @@ export class Audit {
   /** A name that is no user's is left out: people type their password into the wrong field. */
   #known(name: unknown): string | undefined {
     return typeof name === "string" ? clip(this.#member.auth.store.user(name)?.name) : undefined;
+  }
+}
+
+function fieldsOf({ fields }: MethodAudit, request: Buffer): Fields | undefined {
+  try {
+    return fields?.(request);
+  } catch (error) {
+    // A call can be denied before its request is decoded.
+    if (error instanceof MalformedError) return { malformed: true };
+    throw error;
   }
 }

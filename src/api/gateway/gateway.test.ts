@@ -25,10 +25,18 @@ function requestOf(path: string, more: Partial<HttpRequest> = {}): HttpRequest {
   };
 }
 
+const ROUTES: Readonly<Record<string, string>> = {
+  "/etcdserverpb.KV/Put": "kv/put",
+  "/etcdserverpb.Maintenance/Snapshot": "maintenance/snapshot",
+  "/etcdserverpb.Lease/LeaseKeepAlive": "lease/keepalive",
+};
+
 function gatewayOf(path: string, method: Method, refusesNames = true) {
   const time = new ManualTime();
   const gateway = new JsonGateway({
-    methods: new Map([[path, method]]),
+    methods: new Map([
+      [path, { ...method, policy: { gateway: [ROUTES[path]], duration: "short" } }],
+    ]),
     stats: new Map(),
     clock: time,
     timers: time,

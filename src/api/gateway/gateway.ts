@@ -2,8 +2,9 @@
  * etcd's JSON gateway: POST /v3/... over HTTP or WebSocket. Calls go to the same handlers as gRPC
  * calls, in process, so every service is served and checked the same way on both.
  */
+import { assert } from "#base";
 import { Code } from "#errors";
-import { type MethodStats, type MethodTable, parseTimeout } from "#grpc";
+import { type MethodStats, parseTimeout } from "#grpc";
 import {
   type Clock,
   type HttpChannel,
@@ -12,22 +13,23 @@ import {
   identityOfPeer,
   type Timers,
 } from "#io";
+import type { ServedMethods } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import { JsonCall, type Target } from "./json-call.ts";
 import { metadataOf } from "./metadata.ts";
 import { ChannelOutput, HttpOutput, JSON_HEADERS, type Output } from "./outputs.ts";
-import { BLOCKING_METHODS, ROUTES, routeOf } from "./routes.ts";
 import { methodTypes } from "./schema.ts";
 import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 
 /** A longer Grpc-Timeout does not fit a timer, and is treated as no timeout. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+const PREFIXES = ["/v3/", "/v3beta/", "/v3alpha/"];
 const TEXT_HEADERS = { "content-type": "text/plain; charset=utf-8" };
 const COMMON_NAME_IGNORED =
   "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
 
 export interface JsonGatewayOptions {
-  readonly methods: MethodTable;
+  readonly methods: ServedMethods;
   /** By gRPC path: gateway calls count in the grpc_server_* metrics, as in etcd. */
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly clock: Clock;
@@ -44,22 +46,30 @@ export interface JsonGatewayOptions {
 export class JsonGateway {
   readonly #options: JsonGatewayOptions;
   readonly #isLegacy: boolean;
+  /** gRPC paths by gateway path: "kv/put" -> "/etcdserverpb.KV/Put". */
+  readonly #routes = new Map<string, string>();
   readonly #targets = new Map<string, Target>();
 
   constructor(options: JsonGatewayOptions) {
     this.#options = options;
     this.#isLegacy = options.minorVersion < 6;
+    for (const [path, { policy }] of options.methods) {
+      for (const route of policy.gateway) {
+        assert(!this.#routes.has(route), `the gateway path ${route} is declared twice`);
+        this.#routes.set(route, path);
+      }
+    }
   }
 
   /** Undefined if the path is not below one of the gateway's prefixes. */
   handle(request: HttpRequest): Promise<HttpResponse> | undefined {
-    const route = routeOf(request.path);
-    if (route === undefined) return undefined;
+    const prefix = PREFIXES.find((it) => request.path.startsWith(it));
+    if (prefix === undefined) return undefined;
     return new Promise((respond) => {
       if (request.peer.certificateCommonName && this.#options.hasCertificateUsers()) {
         return respond({ status: 400, headers: TEXT_HEADERS, body: COMMON_NAME_IGNORED });
       }
-      const target = this.#targetOf(route);
+      const target = this.#targetOf(request.path.slice(prefix.length));
       if (target === undefined) return respond(this.#unrouted(404, Code.NOT_FOUND, "Not Found"));
       if (request.method !== "POST" && !request.isWebSocket) {
         return respond(this.#unrouted(405, Code.UNIMPLEMENTED, "Method Not Allowed"));
@@ -78,7 +88,9 @@ export class JsonGateway {
       const output = new HttpOutput(respond, format);
       const json = start(output);
       output.onClose = () => json.cancel();
-      if (format.isStream || BLOCKING_METHODS.has(target.path)) request.onGone(output.onClose);
+      // A call without a time limit must notice a client that left.
+      if (format.isStream || target.method.policy.duration !== "short")
+        request.onGone(output.onClose);
       json.onInputTaken = () => json.call.halfClose();
       json.addInput(request.body);
     });
@@ -107,7 +119,7 @@ export class JsonGateway {
     const known = this.#targets.get(route);
     if (known !== undefined) return known;
     const { methods, messageBytesMax } = this.#options;
-    const path = ROUTES.get(route) ?? "";
+    const path = this.#routes.get(route) ?? "";
     const method = methods.get(path);
     if (method === undefined) return undefined;
     const stats = this.#options.stats.get(path);

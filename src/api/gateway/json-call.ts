@@ -4,13 +4,8 @@
  * nor a body full of requests holds up the event loop or fills memory.
  */
 import { Code } from "#errors";
-import {
-  type CallOrigin,
-  LocalCall,
-  type LocalReceiver,
-  type Method,
-  type MethodStats,
-} from "#grpc";
+import { type CallOrigin, LocalCall, type LocalReceiver, type MethodStats } from "#grpc";
+import type { ServedMethod } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
@@ -29,7 +24,7 @@ const REQUESTS_PER_SLICE = 64;
 
 export interface Target {
   readonly path: string;
-  readonly method: Method;
+  readonly method: ServedMethod;
   readonly stats?: MethodStats;
   readonly types: MethodTypes;
   /** The same limit as for gRPC. Larger requests fail with ResourceExhausted. */

@@ -13,12 +13,12 @@ import {
   toJson,
 } from "@bufbuild/protobuf";
 import { randomRuns } from "../../../test/harness/long-suite.ts";
+import { RpcFixture } from "../../../test/fixtures/rpc.ts";
 import { SERVICES, schemaTable } from "../../../tools/gateway-schema.ts";
 import { Prng } from "#base";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
 import { ProtoToJson } from "./proto-to-json.ts";
-import { ROUTES } from "./routes.ts";
 import { methodTypes } from "./schema.ts";
 import { SCHEMA_TABLE } from "./schema-table.ts";
 
@@ -68,8 +68,13 @@ function encode(path: string, text: string | Buffer): Buffer {
 
 test("gateway schema: the table is what proto/ generates, and every method has a path (GW-08)", () => {
   assert.deepEqual(SCHEMA_TABLE, schemaTable(), "run `npm run proto`");
-  const routed = new Set([...ROUTES.values(), "/etcdserverpb.KV/RangeStream"]);
-  assert.deepEqual(routed, new Set(METHODS.map(({ path }) => path)));
+  const { methods } = new RpcFixture().services;
+  const unrouted = METHODS.filter(({ path }) => !methods.get(path)?.policy.gateway.length);
+  assert.deepEqual(
+    unrouted.map(({ path }) => path),
+    ["/etcdserverpb.KV/RangeStream"],
+  );
+  for (const [path, { policy }] of methods) if (policy.gateway.length > 0) methodTypes(path);
 });
 
 test("gateway: random requests encode as protobuf's JSON mapping says (GW-10, GW-11)", () => {

@@ -2,24 +2,16 @@
  * Gives each call of a client a meter. The lock and election services call KV and Watch through the
  * unmetered table, so their calls count once.
  */
-import type { Method, MethodTable, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
+import type { ServedMethod, ServedMethods } from "#rpc";
 import type { ClientLoad } from "./client-load.ts";
 import { Meter } from "./meter.ts";
 
-/** Methods that wait for another client, or for as long as theirs likes. Their time is no load. */
-const UNTIMED: ReadonlySet<string> = new Set([
-  "/v3lockpb.Lock/Lock",
-  "/v3electionpb.Election/Campaign",
-  "/v3electionpb.Election/Observe",
-  "/grpc.health.v1.Health/Watch",
-  "/etcdserverpb.Maintenance/Snapshot",
-]);
-
-export function meteredMethods(methods: MethodTable, load: ClientLoad): MethodTable {
-  const metered = (path: string, method: Method): Method => {
+export function meteredMethods(methods: ServedMethods, load: ClientLoad): ServedMethods {
+  const metered = (method: ServedMethod): ServedMethod => {
     if (method.kind !== "stream") {
       const { handle } = method;
-      const isTimed = !UNTIMED.has(path);
+      const isTimed = method.policy.duration === "short";
       return {
         ...method,
         handle: (call, request) => {
@@ -45,5 +37,5 @@ export function meteredMethods(methods: MethodTable, load: ClientLoad): MethodTa
       },
     };
   };
-  return new Map(Array.from(methods, ([path, method]) => [path, metered(path, method)]));
+  return new Map(Array.from(methods, ([path, method]) => [path, metered(method)]));
 }

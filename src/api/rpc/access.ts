@@ -8,40 +8,11 @@ import { type EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 import { identityOfPeer } from "#io";
 import type { MemberAuth } from "#member";
-import {
-  AlarmAction,
-  decodeAlarmRequest,
-  type RangeRequest,
-  type RequestOp,
-  type TxnRequest,
-} from "#wire";
+import type { RangeRequest, RequestOp, TxnRequest } from "#wire";
+import type { Policy } from "./policy.ts";
 
-/** Who may call a method. "handler": anyone, unless its handler or the apply step denies it. */
-type Requirement = "handler" | "user" | "root";
 type Range = Pick<RangeRequest, "key" | "rangeEnd">;
 
-/** The access level by method, or by service with a trailing slash. Unlisted methods need root. */
-const REQUIREMENTS: ReadonlyMap<string, Requirement> = new Map([
-  ["/etcdserverpb.KV/Range", "handler"],
-  ["/etcdserverpb.KV/RangeStream", "handler"],
-  ["/etcdserverpb.KV/Put", "handler"],
-  ["/etcdserverpb.KV/DeleteRange", "handler"],
-  ["/etcdserverpb.KV/Txn", "handler"],
-  ["/etcdserverpb.Watch/Watch", "handler"],
-  ["/etcdserverpb.Lease/LeaseGrant", "user"],
-  ["/etcdserverpb.Lease/LeaseRevoke", "user"],
-  ["/etcdserverpb.Lease/LeaseKeepAlive", "handler"],
-  ["/etcdserverpb.Lease/LeaseTimeToLive", "user"],
-  ["/etcdserverpb.Lease/LeaseLeases", "user"],
-  ["/etcdserverpb.Cluster/MemberList", "user"],
-  ["/etcdserverpb.Maintenance/Status", "user"],
-  ["/etcdserverpb.Auth/", "handler"],
-  ["/v3lockpb.Lock/", "handler"],
-  ["/v3electionpb.Election/", "handler"],
-  ["/grpc.health.v1.Health/", "handler"],
-]);
-
-const ALARM = "/etcdserverpb.Maintenance/Alarm";
 const BEARER = "Bearer ";
 
 export class Access {
@@ -105,9 +76,9 @@ export class Access {
   }
 
   /** Checks that the caller is a user, or root, if the method requires that (CL-09, MA-10). */
-  admit(call: ServerCall, request: Buffer | undefined): void {
+  admit(call: ServerCall, caller: Policy["caller"], request: Buffer): void {
     if (!this.#auth.store.isEnabled) return;
-    const requirement = requirementOf(call.path, request);
+    const requirement = typeof caller === "string" ? caller : caller(request);
     if (requirement === "user") this.requireUser(call);
     else if (requirement === "root") deny(this.#auth.authorizer.checkRoot(this.callerOf(call)));
   }
@@ -185,14 +156,6 @@ export class Access {
 export function tokenOf(call: Pick<ServerCall, "metadata">): string | undefined {
   const token = call.metadata("token") ?? call.metadata("authorization");
   return token?.startsWith(BEARER) === true ? token.slice(BEARER.length) : token;
-}
-
-function requirementOf(path: string, request: Buffer | undefined): Requirement {
-  if (path === ALARM && request !== undefined) {
-    return decodeAlarmRequest(request).action === AlarmAction.GET ? "user" : "root";
-  }
-  const found = REQUIREMENTS.get(path);
-  return found ?? REQUIREMENTS.get(path.slice(0, path.lastIndexOf("/") + 1)) ?? "root";
 }
 
 export function deny(denial: EtcdError | undefined): void {

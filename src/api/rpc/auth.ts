@@ -1,7 +1,8 @@
 /** etcdserverpb.Auth (AU-01 to AU-16): logins, and the management of users and roles. */
+import { authFields, denials, KEY_BYTES_MAX } from "#audit/call-fields";
 import { type Caller, PermissionType, ROOT, wirePermissions } from "#auth";
 import { errors } from "#errors";
-import type { Method, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
 import {
   type AuthRequest,
   type AuthRequestType,
@@ -19,58 +20,75 @@ import {
 } from "#wire";
 import { deny } from "./access.ts";
 import { afterReadIndex, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
-import { rootMethod } from "./root-method.ts";
+import { ROOT_ONLY } from "./policy.ts";
+import { asRoot } from "./root-method.ts";
+import type { Declaration, Service } from "./service.ts";
 
 /** Limit on a user or role name, which is a store key. If exceeded: `invalid auth management`. */
 const NAME_BYTES_MAX = 1_024;
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 
-const CHANGES: Readonly<Record<string, AuthRequestType>> = {
-  AuthEnable: "enable",
-  AuthDisable: "disable",
-  UserAdd: "userAdd",
-  UserDelete: "userDelete",
-  UserChangePassword: "userChangePassword",
-  UserGrantRole: "userGrantRole",
-  UserRevokeRole: "userRevokeRole",
-  RoleAdd: "roleAdd",
-  RoleDelete: "roleDelete",
-  RoleGrantPermission: "roleGrantPermission",
-  RoleRevokePermission: "roleRevokePermission",
+/** The handlers check the caller against the current users and roles, after a ReadIndex round. */
+const POLICY = { ...ROOT_ONLY, caller: "handler", isServedInQuarantine: true } as const;
+
+export const AUTH: Service = {
+  name: "etcdserverpb.Auth",
+  methods: {
+    Authenticate: {
+      ...POLICY,
+      handle: (context, call, bytes) =>
+        attemptAsync(context, call, () => authenticate(context, call, bytes)),
+      audit: {
+        when: "login",
+        fields: (bytes) => ({ user: decodeMessage(AuthenticateRequestSchema, bytes).name }),
+      },
+      gateway: ["auth/authenticate"],
+    },
+    AuthEnable: changing("enable", "auth/enable"),
+    AuthDisable: changing("disable", "auth/disable"),
+    UserAdd: changing("userAdd", "auth/user/add"),
+    UserDelete: changing("userDelete", "auth/user/delete"),
+    UserChangePassword: changing("userChangePassword", "auth/user/changepw"),
+    UserGrantRole: changing("userGrantRole", "auth/user/grant"),
+    UserRevokeRole: changing("userRevokeRole", "auth/user/revoke"),
+    RoleAdd: changing("roleAdd", "auth/role/add"),
+    RoleDelete: changing("roleDelete", "auth/role/delete"),
+    RoleGrantPermission: changing("roleGrantPermission", "auth/role/grant"),
+    RoleRevokePermission: changing("roleRevokePermission", "auth/role/revoke"),
+    AuthStatus: reading(status, "auth/status"),
+    UserGet: reading(getUser, "auth/user/get"),
+    UserList: reading(listUsers, "auth/user/list"),
+    RoleGet: reading(getRole, "auth/role/get"),
+    RoleList: reading(listRoles, "auth/role/list"),
+  },
 };
+
+/**
+ * The root role is checked again when the entry is applied. The early check keeps unauthorized
+ * callers from queueing bcrypt work and from growing the log.
+ */
+function changing(type: AuthRequestType, path: string): Declaration {
+  const decode = (bytes: Buffer): AuthRequest => decodeAuthRequest(type, bytes);
+  const hasFields = type !== "enable" && type !== "disable";
+  return {
+    ...POLICY,
+    handle: asRoot((context, bytes, caller) => change(context, decode(bytes), caller)),
+    audit: denials((bytes) => (hasFields ? authFields(decode(bytes), KEY_BYTES_MAX) : undefined)),
+    gateway: [path],
+  };
+}
 
 /** Handles a read-only Auth method, and returns the encoded response. */
 type Read = (context: RpcContext, call: ServerStream, bytes: Buffer) => Buffer;
 
-const READS: Readonly<Record<string, Read>> = {
-  AuthStatus: status,
-  UserGet: getUser,
-  UserList: listUsers,
-  RoleGet: getRole,
-  RoleList: listRoles,
-};
-
-export function authMethods(context: RpcContext): [string, Method][] {
-  const unary = (name: string, handle: (call: ServerStream, bytes: Buffer) => void) =>
-    [`/etcdserverpb.Auth/${name}`, { kind: "unary", handle }] as [string, Method];
-  return [
-    unary("Authenticate", (call, bytes) =>
-      attemptAsync(context, call, () => authenticate(context, call, bytes)),
-    ),
-    // The root role is checked again when the entry is applied. The early check keeps unauthorized
-    // callers from queueing bcrypt work and from growing the log.
-    ...Object.entries(CHANGES).map(([name, type]): [string, Method] => [
-      `/etcdserverpb.Auth/${name}`,
-      rootMethod(context, (bytes, caller) =>
-        change(context, decodeAuthRequest(type, bytes), caller),
-      ),
-    ]),
-    ...Object.entries(READS).map(([name, read]) =>
-      unary(name, (call, bytes) =>
-        afterReadIndex(context, call, () => call.respond(read(context, call, bytes))),
-      ),
-    ),
-  ];
+function reading(read: Read, path: string): Declaration {
+  return {
+    ...POLICY,
+    handle: (context, call, bytes) =>
+      afterReadIndex(context, call, () => call.respond(read(context, call, bytes))),
+    audit: denials(),
+    gateway: [path],
+  };
 }
 
 async function authenticate(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {

@@ -1,6 +1,7 @@
 /** etcdserverpb.Cluster: lists and changes the membership. */
+import { always, denials, peerUrlsField, targetField } from "#audit/call-fields";
 import { errors } from "#errors";
-import type { Method, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
 import { checkPeerUrls, type ClusterMember, type MembershipChange } from "#member";
 import {
   decodeMessage,
@@ -18,23 +19,54 @@ import {
 } from "#wire";
 import { tokenOf } from "./access.ts";
 import { afterReadIndex, answering, failCall, type RpcContext } from "./context.ts";
+import { ROOT_ONLY } from "./policy.ts";
+import type { Service } from "./service.ts";
 
-type Handle = (context: RpcContext, call: ServerStream, bytes: Buffer) => void;
+/** The membership must stay changeable under a CORRUPT alarm: removing members is a remedy. */
+const POLICY = { ...ROOT_ONLY, isServedInQuarantine: true } as const;
 
-const HANDLERS: readonly (readonly [string, Handle])[] = [
-  ["MemberAdd", memberAdd],
-  ["MemberRemove", memberRemove],
-  ["MemberUpdate", memberUpdate],
-  ["MemberPromote", memberPromote],
-  ["MemberList", memberList],
-];
-
-export function clusterMethods(context: RpcContext): [string, Method][] {
-  return HANDLERS.map(([name, handle]) => [
-    `/etcdserverpb.Cluster/${name}`,
-    { kind: "unary", handle: (call, request) => handle(context, call, request) },
-  ]);
-}
+export const CLUSTER: Service = {
+  name: "etcdserverpb.Cluster",
+  methods: {
+    MemberAdd: {
+      ...POLICY,
+      handle: memberAdd,
+      audit: always((bytes) => {
+        const { peerURLs, isLearner } = decodeMessage(MemberAddRequestSchema, bytes);
+        return { ...peerUrlsField(peerURLs), isLearner };
+      }),
+      gateway: ["cluster/member/add"],
+    },
+    MemberRemove: {
+      ...POLICY,
+      handle: memberRemove,
+      audit: always((bytes) => targetField(decodeMessage(MemberRemoveRequestSchema, bytes).ID)),
+      gateway: ["cluster/member/remove"],
+    },
+    MemberUpdate: {
+      ...POLICY,
+      handle: memberUpdate,
+      audit: always((bytes) => {
+        const { ID, peerURLs } = decodeMessage(MemberUpdateRequestSchema, bytes);
+        return { ...targetField(ID), ...peerUrlsField(peerURLs) };
+      }),
+      gateway: ["cluster/member/update"],
+    },
+    MemberPromote: {
+      ...POLICY,
+      handle: memberPromote,
+      audit: always((bytes) => targetField(decodeMessage(MemberPromoteRequestSchema, bytes).ID)),
+      gateway: ["cluster/member/promote"],
+    },
+    MemberList: {
+      ...POLICY,
+      caller: "user",
+      handle: memberList,
+      audit: denials(),
+      gateway: ["cluster/member/list"],
+    },
+  },
+};
 
 function memberAdd(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { peerURLs, isLearner } = decodeMessage(MemberAddRequestSchema, bytes);

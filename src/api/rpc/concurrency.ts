@@ -1,7 +1,7 @@
 /** v3lockpb.Lock and v3electionpb.Election, built from KV, Lease and Watch calls as the caller. */
 import { bytesFromLatin1, type Key } from "#base";
 import { Code, EtcdError, errors } from "#errors";
-import type { Method, MethodTable, ServerStream } from "#grpc";
+import type { MethodTable, ServerStream } from "#grpc";
 import { systemCaller } from "#member";
 import {
   CampaignRequestSchema,
@@ -25,6 +25,8 @@ import {
 import { CallerClient, failedWith } from "./caller-client.ts";
 import { attemptAsync, coldHeader, type RpcContext } from "./context.ts";
 import { holdOpen } from "./open-calls.ts";
+import { type Policy, ROOT_ONLY } from "./policy.ts";
+import type { Declaration, Service } from "./service.ts";
 import {
   createdAt,
   type Joined,
@@ -48,24 +50,41 @@ interface Session {
 }
 
 type Handler = (session: Session, request: Buffer) => Promise<void>;
+type Own = Pick<Policy, "isRateLimited" | "duration"> & { readonly kind?: "server_stream" };
 
 /** `methods` is the table of all gRPC methods, through which KV, Lease and Watch are called. */
-export function concurrencyMethods(context: RpcContext, methods: MethodTable): [string, Method][] {
-  const method = (handler: Handler, kind: "unary" | "server_stream" = "unary"): Method => ({
-    kind,
-    handle: (call, request) => {
+export function concurrencyServices(methods: MethodTable): Service[] {
+  // The inner calls are authorized, scheduled and refused in quarantine, each by its own policy.
+  const method = (handler: Handler, path: string, own: Own): Declaration => ({
+    ...ROOT_ONLY,
+    caller: "handler",
+    isServedInQuarantine: true,
+    audit: { when: "composite" },
+    gateway: [path],
+    ...own,
+    handle: (context, call, request) => {
       const session = { context, call, client: new CallerClient(methods, call) };
       attemptAsync(context, call, () => handler(session, request));
     },
   });
+  const locks = {
+    Lock: method(lock, "lock/lock", { isRateLimited: true, duration: "long" }),
+    Unlock: method(unlock, "lock/unlock", { isRateLimited: false, duration: "short" }),
+  };
+  const elections = {
+    Campaign: method(campaign, "election/campaign", { isRateLimited: true, duration: "long" }),
+    Proclaim: method(proclaim, "election/proclaim", { isRateLimited: true, duration: "short" }),
+    Leader: method(leader, "election/leader", { isRateLimited: true, duration: "short" }),
+    Observe: method(observe, "election/observe", {
+      kind: "server_stream",
+      isRateLimited: false,
+      duration: "long",
+    }),
+    Resign: method(resign, "election/resign", { isRateLimited: false, duration: "short" }),
+  };
   return [
-    ["/v3lockpb.Lock/Lock", method(lock)],
-    ["/v3lockpb.Lock/Unlock", method(unlock)],
-    ["/v3electionpb.Election/Campaign", method(campaign)],
-    ["/v3electionpb.Election/Proclaim", method(proclaim)],
-    ["/v3electionpb.Election/Leader", method(leader)],
-    ["/v3electionpb.Election/Observe", method(observe, "server_stream")],
-    ["/v3electionpb.Election/Resign", method(resign)],
+    { name: "v3lockpb.Lock", methods: locks },
+    { name: "v3electionpb.Election", methods: elections },
   ];
 }
 

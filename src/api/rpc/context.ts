@@ -6,7 +6,7 @@ import type { Audit } from "#audit";
 import type { Caller } from "#auth";
 import { type ByteWriter, MalformedError, toError, type Wait } from "#base";
 import { Code, EtcdError, errors } from "#errors";
-import type { MethodTable, ServerCall } from "#grpc";
+import type { ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
 import type { Member, Waiter } from "#member";
 import type { Logger, Timers } from "#io";
@@ -27,8 +27,6 @@ export interface RpcOptions {
   readonly electionTimeoutMs: number;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;
-  /** Extra methods, with the same checks as the others. With authentication on they need root. */
-  readonly moreMethods?: MethodTable | undefined;
   /** Limits the streams, watches and waiting calls of each client. Undefined: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
   /** Undefined while the audit log is off. */

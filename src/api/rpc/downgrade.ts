@@ -1,4 +1,5 @@
 /** Maintenance.Downgrade (MA-09): validates, enables or cancels a minor version downgrade. */
+import { clip, type Fields } from "#audit/call-fields";
 import { EtcdError, errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { checkDowngrade, parseDowngradeTarget } from "#member";
@@ -81,4 +82,9 @@ function cancel(context: RpcContext, call: ServerStream): void {
 function respond(context: RpcContext, call: ServerStream): void {
   const version = (context.member.clusterVersion ?? "").split(".").slice(0, 2).join(".");
   call.respond(encodeMessage(DowngradeResponseSchema, { header: coldHeader(context), version }));
+}
+
+export function downgradeFields(bytes: Buffer): Fields {
+  const { action, version } = decodeMessage(DowngradeRequestSchema, bytes);
+  return { action: ["validate", "enable", "cancel"][action], version: clip(version) };
 }

@@ -7,8 +7,8 @@ import { type EtcdError, errors } from "#errors";
 import type { ServerCall, ServerStream } from "#grpc";
 import type { Member } from "#member";
 import type { Timer, Timers } from "#io";
-import { decodeRangeRequest } from "#wire";
 import { quarantineErrorOf, failCall } from "./context.ts";
+import type { Policy } from "./policy.ts";
 
 /** Election timeouts without a leader before require-leader streams end. Reopening is costly. */
 const ELECTIONS_WITHOUT_LEADER = 3;
@@ -17,21 +17,7 @@ const ELECTIONS_WITHOUT_LEADER = 3;
  * etcd takes up to as long to notice the loss, and clients reopen their watches in that time.
  */
 const GRACE_ELECTION_TIMEOUTS = 2;
-const STATUS = "/etcdserverpb.Maintenance/Status";
-const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
-const STATE_SERVICES = [
-  "/etcdserverpb.KV/",
-  "/etcdserverpb.Lease/",
-  "/etcdserverpb.Watch/",
-  "/holdfastpb.Leadership/",
-  "/holdfastpb.Quota/",
-];
-const RANGE = "/etcdserverpb.KV/Range";
-/** Streams that stay open until their client ends them. */
-const ENDLESS: ReadonlySet<string> = new Set([
-  "/etcdserverpb.Watch/Watch",
-  "/etcdserverpb.Lease/LeaseKeepAlive",
-]);
+const NO_REQUEST: Buffer = Buffer.alloc(0);
 
 export interface GateOptions {
   readonly member: Member;
@@ -42,7 +28,7 @@ export interface GateOptions {
 export class Gate {
   readonly #options: GateOptions;
   /** All open streams. */
-  readonly #streams = new Set<ServerStream>();
+  readonly #streams = new Map<ServerStream, Policy>();
   #isClosed = false;
   readonly #unsubscribe: () => void;
   #noLeaderTimer: Timer | undefined = undefined;
@@ -54,28 +40,29 @@ export class Gate {
   }
 
   /** Returns the error that refuses a unary call, or undefined to admit it. */
-  unary(call: ServerCall, request: Buffer): EtcdError | undefined {
-    const { member } = this.#options;
-    if (member.isLearner && !isForLearner(call.path, request)) {
-      return errors.NotSupportedForLearner;
-    }
-    const quarantine = quarantineErrorOf(member);
-    if (quarantine !== undefined && usesState(call.path)) return quarantine;
-    return member.leader === 0n && wantsLeader(call) ? errors.NoLeader : undefined;
+  unary(call: ServerCall, policy: Policy, request: Buffer): EtcdError | undefined {
+    const isLeaderless = this.#options.member.leader === 0n;
+    const refusal = this.#refusalOf(policy, request);
+    return refusal ?? (isLeaderless && wantsLeader(call) ? errors.NoLeader : undefined);
   }
 
   /** Like `unary`, for a new stream. An admitted one is tracked, so that it can be ended later. */
-  stream(call: ServerStream): EtcdError | undefined {
-    const { member } = this.#options;
-    if (member.isLearner && call.path !== SNAPSHOT) return errors.NotSupportedForLearner;
-    const quarantine = quarantineErrorOf(member);
-    if (quarantine !== undefined && usesState(call.path)) return quarantine;
-    const isLeaderless = member.leader === 0n && this.#grace === undefined;
+  stream(call: ServerStream, policy: Policy, request = NO_REQUEST): EtcdError | undefined {
+    const refusal = this.#refusalOf(policy, request);
+    if (refusal !== undefined) return refusal;
+    const isLeaderless = this.#options.member.leader === 0n && this.#grace === undefined;
     if (isLeaderless && wantsLeader(call)) return errors.NoLeader;
-    if (this.#isClosed && ENDLESS.has(call.path)) return errors.Stopped;
-    this.#streams.add(call);
+    if (this.#isClosed && policy.duration === "endless") return errors.Stopped;
+    this.#streams.set(call, policy);
     call.atEnd(() => this.#streams.delete(call));
     return undefined;
+  }
+
+  #refusalOf(policy: Policy, request: Buffer): EtcdError | undefined {
+    const { member } = this.#options;
+    if (member.isLearner && !isForLearner(policy, request)) return errors.NotSupportedForLearner;
+    const quarantine = quarantineErrorOf(member);
+    return quarantine === undefined || policy.isServedInQuarantine ? undefined : quarantine;
   }
 
   /**
@@ -85,7 +72,7 @@ export class Gate {
   checkQuarantine(): void {
     const quarantine = quarantineErrorOf(this.#options.member);
     if (quarantine === errors.MemberQuarantined)
-      this.#end(quarantine, (call) => usesState(call.path));
+      this.#end(quarantine, (_, policy) => !policy.isServedInQuarantine);
   }
 
   /**
@@ -97,7 +84,7 @@ export class Gate {
     this.#unsubscribe();
     this.#noLeaderTimer?.cancel();
     this.#endGrace();
-    this.#end(errors.Stopped, (call) => ENDLESS.has(call.path));
+    this.#end(errors.Stopped, (_, policy) => policy.duration === "endless");
   }
 
   #onLeader(leader: bigint): void {
@@ -116,8 +103,9 @@ export class Gate {
     this.#grace = undefined;
   }
 
-  #end(error: EtcdError, shouldEnd: (call: ServerStream) => boolean): void {
-    for (const call of [...this.#streams].filter(shouldEnd)) failCall(call, error);
+  #end(error: EtcdError, shouldEnd: (call: ServerStream, policy: Policy) => boolean): void {
+    const ending = [...this.#streams].filter(([call, policy]) => shouldEnd(call, policy));
+    for (const [call] of ending) failCall(call, error);
   }
 }
 
@@ -125,11 +113,6 @@ function wantsLeader(call: ServerCall): boolean {
   return call.metadata("hasleader") === "true";
 }
 
-/** Whether the gRPC method uses the replicated state: KV, Lease, Watch, Quota and Snapshot do. */
-function usesState(path: string): boolean {
-  return path === SNAPSHOT || STATE_SERVICES.some((service) => path.startsWith(service));
-}
-
-function isForLearner(path: string, request: Buffer): boolean {
-  return path === STATUS || (path === RANGE && decodeRangeRequest(request).serializable);
+function isForLearner({ isServedByLearner }: Policy, request: Buffer): boolean {
+  return typeof isServedByLearner === "boolean" ? isServedByLearner : isServedByLearner(request);
 }

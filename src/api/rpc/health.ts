@@ -1,6 +1,7 @@
 /** grpc.health.v1 (HE-01): the service "" is the whole server. */
+import { denials } from "#audit/call-fields";
 import { Code } from "#errors";
-import type { Method, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
 import {
   decodeMessage,
   encodeMessage,
@@ -9,8 +10,29 @@ import {
   HealthListResponseSchema,
   ServingStatus,
 } from "#wire";
+import { ROOT_ONLY } from "./policy.ts";
+import type { Service } from "./service.ts";
 
-export class HealthService {
+const POLICY = {
+  ...ROOT_ONLY,
+  caller: "handler",
+  isServedInQuarantine: true,
+  audit: denials(),
+  gateway: [],
+} as const;
+
+export class HealthService implements Service {
+  readonly name = "grpc.health.v1.Health";
+  readonly methods: Service["methods"] = {
+    Check: { ...POLICY, handle: (_, call, request) => this.#check(call, request) },
+    List: { ...POLICY, handle: (_: unknown, call: ServerStream) => this.#list(call) },
+    Watch: {
+      ...POLICY,
+      kind: "server_stream",
+      duration: "long",
+      handle: (_, call, request) => this.#watch(call, request),
+    },
+  };
   readonly #isHealthy: () => boolean;
   #isStopped = false;
   /** Open Health.Watch streams for the whole server, each with the last status sent on it. */
@@ -24,20 +46,6 @@ export class HealthService {
   get #status(): ServingStatus {
     const isServing = !this.#isStopped && this.#isHealthy();
     return isServing ? ServingStatus.SERVING : ServingStatus.NOT_SERVING;
-  }
-
-  methods(): [string, Method][] {
-    return [
-      [
-        "/grpc.health.v1.Health/Check",
-        { kind: "unary", handle: (call, request) => this.#check(call, request) },
-      ],
-      ["/grpc.health.v1.Health/List", { kind: "unary", handle: (call) => this.#list(call) }],
-      [
-        "/grpc.health.v1.Health/Watch",
-        { kind: "server_stream", handle: (call, request) => this.#watch(call, request) },
-      ],
-    ];
   }
 
   /** Sends the status to the watchers for which it has changed. */

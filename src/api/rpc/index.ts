@@ -1,1 +1,3 @@
+export { ROOT_ONLY, type ServedMethod, type ServedMethods } from "./policy.ts";
+export type { Service } from "./service.ts";
 export { openRpc, type Rpc } from "./services.ts";

@@ -4,8 +4,9 @@
  */
 import { type EtcdError, errors } from "#errors";
 import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
+import { denials, keysOf } from "#audit/call-fields";
 import { SlicedTask } from "#base";
-import type { Method, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
 import type { Waiter } from "#member";
 import {
   decodeCompactionRequest,
@@ -45,31 +46,63 @@ import { gatherRange } from "./gather-range.ts";
 import { isStreamable, serveLargeRange } from "./large-range.ts";
 import { meterTxn } from "./metering.ts";
 import { emptyResponseTo, isTooDeepForSomeMember, namesKey } from "./nested-txn.ts";
+import { ROOT_ONLY } from "./policy.ts";
 import { proposeWrite } from "./propose-write.ts";
 import { serveRangeStream } from "./range-stream.ts";
+import type { Service } from "./service.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
 
 /** Space for a response's header and counts. */
 const HEADER_BYTES_MAX = 128;
 
-export function kvMethods(context: RpcContext): [string, Method][] {
-  const unary = (name: string, handle: (call: ServerStream, request: Buffer) => void) =>
-    [`/etcdserverpb.KV/${name}`, { kind: "unary", handle }] as [string, Method];
-  return [
-    unary("Range", (call, request) => range(context, call, request)),
-    unary("Put", (call, request) => put(context, call, request)),
-    unary("DeleteRange", (call, request) => deleteRange(context, call, request)),
-    unary("Txn", (call, request) => txn(context, call, request)),
-    unary("Compact", (call, request) => compact(context, call, request)),
-    [
-      "/etcdserverpb.KV/RangeStream",
-      {
-        kind: "server_stream",
-        handle: (call, request) => serveRangeStream(context, call, request, range),
-      },
-    ],
-  ];
-}
+const POLICY = { ...ROOT_ONLY, caller: "handler", isRateLimited: true, isScheduled: true } as const;
+const RANGE_AUDIT = denials((bytes) => keysOf({ kind: "range", range: decodeRangeRequest(bytes) }));
+
+export const KV: Service = {
+  name: "etcdserverpb.KV",
+  methods: {
+    Range: {
+      ...POLICY,
+      isServedByLearner: (bytes) => decodeRangeRequest(bytes).serializable,
+      handle: range,
+      audit: RANGE_AUDIT,
+      gateway: ["kv/range"],
+    },
+    Put: {
+      ...POLICY,
+      handle: put,
+      audit: denials((bytes) => keysOf({ kind: "put", put: decodePutRequest(bytes) })),
+      gateway: ["kv/put"],
+    },
+    DeleteRange: {
+      ...POLICY,
+      handle: deleteRange,
+      audit: denials((bytes) =>
+        keysOf({ kind: "deleteRange", deleteRange: decodeDeleteRangeRequest(bytes) }),
+      ),
+      gateway: ["kv/deleterange"],
+    },
+    Txn: {
+      ...POLICY,
+      handle: txn,
+      audit: denials((bytes) => keysOf({ kind: "txn", txn: decodeTxnRequest(bytes) })),
+      gateway: ["kv/txn"],
+    },
+    Compact: {
+      ...ROOT_ONLY,
+      handle: compact,
+      audit: denials((bytes) => ({ compactRevision: decodeCompactionRequest(bytes).revision })),
+      gateway: ["kv/compaction"],
+    },
+    RangeStream: {
+      ...POLICY,
+      kind: "server_stream",
+      handle: (context, call, request) => serveRangeStream(context, call, request, range),
+      audit: RANGE_AUDIT,
+      gateway: [],
+    },
+  },
+};
 
 /** Sends the response to a write once its log entry has been applied. */
 class WriteCall implements Waiter<ApplyResponse> {

@@ -1,5 +1,5 @@
-/** holdfastpb.Leadership: leader priorities. With authentication on, every method needs root. */
-import type { Method } from "#grpc";
+/** holdfastpb.Leadership: leader priorities. */
+import { always, denials, type Fields, targetField } from "#audit/call-fields";
 import {
   decodeMessage,
   encodeMessage,
@@ -7,25 +7,48 @@ import {
   PrioritySetRequestSchema,
 } from "#wire";
 import { coldHeader, type RpcContext } from "./context.ts";
-import { rootMethod } from "./root-method.ts";
+import { ROOT_ONLY } from "./policy.ts";
+import { asRoot } from "./root-method.ts";
+import type { Service } from "./service.ts";
 
-export function leadershipMethods(context: RpcContext): [string, Method][] {
-  const { member } = context;
-  const unary = (name: string, change?: (request: Buffer) => Promise<void>): [string, Method] => [
-    `/holdfastpb.Leadership/${name}`,
-    rootMethod(context, async (request) => {
-      await change?.(request);
-      return response(context);
-    }),
-  ];
-  return [
-    unary("PriorityList"),
-    unary("PrioritySet", (request) => {
-      const { ID, priority, reset } = decodeMessage(PrioritySetRequestSchema, request);
-      return member.priorities.set(ID, reset ? undefined : priority);
-    }),
-    unary("LeaderRelease", () => member.priorities.release()),
-  ];
+export const LEADERSHIP: Service = {
+  name: "holdfastpb.Leadership",
+  methods: {
+    PriorityList: {
+      ...ROOT_ONLY,
+      handle: asRoot(response),
+      audit: denials(),
+      gateway: ["leadership/priority/list"],
+    },
+    PrioritySet: {
+      ...ROOT_ONLY,
+      handle: asRoot(set),
+      audit: always(priorityFields),
+      gateway: ["leadership/priority/set"],
+    },
+    LeaderRelease: {
+      ...ROOT_ONLY,
+      handle: asRoot(release),
+      audit: always(),
+      gateway: ["leadership/release"],
+    },
+  },
+};
+
+async function set(context: RpcContext, request: Buffer): Promise<Buffer> {
+  const { ID, priority, reset } = decodeMessage(PrioritySetRequestSchema, request);
+  await context.member.priorities.set(ID, reset ? undefined : priority);
+  return response(context);
+}
+
+function priorityFields(request: Buffer): Fields {
+  const { ID, priority, reset } = decodeMessage(PrioritySetRequestSchema, request);
+  return { ...targetField(ID), ...(reset ? { reset } : { priority }) };
+}
+
+async function release(context: RpcContext): Promise<Buffer> {
+  await context.member.priorities.release();
+  return response(context);
 }
 
 function response(context: RpcContext): Buffer {

@@ -13,7 +13,7 @@ import {
 } from "#wire";
 import type { RpcContext } from "./context.ts";
 import { RpcFixture, FakeMember, seen } from "../../../test/fixtures/rpc.ts";
-import { leaseMethods } from "./lease.ts";
+import { LEASE } from "./lease.ts";
 import { Access } from "./access.ts";
 
 const renewal = (id: bigint) => marshal(encodeLeaseKeepAliveRequest, { id });
@@ -64,9 +64,9 @@ test("LeaseKeepAlive: requests are paused while the client reads no responses (L
   const member = new FakeMember();
   const access = new Access(member.auth, false);
   const context = { member, access, writer: new ByteWriter() } as unknown as RpcContext;
-  const method = new Map(leaseMethods(context)).get("/etcdserverpb.Lease/LeaseKeepAlive");
+  const method = LEASE.methods["LeaseKeepAlive"];
   assert.ok(method?.kind === "stream");
-  method.handle(call);
+  method.handle(context, call);
   call.onMessage?.(renewal(5n));
   assert.equal(state.isPaused, true);
   call.onDrain?.();

@@ -1,8 +1,8 @@
 /** etcdserverpb.Lease. */
-import { LEASE_TTL_SECONDS_MAX } from "#base";
-import { bytesFromLatin1 } from "#base";
+import { denials, idText } from "#audit/call-fields";
+import { bytesFromLatin1, LEASE_TTL_SECONDS_MAX } from "#base";
 import { type EtcdError, errors } from "#errors";
-import type { Method, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
 import type { LeaseAnswer } from "#io";
 import {
   decodeLeaseGrantRequest,
@@ -28,6 +28,8 @@ import {
   type RpcContext,
 } from "./context.ts";
 import { holdOpen } from "./open-calls.ts";
+import { ENDLESS_STREAM, ROOT_ONLY } from "./policy.ts";
+import type { Service } from "./service.ts";
 
 /**
  * Pending renewals per stream. Beyond it the stream is paused, because a renewal's timeout starts
@@ -36,19 +38,39 @@ import { holdOpen } from "./open-calls.ts";
 const KEEP_ALIVES_PENDING_MAX = 32;
 const NO_LEASE: LeaseAnswer = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
 
-export function leaseMethods(context: RpcContext): [string, Method][] {
-  const path = (name: string) => `/etcdserverpb.Lease/${name}`;
-  return [
-    [path("LeaseGrant"), { kind: "unary", handle: (call, bytes) => grant(context, call, bytes) }],
-    [path("LeaseRevoke"), { kind: "unary", handle: (call, bytes) => revoke(context, call, bytes) }],
-    [
-      path("LeaseTimeToLive"),
-      { kind: "unary", handle: (call, bytes) => timeToLive(context, call, bytes) },
-    ],
-    [path("LeaseLeases"), { kind: "unary", handle: (call) => leases(context, call) }],
-    [path("LeaseKeepAlive"), { kind: "stream", handle: (call) => keepAlive(context, call) }],
-  ];
-}
+const POLICY = {
+  ...ROOT_ONLY,
+  caller: "user",
+  isRateLimited: true,
+  isScheduled: true,
+  audit: denials(),
+} as const;
+
+export const LEASE: Service = {
+  name: "etcdserverpb.Lease",
+  methods: {
+    LeaseGrant: { ...POLICY, handle: grant, gateway: ["lease/grant"] },
+    LeaseRevoke: {
+      ...POLICY,
+      isRateLimited: false,
+      handle: revoke,
+      audit: denials((bytes) => ({ lease: idText(decodeLeaseRevokeRequest(bytes).id) })),
+      gateway: ["lease/revoke", "kv/lease/revoke"],
+    },
+    LeaseTimeToLive: {
+      ...POLICY,
+      handle: timeToLive,
+      gateway: ["lease/timetolive", "kv/lease/timetolive"],
+    },
+    LeaseLeases: { ...POLICY, handle: leases, gateway: ["lease/leases", "kv/lease/leases"] },
+    LeaseKeepAlive: {
+      ...ENDLESS_STREAM,
+      handle: keepAlive,
+      audit: denials(),
+      gateway: ["lease/keepalive"],
+    },
+  },
+};
 
 function grant(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member, writer } = context;

@@ -1,8 +1,10 @@
 /** etcdserverpb.Maintenance: alarms, status, hashes, snapshots and other member operations. */
+import { alarmFields, always, denials, targetField } from "#audit/call-fields";
 import { errors } from "#errors";
-import type { Method, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
 import type { SnapshotStream } from "#member";
 import {
+  AlarmAction,
   type AlarmMember,
   alarmName,
   AlarmType,
@@ -30,7 +32,9 @@ import {
   refuseCall,
   type RpcContext,
 } from "./context.ts";
-import { downgrade } from "./downgrade.ts";
+import { downgrade, downgradeFields } from "./downgrade.ts";
+import { ROOT_ONLY } from "./policy.ts";
+import type { Handler, Service } from "./service.ts";
 import { checkAlarm } from "./validate.ts";
 
 /** Each snapshot has its own reader thread, and keeps the store from reusing old pages. */
@@ -38,10 +42,12 @@ const SNAPSHOTS_MAX = 16;
 /** Limit on concurrent hashes: each holds a read transaction, even after its client gives up. */
 const HASHES_MAX = 16;
 
-export function maintenanceMethods(context: RpcContext): [string, Method][] {
-  const path = (name: string) => `/etcdserverpb.Maintenance/${name}`;
+/** Alarms, status and hashes are how an operator examines a quarantined member. */
+const POLICY = { ...ROOT_ONLY, isServedInQuarantine: true, audit: denials() } as const;
+
+export function maintenanceService(): Service {
   let snapshots = 0;
-  const limitedSnapshot = (call: ServerStream): void => {
+  const limitedSnapshot: Handler = (context, call) => {
     if (snapshots >= SNAPSHOTS_MAX) return failCall(call, errors.TooManyRequests);
     snapshots += 1;
     call.atEnd(() => {
@@ -50,33 +56,62 @@ export function maintenanceMethods(context: RpcContext): [string, Method][] {
     attemptAsync(context, call, () => snapshot(context, call));
   };
   let hashes = 0;
-  const limitedHash = (call: ServerStream, answer: () => Promise<void>): void => {
-    if (hashes >= HASHES_MAX) return failCall(call, errors.TooManyRequests);
-    hashes += 1;
-    const done = (): void => {
-      hashes -= 1;
+  const limitedHash =
+    (answer: typeof hashKv): Handler =>
+    (context, call, bytes) => {
+      if (hashes >= HASHES_MAX) return failCall(call, errors.TooManyRequests);
+      hashes += 1;
+      const done = (): void => {
+        hashes -= 1;
+      };
+      attemptAsync(context, call, () => answer(context, call, bytes).finally(done));
     };
-    attemptAsync(context, call, () => answer().finally(done));
+  const methods: Service["methods"] = {
+    Alarm: {
+      ...POLICY,
+      caller: (bytes) => (decodeAlarmRequest(bytes).action === AlarmAction.GET ? "user" : "root"),
+      handle: alarm,
+      audit: denials((bytes) => alarmFields(decodeAlarmRequest(bytes))),
+      gateway: ["maintenance/alarm"],
+    },
+    Status: {
+      ...POLICY,
+      caller: "user",
+      isServedByLearner: true,
+      handle: status,
+      gateway: ["maintenance/status"],
+    },
+    Hash: { ...POLICY, handle: limitedHash(hash), gateway: ["maintenance/hash"] },
+    HashKV: { ...POLICY, handle: limitedHash(hashKv), gateway: ["maintenance/hashkv"] },
+    MoveLeader: {
+      ...POLICY,
+      handle: moveLeader,
+      audit: always((bytes) => targetField(decodeMessage(MoveLeaderRequestSchema, bytes).targetID)),
+      gateway: ["maintenance/transfer-leadership"],
+    },
+    Downgrade: {
+      ...POLICY,
+      handle: downgrade,
+      audit: always(downgradeFields),
+      gateway: ["maintenance/downgrade"],
+    },
+    Defragment: {
+      ...POLICY,
+      handle: defragment,
+      audit: always(),
+      gateway: ["maintenance/defragment"],
+    },
+    Snapshot: {
+      ...ROOT_ONLY,
+      kind: "server_stream",
+      isServedByLearner: true,
+      duration: "long",
+      handle: limitedSnapshot,
+      audit: always(),
+      gateway: ["maintenance/snapshot"],
+    },
   };
-  const hashed = (call: ServerStream): void => limitedHash(call, () => hash(context, call));
-  const kvHashed = (call: ServerStream, bytes: Buffer): void =>
-    limitedHash(call, () => hashKv(context, call, bytes));
-  return [
-    [path("Alarm"), { kind: "unary", handle: (call, bytes) => alarm(context, call, bytes) }],
-    [path("Status"), { kind: "unary", handle: (call) => status(context, call) }],
-    [path("Hash"), { kind: "unary", handle: hashed }],
-    [path("HashKV"), { kind: "unary", handle: kvHashed }],
-    [
-      path("MoveLeader"),
-      { kind: "unary", handle: (call, bytes) => moveLeader(context, call, bytes) },
-    ],
-    [
-      path("Downgrade"),
-      { kind: "unary", handle: (call, bytes) => downgrade(context, call, bytes) },
-    ],
-    [path("Defragment"), { kind: "unary", handle: (call) => defragment(context, call) }],
-    [path("Snapshot"), { kind: "server_stream", handle: limitedSnapshot }],
-  ];
+  return { name: "etcdserverpb.Maintenance", methods };
 }
 
 function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {

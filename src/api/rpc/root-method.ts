@@ -1,22 +1,20 @@
 /** The handler of an administrative method that must see the cluster's current state. */
 import type { Caller } from "#auth";
-import type { Method, ServerStream } from "#grpc";
 import { promised } from "#member";
 import { deny } from "./access.ts";
 import { attemptAsync, proposerOf, type RpcContext } from "./context.ts";
+import type { Handler } from "./service.ts";
 
-/** A unary method that runs `respond` on the current state, in which the caller must be root. */
-export function rootMethod(
-  context: RpcContext,
-  respond: (request: Buffer, caller: Caller) => Buffer | Promise<Buffer>,
-): Method {
-  const { member } = context;
-  const handle = (call: ServerStream, request: Buffer): void =>
+/** A unary handler that runs `respond` on the current state, in which the caller must be root. */
+export function asRoot(
+  respond: (context: RpcContext, request: Buffer, caller: Caller) => Buffer | Promise<Buffer>,
+): Handler {
+  return (context, call, request) =>
     attemptAsync(context, call, async () => {
+      const { member } = context;
       await promised<void>((waiter) => member.readIndex(waiter, call));
       const caller = proposerOf(context, call);
       deny(member.auth.authorizer.checkRoot(caller));
-      call.respond(await respond(request, caller));
+      call.respond(await respond(context, request, caller));
     });
-  return { kind: "unary", handle };
 }

@@ -3,16 +3,16 @@
  * cannot be decoded is refused, a record that fails its checksum is DataLoss, and neither ends more
  * than its own call.
  */
-import { ByteWriter } from "#base";
+import { assert, ByteWriter } from "#base";
 import { errors } from "#errors";
-import { INCARNATION_FIELD, type Method, type MethodTable, type ServerStream } from "#grpc";
+import { INCARNATION_FIELD, type Method, type ServerStream } from "#grpc";
 import { Access } from "./access.ts";
-import { authMethods } from "./auth.ts";
+import { AUTH } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Gate } from "./gate.ts";
 import { RangeBuffers } from "./range-buffers.ts";
-import { clusterMethods } from "./cluster.ts";
-import { concurrencyMethods } from "./concurrency.ts";
+import { CLUSTER } from "./cluster.ts";
+import { concurrencyServices } from "./concurrency.ts";
 import {
   attempt,
   attemptAsync,
@@ -24,32 +24,29 @@ import {
   type RpcOptions,
 } from "./context.ts";
 import { HealthService } from "./health.ts";
-import { kvMethods } from "./kv.ts";
-import { leadershipMethods } from "./leadership.ts";
-import { leaseMethods } from "./lease.ts";
-import { maintenanceMethods } from "./maintenance.ts";
+import { KV } from "./kv.ts";
+import { LEADERSHIP } from "./leadership.ts";
+import { LEASE } from "./lease.ts";
+import { maintenanceService } from "./maintenance.ts";
 import { holdOpen } from "./open-calls.ts";
-import { limitRate, quotaMethods } from "./quota.ts";
-import { watchMethods } from "./watch.ts";
+import type { Policy, ServedMethod, ServedMethods } from "./policy.ts";
+import { limitRate, QUOTA } from "./quota.ts";
+import type { Declaration, Service } from "./service.ts";
+import { watchService } from "./watch.ts";
 
 /** How often open streams and health watchers are checked for a change in quarantine. */
 const QUARANTINE_CHECK_MS = 1_000;
 
-/**
- * The methods that wait for their client's turn. Lease renewals, probes and administration do not.
- * Locks and elections do through the KV calls that they make, and logins in the password queue.
- */
-const SCHEDULED = /^\/etcdserverpb\.(KV\/(?!Compact)|Lease\/)/;
-
 export interface Rpc {
-  readonly methods: MethodTable;
+  readonly methods: ServedMethods;
   /** Calls by type and API version of the client: "unary 3.7" -> count. */
   readonly clientRequests: ReadonlyMap<string, { readonly value: number }>;
   /** Begins shutdown: reports NOT_SERVING, and ends open-ended streams (FR-13, WA-15). */
   drain(): void;
 }
 
-export function openRpc(options: RpcOptions): Rpc {
+/** `more` are services from outside this module. They get the same guards. */
+export function openRpc(options: RpcOptions, more: readonly Service[] = []): Rpc {
   const access = new Access(options.member.auth, options.trustsCertificates);
   const context: RpcContext = {
     ...options,
@@ -66,23 +63,27 @@ export function openRpc(options: RpcOptions): Rpc {
     gate.checkQuarantine();
     health.refresh();
   });
-  const methods = new Map<string, Method>();
-  const tables = [
-    kvMethods(context),
-    watchMethods(context),
-    leaseMethods(context),
-    clusterMethods(context),
-    maintenanceMethods(context),
-    authMethods(context),
-    quotaMethods(context),
-    leadershipMethods(context),
-    concurrencyMethods(context, methods),
-    health.methods(),
-    options.moreMethods ?? [],
+  const methods = new Map<string, ServedMethod>();
+  const services = [
+    KV,
+    watchService(context),
+    LEASE,
+    CLUSTER,
+    maintenanceService(),
+    AUTH,
+    QUOTA,
+    LEADERSHIP,
+    ...concurrencyServices(methods),
+    health,
+    ...more,
   ];
-  for (const table of tables) {
-    for (const [path, method] of table)
-      methods.set(path, audited(context, guarded(context, { versions, gate }, path, method)));
+  for (const service of services) {
+    for (const [name, policy] of Object.entries(service.methods)) {
+      const path = `/${service.name}/${name}`;
+      assert(!methods.has(path), `${path} is declared twice`);
+      const method = guarded(context, { versions, gate }, policy);
+      methods.set(path, { ...audited(context, policy, method), policy });
+    }
   }
   return {
     methods,
@@ -96,11 +97,11 @@ export function openRpc(options: RpcOptions): Rpc {
 }
 
 /** Lets the audit log see how each call of `method` ends. */
-function audited({ audit, access }: RpcContext, method: Method): Method {
+function audited({ audit, access }: RpcContext, policy: Policy, method: Method): Method {
   if (audit === undefined) return method;
   const userOf = access.userOf.bind(access);
   const handle = (call: ServerStream, request?: Buffer): void => {
-    audit.observeCall(call, request, userOf);
+    audit.observeCall(call, policy.audit, request, userOf);
     method.handle(call, request as Buffer);
   };
   return { ...method, handle };
@@ -130,23 +131,18 @@ function afterPreparing(
   });
 }
 
-function guarded(
-  context: RpcContext,
-  { versions, gate }: Guards,
-  path: string,
-  method: Method,
-): Method {
+function guarded(context: RpcContext, { versions, gate }: Guards, method: Declaration): Method {
   const { access } = context;
+  const { caller, isRateLimited, isScheduled } = method;
   if (method.kind !== "stream") {
     const { kind, handle } = method;
     const isUnary = kind === "unary";
-    const isScheduled = SCHEDULED.test(path);
     const admit = (call: ServerStream, request: Buffer): void => {
-      access.admit(call, request);
-      limitRate(context, call);
+      access.admit(call, caller, request);
+      if (isRateLimited) limitRate(context, call);
       if (!isUnary && holdOpen(context, call, request.length) === undefined) return;
-      if (isScheduled) attemptInTurn(context, call, request.length, () => handle(call, request));
-      else handle(call, request);
+      if (!isScheduled) return handle(context, call, request);
+      attemptInTurn(context, call, request.length, () => handle(context, call, request));
     };
     return {
       kind,
@@ -155,7 +151,7 @@ function guarded(
           call.identity = access.identityOf(call);
           const refusal =
             versions.note(call, !isUnary) ??
-            (isUnary ? gate.unary(call, request) : gate.stream(call));
+            (isUnary ? gate.unary(call, method, request) : gate.stream(call, method, request));
           if (refusal !== undefined) return failCall(call, refusal);
           addIncarnation(context, call);
           const preparing = access.prepare(call);
@@ -169,18 +165,18 @@ function guarded(
   }
   const handle = method.handle;
   return {
-    ...method,
+    kind: "stream",
     handle: (call: ServerStream) => {
       call.identity = access.identityOf(call);
-      const refusal = versions.note(call, true) ?? gate.stream(call);
+      const refusal = versions.note(call, true) ?? gate.stream(call, method);
       if (refusal !== undefined) return failCall(call, refusal);
       addIncarnation(context, call);
-      handle(call);
+      handle(context, call);
       const onMessage = call.onMessage;
       if (onMessage === undefined) return;
       call.onMessage = (message) =>
         attempt(context, call, () => {
-          access.admit(call, undefined);
+          access.admit(call, caller, message);
           onMessage(message);
         });
       const preparing = access.prepare(call);

@@ -2,8 +2,9 @@
  * etcdserverpb.Watch: one hub stream per gRPC stream. The hub decides what is sent and when. This
  * file encodes the WatchResponse messages, and calls `ready` when the connection drains.
  */
+import { denials } from "#audit/call-fields";
 import { EtcdError, errors, statusText, TOO_MANY_OPEN } from "#errors";
-import type { Method, ServerStream } from "#grpc";
+import type { ServerStream } from "#grpc";
 import type { Holding } from "#scheduler";
 import type { WatchSink, WatchStream } from "#watch";
 import {
@@ -17,18 +18,21 @@ import { headerOf, type RpcContext } from "./context.ts";
 import { HeaderCache } from "./header-cache.ts";
 import { countEvents } from "./metering.ts";
 import { holdOpen, watchBytesOf } from "./open-calls.ts";
+import { ENDLESS_STREAM } from "./policy.ts";
+import type { Service } from "./service.ts";
 import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
 
-export function watchMethods(context: RpcContext): [string, Method][] {
-  const headers = new HeaderCache(context.member);
-  const handle = (call: ServerStream): void => {
+export function watchService({ member }: RpcContext): Service {
+  const headers = new HeaderCache(member);
+  const handle = (context: RpcContext, call: ServerStream): void => {
     const holding = holdOpen(context, call);
     if (holding !== undefined) new WatchCall(context, headers, call, holding).serve();
   };
-  return [["/etcdserverpb.Watch/Watch", { kind: "stream", handle }]];
+  const Watch = { ...ENDLESS_STREAM, handle, audit: denials(), gateway: ["watch"] };
+  return { name: "etcdserverpb.Watch", methods: { Watch } };
 }
 
 class WatchCall implements WatchSink {

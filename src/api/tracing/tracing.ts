@@ -4,7 +4,7 @@
  * so a program that embeds a member keeps its own OpenTelemetry setup.
  */
 import { errorText } from "#base";
-import type { Method, MethodTable, ServerStream } from "#grpc";
+import type { Method, ServerStream } from "#grpc";
 import type { Clock, Logger, Timers } from "#io";
 import { SupervisedThread, type ThreadMonitor } from "#thread";
 import { CallQueue, type TracedCall } from "./call-queue.ts";
@@ -82,8 +82,8 @@ export class Tracing {
   }
 
   /** The same methods, which now give each sampled call a `trace`. */
-  traced(methods: MethodTable): MethodTable {
-    const traced = (method: Method): Method => ({
+  traced<M extends Method>(methods: ReadonlyMap<string, M>): ReadonlyMap<string, M> {
+    const traced = (method: M): M => ({
       ...method,
       handle: (call: ServerStream, request?: Buffer) => {
         this.#sample(call, method.kind !== "stream");

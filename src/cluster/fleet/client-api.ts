@@ -1,7 +1,7 @@
 /** What a fleet agent adds to the client and metrics URLs: HTTP routes, a gRPC method, metrics. */
 import { errorText } from "#base";
 import { Code } from "#errors";
-import type { MethodTable } from "#grpc";
+import type { ServerCall } from "#grpc";
 import type { HttpHandler, HttpResponse } from "#io";
 import { gauge, type Metric } from "#prometheus";
 import { parseAs } from "#schema";
@@ -34,28 +34,22 @@ export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler
   };
 }
 
-/** The fleet's gRPC method, with JSON bodies. With auth enabled it requires the root role. */
-export function fleetMethods(agent: Agent, publicId: PublicId): MethodTable {
-  return new Map([
-    [
-      "/holdfast.Fleet/Command",
-      {
-        kind: "unary",
-        handle: (call, request) => {
-          const command = parseAs(FLEET_COMMAND, request.toString());
-          if (command === undefined)
-            return call.fail(Code.INVALID_ARGUMENT, "unknown fleet command");
-          agent.command(withRealId(command, agent.localStatus(), publicId), true).then(
-            (decision) => call.respond(Buffer.from(JSON.stringify({ decision }))),
-            (error: unknown) => {
-              const isFinal = error instanceof FleetRefusal;
-              call.fail(isFinal ? Code.FAILED_PRECONDITION : Code.UNAVAILABLE, errorText(error));
-            },
-          );
-        },
-      },
-    ],
-  ]);
+/** Handles the fleet's gRPC method. The caller must have been authorized. */
+export function serveCommand(
+  agent: Agent,
+  publicId: PublicId,
+  call: ServerCall,
+  request: Buffer,
+): void {
+  const command = parseAs(FLEET_COMMAND, request.toString());
+  if (command === undefined) return call.fail(Code.INVALID_ARGUMENT, "unknown fleet command");
+  agent.command(withRealId(command, agent.localStatus(), publicId), true).then(
+    (decision) => call.respond(Buffer.from(JSON.stringify({ decision }))),
+    (error: unknown) => {
+      const isFinal = error instanceof FleetRefusal;
+      call.fail(isFinal ? Code.FAILED_PRECONDITION : Code.UNAVAILABLE, errorText(error));
+    },
+  );
 }
 
 /** Metrics of the fleet as this host sees it. */

@@ -1,5 +1,5 @@
 export { Agent } from "./agent.ts";
-export { clientRoutes, fleetMethods, fleetMetrics } from "./client-api.ts";
+export { clientRoutes, fleetMetrics, serveCommand } from "./client-api.ts";
 export { checkDisaster, type DisasterCheck } from "./disaster-check.ts";
 export { usedMachineId } from "./host/storage.ts";
 export { httpTransport, peerRoutes } from "./peer-api.ts";

@@ -3,7 +3,6 @@ import {
   type FoundBackups,
   type Agent,
   clientRoutes,
-  fleetMethods,
   fleetMetrics,
   type HostedMember,
   type MemberHost,
@@ -25,6 +24,7 @@ import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { backupAccess } from "../startup/backup-access.ts";
 import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
 import { BackupProbe } from "./backup-probe.ts";
+import { fleetService } from "./fleet-service.ts";
 import { publicHostId } from "./host-id.ts";
 
 export interface ProcessHostOptions {
@@ -92,7 +92,7 @@ export class ProcessHost implements MemberHost {
       },
       startMode: async () => startModeOf(start, config),
       routes: (next) => clientRoutes(agent, publicHostId, next),
-      methods: fleetMethods(agent, publicHostId),
+      services: [fleetService(agent)],
       metrics: fleetMetrics(agent),
       findings: () => agent.findings(),
     });

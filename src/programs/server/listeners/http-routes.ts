@@ -2,15 +2,16 @@
 import type { Audit } from "#audit";
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import { JsonGateway, withAccessControl } from "#gateway";
-import type { MethodStats, MethodTable } from "#grpc";
+import type { MethodStats } from "#grpc";
 import { systemClock, systemTimers } from "#host";
 import type { HttpHandler } from "#io";
+import type { ServedMethods } from "#rpc";
 import type { Scheduler } from "#scheduler";
 import type { V2Api } from "#v2http";
 import type { ServerConfig } from "../config/config.ts";
 
 export interface HttpRoutes {
-  readonly methods: MethodTable;
+  readonly methods: ServedMethods;
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly scheduler: Scheduler;
   readonly isAuthEnabled: () => boolean;

@@ -8,7 +8,7 @@ import { systemClock, systemTimers } from "#host";
 import { ClientLoad, loadWarnings, meteredMethods } from "#load";
 import type { RaftMember } from "#member";
 import type { Peers } from "#peer";
-import { openRpc, type Rpc } from "#rpc";
+import { openRpc, type Rpc, type Service } from "#rpc";
 import { type HttpHandler, type Logger, waitAtMost } from "#io";
 import { openV2Api, type V2Api } from "#v2http";
 import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
@@ -45,7 +45,7 @@ const DRAIN_MS = 3_000;
 /** What a fleet agent adds to its member's API. */
 export interface ApiExtension {
   readonly routes: (next: HttpHandler) => HttpHandler;
-  readonly methods: MethodTable;
+  readonly services: readonly Service[];
   readonly metrics: readonly MetricSource[];
   readonly findings: () => Finding[];
 }
@@ -191,9 +191,8 @@ function startRpc(
   { audit, extension }: ServedParts,
   { memories }: ClientPorts,
 ): Rpc {
-  return openRpc({
+  const options = {
     clientMemory: memories.calls,
-    moreMethods: extension?.methods,
     audit,
     trustsCertificates: flags["client-cert-auth"],
     member,
@@ -203,7 +202,8 @@ function startRpc(
     requestBytesMax: flags["max-request-bytes"],
     serverVersion: serverVersionOf(minorVersion),
     electionTimeoutMs: flags["election-timeout"],
-  });
+  };
+  return openRpc(options, extension?.services);
 }
 
 function startV2Api(

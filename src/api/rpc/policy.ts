@@ -1,0 +1,64 @@
+/**
+ * What a method declares beside its handler. The guards, the audit log, the load meter and the JSON
+ * gateway read it from there, and keep no list of methods.
+ */
+import type { MethodAudit } from "#audit/call-fields";
+import type { Method } from "#grpc";
+
+/** "handler": anyone, unless the handler or the apply step denies it. */
+type Requirement = "handler" | "user" | "root";
+
+export interface Policy {
+  /** Who may call it while authentication is on. */
+  readonly caller: Requirement | ((request: Buffer) => Requirement);
+  /** As in etcd, a learner serves almost nothing (FR-25). */
+  readonly isServedByLearner: boolean | ((request: Buffer) => boolean);
+  /** Only a method that is needed to diagnose or repair a member whose data is in doubt. */
+  readonly isServedInQuarantine: boolean;
+  /**
+   * Counts toward its user's request rate. Not for a method that keeps or releases what a client
+   * holds, nor for administration.
+   */
+  readonly isRateLimited: boolean;
+  /** Waits for its client's turn while the member is busy. Not for probes or administration. */
+  readonly isScheduled: boolean;
+  /**
+   * "short": its time counts as load, and a slow call is logged. "long": it waits for another
+   * client, or for as long as its own likes, so its time is no load. "endless": as "long", and
+   * only its client ends it, so a stopping member must.
+   */
+  readonly duration: "short" | "long" | "endless";
+  readonly audit: MethodAudit;
+  /** Its paths in the JSON gateway, without the version prefix: "kv/put". */
+  readonly gateway: readonly string[];
+}
+
+/** The policy of administration, which allows the least. A method overrides what differs. */
+export const ROOT_ONLY = {
+  kind: "unary",
+  caller: "root",
+  isServedByLearner: false,
+  isServedInQuarantine: false,
+  isRateLimited: false,
+  isScheduled: false,
+  duration: "short",
+} as const;
+
+/**
+ * The policy of a bidirectional stream. It is neither limited nor scheduled, since etcd's clients
+ * do not reopen a stream after a refusal. `caller` is checked for each message.
+ */
+export const ENDLESS_STREAM = {
+  kind: "stream",
+  caller: "handler",
+  isServedByLearner: false,
+  isServedInQuarantine: false,
+  isRateLimited: false,
+  isScheduled: false,
+  duration: "endless",
+} as const;
+
+/** A method behind its guards. */
+export type ServedMethod = Method & { readonly policy: Policy };
+/** By full path. */
+export type ServedMethods = ReadonlyMap<string, ServedMethod>;

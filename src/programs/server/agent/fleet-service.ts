@@ -1,0 +1,18 @@
+/** The gRPC service that an agent adds to its member. Its messages are JSON. */
+import { always, clip } from "#audit/call-fields";
+import { type Agent, serveCommand } from "#fleet";
+import { ROOT_ONLY, type Service } from "#rpc";
+import { publicHostId } from "./host-id.ts";
+
+export function fleetService(agent: Agent): Service {
+  const audit = always((bytes) => ({ command: clip(bytes.toString("utf8", 0, 1024)) }));
+  const Command: Service["methods"][string] = {
+    ...ROOT_ONLY,
+    // The agent has the leader decide, whatever the state of its own member.
+    isServedInQuarantine: true,
+    handle: (_, call, request) => serveCommand(agent, publicHostId, call, request),
+    audit: { ...audit, operation: "FleetCommand" },
+    gateway: [],
+  };
+  return { name: "holdfast.Fleet", methods: { Command } };
+}
