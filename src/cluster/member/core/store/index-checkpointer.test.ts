@@ -10,7 +10,7 @@ import { CHECKPOINT_CHECK_MS } from "../common/limits.ts";
 function setUp() {
   const time = new ManualTime();
   const state = { isDue: false, isWorthIt: false, written: 0, warnings: [] as string[] };
-  let write = (): Promise<boolean> => {
+  let write: CheckpointingStore["checkpoint"] = () => {
     state.written += 1;
     state.isDue = false;
     return Promise.resolve(true);
@@ -19,11 +19,11 @@ function setUp() {
     isCheckpointDue(isLast: boolean) {
       return state.isDue || (isLast && state.isWorthIt);
     },
-    checkpoint: () => write(),
+    checkpoint: (rest?: () => Promise<void>) => write(rest),
   } as unknown as CheckpointingStore;
   const logger = { warn: (message: string) => state.warnings.push(message) } as unknown as Logger;
   const checkpointer = new IndexCheckpointer({ store, clock: time, timers: time, logger });
-  const setWrite = (next: () => Promise<boolean>) => {
+  const setWrite = (next: typeof write) => {
     write = next;
   };
   return { time, state, checkpointer, setWrite };
@@ -89,4 +89,33 @@ test("IndexCheckpointer: a failed write is logged and is not fatal", async () =>
   state.isDue = false;
   await checkpointer.close();
   assert.deepEqual(state.warnings, ["failed to write the key index checkpoint"]);
+});
+
+test("IndexCheckpointer: a routine checkpoint pauses for as long as its work took", async () => {
+  const { time, state, checkpointer, setWrite } = setUp();
+  const started = Promise.withResolvers<(() => Promise<void>) | undefined>();
+  setWrite((rest) => {
+    started.resolve(rest);
+    return Promise.resolve(true);
+  });
+  state.isDue = true;
+  time.advance(CHECKPOINT_CHECK_MS);
+  // Leaves the timers of the pauses as the only ones.
+  await checkpointer.stop();
+  const rest = await started.promise;
+  assert.ok(rest !== undefined);
+  time.advance(5);
+  const rested = rest();
+  assert.equal(time.nextDueMs, time.monotonicMs() + 5);
+  time.advance(5);
+  await rested;
+  // Pauses that are too short for a timer accumulate.
+  const short = rest();
+  assert.deepEqual([time.nextDueMs, time.hasSoon], [undefined, true]);
+  time.advance(1);
+  await short;
+  const second = rest();
+  assert.equal(time.nextDueMs, time.monotonicMs() + 1);
+  time.advance(1);
+  await second;
 });

@@ -4,8 +4,7 @@
  */
 import { errorText } from "#base";
 import type { CheckpointingStore } from "#mvcc";
-import type { Clock, Logger, Timer, Timers } from "#io";
-import { dutyCycle } from "./duty-cycle.ts";
+import { type Clock, type Logger, sleep, type Timer, type Timers, yieldToLoop } from "#io";
 import { CHECKPOINT_CHECK_MS } from "../common/limits.ts";
 
 export interface IndexCheckpointerOptions {
@@ -14,6 +13,9 @@ export interface IndexCheckpointerOptions {
   readonly timers: Timers;
   readonly logger: Logger;
 }
+
+/** A step shorter than this causes no pause, and its time is added to the next step's. */
+const WORK_MS_MIN = 1;
 
 /** Why a checkpoint is written. Before a snapshot ("member") or shutdown, it is not throttled. */
 type Trigger = "routine" | "member" | "stop";
@@ -72,13 +74,24 @@ export class IndexCheckpointer {
 
   /** A start without a checkpoint is only slower, so a failure is logged and retried later. */
   async #write(trigger: Trigger): Promise<void> {
-    const { store, clock, timers } = this.#options;
     try {
-      await store.checkpoint(trigger === "routine" ? dutyCycle(clock, timers) : undefined);
+      await this.#options.store.checkpoint(trigger === "routine" ? this.#throttle() : undefined);
     } catch (error) {
       this.#options.logger.warn("failed to write the key index checkpoint", {
         error: errorText(error),
       });
     }
+  }
+
+  /** Returns what to await after each step, which pauses for as long as the step took. */
+  #throttle(): () => Promise<void> {
+    const { clock, timers } = this.#options;
+    let beganMs = clock.monotonicMs();
+    return async () => {
+      const tookMs = clock.monotonicMs() - beganMs;
+      if (tookMs < WORK_MS_MIN) return yieldToLoop(timers);
+      await sleep(timers, tookMs);
+      beganMs = clock.monotonicMs();
+    };
   }
 }
