@@ -13,7 +13,7 @@ import { CLUSTER_INCARNATION } from "#apply";
 import type { Backend } from "#backend";
 import { DigestingBackend } from "#integrity";
 import { importStore, openBboltSnapshot, Replay, requestOf, writeChunks } from "#datadir";
-import type { Digests, Disk, OpenFile, Timers } from "#io";
+import { type Digests, type Disk, type OpenFile, type Timers, yieldToLoop } from "#io";
 import { type LogPoint, ArchiveReader } from "#wal";
 import { type Entry, EntryType, readEntryDigest } from "#wire";
 import type { RestorePlan, RestoreTarget, SegmentFile } from "./chain.ts";
@@ -162,8 +162,7 @@ class Rebuild {
   async run(): Promise<Replayed> {
     const { location, timers, plan, target } = this.#options;
     const snapshotPath = location.store.describe(plan.snapshot.path);
-    const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
-    const replay = await Replay.open(this.#backend, yieldToLoop);
+    const replay = await Replay.open(this.#backend, () => yieldToLoop(timers));
     checkRevision(snapshotPath, replay.revision, plan.snapshot.revision);
     let revision = plan.snapshot.revision;
     for await (const { segment, file } of fetchSegments(this.#options, plan.segments)) {

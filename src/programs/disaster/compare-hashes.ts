@@ -1,10 +1,9 @@
 /** Checks that the survivors have the same data at the highest revision that they all have. */
-import { type Backend, openStoreReadOnly } from "#backend";
+import { openStoreReadOnly, scanInSlices } from "#backend";
 import { hashRows } from "#mvcc";
-import { type Survivor, yieldToLoop } from "./survivor.ts";
+import { pause, type Survivor } from "./survivor.ts";
 import { divergentIn, type HashDisagreement, isIntact } from "./verdict.ts";
 
-const SCAN_ROWS = 1_000;
 const SCAN_BYTES = 4 * 1024 * 1024;
 
 /**
@@ -38,24 +37,13 @@ export async function hashAt(
   try {
     const backend = await openStoreReadOnly(storeDirectory);
     try {
-      const outcome = await hashRows({ open: () => records(backend), revision, compactRevision });
+      const open = () => scanInSlices(backend, "key", { pause, sliceBytes: SCAN_BYTES });
+      const outcome = await hashRows({ open, revision, compactRevision });
       return typeof outcome === "string" ? undefined : outcome.hash;
     } finally {
       await backend.close();
     }
   } catch {
     return undefined;
-  }
-}
-
-async function* records(backend: Backend) {
-  let lo = Buffer.alloc(0);
-  for (;;) {
-    const rows = backend.scan("key", lo, undefined, SCAN_ROWS, SCAN_BYTES);
-    const last = rows.at(-1);
-    if (last === undefined) return;
-    yield rows;
-    lo = Buffer.concat([last.key, Buffer.alloc(1)]);
-    await yieldToLoop();
   }
 }

@@ -53,7 +53,7 @@ import { createWal, readWal, SEGMENT_BYTES } from "#wal";
 import { emptyConfState, encodeStateDigest } from "#wire";
 import { copyStore } from "./copy-store.ts";
 import { putMark } from "./mark.ts";
-import { type Place, yieldToLoop } from "./survivor.ts";
+import { pause, type Place } from "./survivor.ts";
 import type { IntactSurvivor } from "./verdict.ts";
 
 /**
@@ -170,7 +170,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   try {
     await recordFormat(disk, paths, backend.compression);
     onStep("replaying the WAL");
-    const replay = await Replay.open(backend, yieldToLoop);
+    const replay = await Replay.open(backend, pause);
     const reader = await readWal(disk, own.wal, backend.applied);
     for await (const batch of reader.batches()) await replay.apply(batch);
     onStep("creating the single-member cluster");

@@ -31,6 +31,7 @@ import {
 import { openStore } from "#mvcc";
 import { listSegments, readWal, walExists, WalReader } from "#wal";
 import { AlarmAction, type AlarmRequest, AlarmType, type Entry } from "#wire";
+import { yieldToLoop } from "#io";
 import { readMark, type RecoveryMark } from "./mark.ts";
 
 export interface Place {
@@ -104,9 +105,8 @@ const NOTHING_KNOWN: RepairFacts = {
   isRejoining: false,
 };
 
-export async function yieldToLoop(): Promise<void> {
-  await new Promise<void>((resolve) => systemTimers.soon(resolve));
-}
+/** Lets the event loop run between the slices of a store's scan or replay. */
+export const pause = (): Promise<void> => yieldToLoop(systemTimers);
 
 /** Like readSurvivor, but holds the directory lock while reading. */
 export async function inspectSurvivor(place: Place): Promise<Survivor> {
@@ -222,7 +222,7 @@ class Inspection {
     const backend = await openStoreReadOnly(directory);
     try {
       this.#readMembers(backend);
-      const store = await openStore(backend, { yieldToLoop });
+      const store = await openStore(backend, { yieldToLoop: pause });
       const outcome = await store.hashKv(0);
       const alarms = openAlarms(backend);
       for (const id of alarms.scoped) this.#divergent.add(id);

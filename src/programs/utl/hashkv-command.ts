@@ -4,10 +4,11 @@
  */
 import { statSync } from "node:fs";
 import { readMeta } from "#backup";
-import { hostDisk, systemDigests } from "#host";
+import { hostDisk, systemDigests, systemTimers } from "#host";
 import { type HashOutcome, hashRows, openStore } from "#mvcc";
 import { BboltFile, verifySnapshotFile } from "#snapshot";
 import { Exit, CliError, type CliOutput } from "#cli";
+import { yieldToLoop } from "#io";
 import { withStore } from "./offline.ts";
 import { type Field, printerOf } from "./print.ts";
 import type { UtlCommand } from "./types.ts";
@@ -81,8 +82,7 @@ function ofDirectory(
   io: CliOutput,
 ): Promise<Outcome> {
   return withStore({ dataDirectory, timeoutMs, isReadOnly: true }, io, async (backend) => {
-    const yieldToLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-    const store = await openStore(backend, { yieldToLoop });
+    const store = await openStore(backend, { yieldToLoop: () => yieldToLoop(systemTimers) });
     return await store.hashKv(revision);
   });
 }

@@ -10,7 +10,7 @@
  *
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
-import type { Backend, Row } from "#backend";
+import { type Backend, type Row, scanAll } from "#backend";
 import { MalformedError } from "#base";
 import { type EtcdError, errors } from "#errors";
 import {
@@ -29,7 +29,6 @@ import type { AlarmSet } from "./types.ts";
 
 /** Maximum number of alarms. Activating more fails with `too many requests`. */
 export const ALARMS_MAX = 1_000;
-const SCAN_ROWS = 1_000;
 const EMPTY = Buffer.alloc(0);
 
 function compare(a: AlarmMember, b: AlarmMember): number {
@@ -68,17 +67,10 @@ function isAlarm(alarm: number): boolean {
 export function openAlarms(backend: Backend): AlarmSet {
   const required = new AlarmRows(backend, EMPTY);
   const optional = new AlarmRows(backend, OPTIONAL_ALARM_SUFFIX);
-  let lo: Buffer = EMPTY;
-  for (;;) {
-    const rows = backend.scan("alarm", lo, undefined, SCAN_ROWS);
-    for (const row of rows) {
-      const alarm = decodeRow(row.key);
-      const owner = optionalAlarmIn(row.key) === undefined ? required : optional;
-      if (alarm !== undefined) owner.alarms.push(alarm);
-    }
-    const last = rows[rows.length - 1];
-    if (rows.length < SCAN_ROWS || last === undefined) break;
-    lo = Buffer.concat([last.key, Buffer.alloc(1)]);
+  for (const { key } of scanAll(backend, "alarm")) {
+    const alarm = decodeRow(key);
+    const owner = optionalAlarmIn(key) === undefined ? required : optional;
+    if (alarm !== undefined) owner.alarms.push(alarm);
   }
   return new StoredAlarms(required, optional);
 }

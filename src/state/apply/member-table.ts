@@ -3,11 +3,9 @@
  * in the JSON is a bare number up to 2^64 - 1, which JSON.parse alone would round (DV-10).
  */
 import { parseJsonObject, stringsOf } from "#base";
-import type { Backend, Row } from "#backend";
+import { type Backend, scanAll } from "#backend";
 import type { MemberRecord } from "./types.ts";
 
-const SCAN_ROWS = 1_000;
-const EMPTY = Buffer.alloc(0);
 const REMOVED = Buffer.from("removed");
 /** Finds the numeric "id" field. It cannot match inside a JSON string, where quotes are escaped. */
 const BARE_ID = /"id"\s*:\s*(\d+)/;
@@ -47,11 +45,11 @@ export class MemberTable {
 
   constructor(backend: Backend) {
     this.#backend = backend;
-    for (const row of rowsOf(backend, "members")) {
+    for (const row of scanAll(backend, "members")) {
       const member = decodeMemberRecord(row.value.toString());
       if (member !== undefined) this.#members.set(member.id, member);
     }
-    for (const row of rowsOf(backend, "members_removed")) {
+    for (const row of scanAll(backend, "members_removed")) {
       const id = idOf(row.key);
       if (id !== undefined) this.#removed.add(id);
     }
@@ -82,17 +80,6 @@ export class MemberTable {
 
   isRemoved(id: bigint): boolean {
     return this.#removed.has(id);
-  }
-}
-
-function* rowsOf(backend: Backend, table: "members" | "members_removed"): Generator<Row> {
-  let lo: Buffer = EMPTY;
-  for (;;) {
-    const rows = backend.scan(table, lo, undefined, SCAN_ROWS);
-    yield* rows;
-    const last = rows.at(-1);
-    if (rows.length < SCAN_ROWS || last === undefined) return;
-    lo = Buffer.concat([last.key, Buffer.alloc(1)]);
   }
 }
 

@@ -2,7 +2,7 @@
  * Users, roles and the auth revision: etcd's tables `auth`, `authUsers` and `authRoles`, held in
  * memory and written through. changes.ts has the rules for changing them.
  */
-import type { Backend, Table } from "#backend";
+import { type Backend, scanAll } from "#backend";
 import { bytesFromLatin1, type Key } from "#base";
 import { AuthRoleRowSchema, AuthUserRowSchema, decodeMessage, encodeMessage } from "#wire";
 import { type AuthMode, readAuthMode, writeAuthMode } from "./enforcement.ts";
@@ -12,7 +12,6 @@ import { type Access, PermissionType, type Role, ROOT, type User } from "./types
 const REVISION_KEY = Buffer.from("authRevision");
 /** The auth revision of a cluster whose users and roles were never changed. */
 const FIRST_REVISION = 1;
-const SCAN_ROWS = 1_000;
 
 /** The combined permissions of a user's roles. */
 interface Rights {
@@ -51,11 +50,11 @@ export class AuthStore {
     this.#mode = readAuthMode(backend);
     const revision = backend.get("auth", REVISION_KEY);
     this.#revision = revision?.length === 8 ? Number(revision.readBigUInt64BE(0)) : FIRST_REVISION;
-    for (const row of valuesOf(backend, "authUsers")) {
+    for (const { value: row } of scanAll(backend, "authUsers")) {
       const { name, password, roles, options } = decodeMessage(AuthUserRowSchema, row);
       this.#users.set(name, { name, passwordHash: password, roles, options });
     }
-    for (const row of valuesOf(backend, "authRoles")) {
+    for (const { value: row } of scanAll(backend, "authRoles")) {
       const { name, keyPermission } = decodeMessage(AuthRoleRowSchema, row);
       const permissions = keyPermission.map(({ permType, key, rangeEnd }) => ({
         type: permType,
@@ -193,15 +192,4 @@ export function sortedNames(names: Iterable<string>): string[] {
     .map((name) => Buffer.from(name))
     .sort((a, b) => a.compare(b))
     .map(String);
-}
-
-function* valuesOf(backend: Backend, table: Table): Generator<Buffer> {
-  let from = Buffer.alloc(0);
-  for (;;) {
-    const rows = backend.scan(table, from, undefined, SCAN_ROWS);
-    const last = rows.at(-1);
-    if (last === undefined) return;
-    for (const { value } of rows) yield value;
-    from = Buffer.concat([last.key, Buffer.of(0)]);
-  }
 }

@@ -1,7 +1,7 @@
 /** Opens the whole store as a snapshot for a follower or a backup (PE-04, MA-07). */
 import { isHiddenAlarmRow } from "#alarm";
-import { type AppliedPoint, type Backend, snapshotOfView, type ReadView } from "#backend";
-import type { SnapshotSource, Timers } from "#io";
+import { type AppliedPoint, type Backend, type ReadView, scanAll, snapshotOfView } from "#backend";
+import { type SnapshotSource, type Timers, yieldToLoop } from "#io";
 
 export interface BboltSnapshotOptions {
   readonly backend: Backend;
@@ -24,8 +24,7 @@ export async function openBboltSnapshot(
     const snapshot = await backend.openBboltSnapshot();
     return { snapshot, applied: snapshot.applied, revision: snapshot.revision };
   }
-  const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
-  const snapshot = await snapshotOfView(backend.openReadView(), yieldToLoop);
+  const snapshot = await snapshotOfView(backend.openReadView(), () => yieldToLoop(timers));
   return { snapshot, applied: snapshot.applied, revision: snapshot.revision };
 }
 
@@ -34,18 +33,15 @@ export async function openSnapshotForEtcd(
   options: BboltSnapshotOptions,
 ): ReturnType<typeof openBboltSnapshot> {
   const { backend, timers } = options;
-  const hasHiddenAlarm = (): boolean =>
-    backend
-      .scan("alarm", Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY)
-      .some(isHiddenAlarmRow);
+  const hasHiddenAlarm = (): boolean => [...scanAll(backend, "alarm")].some(isHiddenAlarmRow);
   if (!hasHiddenAlarm()) {
     const opened = await openBboltSnapshot(options);
     if (!hasHiddenAlarm()) return opened;
     opened.snapshot.close();
   }
   await backend.commit();
-  const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
-  const snapshot = await snapshotOfView(withoutHiddenAlarms(backend.openReadView()), yieldToLoop);
+  const view = withoutHiddenAlarms(backend.openReadView());
+  const snapshot = await snapshotOfView(view, () => yieldToLoop(timers));
   return { snapshot, applied: snapshot.applied, revision: snapshot.revision };
 }
 

@@ -9,7 +9,7 @@
  * row together with the applied index and term, which are zero until then.
  */
 import { parentOf } from "#base";
-import type { AppliedPoint, Backend, EtcdTable } from "#backend";
+import { type AppliedPoint, type Backend, type EtcdTable, SLICE_ROWS } from "#backend";
 import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "#backend";
 import { type Disk, type Timers, yieldToLoop } from "#io";
 import { BboltFile, type BucketRow } from "#snapshot";
@@ -21,8 +21,6 @@ const MARK = Buffer.from("imported", "latin1");
 const BATCH_BYTES = 15 * 1024 * 1024;
 /** LMDB's lock file and meta pages, with a margin. */
 const NEW_STORE_BYTES = 128 * 1024;
-/** Rows to copy before yielding to the event loop. */
-const SLICE_ROWS = 512;
 
 /** Called for each imported row. Returning false leaves the row out. */
 export type RowFilter = (table: EtcdTable, row: BucketRow) => boolean;

@@ -15,7 +15,7 @@ import { parentOf } from "#base";
 import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "#apply";
 import { readAuthMode, writeAuthMode } from "#auth";
 import { type Backend, META_DIGEST } from "#backend";
-import type { Clock, Digests, Disk, Timers } from "#io";
+import { type Clock, type Digests, type Disk, type Timers, yieldToLoop } from "#io";
 import { openStore } from "#mvcc";
 import { isQuotaDefinitionRow, restartCounts } from "#quotas";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
@@ -145,9 +145,9 @@ async function compactAndCount(
 ): Promise<number> {
   const backend = await openBackend(directory);
   try {
-    const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
-    const store = await openStore(backend, { yieldToLoop });
-    await finishCompaction(store, backend, yieldToLoop);
+    const pause = () => yieldToLoop(timers);
+    const store = await openStore(backend, { yieldToLoop: pause });
+    await finishCompaction(store, backend, pause);
     return store.keyCount;
   } finally {
     await backend.close();

@@ -7,7 +7,7 @@
  * when read, as in any store. The row that marks an import as finished counts only if it matches
  * the applied index, so a stale one from the sender has no effect.
  */
-import type { AppliedPoint, Backend } from "#backend";
+import { type AppliedPoint, type Backend, scanAll, scanInSlices } from "#backend";
 import { isDictionaryKey, META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
 import { errorText, parentOf } from "#base";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
@@ -19,9 +19,6 @@ import { checkRow, RowChecker } from "./row-checker.ts";
 import { decodeFooter, FOOTER_BYTES, type NativeSnapshotLayout } from "./native-snapshot.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
-/** The maximum number of rows to check before yielding to the event loop. */
-const ROWS_PER_SCAN = 512;
-const ZERO = Buffer.alloc(1);
 
 export interface TakeStoreOptions {
   readonly disk: Disk;
@@ -149,16 +146,11 @@ async function copy(
 /** Validates the rows that are decoded at open. The large table `key` is checked on request. */
 async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<void> {
   const checker = new RowChecker(options.snapshotPath);
+  const scan = { pause: options.yieldToLoop, prefetcher: backend, sliceBytes: CHUNK_BYTES };
   for (const table of TABLES) {
     if (table === "key" && !options.areRecordsChecked) continue;
-    for (let lo = Buffer.alloc(0); ; ) {
-      if (table === "key") await backend.prefetchScan(lo, ROWS_PER_SCAN, CHUNK_BYTES);
-      const rows = backend.scan(table, lo, undefined, ROWS_PER_SCAN, CHUNK_BYTES);
+    for await (const rows of scanInSlices(backend, table, scan)) {
       for (const row of rows) checkRow(checker, table, row);
-      const last = rows.at(-1);
-      if (last === undefined) break;
-      lo = Buffer.concat([last.key, ZERO]);
-      await options.yieldToLoop();
     }
   }
 }
@@ -176,7 +168,7 @@ function checkDigest(backend: Backend, { digest, snapshotPath }: TakeStoreOption
 
 /** Empties table `local`, except for dictionaries and the row of the received index checkpoint. */
 function dropLocal(backend: Backend, layout: NativeSnapshotLayout): void {
-  const rows = backend.scan("local", Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY);
+  const rows = [...scanAll(backend, "local")];
   for (const { key, value } of rows) {
     if (isDictionaryKey(key)) continue;
     const isIndex = key.equals(CHECKPOINT_KEY) && layout.indexBytes > 0;

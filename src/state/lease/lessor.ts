@@ -4,7 +4,7 @@
  *
  * Bucket `lease`: 8 bytes big-endian id -> leasepb.Lease.
  */
-import type { Backend } from "#backend";
+import { type Backend, scanAll } from "#backend";
 import { assert, LEASE_TTL_SECONDS_MAX, MalformedError } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { LeaseCheckpoint } from "#wire";
@@ -13,19 +13,11 @@ import { idOrder, type Lease, newLease } from "./lease.ts";
 import { decodeLeaseRow, encodeLeaseRow, leaseRowKey } from "./row.ts";
 import type { Lessor, LeaseTimeToLive } from "./types.ts";
 
-const SCAN_ROWS = 10_000;
-
 /** Reads the table of leases. */
 export function openLessor(backend: Backend): Lessor {
   const lessor = new StoredLessor(backend);
-  let lo: Buffer = Buffer.alloc(0);
-  for (;;) {
-    const rows = backend.scan("lease", lo, undefined, SCAN_ROWS);
-    for (const row of rows) lessor.restore(row.value);
-    const last = rows[rows.length - 1];
-    if (rows.length < SCAN_ROWS || last === undefined) return lessor;
-    lo = Buffer.concat([last.key, Buffer.alloc(1)]);
-  }
+  for (const { value } of scanAll(backend, "lease")) lessor.restore(value);
+  return lessor;
 }
 
 class StoredLessor implements Lessor {

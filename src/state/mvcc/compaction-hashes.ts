@@ -5,7 +5,7 @@
  * It gives up on a large history, so that a compaction does not cost a read of the whole store.
  * HashKV for that revision is then computed on request, as etcd does after a restart.
  */
-import { type Backend, isStoreDamage } from "#backend";
+import { type Backend, isStoreDamage, keyAfter } from "#backend";
 import type { Wait } from "#base";
 import { RecordHash } from "./hash-kv.ts";
 import type { KeyIndex } from "./key-index.ts";
@@ -66,7 +66,7 @@ export class CompactionHashes {
         return false;
       }
       const last = rows.at(-1);
-      if (last !== undefined) job.next = Buffer.concat([last.key, Buffer.of(0)]);
+      if (last !== undefined) job.next = keyAfter(last.key);
       if (this.#backend.scan("key", job.next, hi, 1).length > 0) return true;
       const { hash, compactRevision, revision: hashRevision } = job;
       const outcome = { hash: hash.value, compactRevision, hashRevision };

@@ -4,11 +4,10 @@
  * at the hash revision would keep them, so members agree whether or not they have removed the
  * compacted records yet.
  */
-import type { Backend, ReadView } from "#backend";
+import { type Backend, keyAfter, type ReadView, SLICE_ROWS } from "#backend";
 import { crc32c } from "#base";
 import { keyValueKey } from "#wire";
 import type { KeyIndex } from "./key-index.ts";
-import { SLICE_ROWS } from "./limits.ts";
 import { lowestKey, mainOf, subOf } from "./revision.ts";
 
 const SLICE_BYTES = 1024 * 1024;
@@ -31,13 +30,14 @@ export async function hashRecords(job: HashJob): Promise<number> {
   const hash = new RecordHash({ index, revision, compactRevision }, job.hasLiveKeys);
   const hi = lowestKey(revision + 1);
   let lo = lowestKey(0);
+  // Not `scanInSlices`: the values are borrowed, so they must be hashed before the next `await`.
   for (;;) {
     await job.backend.prefetchScan(lo, SLICE_ROWS, SLICE_BYTES);
     const rows = view.scan("key", lo, hi, SLICE_ROWS, SLICE_BYTES, true);
     for (const { key, value } of rows) hash.record(key, value);
     const last = rows.at(-1);
     if (last === undefined) return hash.value;
-    lo = Buffer.concat([last.key, Buffer.of(0)]);
+    lo = keyAfter(last.key);
     await job.yieldToLoop();
   }
 }

@@ -6,8 +6,6 @@ export const LISTED_CHANGES_MAX = 5_000;
 export const LISTED_KEY_BYTES_MAX = 4 * 1024 * 1024;
 /** A lease's keys are returned sorted up to this count, and otherwise unordered, as in etcd. */
 export const SORTED_LEASE_KEYS_MAX = 10_000;
-/** Rows that restore and HashKV process before yielding to the event loop. */
-export const SLICE_ROWS = 500;
 /** A compaction step may visit this many keys or revisions for the cost of deleting one record. */
 export const STEPS_PER_RECORD = 4;
 /**

@@ -1,11 +1,10 @@
 /** Opening a store: revision counters and index from what the backend holds (DB-01, DB-04). */
-import type { Backend } from "#backend";
+import { type Backend, scanInSlices } from "#backend";
 import { decodeKeyValue } from "#wire";
 import type { Logger } from "#io";
 import { CheckpointFile, type CheckpointPlace, type LoadedIndex } from "./checkpoint.ts";
 import { Compaction } from "./compaction.ts";
 import { KeyIndex } from "./key-index.ts";
-import { SLICE_ROWS } from "./limits.ts";
 import { isTombstoneKey, lowestKey, mainOf, subOf } from "./revision.ts";
 import { MvccStore } from "./store.ts";
 
@@ -121,19 +120,15 @@ async function scanInto(
   after: number,
   yieldToLoop: () => Promise<void>,
 ): Promise<{ last: number; records: number }> {
-  let from: Buffer = lowestKey(after + 1);
+  const lo = lowestKey(after + 1);
+  const scan = { pause: yieldToLoop, prefetcher: backend, lo, sliceBytes: SLICE_BYTES };
   let last = after;
   let records = 0;
-  for (;;) {
-    await backend.prefetchScan(from, SLICE_ROWS, SLICE_BYTES);
-    const rows = backend.scan("key", from, undefined, SLICE_ROWS, SLICE_BYTES);
+  for await (const rows of scanInSlices(backend, "key", scan)) {
     for (const row of rows) last = indexRecord(index, row.key, row.value);
     records += rows.length;
-    const end = rows.at(-1);
-    if (end === undefined) return { last, records };
-    from = Buffer.concat([end.key, Buffer.of(0)]);
-    await yieldToLoop();
   }
+  return { last, records };
 }
 
 /** Adds a record to the index and returns its main revision. Call in ascending order. */

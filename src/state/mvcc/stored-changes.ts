@@ -1,5 +1,5 @@
 /** Changes read back from table `key`, for watchers. Rows of an open transaction are never seen. */
-import type { Backend } from "#backend";
+import { type Backend, keyAfter } from "#backend";
 import type { Wait } from "#base";
 import { CHANGES_BYTES_MAX, LISTED_CHANGES_MAX } from "./limits.ts";
 import { changeOf } from "./records.ts";
@@ -56,7 +56,7 @@ export function readRevisions(
     }
     const end = rows.at(-1);
     if (end === undefined) break;
-    from = Buffer.concat([end.key, Buffer.of(0)]);
+    from = keyAfter(end.key);
   }
   return found;
 }

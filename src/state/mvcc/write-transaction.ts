@@ -1,8 +1,8 @@
-import type { Backend } from "#backend";
+import { type Backend, SLICE_ROWS } from "#backend";
 import { assert, type Key, type Sliced, type Wait, waitFor, type WorkBudget } from "#base";
 import { borrowKeyValue } from "#wire";
 import { sortedSlotsOf } from "./leased-slots.ts";
-import { LISTED_CHANGES_MAX, LISTED_KEY_BYTES_MAX, SLICE_ROWS } from "./limits.ts";
+import { LISTED_CHANGES_MAX, LISTED_KEY_BYTES_MAX } from "./limits.ts";
 import { PutChange } from "./put-change.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
 import { deletedRecord, tombstoneRecord } from "./records.ts";

@@ -9,7 +9,7 @@
  * A path can be longer than a row's key may be, so a node is known by (createdIndex, depth): one
  * write creates at most one node on each level. In that order, parents come before their children.
  */
-import type { Backend, ReadView, Row } from "#backend";
+import { type Backend, type ReadView, type Row, scanAll } from "#backend";
 import { ByteReader, ByteWriter, type Key } from "#base";
 import type { V2Node } from "./types.ts";
 
@@ -17,8 +17,6 @@ const PREFIX = Buffer.from("v2/");
 const INDEX_KEY = Buffer.from("v2/index");
 const NODE_PREFIX = Buffer.from("v2/node");
 const NODES_END = Buffer.from("v2/nodf");
-const SCAN_ROWS = 1024;
-const SCAN_BYTES = 4 * 1024 * 1024;
 
 export type RowSource = Pick<ReadView, "get" | "scan">;
 
@@ -69,13 +67,7 @@ function keyOf({ createdIndex, depth }: V2Node): Buffer {
 
 /** Parents first. Throws MalformedError. */
 export function* readNodes(rows: RowSource): Generator<NodeRow> {
-  for (let lo = NODE_PREFIX; ; ) {
-    const slice = rows.scan("cluster", lo, NODES_END, SCAN_ROWS, SCAN_BYTES);
-    const last = slice.at(-1);
-    if (last === undefined) return;
-    yield* slice.map(decodeNode);
-    lo = Buffer.concat([last.key, Buffer.alloc(1)]);
-  }
+  for (const row of scanAll(rows, "cluster", NODE_PREFIX, NODES_END)) yield decodeNode(row);
 }
 
 function decodeNode(row: Row): NodeRow {

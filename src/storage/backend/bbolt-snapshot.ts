@@ -7,28 +7,26 @@
 import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
 import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
 import { type ReadView, type BboltSnapshot, TABLES, type Table } from "./types.ts";
+import { scanAll, scanInSlices } from "./scan.ts";
 
 /** etcd's buckets in the byte order of their names. Excludes the `local` table. */
 export const BUCKETS: readonly Table[] = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
 /** Size of the chunks in which a snapshot is read. */
 export const SNAPSHOT_CHUNK_BYTES = 1024 * 1024;
 
-const SLICE_ROWS = 512;
-const SLICE_BYTES = 256 * 1024;
 const NOTHING = Buffer.alloc(0);
-const ZERO = Buffer.alloc(1);
 
-/** Takes ownership of `view`. `yieldToLoop` yields to the event loop between slices. */
+/** Takes ownership of `view`. `pause` yields to the event loop between slices. */
 export async function snapshotOfView(
   view: ReadView,
-  yieldToLoop: () => Promise<void>,
+  pause: () => Promise<void>,
 ): Promise<BboltSnapshot> {
   try {
     const planner = new BboltPlanner();
     let revision = 1;
     for (const table of BUCKETS) {
       planner.beginBucket(table);
-      for await (const rows of slices(view, table, yieldToLoop)) {
+      for await (const rows of slices(view, table, pause)) {
         for (const { key, value } of rows) {
           planner.row(key.length, value.length);
           revision = Math.max(revision, revisionIn(table, key, value));
@@ -40,7 +38,7 @@ export async function snapshotOfView(
       applied: view.applied,
       revision,
       sizeBytes: plan.sizeBytes,
-      read: (offset) => chunksFrom(offset, fileOf(view, plan, yieldToLoop)),
+      read: (offset) => chunksFrom(offset, fileOf(view, plan, pause)),
       close: () => view.close(),
     };
   } catch (error) {
@@ -59,12 +57,12 @@ export function revisionIn(table: Table, key: Buffer, value: Buffer = NOTHING): 
 async function* fileOf(
   view: ReadView,
   plan: BboltPlan,
-  yieldToLoop: () => Promise<void>,
+  pause: () => Promise<void>,
 ): AsyncGenerator<Buffer, void, void> {
   const writer = new BboltWriter(plan, SNAPSHOT_CHUNK_BYTES);
   for (const table of BUCKETS) {
     writer.beginBucket(table);
-    for await (const rows of slices(view, table, yieldToLoop)) {
+    for await (const rows of slices(view, table, pause)) {
       for (const { key, value } of rows) writer.row(key, value);
       yield* writer.takeFull();
     }
@@ -72,20 +70,9 @@ async function* fileOf(
   yield* writer.finish();
 }
 
-async function* slices(view: ReadView, table: Table, yieldToLoop: () => Promise<void>) {
-  if (table === "meta") {
-    const rows = view.scan(table, NOTHING, undefined, Number.POSITIVE_INFINITY);
-    yield withStorageVersion(rows, view.get("cluster", CLUSTER_VERSION_KEY));
-    return;
-  }
-  for (let lo = NOTHING; ; ) {
-    await yieldToLoop();
-    const rows = view.scan(table, lo, undefined, SLICE_ROWS, SLICE_BYTES);
-    const last = rows.at(-1);
-    if (last === undefined) return;
-    yield rows;
-    lo = Buffer.concat([last.key, ZERO]);
-  }
+function slices(view: ReadView, table: Table, pause: () => Promise<void>) {
+  if (table !== "meta") return scanInSlices(view, table, { pause });
+  return [withStorageVersion([...scanAll(view, table)], view.get("cluster", CLUSTER_VERSION_KEY))];
 }
 
 /** Skips the first `offset` bytes, since the file can only be generated from its start. */

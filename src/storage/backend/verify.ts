@@ -6,9 +6,7 @@ import { findTable } from "./page-check.ts";
 import { DiskPageFile } from "./page-file.ts";
 import { largeValue } from "./page-tree.ts";
 import type { Backend, VerifiedSlice } from "./types.ts";
-
-const SLICE_ROWS = 512;
-const ZERO = Buffer.alloc(1);
+import { keyAfter, SLICE_ROWS } from "./scan.ts";
 
 /** Implements Backend.verify with `scan`, which checks only the rows. */
 export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): VerifiedSlice {
@@ -16,7 +14,7 @@ export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): Ve
   const last = rows.at(-1);
   return {
     bytes: rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
-    next: last && Buffer.concat([last.key, ZERO]),
+    next: last && keyAfter(last.key),
   };
 }
 

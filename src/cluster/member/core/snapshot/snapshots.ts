@@ -20,15 +20,16 @@ import {
   type SnapshotName,
   takeStore,
 } from "#datadir";
-import type {
-  Clock,
-  Disk,
-  Logger,
-  PeerNetwork,
-  SnapshotArrival,
-  SnapshotFormat,
-  SnapshotSource,
-  Timers,
+import {
+  type Clock,
+  type Disk,
+  type Logger,
+  type PeerNetwork,
+  type SnapshotArrival,
+  type SnapshotFormat,
+  type SnapshotSource,
+  type Timers,
+  yieldToLoop,
 } from "#io";
 import { deleteQuotas } from "#quotas";
 import type { MaintenancePacer } from "#scheduler";
@@ -334,9 +335,9 @@ export class Snapshots {
       };
       await importStore({ ...options, timers, finish });
     } else {
-      const yieldToLoop = (): Promise<void> => new Promise((resolve) => timers.soon(resolve));
+      const pause = () => yieldToLoop(timers);
       const areRecordsChecked = context.equals(RESYNC);
-      await takeStore({ ...options, yieldToLoop, digest, areRecordsChecked });
+      await takeStore({ ...options, yieldToLoop: pause, digest, areRecordsChecked });
     }
   }
 

@@ -25,7 +25,7 @@ import {
   type RangeCursor,
   type RangeQuery,
 } from "#mvcc";
-import type { Clock, Disk, Logger, Timers } from "#io";
+import { type Clock, type Disk, type Logger, type Timers, yieldToLoop } from "#io";
 import type { MaintenancePacer } from "#scheduler";
 import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
@@ -111,7 +111,7 @@ export class LocalStore {
     const lessor = openLessor(backend);
     const { timers, disk, directory, logger } = options;
     const store = await openStore(backend, {
-      yieldToLoop: () => new Promise((resolve) => timers.soon(resolve)),
+      yieldToLoop: () => yieldToLoop(timers),
       checkpoint: { disk, directory },
       logger,
     });

@@ -1,18 +1,14 @@
 /**
  * Exports a consistent view of the whole store, as a bbolt file (MA-07) or as etcd's hash (MA-05).
  */
-import { type Backend, type ReadView, TABLES, type Table } from "#backend";
-import type { Digests, Timers } from "#io";
+import { type Backend, type ReadView, scanInSlices, type Table, TABLES } from "#backend";
+import { type Digests, type Timers, yieldToLoop } from "#io";
 import { openBboltSnapshot } from "#datadir";
-import { type BucketRow, type BucketSource, hashBuckets } from "#snapshot";
+import { type BucketSource, hashBuckets } from "#snapshot";
 import type { SnapshotStream } from "../common/types.ts";
 
 /** Size of one message of the Snapshot RPC, as in etcd. */
 const CHUNK_BYTES = 32 * 1024;
-const SLICE_ROWS = 512;
-const SLICE_BYTES = 256 * 1024;
-const NOTHING = Buffer.alloc(0);
-const ZERO = Buffer.alloc(1);
 
 export interface SnapshotOptions {
   readonly backend: Backend;
@@ -57,19 +53,10 @@ export async function hashStore(backend: Backend, timers: Timers): Promise<numbe
 
 function bucketsOf(backend: Backend, view: ReadView, timers: Timers): BucketSource[] {
   const byName = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
-  return byName.map((table) => ({ name: table, open: () => rowsOf(backend, view, table, timers) }));
-}
-
-function rowsOf(backend: Backend, view: ReadView, table: Table, timers: Timers) {
-  let lo: Buffer | undefined = NOTHING;
-  const next = async (): Promise<BucketRow[] | undefined> => {
-    if (lo === undefined) return undefined;
-    await new Promise<void>((resolve) => timers.soon(resolve));
-    if (table === "key") await backend.prefetchScan(lo, SLICE_ROWS, SLICE_BYTES);
-    const rows = view.scan(table, lo, undefined, SLICE_ROWS, SLICE_BYTES);
-    const last = rows.at(-1);
-    lo = last === undefined ? undefined : Buffer.concat([last.key, ZERO]);
-    return last === undefined ? undefined : rows;
+  const options = { pause: () => yieldToLoop(timers), prefetcher: backend };
+  const open = (table: Table) => {
+    const slices = scanInSlices(view, table, options);
+    return { next: async () => (await slices.next()).value };
   };
-  return { next };
+  return byName.map((table) => ({ name: table, open: () => open(table) }));
 }

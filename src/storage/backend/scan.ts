@@ -1,0 +1,53 @@
+/** Reads a table of any size, one slice at a time. */
+import type { Backend, ReadView, Row, Table } from "./types.ts";
+
+/** Rows that a scan reads at a time, and so before it yields to the event loop. */
+export const SLICE_ROWS = 512;
+/** The same for the bytes of their values, unless the caller asks for more. */
+const SLICE_BYTES = 256 * 1024;
+const FIRST_KEY: Buffer = Buffer.alloc(0);
+const ZERO = Buffer.alloc(1);
+
+type RowSource = Pick<ReadView, "scan">;
+
+export interface ScanOptions {
+  /** Awaited after each slice, to let the event loop run. */
+  readonly pause: () => Promise<void>;
+  /** Reads each slice of table `key` ahead, so that the event loop does not wait for the disk. */
+  readonly prefetcher?: Pick<Backend, "prefetchScan">;
+  readonly lo?: Buffer;
+  readonly sliceBytes?: number;
+}
+
+/** The lowest key above `key`, where the next slice begins. */
+export function keyAfter(key: Buffer): Buffer {
+  return Buffer.concat([key, ZERO]);
+}
+
+/** The rows with lo <= key < hi. It never yields to the event loop, so it is for opening a store. */
+export function* scanAll(source: RowSource, table: Table, lo = FIRST_KEY, hi?: Buffer) {
+  for (let from = lo; ; ) {
+    const rows = source.scan(table, from, hi, SLICE_ROWS, SLICE_BYTES);
+    const last = rows.at(-1);
+    if (last === undefined) return;
+    yield* rows;
+    from = keyAfter(last.key);
+  }
+}
+
+/** The rows from `lo` on, in slices that are never empty. */
+export async function* scanInSlices(
+  source: RowSource,
+  table: Table,
+  { pause, prefetcher, lo = FIRST_KEY, sliceBytes = SLICE_BYTES }: ScanOptions,
+): AsyncGenerator<Row[], undefined> {
+  for (let from = lo; ; ) {
+    if (table === "key") await prefetcher?.prefetchScan(from, SLICE_ROWS, sliceBytes);
+    const rows = source.scan(table, from, undefined, SLICE_ROWS, sliceBytes);
+    const last = rows.at(-1);
+    if (last === undefined) return;
+    yield rows;
+    from = keyAfter(last.key);
+    await pause();
+  }
+}
