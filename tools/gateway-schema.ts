@@ -5,29 +5,12 @@
 import { writeFileSync } from "node:fs";
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import type { FieldRow, SchemaTable } from "../src/api/gateway/schema-types.ts";
-import { Auth } from "../test/contract/gen/etcdserverpb/auth_pb.ts";
-import { Cluster } from "../test/contract/gen/etcdserverpb/cluster_pb.ts";
-import { KV } from "../test/contract/gen/etcdserverpb/kv_pb.ts";
-import { Lease } from "../test/contract/gen/etcdserverpb/lease_pb.ts";
-import { Maintenance } from "../test/contract/gen/etcdserverpb/maintenance_pb.ts";
-import { Watch } from "../test/contract/gen/etcdserverpb/watch_pb.ts";
-import { Leadership } from "../test/contract/gen/holdfastpb/leadership_pb.ts";
-import { Quota } from "../test/contract/gen/holdfastpb/quota_pb.ts";
-import { Election } from "../test/contract/gen/v3electionpb/v3election_pb.ts";
-import { Lock } from "../test/contract/gen/v3lockpb/v3lock_pb.ts";
+import { PROTO_FILES } from "./proto-files.ts";
 
-export const SERVICES = [
-  KV,
-  Watch,
-  Lease,
-  Cluster,
-  Maintenance,
-  Auth,
-  Lock,
-  Election,
-  Quota,
-  Leadership,
-];
+/** As in etcd, the gateway serves all but gRPC's own health service. */
+export const SERVICES = PROTO_FILES.flatMap(({ services }) => services).filter(
+  ({ typeName }) => typeName !== "grpc.health.v1.Health",
+);
 
 export function schemaTable(): SchemaTable {
   const methods: Record<string, [string, string]> = {};

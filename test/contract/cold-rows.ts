@@ -1,43 +1,25 @@
 /**
- * Pairs each table-driven schema of wire/ with its generated protobuf schema, so that the codec
+ * Pairs each table-driven schema with its generated protobuf schema, so that the codec
  * contract tests check it in the same way as the hand-written codecs.
  */
+import { globSync } from "node:fs";
+import { join } from "node:path";
 import type { DescMessage, Registry } from "@bufbuild/protobuf";
 import { createRegistry } from "@bufbuild/protobuf";
 import type { Prng } from "#base";
-import * as schemas from "../../src/foundation/wire/cold-schemas.ts";
 import { decodeMessage, encodeMessage, type Fields, type Schema } from "#wire";
-import { file_authpb_auth } from "./gen/authpb/auth_pb.ts";
-import { file_etcdserverpb_auth } from "./gen/etcdserverpb/auth_pb.ts";
-import { file_etcdserverpb_cluster } from "./gen/etcdserverpb/cluster_pb.ts";
-import { file_etcdserverpb_header } from "./gen/etcdserverpb/header_pb.ts";
-import { file_etcdserverpb_lease } from "./gen/etcdserverpb/lease_pb.ts";
-import { file_etcdserverpb_maintenance } from "./gen/etcdserverpb/maintenance_pb.ts";
-import { file_grpc_health_v1_health } from "./gen/grpc/health/v1/health_pb.ts";
-import { file_holdfastpb_leadership } from "./gen/holdfastpb/leadership_pb.ts";
-import { file_holdfastpb_quota } from "./gen/holdfastpb/quota_pb.ts";
-import { file_leasepb_lease } from "./gen/leasepb/lease_pb.ts";
-import { file_mvccpb_kv } from "./gen/mvccpb/kv_pb.ts";
-import { file_v3electionpb_v3election } from "./gen/v3electionpb/v3election_pb.ts";
-import { file_v3lockpb_v3lock } from "./gen/v3lockpb/v3lock_pb.ts";
+import { PROTO_FILES } from "../../tools/proto-files.ts";
 import type { Row } from "./row.ts";
 
 type Values = Record<string, unknown>;
 
-const GENERATED: Registry = createRegistry(
-  file_authpb_auth,
-  file_etcdserverpb_header,
-  file_etcdserverpb_auth,
-  file_etcdserverpb_cluster,
-  file_etcdserverpb_lease,
-  file_etcdserverpb_maintenance,
-  file_grpc_health_v1_health,
-  file_holdfastpb_leadership,
-  file_holdfastpb_quota,
-  file_leasepb_lease,
-  file_mvccpb_kv,
-  file_v3electionpb_v3election,
-  file_v3lockpb_v3lock,
+const GENERATED: Registry = createRegistry(...PROTO_FILES);
+
+/** The exports of every file that is named `*-schemas.ts`, in wire/ or beside a service. */
+const EXPORTED = await Promise.all(
+  globSync(join(import.meta.dirname, "../../src/**/*-schemas.ts"))
+    .toSorted()
+    .map(async (path) => Object.values((await import(path)) as Record<string, Schema>)),
 );
 
 /** All tables by type name, including nested ones. */
@@ -49,7 +31,7 @@ function collect(): Map<string, Schema> {
     tables.set(table.typeName, table);
     for (const [, kind] of Object.values(table.fields)) if (typeof kind === "object") add(kind);
   };
-  for (const one of Object.values(schemas)) if ("typeName" in one) add(one);
+  for (const one of EXPORTED.flat()) if ("typeName" in one) add(one);
   return tables;
 }
 

@@ -5,18 +5,20 @@
 import type { Prng } from "#base";
 import { errors } from "#errors";
 import {
-  CampaignRequestSchema,
-  CampaignResponseSchema,
   decodeMessage,
   encodeLeaseGrantRequest,
   encodeLeaseRevokeRequest,
   encodeMessage,
+  marshal,
+} from "#wire";
+import {
+  CampaignRequestSchema,
+  CampaignResponseSchema,
   LockRequestSchema,
   LockResponseSchema,
-  marshal,
   ResignRequestSchema,
   UnlockRequestSchema,
-} from "#wire";
+} from "../../src/api/rpc/concurrency-schemas.ts";
 import type { Cluster } from "../cluster/harness.ts";
 import { RpcCaller, type RpcOutcome } from "../cluster/rpc-caller.ts";
 import { type Hold, lockProblems } from "../model/lock-checks.ts";

@@ -4,24 +4,26 @@ import { Code, EtcdError, errors } from "#errors";
 import type { MethodTable, ServerStream } from "#grpc";
 import { systemCaller } from "#member";
 import {
-  CampaignRequestSchema,
-  CampaignResponseSchema,
   decodeMessage,
   type EncodedKeyValue,
   emptyPutRequest,
   encodeMessage,
-  KeyValueSchema,
   keyValueKey,
+  type TxnRequest,
+} from "#wire";
+import {
+  CampaignRequestSchema,
+  CampaignResponseSchema,
+  KeyValueSchema,
   LeaderRequestSchema,
   LeaderResponseSchema,
   LockRequestSchema,
   LockResponseSchema,
   ProclaimRequestSchema,
   ResignRequestSchema,
-  type TxnRequest,
   UnlockRequestSchema,
   UnlockResponseSchema,
-} from "#wire";
+} from "./concurrency-schemas.ts";
 import { CallerClient, failedWith } from "./caller-client.ts";
 import { attemptAsync, coldHeader, type RpcContext } from "./context.ts";
 import { holdOpen } from "./open-calls.ts";

@@ -3,7 +3,6 @@ import { ResponseHeaderSchema } from "./header-schema.ts";
 import { message } from "./schema.ts";
 
 export * from "./auth-schemas.ts";
-export * from "./concurrency-schemas.ts";
 export * from "./leadership-schemas.ts";
 export * from "./quota-schemas.ts";
 

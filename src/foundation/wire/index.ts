@@ -1,7 +1,8 @@
 export * from "./alarm.ts";
 export { decodeMessage, encodeMessage } from "./cold.ts";
 export * from "./cold-schemas.ts";
-export type { Fields, MessageShape, Schema } from "./schema.ts";
+export { ResponseHeaderSchema } from "./header-schema.ts";
+export { type Fields, message, type MessageShape, type Schema } from "./schema.ts";
 export {
   decodeHeader,
   decodeHeaderOf,

@@ -1,6 +1,5 @@
 /** Schemas of the Lock and Election services' messages. Names and numbers match proto/. */
-import { ResponseHeaderSchema } from "./header-schema.ts";
-import { message } from "./schema.ts";
+import { message, ResponseHeaderSchema } from "#wire";
 
 export const LockRequestSchema = message("v3lockpb.LockRequest", {
   name: [1, "bytes"],
