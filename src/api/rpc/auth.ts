@@ -29,13 +29,15 @@ const NAME_BYTES_MAX = 1_024;
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 
 /** The handlers check the caller against the current users and roles, after a ReadIndex round. */
-const POLICY = { ...ROOT_ONLY, caller: "handler", isServedInQuarantine: true } as const;
+const POLICY = { ...ROOT_ONLY, caller: "handler", inQuarantine: "served if cluster-wide" } as const;
 
 export const AUTH: Service = {
   name: "etcdserverpb.Auth",
   methods: {
     Authenticate: {
       ...POLICY,
+      // An operator logs in to examine the member.
+      inQuarantine: "served",
       handle: (context, call, bytes) =>
         attemptAsync(context, call, () => authenticate(context, call, bytes)),
       audit: {
@@ -55,7 +57,7 @@ export const AUTH: Service = {
     RoleDelete: changing("roleDelete", "auth/role/delete"),
     RoleGrantPermission: changing("roleGrantPermission", "auth/role/grant"),
     RoleRevokePermission: changing("roleRevokePermission", "auth/role/revoke"),
-    AuthStatus: reading(status, "auth/status"),
+    AuthStatus: { ...reading(status, "auth/status"), inQuarantine: "served" },
     UserGet: reading(getUser, "auth/user/get"),
     UserList: reading(listUsers, "auth/user/list"),
     RoleGet: reading(getRole, "auth/role/get"),

@@ -23,7 +23,7 @@ import { ROOT_ONLY } from "./policy.ts";
 import type { Service } from "./service.ts";
 
 /** The membership must stay changeable under a CORRUPT alarm: removing members is a remedy. */
-const POLICY = { ...ROOT_ONLY, isServedInQuarantine: true } as const;
+const POLICY = { ...ROOT_ONLY, inQuarantine: "served" } as const;
 
 export const CLUSTER: Service = {
   name: "etcdserverpb.Cluster",

@@ -60,7 +60,7 @@ export function concurrencyServices(methods: MethodTable): Service[] {
   const method = (handler: Handler, path: string, own: Own): Declaration => ({
     ...ROOT_ONLY,
     caller: "handler",
-    isServedInQuarantine: true,
+    inQuarantine: "served",
     audit: { when: "composite" },
     gateway: [path],
     ...own,

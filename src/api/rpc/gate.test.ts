@@ -117,6 +117,18 @@ test("Gate: a quarantined member fails calls and open streams with Unavailable u
   assert.equal((await rpc.call("KV/Range", range(true))).code, 0);
 });
 
+test("Gate: users and roles → refused by a quarantined member, but served under a cluster-wide alarm", async () => {
+  const rpc = new RpcFixture();
+  rpc.member.isQuarantined = true;
+  for (const name of ["UserList", "UserGet", "RoleList", "RoleGet", "RoleAdd", "AuthDisable"]) {
+    const { code, message } = await rpc.call(`Auth/${name}`, EMPTY);
+    assert.deepEqual({ code, message }, QUARANTINED, name);
+  }
+  assert.equal((await rpc.call("Auth/AuthStatus", EMPTY)).code, 0);
+  rpc.member.alarmsSet = [{ memberId: 0n, alarm: 2 }];
+  assert.equal((await rpc.call("Auth/UserList", EMPTY)).code, 0);
+});
+
 test("Gate: a read in progress when quarantine begins also fails with Unavailable", async () => {
   const rpc = new RpcFixture();
   rpc.member.readIndex = (waiter) => {

@@ -62,7 +62,9 @@ export class Gate {
     const { member } = this.#options;
     if (member.isLearner && !isForLearner(policy, request)) return errors.NotSupportedForLearner;
     const quarantine = quarantineErrorOf(member);
-    return quarantine === undefined || policy.isServedInQuarantine ? undefined : quarantine;
+    if (quarantine === undefined || policy.inQuarantine === "served") return undefined;
+    const isClusterWide = quarantine === errors.Corrupt;
+    return isClusterWide && policy.inQuarantine !== "refused" ? undefined : quarantine;
   }
 
   /**
@@ -72,7 +74,7 @@ export class Gate {
   checkQuarantine(): void {
     const quarantine = quarantineErrorOf(this.#options.member);
     if (quarantine === errors.MemberQuarantined)
-      this.#end(quarantine, (_, policy) => !policy.isServedInQuarantine);
+      this.#end(quarantine, (_, policy) => policy.inQuarantine !== "served");
   }
 
   /**

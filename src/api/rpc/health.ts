@@ -16,7 +16,7 @@ import type { Service } from "./service.ts";
 const POLICY = {
   ...ROOT_ONLY,
   caller: "handler",
-  isServedInQuarantine: true,
+  inQuarantine: "served",
   audit: denials(),
   gateway: [],
 } as const;

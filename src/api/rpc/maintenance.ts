@@ -43,7 +43,7 @@ const SNAPSHOTS_MAX = 16;
 const HASHES_MAX = 16;
 
 /** Alarms, status and hashes are how an operator examines a quarantined member. */
-const POLICY = { ...ROOT_ONLY, isServedInQuarantine: true, audit: denials() } as const;
+const POLICY = { ...ROOT_ONLY, inQuarantine: "served", audit: denials() } as const;
 
 export function maintenanceService(): Service {
   let snapshots = 0;

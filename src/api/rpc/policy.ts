@@ -13,8 +13,11 @@ export interface Policy {
   readonly caller: Requirement | ((request: Buffer) => Requirement);
   /** As in etcd, a learner serves almost nothing (FR-25). */
   readonly isServedByLearner: boolean | ((request: Buffer) => boolean);
-  /** Only a method that is needed to diagnose or repair a member whose data is in doubt. */
-  readonly isServedInQuarantine: boolean;
+  /**
+   * "served" only if it is needed to examine or repair a member whose data is in doubt.
+   * "served if cluster-wide": refused only where the client can turn to a healthy member.
+   */
+  readonly inQuarantine: "refused" | "served" | "served if cluster-wide";
   /**
    * Counts toward its user's request rate. Not for a method that keeps or releases what a client
    * holds, nor for administration.
@@ -38,7 +41,7 @@ export const ROOT_ONLY = {
   kind: "unary",
   caller: "root",
   isServedByLearner: false,
-  isServedInQuarantine: false,
+  inQuarantine: "refused",
   isRateLimited: false,
   isScheduled: false,
   duration: "short",
@@ -52,7 +55,7 @@ export const ENDLESS_STREAM = {
   kind: "stream",
   caller: "handler",
   isServedByLearner: false,
-  isServedInQuarantine: false,
+  inQuarantine: "refused",
   isRateLimited: false,
   isScheduled: false,
   duration: "endless",

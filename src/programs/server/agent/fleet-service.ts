@@ -9,7 +9,7 @@ export function fleetService(agent: Agent): Service {
   const Command: Service["methods"][string] = {
     ...ROOT_ONLY,
     // The agent has the leader decide, whatever the state of its own member.
-    isServedInQuarantine: true,
+    inQuarantine: "served",
     handle: (_, call, request) => serveCommand(agent, publicHostId, call, request),
     audit: { ...audit, operation: "FleetCommand" },
     gateway: [],
