@@ -12,7 +12,7 @@ export {
   isWanted,
   withoutValue,
 } from "./range.ts";
-export { Ranking } from "./ranking.ts";
+export { Ranking } from "./selection.ts";
 export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn, TXN_SLICE_BYTES } from "./read-txn.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type * from "./types.ts";

@@ -18,7 +18,7 @@ import {
 } from "#wire";
 import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
 import { hasRevisionFilter, isWanted, pointQuery, withoutValue } from "./range.ts";
-import { Ranking } from "./ranking.ts";
+import { Ranking } from "./selection.ts";
 
 export interface ResponseSettings {
   readonly bytesMax: number;
