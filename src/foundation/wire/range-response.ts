@@ -120,14 +120,20 @@ export function encodeRangeStreamResponse(
   response: RangeResponse,
 ): void {
   const pairsBytes = sizeFramedPairs(response.kvs);
-  writer.byte(10); // Field 1
   if (header === undefined) {
-    writer.uint(pairsBytes);
+    encodeRangeStreamHead(writer, pairsBytes);
     encodePairs(writer, response.kvs);
     return;
   }
-  writer.uint(sizeRangeResponse(header, pairsBytes, response.more, response.count));
+  const { more, count } = response;
+  encodeRangeStreamHead(writer, sizeRangeResponse(header, pairsBytes, more, count));
   encodeRangeResponse(writer, header, response);
+}
+
+/** What precedes a RangeResponse of `responseBytes` in a RangeStreamResponse. */
+export function encodeRangeStreamHead(writer: ByteWriter, responseBytes: number): void {
+  writer.byte(10); // Field 1
+  writer.uint(responseBytes);
 }
 
 /** Decodes one chunk's RangeResponse. Merging all chunks gives the unary response (RS-04). */
