@@ -6,6 +6,7 @@
  *   await traffic.finish();  const problems = traffic.problems();
  */
 import type { Prng } from "#base";
+import { readRange } from "../fixtures/read-range.ts";
 import { type Call, kv, type Problem } from "../model/history.ts";
 import type { Profile } from "../model/profiles.ts";
 import { Traffic } from "../model/traffic.ts";
@@ -131,7 +132,12 @@ export class ClusterTraffic {
 /** A member's local contents at the current revision and at a sample of older ones. */
 function storeOf(member: string, running: ClusterMember): StoreContent {
   const at = (revision: number) => {
-    const found = running.kv.range({ ...emptyRangeRequest(), key: "a", rangeEnd: "z", revision });
+    const found = readRange(running.kv, {
+      ...emptyRangeRequest(),
+      key: "a",
+      rangeEnd: "z",
+      revision,
+    });
     return found instanceof EtcdError ? found.message : found.kvs.map((kv) => pairOf(kv));
   };
   const { currentRevision } = running;

@@ -21,6 +21,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire";
+import { readRange } from "../fixtures/read-range.ts";
 import type { Endpoint, WatchHandle, WatchHandlers } from "../model/endpoint.ts";
 import type {
   Compare,
@@ -152,7 +153,7 @@ export class MemberEndpoint implements Endpoint {
     if (isPlain && first?.kind === "range") {
       const wire = rangeOf(first, request.isSerializable);
       return this.#read(member, request, () => {
-        const range = member.kv.range(wire);
+        const range = readRange(member.kv, wire);
         return range instanceof EtcdError ? range : rangeAnswer(range);
       });
     }

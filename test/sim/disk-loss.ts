@@ -10,6 +10,7 @@
 import { Prng, quorumSize } from "#base";
 import { EtcdError } from "#errors";
 import { decodeKeyValue, emptyRangeRequest } from "#wire";
+import { readRange } from "../fixtures/read-range.ts";
 import { Cluster } from "../cluster/harness.ts";
 import type { ClusterNode, StartOptions } from "../cluster/node.ts";
 import { CheckFailed, type Failure, failureOf } from "./outcome.ts";
@@ -294,6 +295,6 @@ function isWhole({ member }: ClusterNode, { nodes }: Cluster): boolean {
 
 /** The keys in the member's local store; none while the member is quarantined. */
 function keysOf({ running }: ClusterNode, key = "\0", rangeEnd = "\0"): string[] {
-  const found = running.kv.range({ ...emptyRangeRequest(), key, rangeEnd });
+  const found = readRange(running.kv, { ...emptyRangeRequest(), key, rangeEnd });
   return found instanceof EtcdError ? [] : found.kvs.map((kv) => decodeKeyValue(kv).key);
 }

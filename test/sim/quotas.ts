@@ -3,6 +3,7 @@ import type { Prng } from "#base";
 import { EtcdError } from "#errors";
 import { decodeKeyValue, EMPTY_QUOTA, emptyRangeRequest, type QuotaSpec } from "#wire";
 import type { Usage } from "#quotas";
+import { readRange } from "../fixtures/read-range.ts";
 import type { Cluster } from "../cluster/harness.ts";
 import type { ClusterNode } from "../cluster/node.ts";
 import { CheckFailed } from "./outcome.ts";
@@ -89,7 +90,7 @@ export class QuotaOperator {
 
 /** Compares each quota's usage on a member with the keys that the member serves. */
 export function miscountOn({ host, running }: ClusterNode): string | undefined {
-  const found = running.kv.range({ ...emptyRangeRequest(), key: "\0", rangeEnd: "\0" });
+  const found = readRange(running.kv, { ...emptyRangeRequest(), key: "\0", rangeEnd: "\0" });
   if (found instanceof EtcdError) return undefined;
   const pairs = found.kvs.map((kv) => decodeKeyValue(kv));
   for (const { spec, bytes, keys, isCounting } of running.quotas.list()) {

@@ -4,13 +4,13 @@
  */
 import type { Audit } from "#audit";
 import type { Caller } from "#auth";
-import { type ByteWriter, MalformedError, toError, type Wait } from "#base";
+import { type ByteWriter, MalformedError, toError } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { ServerCall } from "#grpc";
 import { isDamage } from "#integrity";
 import type { Member, Waiter } from "#member";
 import type { Logger, Timers } from "#io";
-import type { ClientMemory, Job } from "#scheduler";
+import type { ClientMemory } from "#scheduler";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "#wire";
 import type { Access } from "./access.ts";
 import type { RangeBuffers } from "./range-buffers.ts";
@@ -87,20 +87,6 @@ export function refuseCall({ member }: RpcContext, call: ServerCall, error: Etcd
   failCall(call, error === errors.Corrupt ? (quarantineErrorOf(member) ?? error) : error);
 }
 
-/** About what one slice of a large read allocates. */
-const SLICE_BYTES = 256 * 1024;
-
-/** Fails a read that is built in memory, and returns true, if the member is short of memory. */
-export function refuseIfShort(
-  { member }: RpcContext,
-  call: ServerCall,
-  sliceBytes = SLICE_BYTES,
-): boolean {
-  const refusal = member.memory?.refusalOf(sliceBytes);
-  if (refusal !== undefined) failCall(call, refusal);
-  return refusal !== undefined;
-}
-
 /**
  * Runs one step of a call, so that an exception fails only that call. Every step must be guarded
  * like this: handlers by services.ts, and later steps by the code that schedules them.
@@ -113,79 +99,7 @@ export function attempt(context: RpcContext, call: ServerCall, step: () => void)
   }
 }
 
-/**
- * Runs the next step of a long response, so that an exception fails only this call. Fails the call
- * instead if the member has been quarantined for corruption meanwhile.
- */
-export function attemptNext(context: RpcContext, call: ServerCall, step: () => void): void {
-  attempt(context, call, () => {
-    const quarantine = quarantineErrorOf(context.member);
-    if (quarantine === undefined) step();
-    else failCall(call, quarantine);
-  });
-}
-
-/** Runs `step`, guarded like `attemptNext`, when the client's next share of the thread comes. */
-export function attemptLater(context: RpcContext, call: ServerCall, step: () => void): void {
-  context.member.memory?.allocates(SLICE_BYTES);
-  context.member.scheduler.later(call, () => attemptNext(context, call, step));
-}
-
-/** Runs `step` like `attemptLater` after `wait`. Returns false, and does nothing, without one. */
-export function attemptAfter(
-  context: RpcContext,
-  call: ServerCall,
-  wait: Wait,
-  step: () => void,
-): boolean {
-  void wait?.then(() => {
-    if (!call.isOver) attemptLater(context, call, step);
-  });
-  return wait !== undefined;
-}
-
-/** Runs `step` like `attemptNext`: at once, or in the client's turn if the member is busy. */
-export function attemptInTurn(
-  context: RpcContext,
-  call: ServerCall,
-  requestBytes: number,
-  step: () => void,
-): void {
-  call.trace?.enter("queue");
-  context.member.scheduler.submit(call, requestBytes, new CallJob(context, call, step));
-}
-
-class CallJob implements Job {
-  readonly #context: RpcContext;
-  readonly #call: ServerCall;
-  readonly #step: () => void;
-
-  constructor(context: RpcContext, call: ServerCall, step: () => void) {
-    this.#context = context;
-    this.#call = call;
-    this.#step = step;
-  }
-
-  run(): void {
-    this.#call.trace?.leave();
-    if (!this.#call.isOver) attemptNext(this.#context, this.#call, this.#step);
-  }
-
-  refuse(): void {
-    failCall(this.#call, errors.TooManyRequests);
-  }
-}
-
-/** Runs `read` once it is linearizable. A round confirms many at once, so each takes a turn. */
-export function readInTurn(context: RpcContext, call: ServerCall, read: () => void): void {
-  const waiter: Waiter<void> = {
-    done: () => attemptInTurn(context, call, 0, read),
-    refused: (error) => refuseCall(context, call, error),
-  };
-  context.member.readIndex(waiter, call);
-}
-
-/** Like `readInTurn`, for a step that is too small to need a turn. */
+/** Runs a small `step` once it is linearizable. Reads of keys use `serveRead` instead. */
 export function afterReadIndex(context: RpcContext, call: ServerCall, step: () => void): void {
   context.member.readIndex(answering(context, call, step), call);
 }

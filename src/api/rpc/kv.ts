@@ -1,6 +1,6 @@
 /**
- * etcdserverpb.KV: decode, validate, propose or read, encode. A write and a point read make one
- * small object each and nothing else; a large range is streamed (large-range.ts).
+ * etcdserverpb.KV: decode, validate, propose or read, encode. A write makes one small object and
+ * nothing else. Range and RangeStream are in range.ts.
  */
 import { type EtcdError, errors } from "#errors";
 import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome, TXN_SLICE_BYTES } from "#apply";
@@ -17,10 +17,7 @@ import {
   encodeCompactionResponse,
   encodeDeleteRangeResponse,
   encodePutResponse,
-  encodeRangeResponse,
   encodeTxnResponse,
-  type RangeRequest,
-  type RequestOp,
   sizeFramedPairs,
   sizeHeaderField,
   sizeTxnResponseBody,
@@ -31,26 +28,21 @@ import {
   afterReadIndex,
   answering,
   attempt,
-  attemptAfter,
-  attemptLater,
   failCall,
   failThrown,
   headerOf,
   proposerOf,
-  readInTurn,
   refuseCall,
-  refuseIfShort,
   type RpcContext,
 } from "./context.ts";
-import { gatherRange } from "./gather-range.ts";
-import { isStreamable, serveLargeRange } from "./large-range.ts";
 import { meterTxn } from "./metering.ts";
 import { emptyResponseTo, isTooDeepForSomeMember, namesKey } from "./nested-txn.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import { proposeWrite } from "./propose-write.ts";
-import { serveRangeStream } from "./range-stream.ts";
+import { range, rangeStream } from "./range.ts";
 import type { Service } from "./service.ts";
-import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
+import { type Read, serveRead } from "./turns.ts";
+import { checkDeleteRange, checkPut, checkTxn } from "./validate.ts";
 
 /** Space for a response's header and counts. */
 const HEADER_BYTES_MAX = 128;
@@ -97,7 +89,7 @@ export const KV: Service = {
     RangeStream: {
       ...POLICY,
       kind: "server_stream",
-      handle: (context, call, request) => serveRangeStream(context, call, request, range),
+      handle: rangeStream,
       audit: RANGE_AUDIT,
       gateway: [],
     },
@@ -171,53 +163,13 @@ function deleteRange(context: RpcContext, call: ServerStream, bytes: Buffer): vo
   proposeWrite(context, call, { kind: "deleteRange", deleteRange: request }, waiter);
 }
 
-function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
-  const request = decodeRangeRequest(bytes);
-  call.meter?.keys(request.key, request.rangeEnd);
-  const refusal = checkRange(request);
-  if (refusal !== undefined) return failCall(call, refusal);
-  if (request.serializable) return serveRange(context, call, request);
-  readInTurn(context, call, () => serveRange(context, call, request));
-}
-
-function serveRange(
-  context: RpcContext,
-  call: ServerStream,
-  request: RangeRequest,
-  isPrepared = false,
-): void {
-  if (!isPrepared) call.trace?.enter("read");
-  context.access.requireRange(call, request);
-  const isOfMany = request.rangeEnd.length > 0 && !request.countOnly;
-  if (isOfMany && isStreamable(request)) return serveLargeRange(context, call, request);
-  if (isOfMany) {
-    return gatherRange(context, call, request, (gathered) =>
-      serveLargeRange(context, call, request, gathered),
-    );
-  }
-  const { member, writer } = context;
-  const wait = isPrepared ? undefined : member.kv.prepareRange(request);
-  if (wait !== undefined) {
-    // Start again, because the caller may lose its permission meanwhile.
-    return void attemptAfter(context, call, wait, () => serveRange(context, call, request, true));
-  }
-  const response = member.kv.range(request);
-  if ("code" in response) return refuseCall(context, call, response);
-  if (!call.canSend(sizeFramedPairs(response.kvs))) return;
-  writer.reset();
-  encodeRangeResponse(writer, headerOf(member, response.revision), response);
-  call.respond(writer.view());
-}
-
 function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeTxnRequest(bytes);
   meterTxn(call, request);
   const refusal = checkTxn(request, context.txnOpsMax);
   if (refusal !== undefined) return failCall(call, refusal);
-  if (!isReadOnlyTxn(request)) return writeTxn(context, call, request);
-  const serve = () => serveReadTxn(context, call, request);
-  if (isSerializable(request)) return serve();
-  readInTurn(context, call, serve);
+  if (isReadOnlyTxn(request)) serveRead(context, call, request, readTxn);
+  else writeTxn(context, call, request);
 }
 
 function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
@@ -232,30 +184,31 @@ function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest):
   proposeWrite(context, call, { kind: "txn", txn: request }, new WriteCall(context, call));
 }
 
-function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
-  if (call.isOver) return;
-  call.trace?.enter("read");
-  context.access.requireTxn(call, request);
-  const answer = (outcome: ReadTxnOutcome): void =>
-    "code" in outcome ? refuseCall(context, call, outcome) : respondTxn(context, call, outcome);
+function readTxn(context: RpcContext, call: ServerStream, request: TxnRequest): Read | undefined {
   const started = context.member.kv.readTxn(request);
-  if (!(started instanceof SlicedTask)) return answer(started);
-  call.atEnd(() => started.cancel());
-  // Only a transaction that has filled a slice is large, not one that waited for the disk.
-  const refuses = (): boolean =>
-    started.wait === undefined && refuseIfShort(context, call, TXN_SLICE_BYTES);
-  const step = (): void => {
-    if (call.isOver || refuses()) return;
-    const outcome = started.step();
-    if (outcome === undefined) stepLater();
-    else answer(outcome);
-  };
-  const stepLater = (): void => {
-    // Also after a slice, or each transaction of a flood would keep one until its next turn.
-    if (refuses()) return;
-    if (!attemptAfter(context, call, started.wait, step)) attemptLater(context, call, step);
-  };
-  stepLater();
+  if (started instanceof SlicedTask) return finishTxn(context, call, started);
+  return void answerTxn(context, call, started);
+}
+
+function* finishTxn(
+  context: RpcContext,
+  call: ServerStream,
+  task: SlicedTask<ReadTxnOutcome>,
+): Read {
+  try {
+    let outcome: ReadTxnOutcome | undefined;
+    // Only a transaction that has filled a slice is large, not one that waits for the disk.
+    do yield task.wait ?? { growthBytes: TXN_SLICE_BYTES };
+    while ((outcome = task.step()) === undefined);
+    answerTxn(context, call, outcome);
+  } finally {
+    task.cancel();
+  }
+}
+
+function answerTxn(context: RpcContext, call: ServerStream, outcome: ReadTxnOutcome): void {
+  if ("code" in outcome) refuseCall(context, call, outcome);
+  else respondTxn(context, call, outcome);
 }
 
 function respondTxn(context: RpcContext, call: ServerStream, response: TxnResponse): void {
@@ -282,11 +235,6 @@ function mustWait(context: RpcContext, call: ServerStream, again: () => void): b
   if (call.hasCapacity()) return false;
   call.onDrain = () => attempt(context, call, again);
   return true;
-}
-
-function isSerializable(request: TxnRequest): boolean {
-  const isSerializableRange = (op: RequestOp) => op.kind === "range" && op.range.serializable;
-  return request.success.every(isSerializableRange) && request.failure.every(isSerializableRange);
 }
 
 function compact(context: RpcContext, call: ServerStream, bytes: Buffer): void {

@@ -3,6 +3,7 @@
  * allocation each time, major GCs take a third of a list's CPU time.
  */
 import { assert, ByteWriter } from "#base";
+import type { ServerCall } from "#grpc";
 
 /** A buffer counts as full at this size, though its last record may extend past it. */
 export const RANGE_BUFFER_BYTES = 256 * 1024;
@@ -38,5 +39,45 @@ export class RangeBuffers {
     if (this.#free.length >= FREE_MAX || writer.buffer.length > CAPACITY_BYTES) return;
     writer.reset();
     this.#free.push(writer);
+  }
+}
+
+/**
+ * The buffers of one response. A read must not put one into a variable of its own: a paused
+ * generator would keep it alive after its release, beyond the limit.
+ */
+export class HeldBuffers {
+  readonly #pool: RangeBuffers;
+  readonly #held: ByteWriter[] = [];
+
+  constructor(pool: RangeBuffers) {
+    this.#pool = pool;
+  }
+
+  get isEmpty(): boolean {
+    return this.#held.length === 0;
+  }
+
+  get last(): ByteWriter {
+    return this.#held.at(-1) as ByteWriter;
+  }
+
+  /** The buffer to append to: the last one, or a new one if that is full. */
+  open(): ByteWriter {
+    if (this.isEmpty || this.last.length >= RANGE_BUFFER_BYTES) {
+      this.#held.push(this.#pool.acquire());
+    }
+    return this.last;
+  }
+
+  /** Sends and releases the first buffer. False: the client must read before more is sent. */
+  sendFirst(call: ServerCall): boolean {
+    const isOpen = call.sendChunk((this.#held[0] as ByteWriter).view());
+    this.#pool.release(this.#held.shift() as ByteWriter);
+    return isOpen;
+  }
+
+  release(): void {
+    for (const buffer of this.#held.splice(0)) this.#pool.release(buffer);
   }
 }

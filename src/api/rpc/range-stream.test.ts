@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RangeQuery } from "#mvcc";
 import { decodeHeaderOf, emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
+import { openFixture } from "../../../test/fixtures/apply.ts";
 import { RpcFixture } from "../../../test/fixtures/rpc.ts";
-import { ListCursor } from "./list-cursor.ts";
 
 test("RangeStream: sees a write that is applied during its ReadIndex round (RS-07)", async () => {
   // Regression: the revision was taken when the request arrived, so followers served stale data.
+  const { store } = await openFixture();
   const rpc = new RpcFixture();
   const { member } = rpc;
   member.readIndex = (waiter) => {
@@ -14,9 +15,9 @@ test("RangeStream: sees a write that is applied during its ReadIndex round (RS-0
     waiter.done();
   };
   const revisions: number[] = [];
-  const openRange = ({ revision }: RangeQuery) => {
-    revisions.push(revision);
-    return new ListCursor({ revision, kvs: [], more: false, count: 0 });
+  const openRange = (query: RangeQuery) => {
+    revisions.push(query.revision);
+    return store.openRange({ ...query, revision: 0 });
   };
   Object.assign(member, { openRange });
   const stream = rpc.stream("KV/RangeStream");

@@ -1,7 +1,7 @@
 /** Every route of a range gives the result of a naive model, for all options. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_APPLY_SETTINGS, executeRange, startReadTxn } from "#apply";
+import { DEFAULT_APPLY_SETTINGS, readShortRange, startReadTxn } from "#apply";
 import { Prng } from "#base";
 import { EtcdError, errors } from "#errors";
 import type { RangeQuery } from "#mvcc";
@@ -91,7 +91,7 @@ function randomRequest(prng: Prng, newest: number): RangeRequest {
   const oneOf = <T>(...items: T[]): T => items[prng.below(items.length)];
   return rangeRequest(oneOf("k", `k${prng.below(KEYS)}`), {
     rangeEnd: oneOf("", "\0", "\0", "l", `k${prng.below(KEYS)}`),
-    limit: oneOf(0, 0, -1, 1, 10, 128, 256, 512, prng.below(KEYS)),
+    limit: oneOf(0, 0, -1, 1, 10, 128, 255, 256, 512, prng.below(KEYS)),
     sortOrder: prng.below(3),
     sortTarget: prng.chance(0.4) ? SortTarget.KEY : prng.below(5),
     keysOnly: prng.chance(0.3),
@@ -134,7 +134,7 @@ async function setUp(prng: Prng, valueBytes: number) {
   const rpc = new RpcFixture();
   Object.defineProperty(rpc.member, "currentRevision", { get: () => store.currentRevision });
   Object.assign(rpc.member, {
-    range: (request: RangeRequest) => executeRange(store, request, store.currentRevision),
+    range: (request: RangeRequest) => readShortRange(store, request),
     openRange: (query: RangeQuery) => store.openRange(query),
     readTxn: (request: TxnRequest) => startReadTxn(store, request, SETTINGS),
     proposal: (operation: RaftOperation) => {

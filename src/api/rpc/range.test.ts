@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_APPLY_SETTINGS, executeRange, startReadTxn } from "#apply";
+import { DEFAULT_APPLY_SETTINGS, readShortRange, startReadTxn } from "#apply";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { Prng, SlicedTask } from "#base";
 import { Code, errors } from "#errors";
@@ -17,6 +17,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire";
+import { readRange, readsOf } from "../../../test/fixtures/read-range.ts";
 import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
@@ -35,7 +36,7 @@ async function openFixture(keys: number) {
   const whole: number[] = [];
   Object.defineProperty(member, "currentRevision", { get: () => store.currentRevision });
   member.range = (request?: RangeRequest) => {
-    const answer = executeRange(store, request as RangeRequest, store.currentRevision);
+    const answer = readShortRange(store, request as RangeRequest);
     assert.ok(!("code" in answer));
     whole.push(answer.kvs.length);
     return answer;
@@ -69,11 +70,11 @@ function randomRequest(prng: Prng, newest: number): RangeRequest {
 
 // Regression: `get --prefix --order=DESCEND --limit=1` read 300 000 keys in one step. That blocked
 // the member for 0.8 s, and eight such requests at once cost a leader its leadership.
-test("Range: sorted or filtered ranges are read incrementally, with the same result as a single read (KV-02, KV-04, KV-08)", async () => {
+test("Range: sorted or filtered ranges are read incrementally, with the same result as in a transaction (KV-02, KV-04, KV-08)", async () => {
   const { rpc, store, whole, prng } = await openFixture(800);
   for (let run = 0; run < 150; run += 1) {
     const request = randomRequest(prng, store.currentRevision);
-    const wanted = executeRange(store, request, store.currentRevision);
+    const wanted = readRange(readsOf(store), request);
     assert.ok(!("code" in wanted));
     const answers: Buffer[] = [];
     const bytes = marshal(encodeRangeRequest, request);

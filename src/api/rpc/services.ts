@@ -16,7 +16,6 @@ import { concurrencyServices } from "./concurrency.ts";
 import {
   attempt,
   attemptAsync,
-  attemptInTurn,
   quarantineErrorOf,
   failCall,
   failThrown,
@@ -32,6 +31,7 @@ import { holdOpen } from "./open-calls.ts";
 import type { Policy, ServedMethod, ServedMethods } from "./policy.ts";
 import { limitRate, QUOTA } from "./quota.ts";
 import type { Declaration, Service } from "./service.ts";
+import { runInTurn } from "./turns.ts";
 import { watchService } from "./watch.ts";
 
 /** How often open streams and health watchers are checked for a change in quarantine. */
@@ -142,7 +142,7 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Declar
       if (isRateLimited) limitRate(context, call);
       if (!isUnary && holdOpen(context, call, request.length) === undefined) return;
       if (!isScheduled) return handle(context, call, request);
-      attemptInTurn(context, call, request.length, () => handle(context, call, request));
+      runInTurn(context, call, request.length, () => handle(context, call, request));
     };
     return {
       kind,

@@ -92,13 +92,14 @@ export {
   decodeRangeResponse,
   decodeRangeStreamResponse,
   encodePair,
-  encodePairs,
   encodeRangeHead,
   encodeRangeResponse,
+  encodeRangeStreamHead,
   encodeRangeStreamResponse,
   encodeRangeTail,
   sizeFramedPair,
   sizeFramedPairs,
+  sizeRangeResponse,
 } from "./range-response.ts";
 export {
   decodeTxnRequest,

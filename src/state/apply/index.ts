@@ -6,13 +6,16 @@ export {
   priorityRevisionOf,
 } from "./machine.ts";
 export { decodeMemberRecord, encodeMemberRecord } from "./member-table.ts";
+export { isShortRange, readShortRange } from "./range.ts";
 export {
-  executeRange,
+  dropsValues,
+  hasMore,
   hasRevisionFilter,
-  isWanted,
+  needsSelection,
+  queryOf,
+  Selection,
   withoutValue,
-} from "./range.ts";
-export { Ranking } from "./selection.ts";
+} from "./selection.ts";
 export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn, TXN_SLICE_BYTES } from "./read-txn.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type * from "./types.ts";

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { EtcdError } from "#errors";
 import { decodeKeyValue, type RangeRequest, SortOrder, SortTarget } from "#wire";
 import { type Fixture, openFixture, pairs, rangeRequest } from "../../../test/fixtures/apply.ts";
-import { executeRange, hasKnownSort } from "./range.ts";
+import { readRange, readsOf } from "../../../test/fixtures/read-range.ts";
+import { hasKnownSort } from "./range.ts";
 
 const { NONE, ASCEND, DESCEND } = SortOrder;
 const { KEY, VERSION, CREATE, MOD, VALUE } = SortTarget;
@@ -11,7 +12,7 @@ const ALL = { rangeEnd: "\0" };
 
 function range(fixture: Fixture, key: string, more: Partial<RangeRequest>) {
   const { store } = fixture;
-  const answer = executeRange(store, rangeRequest(key, more), store.currentRevision);
+  const answer = readRange(readsOf(store), rangeRequest(key, more));
   if (answer instanceof EtcdError) throw answer;
   return answer;
 }
@@ -140,7 +141,7 @@ test("range: a negative revision means the latest, and compacted or future ones 
   const fixture = await sample();
   fixture.done("compaction", { kind: "compaction", compaction: { revision: 4, physical: false } });
   const at = (revision: number) => {
-    const answer = executeRange(fixture.store, rangeRequest("a", { revision }), 6);
+    const answer = readRange(readsOf(fixture.store), rangeRequest("a", { revision }));
     return answer instanceof EtcdError ? answer.id : pairs(answer.kvs).join();
   };
   assert.equal(at(-5), "a=9");

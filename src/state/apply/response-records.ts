@@ -8,17 +8,17 @@
 import { type Key, type Sliced, waitFor, type WorkBudget } from "#base";
 import { Code, EtcdError } from "#errors";
 import { LoadedRecord, type RangeQuery, type RecordRef } from "#mvcc";
-import {
-  type EncodedKeyValue,
-  type RangeRequest,
-  type RangeResponse,
-  SortOrder,
-  SortTarget,
-  sizeFramedPair,
-} from "#wire";
+import { type EncodedKeyValue, type RangeRequest, type RangeResponse, sizeFramedPair } from "#wire";
 import { type PagedView, RangePages, RecordsAhead, unitsToRead } from "./range-pages.ts";
-import { hasRevisionFilter, isWanted, pointQuery, withoutValue } from "./range.ts";
-import { Ranking } from "./selection.ts";
+import { pointQuery } from "./range.ts";
+import {
+  dropsValues,
+  hasMore,
+  needsSelection,
+  queryOf,
+  Selection,
+  withoutValue,
+} from "./selection.ts";
 
 export interface ResponseSettings {
   readonly bytesMax: number;
@@ -52,11 +52,11 @@ export class ResponseRecords {
     if (refs.every((ref) => this.#admits(ref))) this.#unread.push({ refs, take });
   }
 
-  /** Like `executeRange`, for a validated request. `kvs` is filled later, by `read`. */
+  /** The response to a validated request. `kvs` is filled later, by `read`. */
   *range(view: PagedView, request: RangeRequest): Sliced<RangeResponse> {
     const response: RangeResponse = { revision: view.revision, kvs: [], more: false, count: 0 };
     if (this.tooLarge !== undefined) return response;
-    const query = this.#queryOf(request, view.revision);
+    const query = queryOf(request, view.revision);
     yield* waitFor(view.prefetching.prepareCount(query));
     response.count = view.count(query);
     // Even a short count at a past revision can be a slice's worth of work.
@@ -80,22 +80,6 @@ export class ResponseRecords {
     }
   }
 
-  #queryOf(request: RangeRequest, revision: number): RangeQuery {
-    const isByKey = request.sortTarget === SortTarget.KEY;
-    // With order NONE and another target than the key, etcd sorts the first `limit` + 1 records.
-    const readsAll =
-      hasRevisionFilter(request) || (!isByKey && request.sortOrder !== SortOrder.NONE);
-    return {
-      key: request.key,
-      rangeEnd: request.rangeEnd,
-      revision: request.revision > 0 ? request.revision : revision,
-      limit: readsAll || request.limit <= 0 ? 0 : request.limit + 1,
-      countOnly: false,
-      keysOnly: request.keysOnly && request.sortTarget !== SortTarget.VALUE,
-      isDescending: isByKey && request.sortOrder === SortOrder.DESCEND,
-    };
-  }
-
   /** Selects the records for the response, in reverse order. Sets `response.more`. */
   *#select(
     view: PagedView,
@@ -103,43 +87,32 @@ export class ResponseRecords {
     request: RangeRequest,
     response: RangeResponse,
   ): Sliced<RecordRef[]> {
-    const { sortTarget, sortOrder } = request;
-    const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
-    const ranking =
-      sortTarget === SortTarget.KEY
-        ? undefined
-        : new Ranking<RecordRef>(sortTarget, sortOrder === SortOrder.DESCEND, limit);
-    const needsRecord = ranking !== undefined || hasRevisionFilter(request);
-    const dropsValue = request.keysOnly && sortTarget === SortTarget.VALUE;
+    const selection = needsSelection(request) ? new Selection<RecordRef>(request) : undefined;
     const refs: RecordRef[] = [];
     const pages = new RangePages(view, query);
-    let found = 0;
-    for (let page = pages.next(); page.length > 0; page = pages.next()) {
+    walk: for (let page = pages.next(); page.length > 0; page = pages.next()) {
       const ahead = new RecordsAhead(view.prefetching, page);
-      for (const [at, located] of page.entries()) {
+      for (let at = 0; at < page.length; at += 1) {
         const wait = ahead.reach(at);
         if (wait !== undefined) yield wait;
-        const kv = needsRecord ? located.read() : undefined;
-        if (this.#budget.spend(kv === undefined ? 1 : unitsToRead(kv))) yield;
-        if (kv !== undefined && !isWanted(kv, request)) continue;
-        found += 1;
-        response.more = found > limit;
-        let ref = located;
-        if (kv !== undefined && ranking !== undefined) {
-          if (dropsValue) ref = new LoadedRecord(located.key, withoutValue(kv));
-          const displaced = ranking.add(kv, ref);
-          if (displaced !== undefined) this.#count(displaced, -1);
-        } else if (response.more) return refs.reverse();
-        else refs.push(ref);
+        let ref = page[at] as RecordRef;
+        if (selection === undefined) {
+          if (this.#budget.spend(1)) yield;
+          refs.push(ref);
+        } else {
+          const kv = ref.read();
+          if (this.#budget.spend(unitsToRead(kv))) yield;
+          if (dropsValues(request)) ref = new LoadedRecord(ref.key, withoutValue(kv));
+          const dropped = selection.add(kv, ref);
+          if (selection.isComplete) break walk;
+          if (dropped === ref) continue;
+          if (dropped !== undefined) this.#count(dropped, -1);
+        }
         if (!this.#admits(ref)) return [];
       }
     }
-    if (ranking === undefined) return refs.reverse();
-    for (let ref = ranking.takeLast(); ref !== undefined; ref = ranking.takeLast()) {
-      refs.push(ref);
-      if (this.#budget.spend(1)) yield;
-    }
-    return refs;
+    response.more = selection?.more ?? hasMore(request, response.count);
+    return selection === undefined ? refs.reverse() : yield* selection.lastFirst(this.#budget);
   }
 
   #count(ref: RecordRef, sign: 1 | -1): void {

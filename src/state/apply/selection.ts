@@ -1,17 +1,86 @@
 /**
- * Selects the first `limit` records by a sort target other than the key (KV-04). It is a heap with
- * the last record on top, so adding or taking a record costs only a few comparisons, and the work
- * can be split into slices anywhere.
+ * Filter, sort and limit of a range, as etcd does them (KV-02, KV-04, KV-08), for every kind of
+ * request. The caller reads `queryOf` its request and passes the records through a `Selection`.
+ * Each step costs only a few comparisons, so the work can be split into slices anywhere.
  */
-import { Heap } from "#base";
+import { Heap, type Sliced, type WorkBudget } from "#base";
+import type { RangeQuery } from "#mvcc";
 import {
+  decodeKeyValue,
   type EncodedKeyValue,
   keyValueCreateRevision,
   keyValueModRevision,
   keyValueValue,
   keyValueVersion,
+  marshalKeyValue,
+  type RangeRequest,
+  SortOrder,
   SortTarget,
 } from "#wire";
+
+const EMPTY = Buffer.alloc(0);
+
+/** False if the records of `queryOf` are the response as they come, and need no `Selection`. */
+export function needsSelection(request: RangeRequest): boolean {
+  return request.sortTarget !== SortTarget.KEY || hasRevisionFilter(request);
+}
+
+/** What to read from the store for a validated request. */
+export function queryOf(request: RangeRequest, currentRevision: number): RangeQuery {
+  return {
+    key: request.key,
+    rangeEnd: request.rangeEnd,
+    revision: request.revision > 0 ? request.revision : currentRevision,
+    limit: queryLimitOf(request),
+    countOnly: request.countOnly,
+    keysOnly: request.keysOnly && !dropsValues(request),
+    isDescending: request.sortTarget === SortTarget.KEY && request.sortOrder === SortOrder.DESCEND,
+  };
+}
+
+function queryLimitOf(request: RangeRequest): number {
+  if (request.limit <= 0 || hasRevisionFilter(request)) return 0;
+  if (request.sortTarget === SortTarget.KEY) return request.limit;
+  // Without a sort order, etcd sorts only the first `limit` + 1 records.
+  return request.sortOrder === SortOrder.NONE ? request.limit + 1 : 0;
+}
+
+/** The response's `more`, given the number of records that pass the filters. */
+export function hasMore(request: RangeRequest, matching: number): boolean {
+  return request.limit > 0 && matching > request.limit && !request.countOnly;
+}
+
+/** Values are read only to sort by them. The response has each record `withoutValue`. */
+export function dropsValues(request: RangeRequest): boolean {
+  return request.keysOnly && request.sortTarget === SortTarget.VALUE;
+}
+
+export function withoutValue(kv: EncodedKeyValue): EncodedKeyValue {
+  const decoded = decodeKeyValue(kv);
+  decoded.value = EMPTY;
+  return marshalKeyValue(decoded);
+}
+
+export function hasRevisionFilter(request: RangeRequest): boolean {
+  return (
+    request.minModRevision !== 0 ||
+    request.maxModRevision !== 0 ||
+    request.minCreateRevision !== 0 ||
+    request.maxCreateRevision !== 0
+  );
+}
+
+/** Whether a record passes the request's filters. */
+export function isWanted(kv: EncodedKeyValue, request: RangeRequest): boolean {
+  if (!hasRevisionFilter(request)) return true;
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  const mod = keyValueModRevision(kv);
+  if (maxModRevision !== 0 && mod > maxModRevision) return false;
+  if (minModRevision !== 0 && mod < minModRevision) return false;
+  const create = keyValueCreateRevision(kv);
+  if (maxCreateRevision !== 0 && create > maxCreateRevision) return false;
+  return minCreateRevision === 0 || create >= minCreateRevision;
+}
 
 interface Ranked<T> {
   readonly item: T;
@@ -21,17 +90,20 @@ interface Ranked<T> {
   position: number;
 }
 
-/** `T` is what the caller keeps for each record. */
-export class Ranking<T> {
-  readonly #target: number;
-  readonly #limit: number;
-  readonly #heap: Heap<Ranked<T>>;
-  #numbers = 0;
+/** Keeps the records that the response will hold. `T` is what the caller keeps for each. */
+export class Selection<T> {
+  /** The response's `more`, once all records are added. */
+  more = false;
+  readonly #request: RangeRequest;
+  /** Has the last record on top. Undefined if the records come in the response's order. */
+  readonly #heap: Heap<Ranked<T>> | undefined;
+  readonly #items: T[] = [];
+  #matching = 0;
 
-  constructor(target: number, isDescending: boolean, limit: number) {
-    this.#target = target;
-    this.#limit = limit;
-    const sign = isDescending ? -1 : 1;
+  constructor(request: RangeRequest) {
+    this.#request = request;
+    if (request.sortTarget === SortTarget.KEY) return;
+    const sign = request.sortOrder === SortOrder.DESCEND ? -1 : 1;
     this.#heap = new Heap<Ranked<T>>({
       before: (a, b) => (compareFields(a.field, b.field) * sign || a.number - b.number) > 0,
       positionOf: (item) => item.position,
@@ -41,17 +113,30 @@ export class Ranking<T> {
     });
   }
 
-  /** Adds a record; call in key order. Returns the record that falls outside the limit, if any. */
-  add(kv: EncodedKeyValue, item: T): T | undefined {
-    const field = fieldOf(kv, this.#target);
-    this.#heap.push({ item, field, number: this.#numbers, position: -1 });
-    this.#numbers += 1;
-    return this.#heap.size > this.#limit ? this.#heap.pop()?.item : undefined;
+  /** No further record can change the result. */
+  get isComplete(): boolean {
+    return this.more && this.#heap === undefined;
   }
 
-  /** Removes and returns the last remaining record. */
-  takeLast(): T | undefined {
-    return this.#heap.pop()?.item;
+  /** Adds the query's next record. Returns the item that is no longer kept, which may be `item`. */
+  add(kv: EncodedKeyValue, item: T): T | undefined {
+    if (!isWanted(kv, this.#request)) return item;
+    this.#matching += 1;
+    this.more = hasMore(this.#request, this.#matching);
+    if (this.#heap === undefined) return this.more ? item : void this.#items.push(item);
+    const field = fieldOf(kv, this.#request.sortTarget);
+    this.#heap.push({ item, field, number: this.#matching, position: -1 });
+    return this.more ? this.#heap.pop()?.item : undefined;
+  }
+
+  /** The kept items, last first, so that each can be popped and freed as it is used. */
+  *lastFirst(budget: WorkBudget): Sliced<T[]> {
+    if (this.#heap === undefined) return this.#items.reverse();
+    for (let last = this.#heap.pop(); last !== undefined; last = this.#heap.pop()) {
+      this.#items.push(last.item);
+      if (budget.spend(1)) yield;
+    }
+    return this.#items;
   }
 }
 

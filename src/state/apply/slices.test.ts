@@ -18,7 +18,7 @@ import {
   txnOf,
   txnRequest,
 } from "../../../test/fixtures/apply.ts";
-import { executeRange } from "./range.ts";
+import { readRange, readsOf } from "../../../test/fixtures/read-range.ts";
 import { startReadTxn } from "./read-txn.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 
@@ -63,7 +63,7 @@ function countAccesses(backend: MemoryBackend): { count: number } {
 /** The state that a client can observe, for comparing two state machines. */
 function visible({ store, lessor, machine, changes }: Fixture) {
   return {
-    all: executeRange(store, rangeRequest("\0", { rangeEnd: "\0" }), store.currentRevision),
+    all: readRange(readsOf(store), rangeRequest("\0", { rangeEnd: "\0" })),
     first: store.get("k1000", 0),
     history: store.changesFrom(store.currentRevision, 10),
     counts: [store.keyCount, lessor.size, machine.appliedIndex, changes.length],
@@ -115,28 +115,6 @@ test("applyInSlices: a revocation deletes its keys in key order, in one revision
   );
 });
 
-test("txn: ranges that are read in several steps match executeRange for any bounds, limit and sort order", async () => {
-  const fixture = await filled({ sliceUnits: SLICE });
-  const prng = new Prng(9);
-  const sometimes = (below: number) => (prng.chance(0.3) ? prng.below(below) : 0);
-  for (let round = 0; round < 200; round += 1) {
-    const request = rangeRequest(`k${1_000 + sometimes(KEYS)}`, {
-      rangeEnd: ["", "\0", "k1600", "l"][prng.below(4)] as string,
-      limit: [0, 1, 255, 256, 300][prng.below(5)] as number,
-      revision: sometimes(KEYS),
-      sortOrder: prng.below(3),
-      sortTarget: prng.chance(0.5) ? 0 : prng.below(5),
-      keysOnly: prng.chance(0.3),
-      countOnly: prng.chance(0.1),
-      minModRevision: sometimes(KEYS),
-    });
-    const { store } = fixture;
-    const range = executeRange(store, request, store.currentRevision);
-    const { responses } = fixture.txn({ success: [{ kind: "range", range: request }] });
-    assert.deepEqual(responses, [{ kind: "range", range }], JSON.stringify(request));
-  }
-});
-
 test("startReadTxn: reads one revision despite writes and a compaction while it yields", async () => {
   const fixture = await filled({});
   const { store } = fixture;
@@ -167,7 +145,7 @@ test("txn: a write with an oversized response is applied, and fails without read
       error.message,
       "bytesMax" in limits ? /vs\. 100000\)/ : /more than 1800 key-value/,
     );
-    const left = executeRange(fixture.store, rangeRequest("\0", { rangeEnd: "\0" }), 0);
+    const left = readRange(readsOf(fixture.store), rangeRequest("\0", { rangeEnd: "\0" }));
     assert.deepEqual("kvs" in left && pairs(left.kvs), ["a=1"]);
   }
 });

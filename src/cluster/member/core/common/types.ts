@@ -190,8 +190,9 @@ export interface MemberDiagnostics {
 
 /** Reads of the local store. They are linearizable only after `Member.readIndex`. */
 export interface MemberKv {
-  /** What to wait for before `range` of one key or of a count, so that it causes no pause. */
+  /** What to wait for before `range`, so that it causes no pause. */
   prepareRange(request: RangeRequest): Wait;
+  /** Only for one key or a count (`isShortRange`). */
   range(request: RangeRequest): RangeResponse | EtcdError;
   openRange(query: RangeQuery): RangeCursor | EtcdError;
   /** A transaction that only reads (TX-12). A large one returns a task to finish or cancel. */

@@ -8,9 +8,9 @@ import {
   type ApplySettings,
   createMachine,
   DEFAULT_APPLY_SETTINGS,
-  executeRange,
   type Machine,
   type ReadTxnOutcome,
+  readShortRange,
   startReadTxn,
 } from "#apply";
 import type { AppliedPoint, Backend, CommitInterval } from "#backend";
@@ -271,8 +271,7 @@ export class LocalStore {
   }
 
   range(request: RangeRequest): RangeResponse | EtcdError {
-    const { store } = this;
-    return executeRange(store, request, store.currentRevision);
+    return readShortRange(this.store, request);
   }
 
   openRange(query: RangeQuery): RangeCursor | EtcdError {

@@ -1,0 +1,166 @@
+/**
+ * KV.Range and KV.RangeStream. One key or a count is answered in one step. Any other range is one
+ * read, which turns.ts drives: open a cursor, select its records if the request sorts or filters
+ * them, and send them (range-messages.ts).
+ */
+import {
+  dropsValues,
+  hasRevisionFilter,
+  isShortRange,
+  needsSelection,
+  queryOf,
+  Selection,
+  withoutValue,
+} from "#apply";
+import { type Wait, WorkBudget } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { ServerStream } from "#grpc";
+import type { RangeCursor } from "#mvcc";
+import {
+  decodeRangeRequest,
+  type EncodedKeyValue,
+  encodeRangeResponse,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+  sizeFramedPair,
+  sizeFramedPairs,
+} from "#wire";
+import { failCall, headerOf, type RpcContext, refuseCall } from "./context.ts";
+import {
+  prepared,
+  type Selected,
+  sendInManyMessages,
+  sendInOneMessage,
+  sendSelected,
+  uncompacted,
+} from "./range-messages.ts";
+import { READ_SLICE_BYTES, type Read, serveRead } from "./turns.ts";
+import { checkRange } from "./validate.ts";
+
+/** Records selected in one slice: about 0.5 ms, so that such ranges do not starve other calls. */
+const SELECTED_PER_SLICE = 128;
+const GROWTH = { growthBytes: READ_SLICE_BYTES };
+
+export function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
+  const request = decodeRangeRequest(bytes);
+  call.meter?.keys(request.key, request.rangeEnd);
+  const refusal = checkRange(request);
+  if (refusal !== undefined) return failCall(call, refusal);
+  serveRead(context, call, request, isShortRange(request) ? readShort : readRange);
+}
+
+export function rangeStream(context: RpcContext, call: ServerStream, bytes: Buffer): void {
+  const request = decodeRangeRequest(bytes);
+  call.meter?.keys(request.key, request.rangeEnd);
+  const refusal = checkRange(request) ?? checkStreamable(request);
+  if (refusal !== undefined) return failCall(call, refusal);
+  serveRead(context, call, request, () => readRange(context, call, request, true));
+}
+
+/** As in etcd, a sort target without a sort order passes. */
+function checkStreamable(request: RangeRequest): EtcdError | undefined {
+  const isByKey = request.sortTarget === SortTarget.KEY && request.sortOrder === SortOrder.ASCEND;
+  if (request.sortOrder !== SortOrder.NONE && !isByKey) return errors.RangeStreamSort;
+  return hasRevisionFilter(request) ? errors.RangeStreamFilter : undefined;
+}
+
+/** Makes no generator unless it has to wait, because most reads are of one key. */
+function readShort(
+  context: RpcContext,
+  call: ServerStream,
+  request: RangeRequest,
+): Read | undefined {
+  const wait = context.member.kv.prepareRange(request);
+  if (wait !== undefined) return readShortAfter(context, call, request, wait);
+  return void respondShort(context, call, request);
+}
+
+function* readShortAfter(
+  context: RpcContext,
+  call: ServerStream,
+  request: RangeRequest,
+  wait: Wait,
+): Read {
+  yield wait;
+  // It reads the newest revision, which the caller may no longer be permitted to see.
+  context.access.requireRange(call, request);
+  respondShort(context, call, request);
+}
+
+function respondShort(context: RpcContext, call: ServerStream, request: RangeRequest): void {
+  const { member, writer } = context;
+  const response = member.kv.range(request);
+  if ("code" in response) return refuseCall(context, call, response);
+  if (!call.canSend(sizeFramedPairs(response.kvs))) return;
+  writer.reset();
+  encodeRangeResponse(writer, headerOf(member, response.revision), response);
+  call.respond(writer.view());
+}
+
+function* readRange(
+  context: RpcContext,
+  call: ServerStream,
+  request: RangeRequest,
+  isStream = false,
+): Read {
+  const revision = context.member.currentRevision;
+  const cursor = context.member.kv.openRange(queryOf(request, revision));
+  if ("code" in cursor) return refuseCall(context, call, cursor);
+  try {
+    yield* prepared(cursor);
+    const count = uncompacted(cursor.count());
+    const open = { request, cursor, count, header: headerOf(context.member, revision) };
+    if (needsSelection(request)) {
+      const selected = yield* select(call, request, cursor);
+      if (selected !== undefined) yield* sendSelected(context, call, open, selected, isStream);
+    } else if (isStream) yield* sendInManyMessages(context, call, open);
+    else yield* sendInOneMessage(context, call, open);
+  } finally {
+    cursor.close();
+  }
+}
+
+/** Keeps only the records that the response will hold. Fails the call if they are too many. */
+function* select(
+  call: ServerStream,
+  request: RangeRequest,
+  cursor: RangeCursor,
+): Read<Selected | undefined> {
+  const selection = new Selection<EncodedKeyValue>(request);
+  let bytes = 0;
+  const pause = () => (bytes > READ_SLICE_BYTES ? GROWTH : undefined);
+  for (;;) {
+    bytes += selectSlice(cursor, selection);
+    if (!call.canSend(bytes)) return undefined;
+    if (cursor.isAtEnd || selection.isComplete) break;
+    yield pause();
+    yield* prepared(cursor);
+  }
+  // Compaction need not wait for the sorting, or for a slow client.
+  cursor.close();
+  const budget = new WorkBudget(SELECTED_PER_SLICE);
+  const sorting = selection.lastFirst(budget);
+  let sorted = sorting.next();
+  for (; sorted.done !== true; sorted = sorting.next()) yield pause();
+  const lastFirst = sorted.value;
+  if (dropsValues(request)) {
+    bytes = 0;
+    for (const [at, kv] of lastFirst.entries()) {
+      lastFirst[at] = withoutValue(kv);
+      bytes += sizeFramedPair(lastFirst[at].length);
+      if (budget.spend(1)) yield;
+    }
+  }
+  return { lastFirst, bytes, more: selection.more };
+}
+
+/** Adds the next records to `selection`. Returns by how much the kept ones have grown. */
+function selectSlice(cursor: RangeCursor, selection: Selection<EncodedKeyValue>): number {
+  let bytes = 0;
+  for (const kv of uncompacted(cursor.next(SELECTED_PER_SLICE, READ_SLICE_BYTES))) {
+    const dropped = selection.add(kv, kv);
+    bytes += sizeFramedPair(kv.length) - (dropped ? sizeFramedPair(dropped.length) : 0);
+  }
+  return bytes;
+}

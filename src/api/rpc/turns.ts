@@ -1,0 +1,143 @@
+/**
+ * Runs the work of a call in its client's turns, and drives every read of keys.
+ *
+ * A read is a generator that only says why it pauses. Before its first slice it is made
+ * linearizable and authorized. Before each slice it is stopped if the call is over or the member is
+ * quarantined. However it stops, its `finally` blocks run, and an exception fails only its call.
+ */
+import type { Wait } from "#base";
+import { errors } from "#errors";
+import type { ServerCall, ServerStream } from "#grpc";
+import type { Job } from "#scheduler";
+import type { RangeRequest, TxnRequest } from "#wire";
+import { answering, failCall, failThrown, quarantineErrorOf, type RpcContext } from "./context.ts";
+
+/** About what one slice of a read allocates, unless it says otherwise. */
+export const READ_SLICE_BYTES = 256 * 1024;
+
+/** Why a read pauses. In each case its next slice then waits for the client's turn. */
+export type Pause =
+  /** The slice is full (undefined), or the next one needs the disk. */
+  | Wait
+  /** The client must first read what it was sent. */
+  | "drain"
+  /** The slice is full, and each one adds this much to a result that is held in memory. */
+  | { readonly growthBytes: number };
+
+export type Read<T = void> = Generator<Pause, T, void>;
+
+/** Answers a request at once, or returns the read that will. */
+export type Reader<Request> = (
+  context: RpcContext,
+  call: ServerStream,
+  request: Request,
+) => Read | undefined;
+
+/** Serves a validated request that only reads. */
+export function serveRead<Request extends RangeRequest | TxnRequest>(
+  context: RpcContext,
+  call: ServerStream,
+  request: Request,
+  reader: Reader<Request>,
+): void {
+  const start = (): void => {
+    if (call.isOver) return;
+    call.trace?.enter("read");
+    if ("compare" in request) context.access.requireTxn(call, request);
+    else context.access.requireRange(call, request);
+    const read = reader(context, call, request);
+    if (read !== undefined) drive(context, call, read);
+  };
+  if (isSerializable(request)) return start();
+  // A round confirms many reads at once, so each takes another turn.
+  const confirmed = answering<void>(context, call, () => runInTurn(context, call, 0, start));
+  context.member.readIndex(confirmed, call);
+}
+
+function isSerializable(request: RangeRequest | TxnRequest): boolean {
+  if (!("compare" in request)) return request.serializable;
+  const operations = [...request.success, ...request.failure];
+  return operations.every((one) => one.kind === "range" && one.range.serializable);
+}
+
+function drive(context: RpcContext, call: ServerStream, read: Read): void {
+  const { memory, scheduler } = context.member;
+  let pause: Pause;
+  let isRunning = false;
+  // A generator cannot be stopped from inside, so a slice that ends its call is stopped after it.
+  const stop = (): void => void (isRunning || read.return());
+  const refuseIfShort = (): void => {
+    if (typeof pause !== "object" || pause instanceof Promise) return;
+    const refusal = memory?.refusalOf(pause.growthBytes);
+    if (refusal !== undefined) throw refusal;
+  };
+  const later = (): void => {
+    call.onDrain = undefined;
+    if (call.isOver) return;
+    memory?.allocates(READ_SLICE_BYTES);
+    scheduler.later(call, () => runStep(context, call, slice));
+  };
+  const slice = (): void => {
+    refuseIfShort();
+    let next: IteratorResult<Pause>;
+    isRunning = true;
+    try {
+      next = read.next();
+    } finally {
+      isRunning = false;
+    }
+    if (next.done === true || call.isOver) return stop();
+    pause = next.value;
+    // Also after a slice, or each read of a flood would keep one until its next turn.
+    refuseIfShort();
+    if (pause === "drain") call.onDrain = later;
+    else if (pause instanceof Promise) void pause.then(later);
+    else later();
+  };
+  call.atEnd(stop);
+  slice();
+}
+
+/** Runs a call's `step` at once, or in the client's turn if the member is busy. */
+export function runInTurn(
+  context: RpcContext,
+  call: ServerCall,
+  requestBytes: number,
+  step: () => void,
+): void {
+  call.trace?.enter("queue");
+  context.member.scheduler.submit(call, requestBytes, new CallJob(context, call, step));
+}
+
+class CallJob implements Job {
+  readonly #context: RpcContext;
+  readonly #call: ServerCall;
+  readonly #step: () => void;
+
+  constructor(context: RpcContext, call: ServerCall, step: () => void) {
+    this.#context = context;
+    this.#call = call;
+    this.#step = step;
+  }
+
+  run(): void {
+    this.#call.trace?.leave();
+    runStep(this.#context, this.#call, this.#step);
+  }
+
+  refuse(): void {
+    failCall(this.#call, errors.TooManyRequests);
+  }
+}
+
+/** Runs a step that has waited, unless the call has ended or the member was quarantined since. */
+function runStep(context: RpcContext, call: ServerCall, step: () => void): void {
+  if (call.isOver) return;
+  try {
+    const quarantine = quarantineErrorOf(context.member);
+    if (quarantine === undefined) step();
+    else failCall(call, quarantine);
+  } catch (error) {
+    failThrown(context, call, error);
+  }
+}
