@@ -44,6 +44,7 @@ export {
 export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
 export { errorText, toError } from "./error-text.ts";
+export { chooseSuccessor, othersNeeded, restartRank } from "./member-rules.ts";
 export { quorumSize } from "./quorum-size.ts";
 export {
   fatalZones,

@@ -2,19 +2,19 @@
  * The leader's next step toward the wanted size. Pure, and a function of the present state alone,
  * so a new leader needs no hand-over. The first rule that applies decides.
  */
-import { quorumSize } from "#base";
+import { othersNeeded, quorumSize } from "#base";
 import { duplicateText } from "../duplicate-ids.ts";
 import type { Placement } from "../record.ts";
 import { hasSameUrls, type HostReport, namesOf, sharesUrl } from "../report.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
 import {
-  byPriority,
   type FleetView,
   hostsWithId,
   isDead,
   isHealthy,
   type MemberView,
+  successorAmong,
   votersOf,
 } from "./view.ts";
 import { bestStandby, improvesSpread, isInFullestZone, surplusVoter } from "./zones.ts";
@@ -227,9 +227,9 @@ function shrink(view: FleetView, { all, staying }: Voters): Plan | undefined {
     return blocked("catching-up", `${name} is catching up`);
   }
   const rest = all.filter((other) => other !== voter);
-  const healthy = byPriority(rest.filter(isHealthy), view);
-  const successor = healthy.find(({ isDrained }) => !isDrained) ?? healthy[0];
-  if (successor === undefined || healthy.length < quorumSize(rest.length)) {
+  const healthy = rest.filter(isHealthy);
+  const successor = successorAmong(healthy, view);
+  if (successor === undefined || healthy.length < othersNeeded(all.length, "remove")) {
     const text = `${name} stays: without it, ${healthy.length} of ${rest.length} voters would be healthy`;
     return blocked("quorum", text);
   }

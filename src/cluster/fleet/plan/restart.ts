@@ -1,13 +1,14 @@
 /** The order of `fleet restart`: standbys, followers, the leader last; one host at a time. Pure. */
+import { restartRank } from "#base";
 import { type HostRun, isRunOn, type Restart } from "../record.ts";
 import { type HostReport, namesOf } from "../report.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
 import {
-  byPriority,
   type FleetView,
   isDead,
   isHealthy,
   type MemberView,
+  successorAmong,
   votersOf,
 } from "./view.ts";
 
@@ -56,7 +57,10 @@ export function nextRestart(view: FleetView): Plan | undefined {
     view.members.find(({ agent }) => agent?.boot === run.boot);
   const rank = (run: HostRun): number => {
     const member = memberOf(run);
-    return member === undefined ? 0 : 1 + Number(member.isLeader);
+    return restartRank({
+      isVoter: member?.isLearner === false,
+      isLeader: member?.isLeader === true,
+    });
   };
   // A host that has restarted since the command, or is down, starts the installed version anyway.
   const [current, ...pending] = restart.pending
@@ -65,7 +69,8 @@ export function nextRestart(view: FleetView): Plan | undefined {
   if (current === undefined) {
     return step("all hosts have restarted", undefined, { restart: { state: "done", pending: [] } });
   }
-  const successor = byPriority(votersOf(view), view).find(({ isLeader }) => !isLeader);
+  const followers = votersOf(view).filter(({ isLeader }) => !isLeader);
+  const successor = successorAmong(followers, view);
   if (memberOf(current)?.isLeader === true && successor !== undefined) {
     const text = `transfer the leadership to ${successor.name} before ${current.name} restarts`;
     return step(text, { kind: "transfer", id: successor.id });

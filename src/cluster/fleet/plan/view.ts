@@ -1,4 +1,5 @@
 /** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
+import { chooseSuccessor } from "#base";
 import { type ClusterRef, type FleetRecord, isSameCluster } from "../record.ts";
 import { compareText, type HostReport, hostRunning, type MemberRow, sharesUrl } from "../report.ts";
 
@@ -117,12 +118,12 @@ export function votersOf({ members }: FleetView): MemberView[] {
   return members.filter(({ isLearner }) => !isLearner);
 }
 
-/** Sorts by descending leader priority, and keeps the order of equal ones. */
-export function byPriority(
-  members: readonly MemberView[],
-  { priorityOf = () => 0 }: FleetView,
-): MemberView[] {
-  return members.toSorted((a, b) => priorityOf(b.id) - priorityOf(a.id));
+/** Which of `candidates` should lead when the leader restarts or leaves. */
+export function successorAmong(candidates: readonly MemberView[], { priorityOf }: FleetView) {
+  return chooseSuccessor(candidates, ({ id, isDrained }) => ({
+    priority: priorityOf?.(id),
+    isLeaving: isDrained,
+  }));
 }
 
 export function isHealthy({ isActive, isCaughtUp }: MemberView): boolean {

@@ -1,5 +1,5 @@
 /** Derives the next step of a member replacement from the cluster's state. No I/O. */
-import { quorumSize } from "#base";
+import { othersNeeded } from "#base";
 import type { ClusterMember } from "#client";
 import { CliError } from "#cli";
 import { array, boolean, type Infer, object, string } from "#schema";
@@ -54,7 +54,8 @@ export function quorumProblem(view: ClusterView, old: MemberView): string | unde
   const voters = votersOf(view);
   const others = voters.filter((one) => one !== old);
   const serving = others.filter((one) => isServing(view, one));
-  const needed = old.member.isLearner ? quorumSize(voters.length) : quorumForRemoval(voters.length);
+  // The removal itself needs a quorum, and the old member may be lost or stop at any time.
+  const needed = othersNeeded(voters.length, "stop");
   if (serving.length >= needed) return undefined;
   const silent = others.filter((one) => !serving.includes(one)).map(({ name }) => name);
   const missing = silent.length === 0 ? "" : `; missing: ${silent.join(", ")}`;
@@ -62,11 +63,6 @@ export function quorumProblem(view: ClusterView, old: MemberView): string | unde
     `${serving.length} of the other ${others.length} voters are healthy, ${needed} are needed to ` +
     `change the membership${missing}`
   );
-}
-
-/** Removing a voter needs a quorum of the configurations both before and after the removal. */
-function quorumForRemoval(voters: number): number {
-  return Math.max(quorumSize(voters), quorumSize(voters - 1));
 }
 
 /** The variables that the new member's process is started with. */

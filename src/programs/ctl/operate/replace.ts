@@ -146,7 +146,7 @@ export class Replacement {
         await this.#untilQuorum();
         if (step.old === view.leader) {
           this.#hasMovedLeadership = true;
-          return await moveLeadership(this.#options, view, () => false);
+          return await moveLeadership(this.#options, view);
         }
         notes.write(wanted);
         await this.#change("remove", () => changes.remove(step.old.member.id));

@@ -5,7 +5,7 @@
  * times come from the member's own clock, so clocks need not agree. If the state file is lost,
  * members are restarted again; none is ever skipped.
  */
-import { quorumSize } from "#base";
+import { othersNeeded, restartRank } from "#base";
 import { CliError } from "#cli";
 import { type Infer, number, object, record, string } from "#schema";
 import { type ClusterView, isServing, lagOf, type MemberView, votersOf } from "./view.ts";
@@ -48,7 +48,8 @@ export function notesOfTurn(notes: RollingNotes, { id, startSeconds }: MemberVie
 
 /** Learners, then followers, the leader last. */
 export function inOrder({ leader }: ClusterView, members: readonly MemberView[]): MemberView[] {
-  const rank = (one: MemberView): number => (one === leader ? 2 : one.member.isLearner ? 0 : 1);
+  const rank = (one: MemberView): number =>
+    restartRank({ isVoter: !one.member.isLearner, isLeader: one === leader });
   return [...members].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
@@ -75,7 +76,7 @@ export function problemOfOthers(
 /** Throws CliError if the cluster would lose its quorum while the member `turn` restarts. */
 export function checkMajority(view: ClusterView, turn: MemberView): void {
   const voters = votersOf(view).length;
-  if (turn.member.isLearner || voters - 1 >= quorumSize(voters)) return;
+  if (turn.member.isLearner || voters - 1 >= othersNeeded(voters, "stop")) return;
   throw new CliError(
     `with ${voters} ${voters === 1 ? "voter" : "voters"} the cluster loses quorum while one restarts, ` +
       "and the service stops; restart by hand, or add members first",

@@ -56,7 +56,7 @@ export class RollingRestart {
     const restarted: string[] = [];
     let hasMoved = false;
     for (;;) {
-      const { view, done, turn } = await this.#next(notes);
+      const { view, turns, done, turn } = await this.#next(notes);
       if (restarted.length === 0) {
         for (const one of done)
           if (one.id !== notes.current) tell(io, `-  ${one.name}: already done`);
@@ -69,7 +69,7 @@ export class RollingRestart {
       }
       const isDone = done.includes(turn);
       if (turn === view.leader && !isDone) {
-        await moveLeadership(this.#options, view, (one) => done.includes(one));
+        await moveLeadership(this.#options, view, turns);
         hasMoved = true;
         continue;
       }
@@ -98,7 +98,7 @@ export class RollingRestart {
       const turn = unfinished(view, notes) ?? turns[0];
       const why = problemOfOthers(view, turn?.id === notes.current ? turn : undefined);
       if (turn !== undefined && why !== undefined) return { is: "waiting", why };
-      return { is: "done", value: { view, done, turn } };
+      return { is: "done", value: { view, turns, done, turn } };
     });
   }
 

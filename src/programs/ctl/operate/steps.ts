@@ -1,5 +1,5 @@
 /** What replacing and restarting members have in common. */
-import { PRIORITY_DEFAULT } from "#base";
+import { chooseSuccessor } from "#base";
 import { object, parseAs, string } from "#schema";
 import { type Client, isRefusal } from "#client";
 import type { Context } from "../context.ts";
@@ -83,24 +83,22 @@ export function tell(io: CliIo, line: string): void {
 }
 
 /**
- * Transfers leadership to a healthy voter, chosen by `isPreferred`, priority and least lag, and to
- * priority 0 last. Waits until all responding voters follow a new leader. Throws CliError if there
- * is no candidate. If priorities differ, the new leader is held until `releaseLeadership`.
+ * Transfers leadership to a healthy voter, and waits until all responding voters follow a new
+ * leader. Throws CliError if there is no candidate. If priorities differ, the new leader is held
+ * until `releaseLeadership`.
  */
 export async function moveLeadership(
   operation: Operation,
   view: ClusterView,
-  isPreferred: (member: MemberView) => boolean,
+  restartsDue: readonly MemberView[] = [],
 ): Promise<void> {
   const { leader } = view;
   const candidates = votersOf(view).filter((one) => one !== leader && isServing(view, one));
-  const target = candidates.sort(
-    (a, b) =>
-      Number(a.priority === 0) - Number(b.priority === 0) ||
-      Number(isPreferred(b)) - Number(isPreferred(a)) ||
-      (b.priority ?? PRIORITY_DEFAULT) - (a.priority ?? PRIORITY_DEFAULT) ||
-      lagOf(view, a) - lagOf(view, b),
-  )[0];
+  const target = chooseSuccessor(candidates, (one) => ({
+    priority: one.priority,
+    isRestartDue: restartsDue.includes(one),
+    lag: lagOf(view, one),
+  }));
   if (leader === undefined || target === undefined) {
     throw new CliError("cannot transfer leadership: no other voting member responds");
   }
