@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { MalformedError } from "#base";
 import { decodeRaftRequest, encodeRaftRequest, marshalRaftRequest } from "./internal-raft.ts";
 import { marshal } from "./marshal.ts";
-import type { RaftOperation } from "./messages.ts";
+import type { RaftOperation } from "./operations.ts";
 import {
   decodeConfChange,
   decodeEntry,

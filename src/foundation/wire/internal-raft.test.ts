@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeRaftRequest, marshalRaftRequest } from "./internal-raft.ts";
-import type { RaftOperation } from "./messages.ts";
+import type { RaftOperation } from "./operations.ts";
 
 const header = { memberPrefix: 1, sequence: 2, username: "", authRevision: 0 };
 

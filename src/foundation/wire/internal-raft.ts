@@ -55,10 +55,9 @@ import {
   type MemberAttributes,
   type PutRequest,
   type QuotaAction,
-  type RaftOperation,
-  type RaftRequest,
   type RaftRequestHeader,
 } from "./messages.ts";
+import type { RaftOperation, RaftRequest } from "./operations.ts";
 import { QuotaSetRequestSchema } from "./quota-schemas.ts";
 import { decodeQuota, quotaMessageOf } from "./quota.ts";
 import { emptyTxnRequest, encodeTxnRequest, readTxnRequest } from "./txn.ts";

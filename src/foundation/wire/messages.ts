@@ -8,7 +8,6 @@
  * An `EncodedKeyValue` is a marshalled mvccpb.KeyValue. The store encodes a pair once, when it is
  * written; reads, watch events and snapshots pass the bytes on as they are.
  */
-import type { AuthRequest } from "./auth-operations.ts";
 import type { Key } from "#base";
 import type { StateDigest } from "./state-digest.ts";
 
@@ -214,40 +213,6 @@ export interface RaftRequestHeader {
   authRevision: number;
 }
 
-/** The operations of InternalRaftRequest that Holdfast knows. */
-export type RaftOperation =
-  | { kind: "put"; put: PutRequest }
-  | { kind: "deleteRange"; deleteRange: DeleteRangeRequest }
-  | { kind: "txn"; txn: TxnRequest }
-  | { kind: "range"; range: RangeRequest }
-  | { kind: "compaction"; compaction: CompactionRequest }
-  | { kind: "leaseGrant"; leaseGrant: LeaseGrantRequest }
-  | { kind: "leaseRevoke"; leaseRevoke: LeaseRevokeRequest }
-  | { kind: "leaseCheckpoint"; checkpoints: LeaseCheckpoint[] }
-  | { kind: "alarm"; alarm: AlarmRequest }
-  /** `incarnation` (Holdfast only) is 16 random hex digits identifying the cluster's bootstrap. */
-  | { kind: "clusterVersionSet"; version: string; incarnation?: string }
-  /** `fleet` is the fleet agents' record, in a field that etcd and Holdfast 0.1 skip. */
-  | {
-      kind: "memberAttributesSet";
-      memberId: bigint;
-      attributes: MemberAttributes;
-      fleet?: string;
-      features?: string;
-      /** The record of leader priorities, which etcd and releases up to 0.2 skip. */
-      priorities?: string;
-      /** Identifies the member's --initial-cluster-token. */
-      tokenId?: string;
-    }
-  | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
-  | { kind: "auth"; auth: AuthRequest }
-  | { kind: "quota"; action: QuotaAction; quota: QuotaSpec }
-  | { kind: "v2"; request: V2Request }
-  /** A v2 request written by an etcd member. Ignored, because etcd's v2 store is not imported. */
-  | { kind: "v2FromEtcd"; isWrite: boolean }
-  /** An operation that this version does not know; see apply/decode-entry.ts. */
-  | { kind: "unknown"; tag: number };
-
 /** "count": count the next of the keys that a prefix had before its quota was set. */
 export type QuotaAction = "set" | "delete" | "count";
 
@@ -278,11 +243,6 @@ export interface V2Request {
   recursive: boolean;
   refresh: boolean;
   timeMs: number;
-}
-
-export interface RaftRequest {
-  header: RaftRequestHeader;
-  operation: RaftOperation;
 }
 
 export const EntryType = { NORMAL: 0, CONF_CHANGE: 1, CONF_CHANGE_V2: 2 } as const;

@@ -6,7 +6,8 @@
  * the user, and tells our entries from those that an etcd member wrote.
  */
 import { type ByteReader, type ByteWriter, type Key, MalformedError } from "#base";
-import type { RaftOperation, V2Request } from "./messages.ts";
+import type { V2Request } from "./messages.ts";
+import type { RaftOperation } from "./operations.ts";
 
 const VERSION_PATH = "/0/version";
 const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;

@@ -1,0 +1,42 @@
+/** The kinds of log entry. */
+import type { AuthRequest } from "./auth-operations.ts";
+import type * as M from "./messages.ts";
+
+/** The operations of InternalRaftRequest that Holdfast knows. */
+export type RaftOperation =
+  | { kind: "put"; put: M.PutRequest }
+  | { kind: "deleteRange"; deleteRange: M.DeleteRangeRequest }
+  | { kind: "txn"; txn: M.TxnRequest }
+  | { kind: "range"; range: M.RangeRequest }
+  | { kind: "compaction"; compaction: M.CompactionRequest }
+  | { kind: "leaseGrant"; leaseGrant: M.LeaseGrantRequest }
+  | { kind: "leaseRevoke"; leaseRevoke: M.LeaseRevokeRequest }
+  | { kind: "leaseCheckpoint"; checkpoints: M.LeaseCheckpoint[] }
+  | { kind: "alarm"; alarm: M.AlarmRequest }
+  /** `incarnation` (Holdfast only) is 16 random hex digits identifying the cluster's bootstrap. */
+  | { kind: "clusterVersionSet"; version: string; incarnation?: string }
+  /** `fleet` is the fleet agents' record, in a field that etcd and Holdfast 0.1 skip. */
+  | {
+      kind: "memberAttributesSet";
+      memberId: bigint;
+      attributes: M.MemberAttributes;
+      fleet?: string;
+      features?: string;
+      /** The record of leader priorities, which etcd and releases up to 0.2 skip. */
+      priorities?: string;
+      /** Identifies the member's --initial-cluster-token. */
+      tokenId?: string;
+    }
+  | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
+  | { kind: "auth"; auth: AuthRequest }
+  | { kind: "quota"; action: M.QuotaAction; quota: M.QuotaSpec }
+  | { kind: "v2"; request: M.V2Request }
+  /** A v2 request written by an etcd member. Ignored, because etcd's v2 store is not imported. */
+  | { kind: "v2FromEtcd"; isWrite: boolean }
+  /** An operation that this version does not know; see apply/decode-entry.ts. */
+  | { kind: "unknown"; tag: number };
+
+export interface RaftRequest {
+  header: M.RaftRequestHeader;
+  operation: RaftOperation;
+}
