@@ -20,7 +20,7 @@ import {
   UserAddOptionsSchema,
 } from "./auth-schemas.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
-import { message, type MessageShape, type Schema } from "./schema.ts";
+import { type EntryCodec, message, type MessageShape, type Schema } from "./schema.ts";
 
 export const AuthUserRowSchema = message("authpb.User", {
   name: [1, "string"],
@@ -71,14 +71,16 @@ const TYPE_OF_FIELD: ReadonlyMap<number, AuthRequestType> = new Map(
   Object.entries(REQUESTS).map(([type, [field]]) => [field, type as AuthRequestType]),
 );
 
-export function authRequestField(type: AuthRequestType): number {
-  return REQUESTS[type][0];
-}
+export type AuthOperation = { kind: "auth"; auth: AuthRequest };
 
-/** Undefined when the field of InternalRaftRequest is not an auth request. */
-export function authRequestTypeOf(field: number): AuthRequestType | undefined {
-  return TYPE_OF_FIELD.get(field);
-}
+export const AUTH_CODEC: EntryCodec<AuthOperation> = {
+  fields: [...TYPE_OF_FIELD.keys()],
+  encode: ({ auth }) => [REQUESTS[auth.type][0], encodeAuthRequest(auth)],
+  decode: (field, bytes) => ({
+    kind: "auth",
+    auth: decodeAuthRequest(TYPE_OF_FIELD.get(field) as AuthRequestType, bytes),
+  }),
+};
 
 export function encodeAuthRequest(request: AuthRequest): Buffer {
   const schema: Schema = REQUESTS[request.type][1];

@@ -66,7 +66,7 @@ export {
 export { emptyV2Request } from "./v2-request.ts";
 export { marshal } from "./marshal.ts";
 export * from "./messages.ts";
-export type * from "./operations.ts";
+export type { OperationOf, RaftOperation, RaftRequest } from "./operations.ts";
 export { decodeQuota, EMPTY_QUOTA, type QuotaMessage, quotaMessageOf } from "./quota.ts";
 export {
   decodeConfChange,

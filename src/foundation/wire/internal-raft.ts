@@ -15,13 +15,6 @@ import {
   isHiddenFromEtcd,
   readAlarmRequest,
 } from "./alarm.ts";
-import {
-  authRequestField,
-  authRequestTypeOf,
-  decodeAuthRequest,
-  encodeAuthRequest,
-} from "./auth-operations.ts";
-import { encodeMessage } from "./cold.ts";
 import { fieldBig, fieldBool, fieldUint, fieldUtf8 } from "./fields.ts";
 import {
   emptyDeleteRangeRequest,
@@ -54,12 +47,15 @@ import {
   EntryType,
   type MemberAttributes,
   type PutRequest,
-  type QuotaAction,
   type RaftRequestHeader,
 } from "./messages.ts";
-import type { RaftOperation, RaftRequest } from "./operations.ts";
-import { QuotaSetRequestSchema } from "./quota-schemas.ts";
-import { decodeQuota, quotaMessageOf } from "./quota.ts";
+import {
+  type CodecOperation,
+  CODECS,
+  type OperationOf,
+  type RaftOperation,
+  type RaftRequest,
+} from "./operations.ts";
 import { emptyTxnRequest, encodeTxnRequest, readTxnRequest } from "./txn.ts";
 import { encodeV2Request, isV2Request, readV2Request } from "./v2-request.ts";
 
@@ -73,8 +69,6 @@ const HEADER_FIELD = 100;
 /** Field numbers for alarm requests that etcd and releases before 0.3.0 must skip. */
 const OPTIONAL_ALARM_FIELD = 2004;
 const REWRITTEN_ALARM_FIELD = 2005;
-/** Field numbers of the quota operations, which only Holdfast 0.3.0 and later can apply. */
-const QUOTA_FIELD_OF = { set: 2010, delete: 2011, count: 2012 } as const;
 
 /** Field numbers of the operations. */
 const FIELD_OF = {
@@ -98,6 +92,10 @@ const FIELD_OF = {
  */
 const OPERATION_FIELDS: ReadonlySet<number> = new Set(Object.values(FIELD_OF));
 
+const CODEC_OF_FIELD = new Map(
+  Object.values(CODECS).flatMap((codec) => codec.fields.map((field) => [field, codec] as const)),
+);
+
 /** The bytes of an entry's data; owned by the caller. */
 export function marshalRaftRequest(request: RaftRequest): Buffer {
   return marshal(encodeRaftRequest, request);
@@ -117,6 +115,13 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     return;
   }
   assert(operation.kind !== "v2FromEtcd", "only etcd may write v2FromEtcd entries");
+  if (hasCodec(operation)) {
+    const [field, message] = CODECS[operation.kind].encode(operation);
+    encodeHeaderField(writer, request.header);
+    writer.uint(field * 8 + 2);
+    writer.bytes(message);
+    return;
+  }
   if (operation.kind === "alarm" && raisesHiddenAlarm(operation.alarm)) hideFromEtcd(writer);
   const field = fieldOf(operation);
   if (field > HEADER_FIELD) encodeHeaderField(writer, request.header);
@@ -127,6 +132,10 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     writer.endMessage(mark);
   }
   if (field <= HEADER_FIELD) encodeHeaderField(writer, request.header);
+}
+
+function hasCodec(operation: RaftOperation): operation is CodecOperation {
+  return operation.kind in CODECS;
 }
 
 function raisesHiddenAlarm(request: AlarmRequest): boolean {
@@ -184,12 +193,10 @@ function firstAlarmIn(data: Buffer): AlarmRequest | undefined {
   }
 }
 
-/** The operations that are a field of InternalRaftRequest. */
-type V3Operation = Exclude<RaftOperation, { kind: "v2" | "v2FromEtcd" }>;
+/** The fields of InternalRaftRequest that this file encodes itself. */
+type V3Operation = OperationOf<keyof typeof FIELD_OF | "unknown">;
 
 function fieldOf(operation: V3Operation): number {
-  if (operation.kind === "auth") return authRequestField(operation.auth.type);
-  if (operation.kind === "quota") return QUOTA_FIELD_OF[operation.action];
   if (operation.kind === "alarm" && operation.alarm.isOptional) return OPTIONAL_ALARM_FIELD;
   return operation.kind === "unknown" ? operation.tag : FIELD_OF[operation.kind];
 }
@@ -258,12 +265,6 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
     case "downgradeInfoSet":
       fieldBool(writer, 8, operation.enabled); // Field 1: enabled
       fieldUtf8(writer, 18, operation.version); // Field 2: ver
-      return;
-    case "auth":
-      writer.raw(encodeAuthRequest(operation.auth));
-      return;
-    case "quota":
-      writer.raw(encodeMessage(QuotaSetRequestSchema, quotaMessageOf(operation.quota)));
       return;
     case "unknown":
       return;
@@ -421,19 +422,9 @@ function readOperation(reader: ByteReader, field: number, before: RaftOperation)
       if (field === OPTIONAL_ALARM_FIELD) alarm.isOptional = true;
       return { kind: "alarm", alarm };
     }
-    case QUOTA_FIELD_OF.set:
-      return readQuotaOperation(reader, "set");
-    case QUOTA_FIELD_OF.delete:
-      return readQuotaOperation(reader, "delete");
-    case QUOTA_FIELD_OF.count:
-      return readQuotaOperation(reader, "count");
     default:
       return readRareOperation(reader, field, before);
   }
-}
-
-function readQuotaOperation({ buffer, pos, end }: ByteReader, action: QuotaAction): RaftOperation {
-  return { kind: "quota", action, quota: decodeQuota(buffer.subarray(pos, end)) };
 }
 
 /** The fields that `readOperation` does not read itself. */
@@ -475,13 +466,13 @@ function readRareOperation(
       return { kind: "leaseCheckpoint", checkpoints };
     }
     case FIELD_OF.clusterVersionSet: {
-      const set: RaftOperation & { kind: "clusterVersionSet" } =
+      const set: OperationOf<"clusterVersionSet"> =
         before.kind === "clusterVersionSet" ? before : { kind: "clusterVersionSet", version: "" };
       readClusterVersionSet(reader, set);
       return set;
     }
     case FIELD_OF.memberAttributesSet: {
-      const set: RaftOperation & { kind: "memberAttributesSet" } =
+      const set: OperationOf<"memberAttributesSet"> =
         before.kind === "memberAttributesSet"
           ? before
           : {
@@ -493,7 +484,7 @@ function readRareOperation(
       return set;
     }
     case FIELD_OF.downgradeInfoSet: {
-      const set: RaftOperation & { kind: "downgradeInfoSet" } =
+      const set: OperationOf<"downgradeInfoSet"> =
         before.kind === "downgradeInfoSet"
           ? before
           : { kind: "downgradeInfoSet", enabled: false, version: "" };
@@ -503,22 +494,11 @@ function readRareOperation(
     default:
       // Does not compile while an operation in FIELD_OF has no case.
       rare satisfies never;
-      return readAuthOrUnknown(reader, field, before);
+      return (
+        CODEC_OF_FIELD.get(field)?.decode(field, reader.buffer.subarray(reader.pos, reader.end)) ??
+        (before.kind === "unknown" ? { kind: "unknown", tag: field } : before)
+      );
   }
-}
-
-function readAuthOrUnknown(
-  reader: ByteReader,
-  field: number,
-  before: RaftOperation,
-): RaftOperation {
-  const type = authRequestTypeOf(field);
-  if (type === undefined)
-    return before.kind === "unknown" ? { kind: "unknown", tag: field } : before;
-  return {
-    kind: "auth",
-    auth: decodeAuthRequest(type, reader.buffer.subarray(reader.pos, reader.end)),
-  };
 }
 
 function readClusterVersionSet(
@@ -547,7 +527,7 @@ function readDowngradeInfoSet(
 
 function readMemberAttributesSet(
   reader: ByteReader,
-  set: RaftOperation & { kind: "memberAttributesSet" },
+  set: OperationOf<"memberAttributesSet">,
 ): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();

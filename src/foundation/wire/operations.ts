@@ -1,6 +1,16 @@
 /** The kinds of log entry. */
-import type { AuthRequest } from "./auth-operations.ts";
+import { AUTH_CODEC, type AuthOperation } from "./auth-operations.ts";
 import type * as M from "./messages.ts";
+import { QUOTA_CODEC, type QuotaOperation } from "./quota.ts";
+import type { EntryCodec } from "./schema.ts";
+
+/** The kinds of entry that bring their own codec. A new kind goes here and into `CODECS`. */
+export type CodecOperation = AuthOperation | QuotaOperation;
+
+export const CODECS: Readonly<Record<CodecOperation["kind"], EntryCodec<CodecOperation>>> = {
+  auth: AUTH_CODEC,
+  quota: QUOTA_CODEC,
+};
 
 /** The operations of InternalRaftRequest that Holdfast knows. */
 export type RaftOperation =
@@ -28,13 +38,14 @@ export type RaftOperation =
       tokenId?: string;
     }
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
-  | { kind: "auth"; auth: AuthRequest }
-  | { kind: "quota"; action: M.QuotaAction; quota: M.QuotaSpec }
+  | CodecOperation
   | { kind: "v2"; request: M.V2Request }
   /** A v2 request written by an etcd member. Ignored, because etcd's v2 store is not imported. */
   | { kind: "v2FromEtcd"; isWrite: boolean }
   /** An operation that this version does not know; see apply/decode-entry.ts. */
   | { kind: "unknown"; tag: number };
+
+export type OperationOf<Kind> = Extract<RaftOperation, { kind: Kind }>;
 
 export interface RaftRequest {
   header: M.RaftRequestHeader;

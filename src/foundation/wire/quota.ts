@@ -1,9 +1,9 @@
 /** A quota's definition, as holdfastpb.QuotaSetRequest. Log entries hold the same message. */
 import { bytesFromLatin1, latin1FromBytes } from "#base";
-import { decodeMessage } from "./cold.ts";
-import type { QuotaSpec } from "./messages.ts";
+import { decodeMessage, encodeMessage } from "./cold.ts";
+import type { QuotaAction, QuotaSpec } from "./messages.ts";
 import { QuotaSetRequestSchema } from "./quota-schemas.ts";
-import type { MessageShape } from "./schema.ts";
+import type { EntryCodec, MessageShape } from "./schema.ts";
 
 export type QuotaMessage = MessageShape<typeof QuotaSetRequestSchema.fields>;
 
@@ -40,3 +40,19 @@ export function decodeQuota(bytes: Buffer): QuotaSpec {
     isWarnOnly: message.warnOnly,
   };
 }
+
+export type QuotaOperation = { kind: "quota"; action: QuotaAction; quota: QuotaSpec };
+
+const FIELD_OF = { set: 2010, delete: 2011, count: 2012 } as const;
+
+export const QUOTA_CODEC: EntryCodec<QuotaOperation> = {
+  fields: Object.values(FIELD_OF),
+  encode: ({ action, quota }) => [
+    FIELD_OF[action],
+    encodeMessage(QuotaSetRequestSchema, quotaMessageOf(quota)),
+  ],
+  decode(field, bytes) {
+    const action = field === FIELD_OF.set ? "set" : field === FIELD_OF.delete ? "delete" : "count";
+    return { kind: "quota", action, quota: decodeQuota(bytes) };
+  },
+};
