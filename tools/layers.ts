@@ -53,13 +53,14 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
   mvcc: { never: DATA_MODEL },
   watch: { uses: ["mvcc"], never: DATA_MODEL },
-  lease: { uses: ["mvcc"], never: DATA_MODEL },
-  auth: { never: DATA_MODEL },
-  v2store: { uses: ["auth"], never: DATA_MODEL },
-  alarm: { never: DATA_MODEL },
-  quotas: { uses: ["mvcc"], never: DATA_MODEL },
+  feature: { uses: ["mvcc"], never: DATA_MODEL },
+  lease: { uses: ["feature", "mvcc"], never: DATA_MODEL },
+  auth: { uses: ["feature"], never: DATA_MODEL },
+  v2store: { uses: ["auth", "feature"], never: DATA_MODEL },
+  alarm: { uses: ["feature"], never: DATA_MODEL },
+  quotas: { uses: ["feature", "mvcc"], never: DATA_MODEL },
   apply: {
-    uses: ["alarm", "auth", "lease", "mvcc", "quotas", "v2store"],
+    uses: ["alarm", "auth", "feature", "lease", "mvcc", "quotas", "v2store"],
     never: [...DATA_MODEL, "snapshot"],
   },
   datadir: {

@@ -1,8 +1,8 @@
 /** Turns records into lines, limits those of denials, and accounts for the lines that are lost. */
+import { clip, type Fields } from "#feature";
 import type { Clock, LineSink, Logger, Timer, Timers } from "#io";
 import { counter, gauge, type MetricSource } from "#prometheus";
 import { DenialBudget } from "./denial-budget.ts";
-import { clip, type Fields } from "./fields.ts";
 
 const TICK_MS = 1_000;
 const DENIAL_PERIOD_MS = 60_000;

@@ -5,6 +5,7 @@
 import { type Caller, parseBasicAuth } from "#auth";
 import { type Key, MalformedError } from "#base";
 import { Code, type EtcdError } from "#errors";
+import { clip, type Fields, keyField } from "#feature";
 import type { ServerCall, ServerStream } from "#grpc";
 import { type HttpHandler, type HttpRequest, identityOfPeer, type PeerInfo } from "#io";
 import type { ChangeObserver, Member } from "#member";
@@ -12,7 +13,7 @@ import { AuditLog, type AuditLogOptions } from "./audit-log.ts";
 import { deniedKey, type MethodAudit } from "./call-fields.ts";
 import { ChangeRecorder } from "./change-recorder.ts";
 import { isDenial } from "./denials.ts";
-import { clientFields, clip, type Fields, keyField } from "./fields.ts";
+import { clientFields } from "./fields.ts";
 
 /** After these, the request may or may not have taken effect. */
 const UNKNOWN: ReadonlySet<Code> = new Set([

@@ -3,10 +3,13 @@
  * is small. The services load this file even while the audit log is off.
  */
 import type { Key } from "#base";
+import { type Fields, idText, rangeFields } from "#feature";
 import type { RequestOp } from "#wire";
-import { type Fields, idText, rangeFields } from "./fields.ts";
 
-export { alarmFields, authFields, clip, type Fields, idText, peerUrlsField } from "./fields.ts";
+export { alarmFields } from "#alarm";
+export { authFields } from "#auth";
+export { clip, type Fields, idText } from "#feature";
+export { peerUrlsField } from "./fields.ts";
 
 const KEYS_MAX = 4;
 export const KEY_BYTES_MAX = 256;

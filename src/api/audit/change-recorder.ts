@@ -4,13 +4,14 @@
  */
 import { ROOT } from "#auth";
 import { IdTable } from "#base";
+import { clip, type Fields, idText } from "#feature";
 import type { PeerInfo } from "#io";
 import type { AppliedEntry, ChangeObserver, Member, MembershipEffect } from "#member";
 import type { RaftRequest } from "#wire";
 import type { AuditLog } from "./audit-log.ts";
 import { isDenial } from "./denials.ts";
 import { entryFields, failureOf } from "./entry-fields.ts";
-import { clientFields, clip, type Fields, idText, peerUrlsField } from "./fields.ts";
+import { clientFields, peerUrlsField } from "./fields.ts";
 
 /** Proposals that were lost are never applied. They are forgotten after this many later ones. */
 const PROPOSALS_KEPT = 50_000;

@@ -2,7 +2,7 @@
  * Limits the bytes that denials may add to the log in one period, for each client and in total, so
  * that a flood of them cannot rotate the history away. Denials beyond that are only counted.
  */
-import type { Fields } from "./fields.ts";
+import type { Fields } from "#feature";
 
 /** The clients that a summary names. */
 const NAMED_CLIENTS_MAX = 20;

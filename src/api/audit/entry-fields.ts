@@ -1,19 +1,14 @@
 /** Describes what an applied log entry changed. */
+import { alarmFields } from "#alarm";
 import { operationsOn } from "#apply";
+import { authFields } from "#auth";
 import type { Key } from "#base";
 import { EtcdError } from "#errors";
+import { type Fields, idText, keyField, rangeFields } from "#feature";
 import type { AppliedEntry } from "#member";
+import { quotaFields } from "#quotas";
 import { V2Failure } from "#v2store";
 import { AlarmAction, type PutRequest, type RequestOp, type V2Request } from "#wire";
-import {
-  alarmFields,
-  authFields,
-  type Fields,
-  idText,
-  keyField,
-  quotaFields,
-  rangeFields,
-} from "./fields.ts";
 
 /** Limits on the keys that are listed for a range delete or a lease. The rest are only counted. */
 const DELETED_KEYS_MAX = 1_000;

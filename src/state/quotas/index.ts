@@ -4,3 +4,4 @@ export { deleteQuotas, isQuotaDefinitionRow, readQuotas, restartCounts } from ".
 export { type QuotaReader, QuotaTable } from "./table.ts";
 export type { Tally } from "./tally.ts";
 export type * from "./types.ts";
+export { quotaFields } from "./feature.ts";

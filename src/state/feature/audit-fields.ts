@@ -1,0 +1,40 @@
+/** Fields for the audit log. Each is picked by name, so that no value or password gets in. */
+import { bytesFromLatin1, type Key } from "#base";
+
+/** Part of a line. Undefined fields are left out. */
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** The longest name, address or error in a line, in characters. */
+const TEXT_MAX = 256;
+const PRINTABLE_ASCII = /^[ -~]*$/;
+const UNPRINTABLE = /[\p{Cc}\u2028\u2029]/u;
+
+/** `{key}` for printable UTF-8, and otherwise `{keyBase64}`. Either gives the exact bytes back. */
+export function keyField(name: string, key: Key): Fields {
+  // A range that ends at "\0" is open-ended, which is common enough to be kept readable.
+  if (PRINTABLE_ASCII.test(key) || key === "\0") return { [name]: key };
+  const bytes = bytesFromLatin1(key);
+  const text = bytes.toString();
+  const isText = !UNPRINTABLE.test(text) && Buffer.from(text).equals(bytes);
+  return isText ? { [name]: text } : { [`${name}Base64`]: bytes.toString("base64") };
+}
+
+/** One key or range. Longer keys than `bytesMax` are cut, and marked as `truncated`. */
+export function rangeFields(key: Key, rangeEnd: Key, bytesMax = Number.POSITIVE_INFINITY): Fields {
+  return {
+    ...keyField("key", key.slice(0, bytesMax)),
+    ...(rangeEnd === "" ? undefined : keyField("rangeEnd", rangeEnd.slice(0, bytesMax))),
+    truncated: Math.max(key.length, rangeEnd.length) > bytesMax || undefined,
+  };
+}
+
+/** Text from a client, cut to a bounded length. Undefined if it is empty. */
+export function clip(text: string | undefined): string | undefined {
+  if (text === undefined || text === "") return undefined;
+  return text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX).toWellFormed()}...` : text;
+}
+
+/** In hex, as `ctl` shows member and lease IDs. Undefined for 0. */
+export function idText(id: bigint): string | undefined {
+  return id === 0n ? undefined : id.toString(16);
+}
