@@ -29,7 +29,7 @@ import { MemoryGuard } from "../features/memory/memory-guard.ts";
 import { PeerSide } from "./peer-side.ts";
 import { Priorities } from "../features/priority/priorities.ts";
 import { PriorityTransfers } from "../features/priority/priority-transfers.ts";
-import { QuotaFence } from "../features/quotas/quota-fence.ts";
+import { QuotaFence } from "./cluster/feature-fence.ts";
 import { QuotaService } from "../features/quotas/quota-service.ts";
 import { MemberRepair } from "../features/repair/member-repair.ts";
 import { Replacements } from "../features/repair/replacements.ts";

@@ -8,11 +8,11 @@
 import { formatId } from "#datadir";
 import type { Clock, Logger, Timers } from "#io";
 import { type Message, MessageType } from "#wire";
-import type { Features } from "../../core/cluster/features.ts";
-import { BLOCKED_REPEAT_MS } from "../../core/common/limits.ts";
-import type { RaftStorage } from "../../core/log/raft-storage.ts";
-import type { Driver } from "../../core/replication/driver.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { Features } from "./features.ts";
+import { BLOCKED_REPEAT_MS } from "../common/limits.ts";
+import type { RaftStorage } from "../log/raft-storage.ts";
+import type { Driver } from "../replication/driver.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 
 export interface QuotaFenceOptions {
   readonly state: CurrentState<"machine">;
