@@ -11,11 +11,7 @@
 import {
   type AppliedPoint,
   type Backend,
-  CLUSTER_FEATURES,
-  CLUSTER_FLEET,
   CLUSTER_ORIGIN,
-  CLUSTER_PRIORITIES,
-  CLUSTER_TOKENS,
   type Compression,
   META_DIGEST,
   type ReadView,
@@ -27,19 +23,13 @@ import {
   type VerifiedSlice,
 } from "#backend";
 import { type Wait, xxh32 } from "#base";
-import { decodeStateDigest, encodeStateDigest, optionalAlarmIn } from "#wire";
+import { decodeStateDigest, encodeStateDigest, optionalAlarmIn, RECORDS } from "#wire";
 import { EffectLog } from "./effect-log.ts";
 import { StateChain } from "./state-chain.ts";
 
 const SCRUB_PROGRESS = "finishedCompactRev";
 /** Rows of table `cluster` that members of earlier releases do not write. */
-const OPTIONAL_ROWS = [
-  CLUSTER_FEATURES,
-  CLUSTER_FLEET,
-  CLUSTER_ORIGIN,
-  CLUSTER_PRIORITIES,
-  CLUSTER_TOKENS,
-];
+const OPTIONAL_ROWS = [CLUSTER_ORIGIN, ...Object.values(RECORDS).map(({ key }) => key)];
 
 /** A seed per table, so that equal rows in different tables have different checksums. */
 const SEEDS = new Map<Table, number>(

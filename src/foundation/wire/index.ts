@@ -63,6 +63,7 @@ export {
   encodeLeaseRevokeRequest,
   encodeLeaseRevokeResponse,
 } from "./lease.ts";
+export { RECORD_NAMES, type RecordName, RECORDS, revisionOfRecord } from "./records.ts";
 export { emptyV2Request } from "./v2-request.ts";
 export { marshal } from "./marshal.ts";
 export * from "./messages.ts";

@@ -45,7 +45,6 @@ import {
   AlarmType,
   type Entry,
   EntryType,
-  type MemberAttributes,
   type PutRequest,
   type RaftRequestHeader,
 } from "./messages.ts";
@@ -56,15 +55,12 @@ import {
   type RaftOperation,
   type RaftRequest,
 } from "./operations.ts";
+import { RECORD_NAMES, RECORDS } from "./records.ts";
 import { emptyTxnRequest, encodeTxnRequest, readTxnRequest } from "./txn.ts";
 import { encodeV2Request, isV2Request, readV2Request } from "./v2-request.ts";
 
 const TWO_32 = 0x1_0000_0000;
 const INCARNATION_TAG = 100 * 8 + 2;
-const FLEET_TAG = 101 * 8 + 2;
-const FEATURES_TAG = 102 * 8 + 2;
-const PRIORITIES_TAG = 103 * 8 + 2;
-const TOKEN_ID_TAG = 110 * 8 + 2;
 const HEADER_FIELD = 100;
 /** Field numbers for alarm requests that etcd and releases before 0.3.0 must skip. */
 const OPTIONAL_ALARM_FIELD = 2004;
@@ -244,23 +240,7 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
       writer.utf8(operation.incarnation);
       return;
     case "memberAttributesSet":
-      encodeMemberAttributesSet(writer, operation.memberId, operation.attributes);
-      if (operation.fleet !== undefined) {
-        writer.uint(FLEET_TAG); // Field 101, a Holdfast extension
-        writer.utf8(operation.fleet);
-      }
-      if (operation.features !== undefined) {
-        writer.uint(FEATURES_TAG); // Field 102, a Holdfast extension
-        writer.utf8(operation.features);
-      }
-      if (operation.priorities !== undefined) {
-        writer.uint(PRIORITIES_TAG); // Field 103, a Holdfast extension
-        writer.utf8(operation.priorities);
-      }
-      if (operation.tokenId !== undefined) {
-        writer.uint(TOKEN_ID_TAG); // Field 110, a Holdfast extension
-        writer.utf8(operation.tokenId);
-      }
+      encodeMemberAttributesSet(writer, operation);
       return;
     case "downgradeInfoSet":
       fieldBool(writer, 8, operation.enabled); // Field 1: enabled
@@ -273,9 +253,9 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
 
 function encodeMemberAttributesSet(
   writer: ByteWriter,
-  memberId: bigint,
-  attributes: MemberAttributes,
+  set: OperationOf<"memberAttributesSet">,
 ): void {
+  const { memberId, attributes } = set;
   fieldBig(writer, 8, memberId); // Field 1: member_ID
   writer.byte(18); // Field 2: member_attributes
   const mark = writer.beginMessage();
@@ -285,6 +265,11 @@ function encodeMemberAttributesSet(
     writer.utf8(url);
   }
   writer.endMessage(mark);
+  for (const name of RECORD_NAMES) {
+    if (set[name] === undefined) continue;
+    writer.uint(RECORDS[name].field * 8 + 2);
+    writer.utf8(set[name]);
+  }
 }
 
 function encodeId(writer: ByteWriter, header: RaftRequestHeader): void {
@@ -533,14 +518,6 @@ function readMemberAttributesSet(
     const tag = reader.tag();
     if (tag === 8) {
       set.memberId = reader.bigUint();
-    } else if (tag === FLEET_TAG) {
-      set.fleet = reader.utf8();
-    } else if (tag === FEATURES_TAG) {
-      set.features = reader.utf8();
-    } else if (tag === PRIORITIES_TAG) {
-      set.priorities = reader.utf8();
-    } else if (tag === TOKEN_ID_TAG) {
-      set.tokenId = reader.utf8();
     } else if (tag === 18) {
       const outer = reader.enter();
       while (reader.pos < reader.end) {
@@ -551,7 +528,9 @@ function readMemberAttributesSet(
       }
       reader.leave(outer);
     } else {
-      reader.skip(tag);
+      const name = RECORD_NAMES.find((one) => RECORDS[one].field * 8 + 2 === tag);
+      if (name === undefined) reader.skip(tag);
+      else set[name] = reader.utf8();
     }
   }
 }

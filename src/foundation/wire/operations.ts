@@ -2,6 +2,7 @@
 import { AUTH_CODEC, type AuthOperation } from "./auth-operations.ts";
 import type * as M from "./messages.ts";
 import { QUOTA_CODEC, type QuotaOperation } from "./quota.ts";
+import type { RecordName } from "./records.ts";
 import type { EntryCodec } from "./schema.ts";
 
 /** The kinds of entry that bring their own codec. A new kind goes here and into `CODECS`. */
@@ -11,6 +12,8 @@ export const CODECS: Readonly<Record<CodecOperation["kind"], EntryCodec<CodecOpe
   auth: AUTH_CODEC,
   quota: QUOTA_CODEC,
 };
+
+type Records = Partial<Record<RecordName, string>>;
 
 /** The operations of InternalRaftRequest that Holdfast knows. */
 export type RaftOperation =
@@ -25,18 +28,7 @@ export type RaftOperation =
   | { kind: "alarm"; alarm: M.AlarmRequest }
   /** `incarnation` (Holdfast only) is 16 random hex digits identifying the cluster's bootstrap. */
   | { kind: "clusterVersionSet"; version: string; incarnation?: string }
-  /** `fleet` is the fleet agents' record, in a field that etcd and Holdfast 0.1 skip. */
-  | {
-      kind: "memberAttributesSet";
-      memberId: bigint;
-      attributes: M.MemberAttributes;
-      fleet?: string;
-      features?: string;
-      /** The record of leader priorities, which etcd and releases up to 0.2 skip. */
-      priorities?: string;
-      /** Identifies the member's --initial-cluster-token. */
-      tokenId?: string;
-    }
+  | ({ kind: "memberAttributesSet"; memberId: bigint; attributes: M.MemberAttributes } & Records)
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
   | CodecOperation
   | { kind: "v2"; request: M.V2Request }

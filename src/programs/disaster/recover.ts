@@ -23,13 +23,7 @@ import {
   encodeMemberRecord,
   META_CONF_STATE,
 } from "#apply";
-import {
-  type Backend,
-  CLUSTER_FLEET,
-  META_DIGEST,
-  openLmdbBackend,
-  openStoreReadOnly,
-} from "#backend";
+import { type Backend, META_DIGEST, openLmdbBackend, openStoreReadOnly } from "#backend";
 import {
   bumpRevision,
   copyCompat,
@@ -50,7 +44,7 @@ import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } fr
 import { CHECKPOINT_KEY } from "#mvcc";
 import type { Disk } from "#io";
 import { createWal, readWal, SEGMENT_BYTES } from "#wal";
-import { emptyConfState, encodeStateDigest } from "#wire";
+import { emptyConfState, encodeStateDigest, RECORDS } from "#wire";
 import { copyStore } from "./copy-store.ts";
 import { putMark } from "./mark.ts";
 import { pause, type Place } from "./survivor.ts";
@@ -228,7 +222,7 @@ async function makeSingleMemberCluster(
   const confState = { ...emptyConfState(), voters: [id] };
   backend.put("meta", META_CONF_STATE, encodeConfStateRow(confState));
   backend.delete("local", CHECKPOINT_KEY);
-  const fleet = backend.get("cluster", CLUSTER_FLEET)?.toString();
+  const fleet = backend.get("cluster", RECORDS.fleet.key)?.toString();
   const lost = {
     id: formatId(log.clusterId),
     incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
@@ -236,7 +230,7 @@ async function makeSingleMemberCluster(
   const at = new Date(systemClock.wallMs()).toISOString();
   backend.put(
     "cluster",
-    CLUSTER_FLEET,
+    RECORDS.fleet.key,
     Buffer.from(recordAfterDisaster(fleet, lost, { incarnation, at })),
   );
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));

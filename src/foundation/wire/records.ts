@@ -1,0 +1,56 @@
+/**
+ * Replicated records: small texts that travel in extra fields of a member attributes entry, and
+ * are stored as one row each of the table `cluster`. etcd and the releases that are older than a
+ * record skip its field. So a record needs no negotiation, and the state digest must leave it out,
+ * or a mixed cluster would appear to diverge.
+ */
+import { parseJsonObject } from "#base";
+
+export interface ReplicatedRecord {
+  /** Its field number in ClusterMemberAttrSetRequest. */
+  readonly field: number;
+  readonly key: Buffer;
+  /** The text to store when an entry carries `sent`, or undefined to leave the row as it is. */
+  readonly write: (sent: string, stored: string | undefined) => string | undefined;
+  /** Whether a cluster that is restored from a snapshot keeps it. */
+  readonly isRestored: boolean;
+}
+
+/** How many cluster tokens are kept. Beyond that, the least recently published is dropped. */
+const TOKENS_MAX = 16;
+
+/** In the order of their field numbers. */
+export const RECORDS = {
+  /** The JSON that `holdfast agent` processes share. */
+  fleet: { field: 101, key: Buffer.from("fleet"), write: replace, isRestored: false },
+  /** The leader's JSON record of the members' releases and of the features in use. */
+  features: { field: 102, key: Buffer.from("features"), write: replace, isRestored: false },
+  /** The JSON record of leader priorities. */
+  priorities: { field: 103, key: Buffer.from("priorities"), write: keepNewer, isRestored: false },
+  /** An entry carries the ID of one --initial-cluster-token. The row lists them, with commas. */
+  tokenId: { field: 110, key: Buffer.from("tokens"), write: addToken, isRestored: false },
+} satisfies Record<string, ReplicatedRecord>;
+
+export type RecordName = keyof typeof RECORDS;
+export const RECORD_NAMES = Object.keys(RECORDS) as readonly RecordName[];
+
+function replace(sent: string): string {
+  return sent;
+}
+
+/** Ignores a record whose writer had not seen the stored one. */
+function keepNewer(sent: string, stored: string | undefined): string | undefined {
+  return revisionOfRecord(sent) > revisionOfRecord(stored) ? sent : undefined;
+}
+
+/** The `revision` of a JSON record; 0 if there is no record, or if it has no valid revision. */
+export function revisionOfRecord(record: string | undefined): number {
+  const revision = record === undefined ? 0 : parseJsonObject(record)?.["revision"];
+  return Number.isSafeInteger(revision) ? (revision as number) : 0;
+}
+
+function addToken(sent: string, stored: string | undefined): string | undefined {
+  const known = stored?.split(",") ?? [];
+  if (!/^[0-9a-f]{1,16}$/.test(sent) || known.at(-1) === sent) return undefined;
+  return [...known.filter((id) => id !== sent), sent].slice(-TOKENS_MAX).join(",");
+}
