@@ -1,7 +1,48 @@
+/** Users, roles and the authentication switch as a stored feature. */
 import { latin1FromBytes } from "#base";
-import { clip, type Fields, rangeFields } from "#feature";
-import type { AuthRequest } from "#wire";
+import { clip, type Fields, rangeFields, type StoredFeature } from "#feature";
+import type { AuthRequest, OperationOf } from "#wire";
+import { applyAuthRequest, needsRoot } from "./changes.ts";
+import { readAuthMode, writeAuthMode } from "./enforcement.ts";
+import type { AuthStore } from "./store.ts";
 import { PermissionType } from "./types.ts";
+
+/** `index` is the entry's log index, which becomes part of a "simple" auth token. */
+export type AuthResult = { readonly kind: "auth"; readonly index: number };
+
+export const AUTH_FEATURE: StoredFeature<AuthStore, OperationOf<"auth">, AuthResult> = {
+  entries: {
+    kinds: ["auth"],
+    apply(store, { auth }, { index, caller, authorizer }) {
+      const denial = needsRoot(auth) ? authorizer.checkRoot(caller) : undefined;
+      return denial ?? applyAuthRequest(store, auth) ?? { kind: "auth", index };
+    },
+    cost: () => 0,
+    audit({ auth }) {
+      const name = auth.type.replace(/^./, (first) => first.toUpperCase());
+      const isSetting = auth.type === "enable" || auth.type === "disable";
+      const fields = authFields(auth);
+      return fields && { operation: isSetting ? `Auth${name}` : name, ...fields };
+    },
+    isKnownTo: () => true,
+  },
+  holdsData: (store) => store.userNames().length > 0 || store.roleNames().length > 0,
+  isRestored: (table) => table === "auth" || table === "authRoles" || table === "authUsers",
+  afterRestore(backend, { acceptsOpenAccess }) {
+    const mode = readAuthMode(backend);
+    if (mode !== "off" && acceptsOpenAccess) writeAuthMode(backend, "off");
+    else if (mode === "on") writeAuthMode(backend, "on");
+  },
+  beforeExport(backend) {
+    if (readAuthMode(backend) !== "suspended") return undefined;
+    return { warning: "authentication was suspended by a restore, and etcd will enforce it" };
+  },
+  afterEtcd(backend, source) {
+    // etcd enforced authentication, so keep it on even if it was suspended before an export.
+    if (source === "import" && readAuthMode(backend) !== "off") writeAuthMode(backend, "on");
+  },
+  downgrade: { isInUse: (store) => store.isUsed, fence: "permanent" },
+};
 
 const PERMISSIONS = Object.keys(PermissionType);
 

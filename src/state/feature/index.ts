@@ -1,1 +1,2 @@
 export * from "./audit-fields.ts";
+export type * from "./types.ts";
