@@ -174,6 +174,10 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
   "src/programs/server/embed.ts": "test/package.test.ts embeds a member",
   "src/programs/server/config/help.ts": "test/e2e/lifecycle.test.ts asks for it",
+  "src/state/alarm/feature.ts": "src/state/apply/machine.test.ts applies its entries",
+  "src/state/auth/feature.ts": "src/state/datadir/stored-features.test.ts applies its entries",
+  "src/state/lease/feature.ts": "src/state/apply/machine.test.ts applies its entries",
+  "src/state/v2store/feature.ts": "src/state/datadir/stored-features.test.ts applies its entries",
   "src/index.ts": "test/package.test.ts imports it from the installed package",
 };
 

@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-const recordOf = (node: ClusterNode) => node.running.parts.state.current.machine.featureRecord;
+const recordOf = (node: ClusterNode) =>
+  node.running.parts.state.current.machine.stored.features.text;
 
 function writeRecord(cluster: Cluster, node: ClusterNode, features: string) {
   const attributes = { name: node.host, clientUrls: [...node.clientUrls] };

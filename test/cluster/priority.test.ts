@@ -28,7 +28,8 @@ async function start(t: TestContext, flags: number[], more: Partial<ClusterOptio
   return { cluster, m1, m2, m3, leads, stays, set };
 }
 
-const recordOf = (node: ClusterNode) => node.running.parts.state.current.machine.priorityRecord;
+const recordOf = (node: ClusterNode) =>
+  node.running.parts.state.current.machine.stored.priorities.text;
 
 const statesOf = (node: ClusterNode) => node.running.priorityFindings().map(({ state }) => state);
 

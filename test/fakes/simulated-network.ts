@@ -5,10 +5,10 @@
  * arrival, so members share no objects. Links are keyed by host, so they outlive crashes. Snapshots
  * are sent in chunks and can break anywhere; the sender then resumes a few times.
  */
+import { PEER_FEATURES } from "#apply";
 import type { Prng } from "#base";
 import {
   type Digests,
-  PEER_FEATURES,
   type PeerHandler,
   type PeerNetwork,
   type PeerRelease,

@@ -1,23 +1,18 @@
 /** Describes what an applied log entry changed. */
-import { alarmFields } from "#alarm";
-import { operationsOn } from "#apply";
-import { authFields } from "#auth";
+import { FEATURE_OF_KIND, operationsOn } from "#apply";
 import type { Key } from "#base";
 import { EtcdError } from "#errors";
-import { type Fields, idText, keyField, rangeFields } from "#feature";
+import { type Fields, idText, keyField, type Line, rangeFields } from "#feature";
 import type { AppliedEntry } from "#member";
-import { quotaFields } from "#quotas";
 import { V2Failure } from "#v2store";
-import { AlarmAction, type PutRequest, type RequestOp, type V2Request } from "#wire";
+import type { PutRequest, RequestOp } from "#wire";
 
 /** Limits on the keys that are listed for a range delete or a lease. The rest are only counted. */
 const DELETED_KEYS_MAX = 1_000;
 const DELETED_BYTES_MAX = 128 * 1024;
 
-const V2_OPERATIONS = { PUT: "V2Put", POST: "V2Post", DELETE: "V2Delete" } as const;
-
 /** Undefined for the cluster's own bookkeeping, and for entries that only read. */
-export function entryFields(entry: AppliedEntry): (Fields & { operation: string }) | undefined {
+export function entryFields(entry: AppliedEntry): Line | undefined {
   const { operation } = entry.request;
   switch (operation.kind) {
     case "put":
@@ -32,33 +27,11 @@ export function entryFields(entry: AppliedEntry): (Fields & { operation: string 
     }
     case "compaction":
       return { operation: "Compact", compactRevision: operation.compaction.revision };
-    case "leaseGrant": {
-      const { id, ttlSeconds } = operation.leaseGrant;
-      return { operation: "LeaseGrant", lease: idText(id), ttl: ttlSeconds };
+    default: {
+      const result = entry.outcome instanceof EtcdError ? undefined : entry.outcome;
+      const feature = FEATURE_OF_KIND.get(operation.kind);
+      return feature?.entries.audit(operation, result, writeFields([], entry));
     }
-    case "leaseRevoke": {
-      const lease = idText(operation.leaseRevoke.id);
-      return { operation: "LeaseRevoke", lease, ...writeFields([], entry) };
-    }
-    case "alarm":
-      if (operation.alarm.action === AlarmAction.GET) return undefined;
-      return { operation: "Alarm", ...alarmFields(operation.alarm) };
-    case "auth": {
-      const { type } = operation.auth;
-      const name = type.replace(/^./, (first) => first.toUpperCase());
-      const isSetting = type === "enable" || type === "disable";
-      const fields = authFields(operation.auth);
-      return fields && { operation: isSetting ? `Auth${name}` : name, ...fields };
-    }
-    case "quota": {
-      if (operation.action === "count") return undefined;
-      const name = operation.action === "set" ? "QuotaSet" : "QuotaDelete";
-      return { operation: name, ...quotaFields(operation.quota) };
-    }
-    case "v2":
-      return v2Fields(operation.request, entry);
-    default:
-      return undefined;
   }
 }
 
@@ -97,24 +70,6 @@ function withinLimits<T extends { readonly key: Key }>(deleted: readonly T[]): r
     return at === DELETED_KEYS_MAX || bytes > DELETED_BYTES_MAX;
   });
   return end < 0 ? deleted : deleted.slice(0, end);
-}
-
-function v2Fields({ method, key, recursive }: V2Request, { outcome }: AppliedEntry) {
-  if (method === "SYNC") return undefined;
-  const result =
-    outcome instanceof EtcdError || outcome.kind !== "v2" ? undefined : outcome.outcome;
-  const event = result instanceof V2Failure ? undefined : result;
-  // The server chooses the key of a POST.
-  const changed = {
-    op: method === "DELETE" ? "delete" : "put",
-    ...keyField("key", event?.key ?? key),
-  };
-  return {
-    operation: V2_OPERATIONS[method],
-    keys: [changed],
-    recursive: recursive || undefined,
-    v2Index: event?.index,
-  };
 }
 
 /** Why the entry had no effect. The cause of a v2 failure is left out, since it quotes values. */

@@ -1,6 +1,7 @@
 /** State shared across the peer transport: options with their defaults, and common headers. */
+import { PEER_FEATURES } from "#apply";
 import { formatId } from "#datadir";
-import { type HttpHeaders, PEER_FEATURES } from "#io";
+import type { HttpHeaders } from "#io";
 import {
   DIAL_TIMEOUT_MS,
   REQUEST_TIMEOUT_BASE_MS,

@@ -1,10 +1,10 @@
 /** The peer transport, compatible with etcd's rafthttp. */
+import { PEER_FEATURES } from "#apply";
 import { afterCallback } from "#base";
 import { formatId } from "#datadir";
 import {
   type LeaseAnswer,
   type LostMember,
-  PEER_FEATURES,
   type PeerHash,
   type PeerMember,
   type PeerMetrics,

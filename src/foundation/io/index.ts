@@ -45,10 +45,8 @@ export type {
 export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
 export {
   isOldRelease,
-  PEER_FEATURES,
   parseOrigin,
   releaseText,
-  type PeerFeature,
   RUNS_ELSEWHERE,
 } from "./peers.ts";
 export type { CallMeter } from "./call-meter.ts";

@@ -50,10 +50,6 @@ export interface PeerMember {
   readonly staysLearner?: boolean;
 }
 
-/** Features that older releases lack, and that may be used only if every member supports them. */
-export const PEER_FEATURES = ["auth", "quota", "v2"] as const;
-export type PeerFeature = (typeof PEER_FEATURES)[number];
-
 /** What a member announces to its peers: its Holdfast version, features and zone. */
 export interface PeerRelease {
   /** The Holdfast version, such as "0.3.0"; empty for etcd. */

@@ -1,3 +1,3 @@
 export { isHiddenAlarmRow, openAlarms } from "./alarm-set.ts";
 export type * from "./types.ts";
-export { alarmFields } from "./feature.ts";
+export { ALARM_FEATURE, alarmFields, type AlarmResult } from "./feature.ts";

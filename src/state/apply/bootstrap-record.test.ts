@@ -30,15 +30,3 @@ test("BootstrapRecord: it is unknown whether a cluster started by an earlier rel
   record.enterTerm(5);
   assert.equal(record.origin, undefined);
 });
-
-test("BootstrapRecord: keeps the 16 most recent cluster tokens, and ignores malformed ones", () => {
-  const backend = new MemoryBackend();
-  const record = new BootstrapRecord(backend, () => false);
-  const ids = Array.from({ length: 16 }, (_, at) => at.toString(16));
-  for (const id of [...ids, "0", "ff", "a,b", ""]) record.addToken(id);
-  assert.deepEqual(new BootstrapRecord(backend, () => false).tokenIds, [
-    ...ids.slice(2),
-    "0",
-    "ff",
-  ]);
-});

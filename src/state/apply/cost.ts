@@ -2,11 +2,11 @@
  * Estimates the bytes that a request may add to the store, for the quota check and the NOSPACE
  * alarm (QU-03, MA-02), and whether it may be slow to apply. Pure, so all members agree.
  */
-import type { PutRequest, RaftOperation, RequestOp, TxnRequest, V2Request } from "#wire";
+import type { PutRequest, RaftOperation, RequestOp, TxnRequest } from "#wire";
+import { FEATURE_OF_KIND } from "./stored-features.ts";
 
 /** Bytes that a key-value pair takes beside key and value. */
 const PUT_OVERHEAD_BYTES = 256;
-const LEASE_BYTES = 64;
 
 export function costOfPut(put: PutRequest): number {
   return PUT_OVERHEAD_BYTES + put.key.length + put.value.length;
@@ -26,23 +26,14 @@ function costOfBranch(operations: readonly RequestOp[]): number {
   return cost;
 }
 
-/** The bytes that a v2 request may add to the store; 0 if it only deletes. */
-export function costOfV2({ method, key, value }: V2Request): number {
-  return method === "PUT" || method === "POST" ? PUT_OVERHEAD_BYTES + key.length + value.length : 0;
-}
-
 export function costOfOperation(operation: RaftOperation): number {
   switch (operation.kind) {
     case "put":
       return costOfPut(operation.put);
     case "txn":
       return costOfTxn(operation.txn);
-    case "v2":
-      return costOfV2(operation.request);
-    case "leaseGrant":
-      return LEASE_BYTES;
     default:
-      return 0;
+      return FEATURE_OF_KIND.get(operation.kind)?.entries.cost(operation) ?? 0;
   }
 }
 

@@ -1,10 +1,5 @@
 export { costOfOperation, deletesMany, mayChangeData } from "./cost.ts";
-export {
-  ALREADY_APPLIED,
-  CLUSTER_INCARNATION,
-  createMachine,
-  priorityRevisionOf,
-} from "./machine.ts";
+export { ALREADY_APPLIED, CLUSTER_INCARNATION, createMachine } from "./machine.ts";
 export { decodeMemberRecord, encodeMemberRecord } from "./member-table.ts";
 export { isShortRange, readShortRange } from "./range.ts";
 export {
@@ -18,6 +13,16 @@ export {
 } from "./selection.ts";
 export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn, TXN_SLICE_BYTES } from "./read-txn.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
+export type { StoredFeature } from "#feature";
+export {
+  correctAfterEtcd,
+  FEATURE_OF_KIND,
+  FEATURE_ROWS,
+  type FeatureName,
+  NEGOTIATED_FEATURES,
+  PEER_FEATURES,
+  STORED_FEATURES,
+} from "./stored-features.ts";
 export type * from "./types.ts";
 export { encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 export { decodeEntry } from "./decode-entry.ts";

@@ -9,45 +9,45 @@
  * Covers AP-01 to AP-08.
  */
 import type { AlarmSet } from "#alarm";
-import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "#auth";
-import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET, CLUSTER_PRIORITIES } from "#backend";
-import {
-  assert,
-  parseJsonObject,
-  type Sliced,
-  SlicedTask,
-  type Wait,
-  waitFor,
-  WorkBudget,
-} from "#base";
+import { Authorizer, type AuthStore, type Caller } from "#auth";
+import type { Backend } from "#backend";
+import { assert, type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from "#base";
 import { Code, EtcdError, errors } from "#errors";
+import type { Applied } from "#feature";
 import type { Lessor } from "#lease";
 import type { KeyAt, RevisionChanges, Store, WriteTransaction } from "#mvcc";
-import { type Excess, quotaRefusalOf, QuotaTable, type Tally } from "#quotas";
-import { V2Permissions, V2Store } from "#v2store";
-import type {
-  AlarmRequest,
-  AuthRequest,
-  CompactionRequest,
-  ConfState,
-  DeleteRangeRequest,
-  LeaseGrantRequest,
-  MemberAttributes,
-  PutRequest,
-  RaftOperation,
-  RaftRequest,
-  RangeRequest,
-  RequestOp,
-  TxnRequest,
-  V2Request,
+import { type Excess, quotaRefusalOf, type QuotaTable, type Tally } from "#quotas";
+import type { V2Store } from "#v2store";
+import {
+  type CompactionRequest,
+  type ConfState,
+  type DeleteRangeRequest,
+  type MemberAttributes,
+  type OperationOf,
+  type PutRequest,
+  type RaftRequest,
+  type RaftRequestHeader,
+  type RangeRequest,
+  RECORD_NAMES,
+  type RequestOp,
+  type TxnRequest,
 } from "#wire";
 import { BootstrapRecord } from "./bootstrap-record.ts";
 import { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
-import { costOfTxn, costOfV2 } from "./cost.ts";
+import { costOfTxn } from "./cost.ts";
 import { MemberTable } from "./member-table.ts";
 import { hasKnownSort } from "./range.ts";
 import { ResponseRecords } from "./response-records.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
+import {
+  FEATURE_OF_KIND,
+  FEATURE_ROWS,
+  type FeatureKind,
+  type FeatureResult,
+  openStates,
+  type StateParts,
+  type States,
+} from "./stored-features.ts";
 import {
   checkRange,
   decide,
@@ -81,11 +81,7 @@ const INCARNATION_PATTERN = /^[0-9a-f]{16}$/;
 const NO_DOWNGRADE: DowngradeInfo = { enabled: false, targetVersion: "" };
 const VERSION_PATTERN = /^\d{1,5}\.\d{1,5}\.\d{1,5}$/;
 
-export interface MachineParts {
-  readonly backend: Backend;
-  readonly store: Store;
-  readonly lessor: Lessor;
-  readonly alarms: AlarmSet;
+export interface MachineParts extends StateParts {
   readonly settings?: ApplySettings;
 }
 
@@ -93,13 +89,8 @@ export function createMachine(parts: MachineParts): Machine {
   return new StateMachine(parts);
 }
 
-/** The revision of a priority record; 0 if there is none, or if it has no valid revision. */
-export function priorityRevisionOf(record: string | undefined): number {
-  const revision = record === undefined ? 0 : parseJsonObject(record)?.["revision"];
-  return Number.isSafeInteger(revision) ? (revision as number) : 0;
-}
-
 class StateMachine implements Machine {
+  readonly stored: States;
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
   readonly v2: V2Store;
@@ -115,9 +106,6 @@ class StateMachine implements Machine {
   #clusterVersion: string | undefined;
   #downgrade: DowngradeInfo;
   #incarnation: string | undefined;
-  #fleetRecord: string | undefined;
-  #featureRecord: string | undefined;
-  #priorityRecord: string | undefined;
   lastTxnPath: readonly boolean[] = [];
   /** Counts the writes of the open transaction, if any prefix has a quota. */
   #tally: Tally | undefined;
@@ -130,17 +118,15 @@ class StateMachine implements Machine {
     this.#alarms = parts.alarms;
     this.#settings = parts.settings ?? DEFAULT_APPLY_SETTINGS;
     this.#budget = new WorkBudget(this.#settings.sliceUnits);
-    this.v2 = new V2Store(parts.backend);
-    this.quotas = new QuotaTable(parts.backend, parts.store);
-    this.auth = new AuthStore(parts.backend);
+    this.stored = openStates(parts);
+    this.v2 = this.stored.v2;
+    this.quotas = this.stored.quota;
+    this.auth = this.stored.auth;
     this.authorizer = new Authorizer(this.auth, (id) => parts.store.leasedKeys(id) ?? []);
     this.#members = new MemberTable(parts.backend);
     this.bootstrap = new BootstrapRecord(parts.backend, () => this.holdsData);
     this.#clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
     this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
-    this.#fleetRecord = parts.backend.get("cluster", CLUSTER_FLEET)?.toString();
-    this.#featureRecord = parts.backend.get("cluster", CLUSTER_FEATURES)?.toString();
-    this.#priorityRecord = parts.backend.get("cluster", CLUSTER_PRIORITIES)?.toString();
     this.#downgrade = decodeDowngrade(parts.backend.get("cluster", DOWNGRADE)?.toString() ?? "");
   }
 
@@ -191,9 +177,8 @@ class StateMachine implements Machine {
   }
 
   get holdsData(): boolean {
-    const { auth, v2 } = this;
-    if (this.#store.currentRevision > 1 || this.#lessor.size > 0 || v2.isActive) return true;
-    return this.quotas.isUsed || auth.userNames().length > 0 || auth.roleNames().length > 0;
+    if (this.#store.currentRevision > 1) return true;
+    return FEATURE_ROWS.some((feature) => feature.holdsData(this.stored[feature.name]));
   }
 
   get appliedIndex(): number {
@@ -206,18 +191,6 @@ class StateMachine implements Machine {
 
   get incarnation(): string | undefined {
     return this.#incarnation;
-  }
-
-  get fleetRecord(): string | undefined {
-    return this.#fleetRecord;
-  }
-
-  get featureRecord(): string | undefined {
-    return this.#featureRecord;
-  }
-
-  get priorityRecord(): string | undefined {
-    return this.#priorityRecord;
   }
 
   get downgrade(): DowngradeInfo {
@@ -249,7 +222,7 @@ class StateMachine implements Machine {
     return this.#members.isRemoved(id);
   }
 
-  /** Runs the operation as the user in `header`. No `default`: a missing case must not compile. */
+  /** Runs the operation as the user in `header`. A kind that nothing applies does not compile. */
   #dispatch(
     index: number,
     { header, operation }: RaftRequest,
@@ -270,38 +243,36 @@ class StateMachine implements Machine {
         return this.#range(operation.range, header, isWaited);
       case "compaction":
         return this.#compact(operation.compaction);
-      case "leaseGrant":
-        return this.#grant(operation.leaseGrant);
-      case "leaseRevoke":
-        return this.#revoke(operation.leaseRevoke.id, header);
-      case "leaseCheckpoint":
-        this.#lessor.checkpoint(operation.checkpoints);
-        return { kind: "leaseCheckpoint" };
-      case "alarm":
-        return this.#alarm(operation.alarm);
       case "clusterVersionSet":
         return this.#setClusterVersion(operation.version, operation.incarnation);
       case "memberAttributesSet":
-        if (operation.fleet !== undefined) this.#setFleetRecord(operation.fleet);
-        if (operation.features !== undefined) this.#setFeatureRecord(operation.features);
-        if (operation.priorities !== undefined) this.#setPriorityRecord(operation.priorities);
-        if (operation.tokenId !== undefined) this.bootstrap.addToken(operation.tokenId);
+        for (const name of RECORD_NAMES) this.stored[name].apply(operation[name]);
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
         return this.#setDowngrade(operation.enabled, operation.version);
-      case "auth":
-        return this.#changeAuth(index, operation.auth, header);
-      case "quota":
-        return after(this.quotas.prefetchCount(operation.quota), () =>
-          this.#quota(index, operation, header),
-        );
-      case "v2":
-        return this.#v2(operation.request, header);
       case "v2FromEtcd":
         return { kind: "v2", outcome: undefined };
       case "unknown":
         return errors.NotCapable;
+      default:
+        return this.#applyFeature(index, operation, header);
     }
+  }
+
+  #applyFeature(index: number, operation: OperationOf<FeatureKind>, caller: RaftRequestHeader) {
+    const feature = FEATURE_OF_KIND.get(operation.kind);
+    assert(feature !== undefined, "apply: a feature must list every kind of entry that it has");
+    return feature.entries.apply(this.stored[feature.name], operation, {
+      index,
+      caller,
+      authorizer: this.authorizer,
+      isAuthEnabled: this.auth.isEnabled,
+      alarms: this.#alarms,
+      budget: this.#budget,
+      store: this.#store,
+      begin: () => this.#begin(),
+      publish: (tx) => this.#publish(tx),
+    }) as Applied<FeatureResult>;
   }
 
   /** Prefetches the old records that the puts among `operations` will read. */
@@ -427,64 +398,6 @@ class StateMachine implements Machine {
     return { kind: "compaction", revision: this.#store.currentRevision };
   }
 
-  #grant(request: LeaseGrantRequest): ApplyOutcome {
-    if (this.#alarms.isCorrupt) return errors.Corrupt;
-    if (this.#alarms.isCapped) return errors.NoSpace;
-    const refusal = this.#lessor.grant(request.id, request.ttlSeconds);
-    if (refusal !== undefined) return refusal;
-    return {
-      kind: "leaseGrant",
-      id: request.id,
-      ttlSeconds: this.#lessor.grantedTtlSeconds(request.id),
-      revision: this.#store.currentRevision,
-    };
-  }
-
-  *#revoke(id: bigint, caller: Caller): Sliced<ApplyOutcome> {
-    if (this.#alarms.isCorrupt) return errors.Corrupt;
-    const denial = this.authorizer.checkLease(caller, "write", id);
-    if (denial !== undefined) return denial;
-    if (!this.#lessor.startRevoke(id)) return errors.LeaseNotFound;
-    const tx = this.#begin();
-    yield* tx.deleteLeased(id, this.#budget);
-    assert(this.#store.leasedKeys(id, 0)?.length === 0, "apply: a key must not outlive its lease");
-    this.#lessor.finishRevoke(id);
-    this.#publish(tx);
-    return { kind: "leaseRevoke", revision: this.#store.currentRevision };
-  }
-
-  *#v2(request: V2Request, caller: Caller): Sliced<ApplyOutcome> {
-    if (this.#alarms.isCorrupt) return errors.Corrupt;
-    if (this.#alarms.isCapped && costOfV2(request) > 0) return errors.NoSpace;
-    const denial = this.auth.isEnabled
-      ? new V2Permissions(this.v2, this.authorizer).checkWrite(caller, request)
-      : undefined;
-    return denial ?? { kind: "v2", outcome: yield* this.v2.apply(request, this.#budget) };
-  }
-
-  #changeAuth(index: number, request: AuthRequest, caller: Caller): ApplyOutcome {
-    const denial = needsRoot(request) ? this.authorizer.checkRoot(caller) : undefined;
-    return denial ?? applyAuthRequest(this.auth, request) ?? { kind: "auth", index };
-  }
-
-  #quota(
-    index: number,
-    { action, quota }: Extract<RaftOperation, { kind: "quota" }>,
-    caller: Caller,
-  ): ApplyOutcome {
-    this.quotas.noteEntry(index);
-    if (this.#alarms.isCorrupt) return errors.Corrupt;
-    // Only the leader proposes a count, on behalf of no user.
-    const denial = action === "count" ? undefined : this.authorizer.checkRoot(caller);
-    return denial ?? this.quotas.apply(action, quota, this.#budget) ?? { kind: "quota" };
-  }
-
-  #alarm(request: AlarmRequest): ApplyOutcome {
-    const alarms = this.#alarms.apply(request);
-    if (alarms instanceof EtcdError) return alarms;
-    return { kind: "alarm", alarms, revision: this.#store.currentRevision };
-  }
-
   #setClusterVersion(version: string, incarnation: string | undefined): ApplyOutcome {
     if (!VERSION_PATTERN.test(version)) return errors.NotCapable;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
@@ -495,23 +408,6 @@ class StateMachine implements Machine {
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));
     }
     return { kind: "clusterVersionSet" };
-  }
-
-  #setFleetRecord(record: string): void {
-    this.#backend.put("cluster", CLUSTER_FLEET, Buffer.from(record));
-    this.#fleetRecord = record;
-  }
-
-  #setFeatureRecord(record: string): void {
-    this.#backend.put("cluster", CLUSTER_FEATURES, Buffer.from(record));
-    this.#featureRecord = record;
-  }
-
-  /** Ignores a record whose writer had not seen the stored one. */
-  #setPriorityRecord(record: string): void {
-    if (priorityRevisionOf(record) <= priorityRevisionOf(this.#priorityRecord)) return;
-    this.#backend.put("cluster", CLUSTER_PRIORITIES, Buffer.from(record));
-    this.#priorityRecord = record;
   }
 
   #setDowngrade(enabled: boolean, version: string): ApplyOutcome {

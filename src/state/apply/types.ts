@@ -7,8 +7,8 @@ import type { Authorizer, AuthReader } from "#auth";
 import type { EtcdError } from "#errors";
 import type { RevisionChanges } from "#mvcc";
 import type { QuotaReader } from "#quotas";
+import type { V2Reader } from "#v2store";
 import type {
-  AlarmMember,
   ConfState,
   DeleteRangeResponse,
   PutResponse,
@@ -17,7 +17,7 @@ import type {
   TxnResponse,
 } from "#wire";
 import type { BootstrapRecord } from "./bootstrap-record.ts";
-import type { V2Outcome, V2Reader } from "#v2store";
+import type { FeatureResult, States } from "./stored-features.ts";
 
 export type ApplyResponse =
   | { readonly kind: "put"; readonly put: PutResponse }
@@ -27,20 +27,7 @@ export type ApplyResponse =
   /** The entry had its effects, but the response to it is over a limit and was not built. */
   | { readonly kind: "responseTooLarge"; readonly error: EtcdError }
   | { readonly kind: "compaction"; readonly revision: number }
-  | {
-      readonly kind: "leaseGrant";
-      readonly id: bigint;
-      readonly ttlSeconds: number;
-      readonly revision: number;
-    }
-  | { readonly kind: "leaseRevoke"; readonly revision: number }
-  | { readonly kind: "leaseCheckpoint" }
-  /** `outcome` is undefined for a v2 SYNC entry, which has no response. */
-  | { readonly kind: "v2"; readonly outcome: V2Outcome | undefined }
-  | { readonly kind: "alarm"; readonly alarms: AlarmMember[]; readonly revision: number }
-  /** `index` is the entry's log index, which becomes part of a "simple" auth token. */
-  | { readonly kind: "auth"; readonly index: number }
-  | { readonly kind: "quota" }
+  | FeatureResult
   | { readonly kind: "clusterVersionSet" }
   | { readonly kind: "memberAttributesSet" }
   | { readonly kind: "downgradeInfoSet" };
@@ -106,13 +93,9 @@ export interface Machine {
   readonly incarnation: string | undefined;
   /** Whether the store holds a key, lease, user, role or quota, or has ever held a key. */
   readonly holdsData: boolean;
-  readonly bootstrap: Pick<BootstrapRecord, "origin" | "tokenIds">;
-  /** The JSON that `holdfast agent` processes share (src/cluster/fleet/record.ts), if any. */
-  readonly fleetRecord: string | undefined;
-  /** The leader's JSON record of cluster features (member/cluster/feature-record.ts), if any. */
-  readonly featureRecord: string | undefined;
-  /** The JSON record of leader priorities (member/priority/record.ts), if any. */
-  readonly priorityRecord: string | undefined;
+  readonly bootstrap: Pick<BootstrapRecord, "origin">;
+  /** The state of each stored feature. Only entries may change it. */
+  readonly stored: States;
   /** The members as of the applied index, sorted by id. */
   members(): readonly MemberRecord[];
   /** The effects of a configuration change, for member/ to call while it applies one. */

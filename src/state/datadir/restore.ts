@@ -2,9 +2,9 @@
  * Creates the data directory of a member of a new cluster from a snapshot file (UT-03, UT-04).
  *
  * All members are restored from the same file with the same member list and token, so they start at
- * the same point: the index that a bootstrap reaches with one entry per member (RA-06). Keys,
- * leases, users and quotas come from the snapshot. Its members, cluster version and alarms are
- * dropped; the new cluster raises an alarm again if its cause remains.
+ * the same point: the index that a bootstrap reaches with one entry per member (RA-06). Keys
+ * come from the snapshot, and its members and cluster version are dropped. Each stored feature
+ * says which of its rows are kept.
  *
  * The WAL starts with a snapshot record at that index instead of the bootstrap entries, so that no
  * follower can ever be caught up from the log alone, without the store.
@@ -12,14 +12,11 @@
  * The WAL is created last and atomically: a data directory without one is not a member.
  */
 import { parentOf } from "#base";
-import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "#apply";
-import { readAuthMode, writeAuthMode } from "#auth";
-import { type Backend, META_DIGEST } from "#backend";
+import { encodeConfStateRow, encodeMemberRecord, FEATURE_ROWS, META_CONF_STATE } from "#apply";
+import { type Backend, META_DIGEST, TABLES } from "#backend";
 import { type Clock, type Digests, type Disk, type Timers, yieldToLoop } from "#io";
 import { openStore } from "#mvcc";
-import { isQuotaDefinitionRow, restartCounts } from "#quotas";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
-import { isV2Row } from "#v2store";
 import { createWal } from "#wal";
 import { emptyConfState, encodeStateDigest } from "#wire";
 import { bumpRevision } from "./bump-revision.ts";
@@ -231,7 +228,7 @@ async function restoreStore(
   members: readonly Identified[],
   old: OldCluster,
 ): Promise<number> {
-  const { revisionBump, replay } = options;
+  const { revisionBump, replay, acceptsOpenAccess } = options;
   const newPoint = { index: members.length, term: 1 };
   let revision = 0;
   const keeps: RowFilter = (table, { key, value }) => {
@@ -243,12 +240,15 @@ async function restoreStore(
     }
     // The new cluster starts with its own configuration and state digest.
     if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
-    if (table === "cluster") return isV2Row(key) || isQuotaDefinitionRow(key);
-    return table !== "members" && table !== "members_removed" && table !== "alarm";
+    return table === "key" || FEATURE_ROWS.some((feature) => feature.isRestored(table, key));
   };
   const finish = (backend: Backend): void => {
-    describeNewCluster(backend, members, options.acceptsOpenAccess);
-    if (replay === undefined && !old.isDigestCurrent) restartCounts(backend);
+    const mayBeWrittenByEtcd = replay === undefined && !old.isDigestCurrent;
+    for (const { afterRestore } of FEATURE_ROWS) {
+      if (afterRestore === "nothing") continue;
+      afterRestore(backend, { acceptsOpenAccess, mayBeWrittenByEtcd });
+    }
+    describeNewCluster(backend, members);
     if (revisionBump === 0) return;
     revision += revisionBump;
     if (!Number.isSafeInteger(revision)) {
@@ -267,7 +267,7 @@ async function restoreStore(
   const backend = await options.openBackend(directory);
   try {
     revision = await replay(backend);
-    for (const table of CLUSTER_TABLES) {
+    for (const table of TABLES.filter((name) => name !== "key")) {
       for (const row of backend.scan(table, Buffer.alloc(0), undefined, Infinity)) {
         if (!keeps(table, row)) backend.delete(table, row.key);
       }
@@ -281,17 +281,7 @@ async function restoreStore(
   return revision;
 }
 
-/** The tables from which a restore drops rows. */
-const CLUSTER_TABLES = ["meta", "cluster", "members", "members_removed", "alarm"] as const;
-
-function describeNewCluster(
-  backend: Backend,
-  members: readonly Identified[],
-  acceptsOpenAccess: boolean,
-): void {
-  const mode = readAuthMode(backend);
-  if (mode !== "off" && acceptsOpenAccess) writeAuthMode(backend, "off");
-  else if (mode === "on") writeAuthMode(backend, "on");
+function describeNewCluster(backend: Backend, members: readonly Identified[]): void {
   for (const member of members) putMember(backend, member);
   const voters = members.map(({ id }) => id);
   backend.put("meta", META_CONF_STATE, encodeConfStateRow({ ...emptyConfState(), voters }));

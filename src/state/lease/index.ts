@@ -1,2 +1,3 @@
+export { LEASE_FEATURE, type LeaseResult } from "./feature.ts";
 export { openLessor } from "./lessor.ts";
 export type * from "./types.ts";

@@ -36,18 +36,8 @@ export const META_TERM = "term";
  */
 export const META_DIGEST = Buffer.from("holdfast_digest2");
 
-/**
- * Key of table `cluster`: the record shared by `holdfast agent` processes. Older members do not
- * store it, so it is left out of the state digest, or a mixed cluster would appear to diverge.
- */
-export const CLUSTER_FLEET = Buffer.from("fleet");
-/** Key in `cluster` of the enabled features. Not in the state digest: older members lack it. */
-export const CLUSTER_FEATURES = Buffer.from("features");
-/** Key in `cluster` of the leader priorities. Likewise not in the state digest. */
-export const CLUSTER_PRIORITIES = Buffer.from("priorities");
-/** Keys in `cluster` of apply/bootstrap-record.ts. The state digest skips these too. */
+/** Key in `cluster` of how the cluster began. Not in the state digest: older members lack it. */
 export const CLUSTER_ORIGIN = Buffer.from("origin");
-export const CLUSTER_TOKENS = Buffer.from("tokens");
 
 /** The file name of a new store. */
 export const STORE_FILE_NAME = "data-000001.mdb";

@@ -29,7 +29,7 @@ import { MemoryGuard } from "../features/memory/memory-guard.ts";
 import { PeerSide } from "./peer-side.ts";
 import { Priorities } from "../features/priority/priorities.ts";
 import { PriorityTransfers } from "../features/priority/priority-transfers.ts";
-import { QuotaFence } from "./cluster/feature-fence.ts";
+import { FeatureFence } from "./cluster/feature-fence.ts";
 import { QuotaService } from "../features/quotas/quota-service.ts";
 import { MemberRepair } from "../features/repair/member-repair.ts";
 import { Replacements } from "../features/repair/replacements.ts";
@@ -220,7 +220,7 @@ export class MemberParts {
     const { state, stateRepair, snapshots, watch, reads } = this;
     const { detector } = this.rollback;
     const { features, storage, driver } = this;
-    const fence = new QuotaFence({ ...this.environment, state, features, storage, driver });
+    const fence = new FeatureFence({ ...this.environment, state, features, storage, driver });
     const budgetBytes = this.environment.settings.memory?.overlay;
     const overlayBytesMax = withinBudget(OVERLAY_BYTES_MAX, budgetBytes);
     driver.attach({

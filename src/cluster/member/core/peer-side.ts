@@ -89,6 +89,7 @@ export class PeerSide implements PeerHandler {
     const { tokenId, keptMinorVersion } = this.#options;
     const { leader, isLeader } = this.#services.driver;
     const { store, alarmSet, machine } = this.#options.state.current;
+    const tokenIds = machine.stored.tokenId.text?.split(",") ?? [];
     const replacing = alarmSet.list().filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL);
     return {
       id,
@@ -103,7 +104,7 @@ export class PeerSide implements PeerHandler {
       origin,
       holdsData: machine.holdsData,
       // Add this member's cluster token hash, which it cannot publish while there is no leader.
-      tokenIds: [...new Set([...machine.bootstrap.tokenIds, ...(tokenId ? [tokenId] : [])])],
+      tokenIds: [...new Set([...tokenIds, ...(tokenId ? [tokenId] : [])])],
       keptMinorVersion,
     };
   }

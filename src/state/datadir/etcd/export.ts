@@ -1,12 +1,10 @@
 /** Converts a stopped member's data directory in place into one that etcd starts on. */
 import { openAlarms } from "#alarm";
-import { readAuthMode } from "#auth";
+import { FEATURE_OF_KIND, FEATURE_ROWS } from "#apply";
 import type { Backend } from "#backend";
 import type { Clock, Timers } from "#io";
-import { readQuotas } from "#quotas";
-import { V2Store } from "#v2store";
 import { encodeLog, type LogContent, readWal, walExists } from "#wal";
-import { type Entry, entryForEtcd, isHiddenFromEtcd } from "#wire";
+import { type Entry, entryForEtcd } from "#wire";
 import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
 import { DataDirectoryError } from "../data-directory.ts";
 import { openSnapshotForEtcd } from "../bbolt-snapshot.ts";
@@ -84,16 +82,9 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   if (openAlarms(backend).scoped.includes(log.metadata.nodeId)) {
     throw refusal(options, "its store is quarantined; start the member and let it be repaired");
   }
-  const { prefixes, users } = readQuotas(backend);
-  if (prefixes.length + users.length > 0) {
-    throw refusal(
-      options,
-      "the cluster has quotas, which etcd cannot enforce; start the member, and delete them with " +
-        "`holdfast ctl quota delete`",
-    );
-  }
   const committed = log.entries.filter(({ index }) => index <= log.hardState.commit);
   const minorVersion = minorOf(replayMembership(membership, committed, membership).version);
+  const warnings = checkFeatures(options, backend, minorVersion);
   if (log.entries.some((entry) => isUnknownTo(minorVersion, entry))) {
     throw refusal(
       options,
@@ -114,12 +105,7 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   } finally {
     snapshot.close();
   }
-  return {
-    snapName,
-    segmentName: segment.name,
-    minorVersion,
-    warnings: warningsOf(backend, minorVersion),
-  };
+  return { snapName, segmentName: segment.name, minorVersion, warnings };
 }
 
 async function readLog(
@@ -140,29 +126,25 @@ async function readLog(
 
 /** Whether this etcd version would panic when applying the entry. */
 function isUnknownTo(minorVersion: number | undefined, entry: Entry): boolean {
-  const kind = requestOf(entry)?.operation.kind ?? "";
-  if (kind === "quota") return true;
-  if (minorVersion === 4) return ENTRIES_SINCE_35.includes(kind);
-  return kind === "v2" && !hasV2Api(minorVersion);
+  const kind = requestOf(entry)?.operation.kind ?? "unknown";
+  if (minorVersion === 4 && ENTRIES_SINCE_35.includes(kind)) return true;
+  const etcd = { hasV2Api: hasV2Api(minorVersion) };
+  return FEATURE_OF_KIND.get(kind)?.entries.isKnownTo(etcd) === false;
 }
 
 function hasV2Api(minorVersion: number | undefined): boolean {
   return minorVersion !== undefined && minorVersion <= 5;
 }
 
-function warningsOf(backend: Backend, minorVersion: number | undefined): string[] {
+/** Returns the warnings for the operator, and throws if a feature refuses the export. */
+function checkFeatures(place: ConversionPlace, backend: Backend, minorVersion: number | undefined) {
   const warnings: string[] = [];
-  if (!openAlarms(backend).list().every(isHiddenFromEtcd)) {
-    warnings.push("an alarm is active, and etcd applies every alarm to the whole cluster");
-  }
-  if (readAuthMode(backend) === "suspended") {
-    warnings.push("authentication was suspended by a restore, and etcd will enforce it");
-  }
-  if (!hasV2Api(minorVersion) && new V2Store(backend).isActive) {
-    warnings.push(
-      "the v2 API was in use, and this etcd has none: it ignores the v2 keys and would crash on a " +
-        "v2 write or expiry, so stop all Holdfast members before starting it",
-    );
+  const etcd = { hasV2Api: hasV2Api(minorVersion) };
+  for (const { beforeExport } of FEATURE_ROWS) {
+    const notice = beforeExport === "nothing" ? undefined : beforeExport(backend, etcd);
+    if (notice === undefined) continue;
+    if ("refusal" in notice) throw refusal(place, notice.refusal);
+    warnings.push(notice.warning);
   }
   if (minorVersion === 4 && backend.storedRows("members") > 1) {
     warnings.push("etcd 3.4 crashes beside Holdfast members, so stop them all before starting it");

@@ -7,14 +7,13 @@
  */
 import {
   CLUSTER_INCARNATION,
+  correctAfterEtcd,
   encodeConfStateRow,
   encodeMemberRecord,
   META_CONF_STATE,
 } from "#apply";
-import { readAuthMode, writeAuthMode } from "#auth";
 import { type Backend, type EtcdTable, CLUSTER_ORIGIN, META_DIGEST } from "#backend";
 import type { Clock, Timers } from "#io";
-import { deleteQuotas } from "#quotas";
 import { encodeLog } from "#wal";
 import { type ConfState, emptyConfState } from "#wire";
 import { writeBootEpoch } from "../boot-epoch.ts";
@@ -122,7 +121,5 @@ function describeCluster(backend: Backend, { membership, incarnation }: EtcdStat
     backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   }
   backend.put("meta", META_CONF_STATE, encodeConfStateRow(confStateOf(membership)));
-  deleteQuotas(backend);
-  // etcd enforced authentication, so keep it on even if Holdfast had suspended it before an export.
-  if (readAuthMode(backend) !== "off") writeAuthMode(backend, "on");
+  correctAfterEtcd(backend, "import");
 }

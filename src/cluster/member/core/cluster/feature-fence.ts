@@ -1,10 +1,11 @@
 /**
- * Keeps quotas from members that lack them: etcd, and Holdfast before 0.3.0. Such a member would
- * accept the writes that the others refuse, and so diverge.
+ * Keeps a feature from members that lack it, if the feature declares a fence. Without quotas, for
+ * example, a member would accept the writes that the others refuse, and so diverge.
  *
- * While a quota is set, it gets no entries and no snapshot, so it cannot join. Afterwards it gets a
- * snapshot in place of the part of the log that has quota entries.
+ * While the feature is in use, such a member gets no entries and no snapshot, so it cannot join.
+ * Afterwards it gets a snapshot in place of the part of the log that has the feature's entries.
  */
+import { NEGOTIATED_FEATURES } from "#apply";
 import { formatId } from "#datadir";
 import type { Clock, Logger, Timers } from "#io";
 import { type Message, MessageType } from "#wire";
@@ -14,7 +15,7 @@ import type { RaftStorage } from "../log/raft-storage.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 
-export interface QuotaFenceOptions {
+export interface FeatureFenceOptions {
   readonly state: CurrentState<"machine">;
   readonly features: Pick<Features, "supports">;
   readonly storage: Pick<RaftStorage, "release">;
@@ -24,11 +25,11 @@ export interface QuotaFenceOptions {
   readonly logger: Logger;
 }
 
-export class QuotaFence {
-  readonly #options: QuotaFenceOptions;
+export class FeatureFence {
+  readonly #options: FeatureFenceOptions;
   #logAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: QuotaFenceOptions) {
+  constructor(options: FeatureFenceOptions) {
     this.#options = options;
   }
 
@@ -36,27 +37,28 @@ export class QuotaFence {
   allows({ type, to, index }: Message): boolean {
     if (type !== MessageType.APP && type !== MessageType.SNAP) return true;
     const { state, features, storage, driver, timers } = this.#options;
-    const { isUsed, lastIndex } = state.current.machine.quotas;
-    const needsSupport = isUsed || (type === MessageType.APP && index < lastIndex);
-    if (!needsSupport) return true;
-    const isSupported = features.supports(to, "quota");
-    if (isSupported === true) return true;
-    if (type === MessageType.SNAP) timers.soon(() => driver.snapshotSent(to, true));
-    // A member that has not connected yet may turn out to have quotas.
-    if (isSupported === undefined) return false;
-    if (isUsed) this.#logRefusal(to);
-    else timers.soon(() => storage.release(lastIndex));
-    return false;
+    const { stored } = state.current.machine;
+    for (const { name, isInUse, fence } of NEGOTIATED_FEATURES) {
+      if (fence === "permanent") continue;
+      const isUsed = isInUse(stored[name]);
+      const lastIndex = fence.lastIndex(stored[name]);
+      if (!isUsed && (type === MessageType.SNAP || index >= lastIndex)) continue;
+      const isSupported = features.supports(to, name);
+      if (isSupported === true) continue;
+      if (type === MessageType.SNAP) timers.soon(() => driver.snapshotSent(to, true));
+      // A member that has not connected yet may turn out to have the feature.
+      if (isSupported === undefined) return false;
+      if (isUsed) this.#logRefusal(to, fence.message);
+      else timers.soon(() => storage.release(lastIndex));
+      return false;
+    }
+    return true;
   }
 
-  #logRefusal(to: bigint): void {
+  #logRefusal(to: bigint, message: string): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs < this.#logAtMs) return;
     this.#logAtMs = nowMs + BLOCKED_REPEAT_MS;
-    this.#options.logger.error(
-      "not replicating to a member that lacks quotas, which this cluster uses; run Holdfast 0.3.0 " +
-        "or later on it, remove it, or delete all quotas with `holdfast ctl quota delete`",
-      { "remote-peer-id": formatId(to) },
-    );
+    this.#options.logger.error(message, { "remote-peer-id": formatId(to) });
   }
 }

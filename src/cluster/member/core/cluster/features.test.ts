@@ -12,11 +12,13 @@ const NEW: PeerRelease = { version: "0.3.0", features: ["v2"] };
 /** Member 1 is the leader. Member 2 has announced the release `NEW`, and is disconnected. */
 function setUp() {
   const machine = {
-    featureRecord: undefined as string | undefined,
     members: () => [1n, 2n].map((id) => ({ id, name: `m${id}` })),
-    auth: { isUsed: false },
-    quotas: { isUsed: false },
-    v2: { isActive: false },
+    stored: {
+      features: { text: undefined as string | undefined },
+      auth: { isUsed: false },
+      quota: { isUsed: false },
+      v2: { isActive: false },
+    },
   };
   const announced = new Map([1n, 2n].map((id) => [id, { ...NEW }]));
   const proposed: (string | undefined)[] = [];
@@ -36,7 +38,7 @@ function setUp() {
     onUnsupported: (error: Error) => failures.push(error.message),
   } as unknown as FeaturesOptions);
   const store = (text: string): void => {
-    machine.featureRecord = text;
+    machine.stored.features.text = text;
     features.reloadRecord();
   };
   let nowMs = 0;
@@ -97,6 +99,6 @@ test("Features.tick: the leader proposes a feature record only if the stored one
     assert.deepEqual(tick(), []);
   }
   announced.set(2n, { ...NEW, features: ["auth"] });
-  machine.v2.isActive = true;
+  machine.stored.v2.isActive = true;
   assert.deepEqual(tick(), [recordOf([NEW, { ...NEW, features: ["auth"] }], ["v2"])]);
 });

@@ -6,17 +6,10 @@
  * down. It always writes the whole record, because releases before 0.3.0 skip it: their upgrade
  * changes the record, and so gives them all of it.
  */
-import type { Machine } from "#apply";
-import { errorText } from "#base";
+import { type FeatureName, NEGOTIATED_FEATURES, PEER_FEATURES } from "#apply";
+import { assert, errorText } from "#base";
 import { formatId } from "#datadir";
-import {
-  isOldRelease,
-  type Logger,
-  PEER_FEATURES,
-  type PeerFeature,
-  type PeerNetwork,
-  type PeerRelease,
-} from "#io";
+import { isOldRelease, type Logger, type PeerNetwork, type PeerRelease } from "#io";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { StateRef } from "../store/state-ref.ts";
@@ -35,18 +28,6 @@ import {
 /** How often the leader compares the record with the announcements. */
 const UPDATE_PERIOD_MS = 500;
 const EMPTY: FeatureRecord = { members: {}, inUse: [] };
-
-interface FeatureUse {
-  readonly isInUse: (machine: Machine) => boolean;
-  /** The index of the feature's last entry, or "permanent" if its use can never end. */
-  readonly lastIndex: ((machine: Machine) => number) | "permanent";
-}
-
-const USES: Readonly<Record<PeerFeature, FeatureUse>> = {
-  auth: { isInUse: ({ auth }) => auth.isUsed, lastIndex: "permanent" },
-  quota: { isInUse: ({ quotas }) => quotas.isUsed, lastIndex: ({ quotas }) => quotas.lastIndex },
-  v2: { isInUse: ({ v2 }) => v2.isActive, lastIndex: "permanent" },
-};
 
 export interface FeaturesOptions {
   readonly id: bigint;
@@ -102,18 +83,20 @@ export class Features implements MemberFeatures {
   }
 
   /** Whether the member can apply the feature's entries; undefined if nothing is known about it. */
-  supports(id: bigint, feature: PeerFeature): boolean | undefined {
+  supports(id: bigint, feature: FeatureName): boolean | undefined {
     return decideSupport(this.#factsOf(id), feature);
   }
 
-  obstacles(feature: PeerFeature): FeatureObstacle[] {
+  obstacles(feature: FeatureName): FeatureObstacle[] {
     const { machine } = this.#options.state.current;
+    const negotiated = NEGOTIATED_FEATURES.find(({ name }) => name === feature);
+    assert(negotiated !== undefined, "features: members announce only negotiated features");
     const obstacles: FeatureObstacle[] = [];
     for (const { id, name } of machine.members()) {
       if (id === this.#options.id) continue;
       const isSupported = this.supports(id, feature);
       // A member that was added and has not started yet must not stop a feature that is in use.
-      if (isSupported ?? USES[feature].isInUse(machine)) continue;
+      if (isSupported ?? negotiated.isInUse(machine.stored[feature])) continue;
       obstacles.push({ id, name, release: this.releaseOf(id) });
     }
     return obstacles;
@@ -121,19 +104,18 @@ export class Features implements MemberFeatures {
 
   /** The index of the last entry of any feature that is no longer in use, or 0. */
   get lastObsoleteIndex(): number {
-    const { machine } = this.#options.state.current;
+    const { stored } = this.#options.state.current.machine;
     let index = 0;
-    for (const feature of PEER_FEATURES) {
-      const { isInUse, lastIndex } = USES[feature];
-      if (lastIndex === "permanent" || isInUse(machine)) continue;
-      index = Math.max(index, lastIndex(machine));
+    for (const { name, isInUse, fence } of NEGOTIATED_FEATURES) {
+      if (fence === "permanent" || isInUse(stored[name])) continue;
+      index = Math.max(index, fence.lastIndex(stored[name]));
     }
     return index;
   }
 
   /** Call it at start, and whenever the stored record may have changed. */
   reloadRecord(): void {
-    const text = this.#options.state.current.machine.featureRecord;
+    const text = this.#options.state.current.machine.stored.features.text;
     if (text === this.#text) return;
     const previous = this.#record;
     this.#text = text;
@@ -167,8 +149,7 @@ export class Features implements MemberFeatures {
 
   /** Stops a downgraded member before it serves state that it does not understand. */
   #requireSupport(): void {
-    const known: readonly string[] = PEER_FEATURES;
-    const missing = this.#record.inUse.filter((feature) => !known.includes(feature));
+    const missing = this.#record.inUse.filter((feature) => !PEER_FEATURES.includes(feature));
     if (missing.length === 0) return;
     const message =
       `the cluster uses features that this release of Holdfast lacks (${missing.join(", ")}); ` +
@@ -185,9 +166,11 @@ export class Features implements MemberFeatures {
     if (!driver.isLeader) return;
     const { machine } = state.current;
     const members = machine.members();
-    const inUse = PEER_FEATURES.filter((feature) => USES[feature].isInUse(machine));
+    const used = NEGOTIATED_FEATURES.filter(({ name, isInUse }) => isInUse(machine.stored[name]));
+    const inUse = used.map(({ name }) => name);
     // A single member that uses no feature has nothing to negotiate.
-    if (members.length === 1 && inUse.length === 0 && machine.featureRecord === undefined) return;
+    const isRecordStored = machine.stored.features.text !== undefined;
+    if (members.length === 1 && inUse.length === 0 && !isRecordStored) return;
     const releases = members.map((member) => [member.id, this.releaseOf(member.id)] as const);
     if (this.#isExact && isRecorded(this.#record, releases, inUse)) return;
     const features = encodeFeatureRecord(releases, inUse);

@@ -2,13 +2,13 @@
  * A member as the API layer (src/api/) sees it. Results arrive through callbacks rather
  * than promises, which keeps the write path free of per-request allocations.
  */
-import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome } from "#apply";
+import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome, FeatureName } from "#apply";
 import type { Authorizer, AuthReader, Caller } from "#auth";
 import type { Counter, Histogram, SlicedTask, Wait } from "#base";
 import type { RepairEventKind, RepairEventRow } from "#integrity";
 import type { EtcdError } from "#errors";
 import type { HashOutcome, RangeCursor, RangeQuery, Store } from "#mvcc";
-import type { DiskSpaceFound, LeaseAnswer, PeerFeature, PeerRelease } from "#io";
+import type { DiskSpaceFound, LeaseAnswer, PeerRelease } from "#io";
 import type { LimitKind, Usage } from "#quotas";
 import type { V2Reader } from "#v2store";
 import type { WatchSink, WatchStats, WatchStream } from "#watch";
@@ -340,7 +340,7 @@ export interface MemberFeatures {
   /** What a member runs, also while it is down; undefined if that is not known. */
   releaseOf(id: bigint): PeerRelease | undefined;
   /** The members that may not support `feature`. Propose its entries only if there are none. */
-  obstacles(feature: PeerFeature): FeatureObstacle[];
+  obstacles(feature: FeatureName): FeatureObstacle[];
 }
 
 /** A member's memory under a limit. */

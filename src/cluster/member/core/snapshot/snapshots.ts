@@ -5,6 +5,7 @@
  * A received snapshot is turned into a store beside the current one before Raft hears of it. When
  * Raft accepts it, only a WAL record and two renames remain.
  */
+import { correctAfterEtcd } from "#apply";
 import { type AppliedPoint, type Backend, META_DIGEST } from "#backend";
 import { errorText, exponentialBounds, Histogram } from "#base";
 import {
@@ -31,7 +32,6 @@ import {
   type Timers,
   yieldToLoop,
 } from "#io";
-import { deleteQuotas } from "#quotas";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
 import {
@@ -328,10 +328,11 @@ export class Snapshots {
     logger.info("installing a snapshot", { ...point, format, path });
     const options = { disk, snapshotPath: path, directory: paths.incoming, openBackend, point };
     if (format === "bbolt") {
-      // An etcd cluster restored from a Holdfast snapshot has quota rows, but ignores them.
+      // An etcd cluster restored from a Holdfast snapshot has our rows, but ignores them.
       const finish = (backend: Backend): void => {
         const isOurs = decodeStateDigest(backend.get("meta", META_DIGEST))?.index === index;
-        if (!isOurs && !this.#options.network.isHoldfast(from)) deleteQuotas(backend);
+        if (isOurs || this.#options.network.isHoldfast(from)) return;
+        correctAfterEtcd(backend, "snapshot");
       };
       await importStore({ ...options, timers, finish });
     } else {

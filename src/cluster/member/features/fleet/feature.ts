@@ -48,7 +48,7 @@ export function fleetAccessOf(parts: MemberParts): FleetAccess {
       const { committed, applied, lastTerm, lastIndex } = driver;
       return { committed, applied, lastTerm, lastIndex };
     },
-    record: () => state.current.machine.fleetRecord,
+    record: () => state.current.machine.stored.fleet.text,
     storeBytes: () => state.current.backend.sizeBytes().total,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),

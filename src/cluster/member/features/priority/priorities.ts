@@ -5,11 +5,11 @@
  * skip. Any member may write it. The state machine takes only a higher revision than the one it
  * has, so of two concurrent changes one is repeated on top of the other.
  */
-import { priorityRevisionOf } from "#apply";
 import { errorText } from "#base";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
 import { isOldRelease, type Logger, type PeerRelease, releaseText } from "#io";
+import { revisionOfRecord } from "#wire";
 import type { Features } from "../../core/cluster/features.ts";
 import type { Driver } from "../../core/replication/driver.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
@@ -64,7 +64,7 @@ export class Priorities implements MemberPriorities {
 
   /** A new object after every write, also one that changed nothing. */
   get record(): PriorityRecord {
-    const text = this.#options.state.current.machine.priorityRecord;
+    const text = this.#options.state.current.machine.stored.priorities.text;
     if (text === this.#text) return this.#decoded;
     const decoded = text === undefined ? EMPTY_RECORD : decodeRecord(text);
     if (decoded === undefined) this.#options.logger.warn("ignoring an invalid priority record");
@@ -188,7 +188,7 @@ export class Priorities implements MemberPriorities {
     const { state, driver, features } = this.#options;
     const leader = features.releaseOf(driver.leader);
     const oldLeaderTerm = leader !== undefined && lacksPriorities(leader) ? driver.term : 0;
-    return `${oldLeaderTerm} ${state.current.machine.featureRecord}`;
+    return `${oldLeaderTerm} ${state.current.machine.stored.features.text}`;
   }
 
   #withOwnFlag(record: PriorityRecord): PriorityRecord | undefined {
@@ -203,13 +203,13 @@ export class Priorities implements MemberPriorities {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const changed = change(this.record);
       if (changed === undefined) return;
-      const revision = priorityRevisionOf(state.current.machine.priorityRecord) + 1;
+      const revision = revisionOfRecord(state.current.machine.stored.priorities.text) + 1;
       const priorities = JSON.stringify({ ...changed, revision });
       const { name, clientUrls } = this.#member(id);
       const attributes = { name, clientUrls: [...clientUrls] };
       const entry = { kind: "memberAttributesSet", memberId: id, attributes, priorities } as const;
       await promised((waiter) => proposer.propose(entry, waiter));
-      if (state.current.machine.priorityRecord === priorities) return;
+      if (state.current.machine.stored.priorities.text === priorities) return;
     }
     throw errors.TooManyRequests;
   }

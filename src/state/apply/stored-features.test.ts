@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CODECS } from "../../foundation/wire/operations.ts";
+import { FEATURE_OF_KIND, FEATURE_ROWS, PEER_FEATURES } from "./stored-features.ts";
+
+test("STORED_FEATURES: each kind of entry belongs to one feature", () => {
+  const kinds = FEATURE_ROWS.flatMap(({ entries }) => (entries === "none" ? [] : entries.kinds));
+  assert.deepEqual(kinds, [...FEATURE_OF_KIND.keys()]);
+  for (const kind of Object.keys(CODECS))
+    assert.ok(
+      kinds.some((listed) => listed === kind),
+      kind,
+    );
+});
+
+test("PEER_FEATURES: keeps the names that earlier releases announce and look for", () => {
+  assert.deepEqual(PEER_FEATURES.slice(0, 3), ["auth", "quota", "v2"]);
+});

@@ -1,0 +1,81 @@
+/**
+ * The features that have replicated state. Apply, the audit log, restore, export, import and
+ * negotiation all work from this table, so a new feature is entered in this file alone.
+ */
+import { ALARM_FEATURE, type AlarmResult, type AlarmSet } from "#alarm";
+import { AUTH_FEATURE, type AuthResult, AuthStore } from "#auth";
+import type { Backend } from "#backend";
+import type { StoredFeature } from "#feature";
+import { LEASE_FEATURE, type LeaseResult, type Lessor } from "#lease";
+import type { Store } from "#mvcc";
+import { QUOTA_FEATURE, type QuotaResult, QuotaTable } from "#quotas";
+import { V2_FEATURE, type V2Result, V2Store } from "#v2store";
+import type { RaftOperation } from "#wire";
+import { recordFeature, StoredRecord } from "./stored-record.ts";
+
+/** Add rows at the end. Members announce a negotiated feature by its name, so never rename one. */
+export const STORED_FEATURES = {
+  alarms: ALARM_FEATURE,
+  auth: AUTH_FEATURE,
+  leases: LEASE_FEATURE,
+  quota: QUOTA_FEATURE,
+  v2: V2_FEATURE,
+  fleet: recordFeature("fleet"),
+  features: recordFeature("features"),
+  priorities: recordFeature("priorities"),
+  tokenId: recordFeature("tokenId"),
+} satisfies { [Name in FeatureName]: StoredFeature<States[Name], RaftOperation, FeatureResult> };
+
+export type FeatureResult = AlarmResult | AuthResult | LeaseResult | QuotaResult | V2Result;
+
+/** Reads each feature's state from the store. */
+export function openStates({ backend, store, lessor, alarms }: StateParts) {
+  return {
+    alarms,
+    auth: new AuthStore(backend),
+    leases: lessor,
+    quota: new QuotaTable(backend, store),
+    v2: new V2Store(backend),
+    fleet: new StoredRecord(backend, "fleet"),
+    features: new StoredRecord(backend, "features"),
+    priorities: new StoredRecord(backend, "priorities"),
+    tokenId: new StoredRecord(backend, "tokenId"),
+  };
+}
+
+export interface StateParts {
+  readonly backend: Backend;
+  readonly store: Store;
+  readonly lessor: Lessor;
+  readonly alarms: AlarmSet;
+}
+
+export type States = Readonly<ReturnType<typeof openStates>>;
+export type FeatureName = keyof States;
+type Declared = (typeof STORED_FEATURES)[FeatureName]["entries"];
+export type FeatureKind = Exclude<Declared, "none">["kinds"][number];
+
+/** The table as a list. A row's functions take `states[name]`. */
+export const FEATURE_ROWS = (Object.keys(STORED_FEATURES) as FeatureName[]).map(
+  (name): StoredFeature & { name: FeatureName } => ({ ...STORED_FEATURES[name], name }),
+);
+
+/** The feature that a kind of entry belongs to. The core's own kinds are missing. */
+export const FEATURE_OF_KIND = new Map(
+  FEATURE_ROWS.flatMap(({ name, entries }) =>
+    entries === "none" ? [] : entries.kinds.map((kind) => [kind, { name, entries }] as const),
+  ),
+);
+
+/** The features that may be used only if every member supports them. */
+export const NEGOTIATED_FEATURES = FEATURE_ROWS.flatMap(({ name, downgrade }) =>
+  downgrade === "compatible" ? [] : [{ name, ...downgrade }],
+);
+
+/** The names that this release announces to its peers. */
+export const PEER_FEATURES: readonly string[] = NEGOTIATED_FEATURES.map(({ name }) => name);
+
+/** Lets every feature correct a store that etcd has written. */
+export function correctAfterEtcd(backend: Backend, source: "import" | "snapshot"): void {
+  for (const { afterEtcd } of FEATURE_ROWS) if (afterEtcd !== "nothing") afterEtcd(backend, source);
+}
