@@ -10,11 +10,11 @@ const key = Buffer.from("after");
 const junk = { key: Buffer.from("junk/"), rangeEnd: Buffer.from("junk0") };
 
 /** Long keys fill the store quickly, and their tombstones are as large as their records. */
-async function fill(client: TestClient): Promise<void> {
+async function fill(client: TestClient, name = "first"): Promise<void> {
   for (let batch = 0; ; batch += 1) {
     assert.ok(batch < 200, "the writes were never refused");
     const success = Array.from({ length: 100 }, (_, at) => ({
-      put: { key: Buffer.from(`junk/${batch}/${at}`.padEnd(8_000, ".")) },
+      put: { key: Buffer.from(`junk/${name}/${batch}/${at}`.padEnd(8_000, ".")) },
     }));
     const answer = await client.call(METHODS.txn, { success });
     if (!answer.ok && answer.refusal.message === NO_SPACE) return;
@@ -57,7 +57,7 @@ for (const flag of ["--memory-limit=256MiB", "--quota-backend-bytes=8000000"]) {
   });
 }
 
-test("NOSPACE from a key index of 96 MiB: delete and compact → the use falls below the warning of health", async (t) => {
+test("NOSPACE from a key index of 96 MiB, twice: delete and compact → the use falls below the warning of health", async (t) => {
   const limitBytes = 384 * 1024 * 1024;
   const cluster = await Cluster.start("holdfast", {
     members: 1,
@@ -67,14 +67,17 @@ test("NOSPACE from a key index of 96 MiB: delete and compact → the use falls b
   t.after(() => cluster.dispose());
   const member = cluster.member(0);
   const { client } = member;
-  await fill(client);
-  const { header } = await client.must(METHODS.deleteRange, junk);
-  await client.must(METHODS.compact, { revision: header.revision, physical: true });
-  const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
-  await client.must(METHODS.alarm, { action: 2, ...alarm });
-  await poll("the use falls below 70 % of the limit", async () => {
-    const { body } = await http(`${member.clientUrl}/metrics`);
-    return Number(/^holdfast_memory_used_bytes (\S+)$/m.exec(body)?.[1]) < 0.7 * limitBytes;
-  });
-  await client.must(METHODS.put, { key });
+  // The first round's tombstones are still in the index during the second.
+  for (const round of ["first", "second"]) {
+    await fill(client, round);
+    const { header } = await client.must(METHODS.deleteRange, junk);
+    await client.must(METHODS.compact, { revision: header.revision, physical: true });
+    const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
+    await client.must(METHODS.alarm, { action: 2, ...alarm });
+    await poll(`the use falls below 70 % of the limit after the ${round} round`, async () => {
+      const { body } = await http(`${member.clientUrl}/metrics`);
+      return Number(/^holdfast_memory_used_bytes (\S+)$/m.exec(body)?.[1]) < 0.7 * limitBytes;
+    });
+    await client.must(METHODS.put, { key });
+  }
 });

@@ -19,7 +19,8 @@ export const RESOURCE_STATES = {
     warning(
       `${percent} % of its memory limit of ${limit} is in use`,
       "from 75 % it refuses writes and disconnects slow clients",
-      `find heavy clients with \`holdfast ctl top --by client\`, or ${RAISE_MEMORY} (${SIZING_PAGE})`,
+      "find heavy clients with `holdfast ctl top --by client`; if many keys were deleted, compact " +
+        `to the current revision and then restart it; or ${RAISE_MEMORY} (${SIZING_PAGE})`,
     ),
   "client-memory-used-up": ({ client, what }: Facts<{ client?: string; what: string }>) =>
     warning(

@@ -3,7 +3,7 @@
  *
  * Shape: a cell is the key's length (u32) and the key. Its size is rounded up by at most an eighth,
  *   so that released cells fit other keys. A handle is block number * BLOCK_BYTES + offset.
- * Limits: shared blocks are never freed. A very long key gets its own block, freed with the key.
+ * Limits: a block is freed with its last key. A very long key gets its own block.
  */
 const BLOCK_BYTES = 1024 * 1024;
 const SHARED_CELL_BYTES_MAX = BLOCK_BYTES / 16;
@@ -15,8 +15,10 @@ export class LongKeys {
   usedBytes = 0;
   readonly #blocks: Buffer[] = [];
   readonly #releasedBlocks: number[] = [];
-  /** Handles of released cells in shared blocks, by their size. */
-  readonly #releasedCells = new Map<number, number[]>();
+  /** The number of cells in use, by block. */
+  readonly #cellCounts: number[] = [];
+  /** Handles of released cells in shared blocks, by their size and block. No list is empty. */
+  readonly #releasedCells = new Map<number, Map<number, number[]>>();
   /** The unused end of the newest shared block. */
   #next = 0;
   #leftBytes = 0;
@@ -27,6 +29,7 @@ export class LongKeys {
     this.usedBytes += size;
     const handle = size > SHARED_CELL_BYTES_MAX ? this.#addBlock(size) : this.#takeCell(size);
     this.#block(handle).writeUInt32LE(length, handle % BLOCK_BYTES);
+    this.#count(blockOf(handle), 1);
     return handle;
   }
 
@@ -40,19 +43,33 @@ export class LongKeys {
   release(handle: number): void {
     const size = cellBytes(this.bytes(handle).length);
     this.usedBytes -= size;
-    if (size > SHARED_CELL_BYTES_MAX) {
-      this.#blocks[handle / BLOCK_BYTES] = RELEASED;
-      this.#releasedBlocks.push(handle / BLOCK_BYTES);
-      return;
-    }
-    const released = this.#releasedCells.get(size) ?? [];
+    const number = blockOf(handle);
+    if (this.#count(number, -1) === 0) return this.#freeBlock(number);
+    const byBlock = this.#releasedCells.get(size) ?? new Map<number, number[]>();
+    const released = byBlock.get(number) ?? [];
     released.push(handle);
-    this.#releasedCells.set(size, released);
+    this.#releasedCells.set(size, byBlock.set(number, released));
+  }
+
+  #count(number: number, change: number): number {
+    return (this.#cellCounts[number] = (this.#cellCounts[number] ?? 0) + change);
+  }
+
+  #freeBlock(number: number): void {
+    this.#blocks[number] = RELEASED;
+    this.#releasedBlocks.push(number);
+    for (const byBlock of this.#releasedCells.values()) byBlock.delete(number);
+    if (number === blockOf(this.#next)) this.#leftBytes = 0;
   }
 
   #takeCell(size: number): number {
-    const released = this.#releasedCells.get(size)?.pop();
-    if (released !== undefined) return released;
+    const byBlock = this.#releasedCells.get(size);
+    const [first] = byBlock ?? [];
+    if (first !== undefined) {
+      const [number, released] = first;
+      if (released.length === 1) byBlock?.delete(number);
+      return released.pop() as number;
+    }
     if (size > this.#leftBytes) {
       this.#next = this.#addBlock(BLOCK_BYTES);
       this.#leftBytes = BLOCK_BYTES;
@@ -69,8 +86,12 @@ export class LongKeys {
   }
 
   #block(handle: number): Buffer {
-    return this.#blocks[Math.floor(handle / BLOCK_BYTES)] as Buffer;
+    return this.#blocks[blockOf(handle)] as Buffer;
   }
+}
+
+function blockOf(handle: number): number {
+  return Math.floor(handle / BLOCK_BYTES);
 }
 
 /** The size of the cell for a key of `length` bytes. */

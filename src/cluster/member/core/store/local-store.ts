@@ -49,6 +49,13 @@ export const HEAP_BYTES_PER_OBJECT = 768;
 const LEASE_SHARE = 0.25;
 const STATE_SHARE_FOR_LEASES = 0.85;
 
+/**
+ * How much of the keys of KeptTombstones counts as state once a compaction could remove them. With
+ * all, the first write after the remedy for NOSPACE would raise it again. With none, the index
+ * could grow to twice its budget, where the member refuses writes without an alarm.
+ */
+const REMOVABLE_KEYS_SHARE = 2 / 3;
+
 export interface LocalStoreOptions {
   readonly directory: string;
   /** Called after a defragmentation, which may have changed the format of the store. */
@@ -239,7 +246,9 @@ export class LocalStore {
   /** The memory that cannot be shed: that of the key index, leases and v2 keys. */
   get stateBytes(): number {
     const { store, lessor, machine } = this;
-    const indexBytes = store.stats.indexBytes - store.keptTombstones.indexBytes;
+    const kept = store.keptTombstones;
+    const share = store.currentRevision > store.compactRevision ? REMOVABLE_KEYS_SHARE : 0;
+    const indexBytes = store.stats.indexBytes - kept.indexBytes + Math.floor(kept.keyBytes * share);
     return indexBytes + lessor.size * HEAP_BYTES_PER_OBJECT + machine.v2.sizeBytes;
   }
 
