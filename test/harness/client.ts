@@ -156,6 +156,8 @@ export class Duplex<Q extends object, R extends object> {
 }
 
 export class TestClient {
+  /** Sent with each unary call and watch that is given none, such as a login's token. */
+  metadata: Readonly<Record<string, string>> = {};
   readonly #client: Client;
   #isClosed = false;
 
@@ -182,7 +184,8 @@ export class TestClient {
     } = {},
   ): Promise<Answer<R>> {
     const metadata = new Metadata({ waitForReady: options.waitForReady ?? false });
-    for (const [name, value] of Object.entries(options.metadata ?? {})) metadata.set(name, value);
+    const fields = options.metadata ?? this.metadata;
+    for (const [name, value] of Object.entries(fields)) metadata.set(name, value);
     const deadline = Date.now() + (options.deadlineMs ?? DEADLINE_MS_DEFAULT);
     return new Promise((resolve) => {
       this.#client.makeUnaryRequest(
@@ -223,7 +226,7 @@ export class TestClient {
     return new Duplex(stream, method);
   }
 
-  watch(metadata: Readonly<Record<string, string>> = {}): Duplex<m.WatchRequest, m.WatchResponse> {
+  watch(metadata = this.metadata): Duplex<m.WatchRequest, m.WatchResponse> {
     return this.#duplex(method("Watch/Watch", m.WatchRequest, m.WatchResponse), metadata);
   }
 

@@ -6,6 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
 import { type Method, METHODS, TestClient } from "../harness/client.ts";
 import { field, type Part, schema } from "../harness/proto.ts";
+import type { Problem } from "../model/history.ts";
+import { ProcessEndpoint } from "../robustness/process-endpoint.ts";
+import { History } from "./history.ts";
 
 const WRITE_INTERVAL_MS = 400;
 const CALL_MS_MAX = 20_000;
@@ -27,21 +30,27 @@ export interface Identity {
 }
 
 export class Connection {
+  readonly host: string;
   readonly #client: TestClient;
   readonly #name: string | undefined;
-  #metadata: Promise<Record<string, string>> | undefined;
+  #login: Promise<void> | undefined;
 
   constructor(host: number, { name, ca }: Identity) {
     const read = (file: string) => (name === undefined ? null : readFileSync(`${name}/${file}`));
     const tls = ca && credentials.createSsl(ca, read("key.pem"), read("cert.pem"));
     this.#client = new TestClient(`10.0.0.${host}:2379`, tls);
     this.#name = name;
+    this.host = `h${host}`;
+  }
+
+  get isClosed(): boolean {
+    return this.#client.isClosed;
   }
 
   /** Throws with the server's error. */
   async call<Q extends object, R extends object>(method: Method<Q, R>, request: Part<Q>) {
-    const metadata = await (this.#metadata ??= this.#logIn());
-    const answer = await this.#client.call(method, request, { metadata, deadlineMs: CALL_MS_MAX });
+    await (this.#login ??= this.#logIn());
+    const answer = await this.#client.call(method, request, { deadlineMs: CALL_MS_MAX });
     if (answer.ok) return answer.value;
     throw new Error(answer.refusal.message);
   }
@@ -53,16 +62,22 @@ export class Connection {
   }
 
   /** A login fails while authentication is off. Other failures show in the next call. */
-  async #logIn(): Promise<Record<string, string>> {
+  async #logIn(): Promise<void> {
     const name = this.#name;
-    if (name === undefined) return {};
+    if (name === undefined || this.isClosed) return;
     const options = { deadlineMs: CALL_MS_MAX };
     const answer = await this.#client.call(LOGIN, { name, password: name }, options);
-    return answer.ok ? { token: answer.value.token } : {};
+    if (answer.ok) this.#client.metadata = { token: answer.value.token };
   }
 
-  watch() {
-    return (this.#metadata ??= this.#logIn()).then((metadata) => this.#client.watch(metadata));
+  async watch() {
+    await (this.#login ??= this.#logIn());
+    return this.#client.watch();
+  }
+
+  async endpoint(): Promise<ProcessEndpoint> {
+    await (this.#login ??= this.#logIn());
+    return new ProcessEndpoint({ name: this.host, client: this.#client });
   }
 
   [Symbol.dispose](): void {
@@ -80,9 +95,9 @@ subscribe("net.client.socket", (message) => {
 const valueOf = (key: string): string => `the value of ${key}. `.repeat(10);
 
 /**
- * Writes each key under /load/ once, and remembers which writes were acknowledged. Like a program
- * that uses etcd's Go client, it reads its CA file when it starts, and its certificate and key for
- * each connection.
+ * Writes each key under /load/ once, and remembers which writes were acknowledged. Beside that, it
+ * records a `History`. Like a program that uses etcd's Go client, it reads its CA file when it
+ * starts, and its certificate and key for each connection.
  */
 export class Application {
   identity: Identity = { name: "app", ca: undefined };
@@ -90,27 +105,47 @@ export class Application {
   readonly #isDue: boolean[] = [];
   #isPaused = true;
   #writing: Promise<void> | undefined;
+  /** Each restore ends one, and the next `resume` begins another. */
+  readonly #histories: History[] = [];
+  #history: History | undefined;
+  readonly #connections = new Map<number, Connection>();
 
   /** The number of writes so far, acknowledged or not. */
   get writes(): number {
     return this.#isDue.length;
   }
 
+  get watchedRevision(): number {
+    return this.#history?.watchedRevision ?? 0;
+  }
+
   resume(hosts: () => readonly number[]): void {
     this.#isPaused = false;
     this.#writing ??= this.#write(hosts);
+    if (this.#history !== undefined) return;
+    const connections = () => (this.#isPaused ? [] : hosts().map((host) => this.#connect(host)));
+    this.#history = new History(this.#histories.length, connections);
+    this.#histories.push(this.#history);
   }
 
   async pause(): Promise<void> {
     this.#isPaused = true;
     await this.#writing;
     this.#writing = undefined;
+    for (const connection of this.#connections.values()) connection[Symbol.dispose]();
     for (const socket of sockets) if (socket.remotePort === 2379) socket.destroy();
   }
 
   /** Allows the loss of the writes from this number on, as after a restore. */
   mayHaveLost(from: number): void {
     this.#isDue.fill(false, from);
+    this.#history?.end();
+    this.#history = undefined;
+  }
+
+  /** The guarantees that the reads, transactions and watches so far have broken. */
+  problems(): Problem[] {
+    return this.#histories.flatMap((history) => history.problems());
   }
 
   /** Says how the member's keys differ from what was written, if they do. */
@@ -123,6 +158,13 @@ export class Application {
     if (lost.length > 0) return `${lost.length} acknowledged writes are lost, from ${lost[0]} on`;
     const foreign = [...found].find(([key, value]) => value !== valueOf(key));
     return foreign && `${foreign[0]} has a value that the application never wrote`;
+  }
+
+  #connect(host: number): Connection {
+    if (this.#connections.get(host)?.isClosed ?? true) {
+      this.#connections.set(host, new Connection(host, this.identity));
+    }
+    return this.#connections.get(host)!;
   }
 
   async #write(hosts: () => readonly number[]): Promise<void> {

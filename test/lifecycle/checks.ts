@@ -1,7 +1,7 @@
 /**
  * The four checks that follow every step:
  *
- * 1. No acknowledged write is lost, and no member exits unasked.
+ * 1. No acknowledged write is lost, no client sees a wrong result, and no member exits unasked.
  * 2. If `holdfast health` is green, every promise holds.
  * 3. If it is not, a finding names the mishap.
  * 4. Doing what that finding says makes it green.
@@ -142,6 +142,8 @@ export async function check(site: Site, caused?: Mishap): Promise<string[]> {
     }
   }
   site.checkExits();
+  const [problem] = site.application.problems();
+  if (problem !== undefined) throw new Violation(`the history: ${problem.check}`, problem.text);
   site.safeWrites = promises.writes;
   return named;
 }

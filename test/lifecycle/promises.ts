@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { METHODS } from "../harness/client.ts";
+import { poll } from "../harness/process.ts";
 import { Connection } from "./application.ts";
 import { has, LOG_PERIOD_SECONDS } from "./features.ts";
 import { type Health, type Site, Violation } from "./site.ts";
@@ -137,6 +138,12 @@ export const PROMISES: readonly Promised[] = [
       await sleep(Math.max(0, marker.atMs + (LOG_PERIOD_SECONDS + 1) * 1_000 - performance.now()));
       const revision = await restoredRevision(site);
       assert.ok(revision >= marker.revision, `they end at ${revision}, before ${marker.revision}`);
+    },
+  },
+  {
+    name: "the application's watch shows its changes",
+    async check({ application }, { marker }) {
+      await poll("a new event", async () => application.watchedRevision > marker.revision, 10_000);
     },
   },
 ];

@@ -157,6 +157,8 @@ export interface RunRecord {
   readonly chronicle: ReadonlyMap<number, readonly HistoryEvent[]>;
   /** The cluster's revision at the end of the run. */
   readonly endRevision: number;
+  /** Unrecorded clients change other keys. In `chronicle`, their revisions have no events. */
+  readonly hasOtherWriters?: boolean;
 }
 
 /** A violation that a checker found. */

@@ -153,3 +153,19 @@ test("linearizability check: thousands of calls, many of unknown outcome → don
   assert.deepEqual(run.problems(), []);
   assert.ok(process.cpuUsage(before).user < 5_000_000);
 });
+
+test("linearizability check: others write too → their revisions are accepted, a stale read is not", () => {
+  const run = new HandWrittenRun();
+  const problems = () => explain({ ...run.record, hasOtherWriters: true }).problems;
+  run.replay.append(1_000_000_000, []);
+  const first = run.putNow("a", "1");
+  run.happens();
+  run.call(putOf("a", "2"));
+  // No watch has shown the next two revisions.
+  run.chronicle.delete(run.happens());
+  run.chronicle.delete(run.put("a", "2"));
+  run.readNow("a");
+  assert.deepEqual(problems(), []);
+  run.readNow("a", first);
+  assert.match(problems()[0]?.text ?? "", /was known before/);
+});

@@ -24,7 +24,8 @@ const FIRST_WRITTEN = 2;
 export type Cause =
   | { readonly kind: "call"; readonly call: Call }
   /** A lease expired or was revoked, and its keys were deleted. */
-  | { readonly kind: "lease"; readonly lease: string; readonly call: Call | undefined };
+  | { readonly kind: "lease"; readonly lease: string; readonly call: Call | undefined }
+  | { readonly kind: "other"; readonly call?: undefined };
 
 export interface Explained {
   readonly problems: readonly Problem[];
@@ -45,6 +46,8 @@ interface Step {
   readonly cause: Cause;
   readonly events: readonly HistoryEvent[];
 }
+
+const BY_OTHER_WRITER: Step = { cause: { kind: "other" }, events: [] };
 
 /** Finds the cause of each revision, and checks every response against the resulting states. */
 export function explain(record: RunRecord): Explained {
@@ -76,6 +79,8 @@ class Explainer {
   readonly #used = new Set<Call>();
   /** Revision -> the history position of the first response with that or a later revision. */
   readonly #shownAt: number[] = [];
+  /** The first revision to explain. */
+  #first = FIRST_WRITTEN;
   #tries = 0;
 
   constructor(record: RunRecord) {
@@ -84,6 +89,11 @@ class Explainer {
 
   run(): Explained {
     this.#claim();
+    const { hasOtherWriters, chronicle, endRevision } = this.#record;
+    if (hasOtherWriters) {
+      this.#first = Math.min(endRevision + 1, ...this.#claims.keys(), ...chronicle.keys());
+      this.#replay.append(this.#first - 1, []);
+    }
     this.#collectOpen();
     this.#findShown();
     const last = this.#shownAt.length - 1;
@@ -146,7 +156,10 @@ class Explainer {
 
   #findShown(): void {
     const shown = this.#shownAt;
+    const start = this.#first - 1;
+    shown.length = start;
     const saw = (revision: number, at: number): void => {
+      if (revision < start) return;
       while (shown.length <= revision) shown.push(Number.POSITIVE_INFINITY);
       shown[revision] = Math.min(shown[revision] as number, at);
     };
@@ -161,7 +174,7 @@ class Explainer {
         for (const { pair } of events) saw(pair.modRevision, at);
       }
     }
-    for (let revision = shown.length - 2; revision >= 0; revision -= 1) {
+    for (let revision = shown.length - 2; revision >= start; revision -= 1) {
       const next = shown[revision + 1] as number;
       shown[revision] = Math.min(shown[revision] as number, next);
     }
@@ -170,7 +183,7 @@ class Explainer {
   /** Depth-first search over the choices. Iterative, because histories are long. */
   #explainAll(last: number): void {
     const choices: { revision: number; rest: Step[] }[] = [];
-    let revision = FIRST_WRITTEN;
+    let revision = this.#first;
     let deepest: Deepest | undefined;
     for (;;) {
       const problem = this.#answersAt(revision - 1);
@@ -188,7 +201,9 @@ class Explainer {
         steps = back.rest;
       }
       this.#tries += 1;
-      if (this.#tries > TRIES_MAX + last) return this.#complain("undecided: too many choices");
+      if (this.#tries > TRIES_MAX + last - this.#first) {
+        return this.#complain("undecided: too many choices");
+      }
       const [step, ...rest] = steps as [Step, ...Step[]];
       if (rest.length > 0) choices.push({ revision, rest });
       this.#take(revision, step);
@@ -228,7 +243,9 @@ class Explainer {
       }
       return [{ cause: { kind: "call", call: claim }, events: due.events }];
     }
+    if (this.#record.hasOtherWriters && known?.length === 0) return [BY_OTHER_WRITER];
     const steps = known === undefined ? this.#guesses(revision) : this.#fitting(revision, known);
+    if (this.#record.hasOtherWriters && known === undefined) steps.unshift(BY_OTHER_WRITER);
     if (steps.length > 0) return steps;
     return broken(
       known === undefined
@@ -343,7 +360,7 @@ function revisionOf({ outcome }: Call): number {
 }
 
 function textOf({ cause }: Step): string {
-  return cause.kind === "call" ? JSON.stringify(cause.call.request) : cause.lease;
+  return cause.kind === "lease" ? cause.lease : JSON.stringify(cause.call?.request);
 }
 
 export function name({ client, id, member, request }: Call): string {

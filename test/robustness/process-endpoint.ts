@@ -26,9 +26,9 @@ const NEVER_DONE =
 
 export class ProcessEndpoint implements Endpoint {
   readonly name: string;
-  readonly #member: ClusterMember;
+  readonly #member: Pick<ClusterMember, "name" | "client">;
 
-  constructor(member: ClusterMember) {
+  constructor(member: Pick<ClusterMember, "name" | "client">) {
     this.name = member.name;
     this.#member = member;
   }
