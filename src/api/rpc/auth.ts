@@ -19,7 +19,7 @@ import {
   encodeMessage,
 } from "#wire";
 import { deny } from "./access.ts";
-import { afterReadIndex, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
+import { afterReadIndex, attempt, coldHeader, type RpcContext } from "./context.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import { asRoot } from "./root-method.ts";
 import type { Declaration, Service } from "./service.ts";
@@ -39,7 +39,7 @@ export const AUTH: Service = {
       // An operator logs in to examine the member.
       inQuarantine: "served",
       handle: (context, call, bytes) =>
-        attemptAsync(context, call, () => authenticate(context, call, bytes)),
+        attempt(context, call, () => authenticate(context, call, bytes)),
       audit: {
         when: "login",
         fields: (bytes) => ({ user: decodeMessage(AuthenticateRequestSchema, bytes).name }),

@@ -25,7 +25,7 @@ import {
   UnlockResponseSchema,
 } from "./concurrency-schemas.ts";
 import { CallerClient, failedWith } from "./caller-client.ts";
-import { attemptAsync, coldHeader, type RpcContext } from "./context.ts";
+import { attempt, coldHeader, type RpcContext } from "./context.ts";
 import { holdOpen } from "./open-calls.ts";
 import { type Policy, ROOT_ONLY } from "./policy.ts";
 import type { Declaration, Service } from "./service.ts";
@@ -66,7 +66,7 @@ export function concurrencyServices(methods: MethodTable): Service[] {
     ...own,
     handle: (context, call, request) => {
       const session = { context, call, client: new CallerClient(methods, call) };
-      attemptAsync(context, call, () => handler(session, request));
+      attempt(context, call, () => handler(session, request));
     },
   });
   const locks = {

@@ -88,12 +88,17 @@ export function refuseCall({ member }: RpcContext, call: ServerCall, error: Etcd
 }
 
 /**
- * Runs one step of a call, so that an exception fails only that call. Every step must be guarded
- * like this: handlers by services.ts, and later steps by the code that schedules them.
+ * Runs one step of a call, which may be asynchronous, so that an exception fails only that call.
+ * Handlers are guarded by services.ts, and later steps by the code that schedules them.
  */
-export function attempt(context: RpcContext, call: ServerCall, step: () => void): void {
+export function attempt(
+  context: RpcContext,
+  call: ServerCall,
+  step: () => void | Promise<void>,
+): void {
   try {
-    step();
+    const result = step();
+    if (result instanceof Promise) result.catch((error) => failThrown(context, call, error));
   } catch (error) {
     failThrown(context, call, error);
   }
@@ -136,13 +141,4 @@ export function failThrown(context: RpcContext, call: ServerCall, error: unknown
     return refuseCall(context, call, errors.Corrupt);
   }
   call.fail(Code.INTERNAL, `etcdserver: ${cause.message}`);
-}
-
-/** Like `attempt`, for an asynchronous step. */
-export function attemptAsync(
-  context: RpcContext,
-  call: ServerCall,
-  step: () => Promise<void>,
-): void {
-  step().catch((error: unknown) => failThrown(context, call, error));
 }

@@ -24,7 +24,6 @@ import {
 import {
   answering,
   attempt,
-  attemptAsync,
   coldHeader,
   failCall,
   headerOf,
@@ -53,7 +52,7 @@ export function maintenanceService(): Service {
     call.atEnd(() => {
       snapshots -= 1;
     });
-    attemptAsync(context, call, () => snapshot(context, call));
+    attempt(context, call, () => snapshot(context, call));
   };
   let hashes = 0;
   const limitedHash =
@@ -64,7 +63,7 @@ export function maintenanceService(): Service {
       const done = (): void => {
         hashes -= 1;
       };
-      attemptAsync(context, call, () => answer(context, call, bytes).finally(done));
+      attempt(context, call, () => answer(context, call, bytes).finally(done));
     };
   const methods: Service["methods"] = {
     Alarm: {
@@ -207,7 +206,7 @@ function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): voi
 
 /** As in etcd, the Defragment response has no header (FR-28). */
 function defragment(context: RpcContext, call: ServerStream): void {
-  attemptAsync(context, call, async () => {
+  attempt(context, call, async () => {
     await context.member.maintenance.defragment();
     call.respond(encodeMessage(DefragmentResponseSchema, {}));
   });
@@ -231,5 +230,5 @@ async function snapshot(context: RpcContext, call: ServerStream): Promise<void> 
       resume = resolve;
     });
   }
-  attempt(context, call, () => call.end());
+  call.end();
 }

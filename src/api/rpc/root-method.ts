@@ -2,7 +2,7 @@
 import type { Caller } from "#auth";
 import { promised } from "#member";
 import { deny } from "./access.ts";
-import { attemptAsync, proposerOf, type RpcContext } from "./context.ts";
+import { attempt, proposerOf, type RpcContext } from "./context.ts";
 import type { Handler } from "./service.ts";
 
 /** A unary handler that runs `respond` on the current state, in which the caller must be root. */
@@ -10,7 +10,7 @@ export function asRoot(
   respond: (context: RpcContext, request: Buffer, caller: Caller) => Buffer | Promise<Buffer>,
 ): Handler {
   return (context, call, request) =>
-    attemptAsync(context, call, async () => {
+    attempt(context, call, async () => {
       const { member } = context;
       await promised<void>((waiter) => member.readIndex(waiter, call));
       const caller = proposerOf(context, call);

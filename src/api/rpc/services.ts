@@ -15,7 +15,6 @@ import { CLUSTER } from "./cluster.ts";
 import { concurrencyServices } from "./concurrency.ts";
 import {
   attempt,
-  attemptAsync,
   quarantineErrorOf,
   failCall,
   failThrown,
@@ -124,7 +123,7 @@ function afterPreparing(
   preparing: Promise<void>,
   next: () => void,
 ): void {
-  attemptAsync(context, call, async () => {
+  attempt(context, call, async () => {
     await preparing;
     call.identity = context.access.identityOf(call);
     if (!call.isOver) next();
