@@ -10,7 +10,7 @@ import {
 } from "#base";
 import { BUDGET_LOW_SHARE, GRPC_LIMITS_DEFAULT as GRPC } from "../src/protocol/grpc/limits.ts";
 import { connectionsMaxOf } from "#host";
-import { HANDSHAKE_TIMEOUT_MS, HEADERS_TIMEOUT_MS } from "../src/foundation/host/listen.ts";
+import { HANDSHAKE_TIMEOUT_MS, HEADERS_TIMEOUT_MS } from "../src/foundation/host/http/listen.ts";
 import {
   REQUEST_OVERHEAD_BYTES,
   WAITING_BYTES_MAX,

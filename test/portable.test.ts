@@ -11,13 +11,13 @@ const PORTABLE = { HOLDFAST_PORTABLE: "1" };
 
 /** The tests of the code that has a fallback. */
 const FALLBACK_TESTS = [
-  "src/foundation/host/disk.test.ts",
-  "src/foundation/host/member-directories.test.ts",
-  "src/foundation/host/platform.test.ts",
+  "src/foundation/host/files/disk.test.ts",
+  "src/foundation/host/files/member-directories.test.ts",
+  "src/foundation/host/system/platform.test.ts",
   "src/programs/server/process/end-process.test.ts",
 ];
 const CORE_TESTS = [
-  "src/foundation/host/directory-lock.test.ts",
+  "src/foundation/host/files/directory-lock.test.ts",
   "src/programs/disaster/recover.test.ts",
   "test/e2e/{lifecycle,cluster,dev}.test.ts",
 ];

@@ -145,7 +145,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":
     "test/e2e/disk-rollback.test.ts has it start a member again",
-  "src/foundation/host/print.ts": "src/programs/server/program.test.ts reads what it writes",
+  "src/foundation/host/logging/print.ts":
+    "src/programs/server/program.test.ts reads what it writes",
   "src/foundation/io/http.ts": "the HTTP tests of host and grpc read the responses that it builds",
   "src/cluster/backup/codec-thread.ts": "src/cluster/backup/thread-codec.test.ts runs it",
   "src/programs/server/startup/backup-access.ts": "test/e2e/backup-bucket.test.ts uses it",
@@ -183,8 +184,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
 
 /** Modules that are tested through their entry point, each with the folder of those tests. */
 export const SUITES: Readonly<Record<string, string>> = {
-  // The host module's tests are in its own folder, but import it through its entry point.
-  host: "src/foundation/host/",
+  // The host module's tests are in its own folders, but import it through its entry point.
+  host: "src/foundation/host/*/",
   "health-report": "src/programs/ctl/health/",
   "key-view": "src/programs/ctl/keys/",
   pki: "src/programs/pki/",

@@ -15,7 +15,7 @@ test("tiers: every file that a list names exists", () => {
 test("tiers: a unit test is quick; a random one, one that starts a program, and any other is not", () => {
   assert.equal(tierOf("src/storage/wal/wal.test.ts"), "quick");
   assert.equal(tierOf("src/state/mvcc/key-index.prop.test.ts"), "full");
-  assert.equal(tierOf("src/foundation/host/listen.test.ts"), "full");
+  assert.equal(tierOf("src/foundation/host/http/listen.test.ts"), "full");
   assert.equal(tierOf("test/new-suite/new.test.ts"), "full");
 });
 

@@ -357,7 +357,11 @@ function reachedByTests(tree: Tree): Set<string> {
     helpersSeen.clear();
     const folder = file.path.slice(0, file.path.lastIndexOf("/") + 1);
     visit(file, (target) => {
-      if (folder === SUITES[moduleOf(target)] || target.startsWith("test/fixtures/")) return true;
+      const suite = SUITES[moduleOf(target)];
+      const isInSuite = suite?.endsWith("/*/")
+        ? folder.startsWith(suite.slice(0, -2))
+        : folder === suite;
+      if (isInSuite || target.startsWith("test/fixtures/")) return true;
       return target.startsWith(folder) && !target.endsWith("/index.ts");
     });
   }

@@ -1,45 +1,45 @@
 export * from "./outbound.ts";
-export { cgroupMemoryLimit } from "./cgroup-memory.ts";
-export { ClientCertificates } from "./client-certificates.ts";
+export { cgroupMemoryLimit } from "./process/cgroup-memory.ts";
+export { ClientCertificates } from "./credentials/client-certificates.ts";
 export {
   type ConnectionAdmission,
   ConnectionGate,
   connectionsMaxOf,
   descriptorLimit,
-} from "./connection-gate.ts";
+} from "./net/connection-gate.ts";
 export {
   DirectoryInUse,
   type DirectoryLock,
   LOCK_DIRECTORY,
   lockDirectory,
-} from "./directory-lock.ts";
-export { systemCompressor } from "./compressor.ts";
-export { systemDigests } from "./digests.ts";
-export { hostDisk, withoutSync } from "./disk.ts";
-export { lockEtcdWal } from "./etcd-lock.ts";
-export { explainFileError } from "./file-error.ts";
-export { failureOf, HostError } from "./host-error.ts";
-export { type HttpClientOptions, openHttpClient } from "./http-stream-client.ts";
-export { LineWriter, reopenLogsAtHangup } from "./line-writer.ts";
-export { listen, type ListenOptions } from "./listen.ts";
-export { boundHost, parseListenUrl } from "./listen-url.ts";
-export { type HostLogger, LOG_LEVELS, type LogOptions, openLog } from "./log.ts";
-export { LogFile } from "./log-file.ts";
-export type { LogRotation } from "./log-rotation.ts";
+} from "./files/directory-lock.ts";
+export { systemCompressor } from "./system/compressor.ts";
+export { systemDigests } from "./system/digests.ts";
+export { hostDisk, withoutSync } from "./files/disk.ts";
+export { lockEtcdWal } from "./files/etcd-lock.ts";
+export { explainFileError } from "./files/file-error.ts";
+export { failureOf, HostError } from "./system/host-error.ts";
+export { type HttpClientOptions, openHttpClient } from "./http/http-stream-client.ts";
+export { LineWriter, reopenLogsAtHangup } from "./logging/line-writer.ts";
+export { listen, type ListenOptions } from "./http/listen.ts";
+export { boundHost, parseListenUrl } from "./net/listen-url.ts";
+export { type HostLogger, LOG_LEVELS, type LogOptions, openLog } from "./logging/log.ts";
+export { LogFile } from "./logging/log-file.ts";
+export type { LogRotation } from "./logging/log-rotation.ts";
 export {
   checkMemberAccess,
   lockMemberDirectories,
   makeMemberDirectories,
   type MemberDirectories,
-} from "./member-directories.ts";
-export { isMountPoint } from "./mounts.ts";
-export { loadNativeCrc32c } from "./native-crc32c.ts";
-export { giveOwner } from "./owner.ts";
-export { IS_LINUX } from "./platform.ts";
-export { openProcessMemory } from "./process-memory.ts";
-export { openDescriptors, virtualMemoryBytes } from "./process-stats.ts";
-export { withSocketPath } from "./socket-path.ts";
-export { keepSelfSigned } from "./self-signed.ts";
-export { TlsMaterial, type TlsOptions } from "./tls-material.ts";
-export type { PortTransition } from "./tls-transition.ts";
-export { JWT_METHODS, type JwtOptions, openJwtSigner } from "./jwt.ts";
+} from "./files/member-directories.ts";
+export { isMountPoint } from "./files/mounts.ts";
+export { loadNativeCrc32c } from "./system/native-crc32c.ts";
+export { giveOwner } from "./files/owner.ts";
+export { IS_LINUX } from "./system/platform.ts";
+export { openProcessMemory } from "./process/process-memory.ts";
+export { openDescriptors, virtualMemoryBytes } from "./process/process-stats.ts";
+export { withSocketPath } from "./files/socket-path.ts";
+export { keepSelfSigned } from "./tls/self-signed.ts";
+export { TlsMaterial, type TlsOptions } from "./tls/tls-material.ts";
+export type { PortTransition } from "./tls/tls-transition.ts";
+export { JWT_METHODS, type JwtOptions, openJwtSigner } from "./credentials/jwt.ts";

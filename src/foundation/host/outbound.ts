@@ -2,13 +2,13 @@
  * The entry point for programs that only make outgoing connections. It omits the servers,
  * certificates and logging, which are slow to load.
  */
-export { bootClock } from "./boot-clock.ts";
-export { systemClock } from "./clock.ts";
-export { connect, type ConnectOptions } from "./connect.ts";
-export { systemEntropy } from "./entropy.ts";
-export { NameLookup } from "./name-lookup.ts";
-export { bypassesProxy, isLoopback } from "./no-proxy.ts";
-export { IS_LINUX } from "./platform.ts";
-export { lookupSrv } from "./srv-lookup.ts";
-export { holdingTimers, systemTimers } from "./timers.ts";
-export { trusting } from "./trust-store.ts";
+export { bootClock } from "./system/boot-clock.ts";
+export { systemClock } from "./system/clock.ts";
+export { connect, type ConnectOptions } from "./net/connect.ts";
+export { systemEntropy } from "./system/entropy.ts";
+export { NameLookup } from "./net/name-lookup.ts";
+export { bypassesProxy, isLoopback } from "./net/no-proxy.ts";
+export { IS_LINUX } from "./system/platform.ts";
+export { lookupSrv } from "./net/srv-lookup.ts";
+export { holdingTimers, systemTimers } from "./system/timers.ts";
+export { trusting } from "./credentials/trust-store.ts";

@@ -1,5 +1,5 @@
 /** The entry point for programs that supervise processes. It loads no sockets, TLS or logging. */
-export { bootClock } from "./boot-clock.ts";
+export { bootClock } from "./system/boot-clock.ts";
 export {
   becomeSubreaper,
   type ChildEvent,
@@ -12,7 +12,7 @@ export {
   setInherited,
   setOpenFilesLimit,
   spawnGroupLeader,
-} from "./children.ts";
+} from "./process/children.ts";
 export {
   exitWithStatus,
   handleSignals,
@@ -20,13 +20,13 @@ export {
   raiseWithDefaultAction,
   resetSignalActions,
   signalSet,
-} from "./signals.ts";
-export { IS_LINUX } from "./platform.ts";
-export { SystemdNotifier } from "./systemd.ts";
+} from "./process/signals.ts";
+export { IS_LINUX } from "./system/platform.ts";
+export { SystemdNotifier } from "./process/systemd.ts";
 export {
   foregroundGroup,
   leadProcessGroup,
   ownProcessGroup,
   setForegroundGroup,
-} from "./terminal.ts";
-export { holdingTimers } from "./timers.ts";
+} from "./process/terminal.ts";
+export { holdingTimers } from "./system/timers.ts";

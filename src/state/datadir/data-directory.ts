@@ -1,7 +1,7 @@
 /**
  * The layout of a member's data directory, and the check of its format version.
  *
- *   <data>/lock/holder     the file that a running process locks (host/directory-lock.ts)
+ *   <data>/lock/holder     the file that a running process locks (host/files/directory-lock.ts)
  *   <data>/member/format   "holdfast 1", or 2 if values may be compressed; sealed (sealed-file.ts)
  *   <data>/member/wal/     the log, in etcd's segment format
  *   <data>/member/store/   the store

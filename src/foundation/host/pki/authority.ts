@@ -1,6 +1,6 @@
 /** One port's CAs, one for each secret in the file: issues certificates and checks them. */
 import { createPublicKey, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
-import { commonNameOf } from "../certificate-names.ts";
+import { commonNameOf } from "../credentials/certificate-names.ts";
 import { authorityKeyOf, type Port } from "./derivation.ts";
 import { type SecretFile, secretsIn } from "./secret-format.ts";
 import {

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { ManualTime } from "#fakes";
 import { RecordingLogger } from "../../../../test/fixtures/peer.ts";
 import { temporaryDirectory } from "../../../../test/harness/process.ts";
-import { readPem } from "../der.ts";
+import { readPem } from "../credentials/der.ts";
 import { Authority } from "./authority.ts";
 import { Callers, RECENT_MAX } from "./callers.ts";
 import { ClusterSecret } from "./cluster-secret.ts";

@@ -2,8 +2,8 @@
 import { lstat, readFile, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { userText } from "#base";
-import { failureOf, HostError } from "../host-error.ts";
-import { FileDraft } from "../replace-file.ts";
+import { failureOf, HostError } from "../system/host-error.ts";
+import { FileDraft } from "../files/replace-file.ts";
 import { formatSecretFile, parseSecretFile, type SecretFile } from "./secret-format.ts";
 
 /** The limit of a Kubernetes Secret, and enough for 20 000 revocations. */

@@ -1,6 +1,6 @@
 /** The text of a cluster secret file (docs/reference/tls.md#the-secret-file). */
 import { createHash, randomBytes, X509Certificate } from "node:crypto";
-import { HostError } from "../host-error.ts";
+import { HostError } from "../system/host-error.ts";
 import { SECRET_BYTES, secretIdOf } from "./derivation.ts";
 
 export interface Secret {

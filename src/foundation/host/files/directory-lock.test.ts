@@ -1,0 +1,138 @@
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { lockDirectory } from "../index.ts";
+
+const HOLDER = `
+import { lockDirectory } from ${JSON.stringify(new URL("./directory-lock.ts", import.meta.url).href)};
+process.stdin.on("end", () => process.exit(0)).resume();
+for await (const directory of (await import("node:readline")).createInterface(process.stdin)) {
+  lockDirectory(directory).then(
+    () => console.log("held"),
+    (error) => console.log(error.message),
+  );
+}`;
+
+interface Starter {
+  readonly process: ChildProcess;
+  /** Tries to take the lock. Resolves to "held" or the error message. */
+  start(directory: string): Promise<string>;
+}
+
+function starter(t: TestContext): Starter {
+  const child = spawn(process.execPath, ["--input-type=module", "-e", HOLDER], {
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  t.after(() => void child.kill("SIGKILL"));
+  return {
+    process: child,
+    start: async (directory) => {
+      child.stdin?.write(`${directory}\n`);
+      const [chunk] = (await once(child.stdout as NodeJS.ReadableStream, "data")) as [Buffer];
+      return chunk.toString().trim();
+    },
+  };
+}
+
+function temporary(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-lock-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+test("lockDirectory: a second process is refused with the holder's PID until the lock is released", async (t) => {
+  const directory = temporary(t);
+  const lock = await lockDirectory(directory);
+  assert.equal(
+    await starter(t).start(directory),
+    `data directory ${directory} is in use by process ${process.pid}: ` +
+      "stop it first, or choose another --data-dir",
+  );
+  await lock.release();
+  assert.deepEqual(readdirSync(join(directory, "lock")), ["holder"]);
+  assert.equal(await starter(t).start(directory), "held");
+});
+
+test("lockDirectory: a second lock within one process is refused too", async (t) => {
+  const directory = temporary(t);
+  const lock = await lockDirectory(directory);
+  await assert.rejects(lockDirectory(directory), { name: "HostError" });
+  await lock.release();
+  await (await lockDirectory(directory)).release();
+});
+
+test("lockDirectory: kill -9 of the holder frees the lock at once, and no files accumulate", async (t) => {
+  const directory = temporary(t);
+  for (let round = 0; round < 3; round += 1) {
+    const holder = starter(t);
+    assert.equal(await holder.start(directory), "held");
+    holder.process.kill("SIGKILL");
+    await once(holder.process, "exit");
+  }
+  const lock = await lockDirectory(directory);
+  assert.equal(readdirSync(join(directory, "lock")).length, 1);
+  await lock.release();
+});
+
+test("lockDirectory: a holder stopped by SIGSTOP keeps the lock", async (t) => {
+  const directory = temporary(t);
+  const holder = starter(t);
+  assert.equal(await holder.start(directory), "held");
+  holder.process.kill("SIGSTOP");
+  await assert.rejects(lockDirectory(directory), new RegExp(`process ${holder.process.pid}`));
+});
+
+test("lockDirectory: exactly one of several concurrent processes gets the lock", async (t) => {
+  const starters = [starter(t), starter(t), starter(t)];
+  const rounds = Math.max(20, Math.min(Number(process.env["FUZZ_RUNS"] ?? 40), 2000));
+  for (let round = 0; round < rounds; round += 1) {
+    const directory = temporary(t);
+    // A lock directory left by a killed process must not matter.
+    mkdirSync(join(directory, "lock"), { recursive: true });
+    const answers = await Promise.all(starters.map((one) => one.start(directory)));
+    assert.equal(answers.filter((answer) => answer === "held").length, 1, answers.join("\n"));
+  }
+});
+
+test("lockDirectory: a long path works, and an unwritable one is an error that names it", async (t) => {
+  const directory = join(temporary(t), "x".repeat(120), "y".repeat(120));
+  mkdirSync(directory, { recursive: true });
+  const lock = await lockDirectory(directory);
+  await assert.rejects(lockDirectory(directory), { name: "HostError" });
+  await lock.release();
+  await assert.rejects(
+    lockDirectory("/proc/none"),
+    /cannot lock data directory \/proc\/none: .*ENOENT/,
+  );
+});
+
+test("lockDirectory: a locked directory can be copied, and the copy is not locked", async (t) => {
+  const [directory, copy] = [temporary(t), temporary(t)];
+  const lock = await lockDirectory(directory);
+  const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
+  assert.ok(entries.every((entry) => entry.isFile() || entry.isDirectory()));
+  cpSync(directory, copy, { recursive: true });
+  assert.equal(await starter(t).start(copy), "held");
+  // Closing another descriptor of the file, as the copy did, would have released a POSIX lock.
+  assert.match(await starter(t).start(directory), /in use by process/);
+  await lock.release();
+});
+
+test("lockDirectory: is refused while Holdfast 0.1 listens on its lock socket, and removes a stale one", async (t) => {
+  const directory = temporary(t);
+  const place = join(directory, "lock");
+  mkdirSync(place);
+  const released = createServer((socket) => socket.end("holding 4242\n")).unref();
+  await once(released.listen(join(place, "a.sock.tmp")), "listening");
+  // Rename the socket as 0.1 does, so closing the server leaves its file behind, like a crash.
+  renameSync(join(place, "a.sock.tmp"), join(place, "a.sock"));
+  await assert.rejects(lockDirectory(directory), /in use by process 4242: stop it first/);
+  await once(released.close(), "close");
+  await (await lockDirectory(directory)).release();
+  assert.deepEqual(readdirSync(place), ["holder"]);
+});

@@ -1,0 +1,116 @@
+/**
+ * Excludes other processes from a directory with an open file description (OFD) lock on
+ * `<directory>/lock/holder`. The kernel releases the lock when the process exits, however it exits.
+ * It works across containers, and across hosts on a file system that supports fcntl locks.
+ *
+ * The file names the last holder, for error messages only. It is never removed: two processes could
+ * otherwise lock different files of the same name.
+ */
+import {
+  closeSync,
+  constants,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  writeSync,
+} from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+// Pinned to 1.5: from 1.6 on, loading it crashes Node.js 20, which the library supports.
+// @ts-expect-error That version has no type declarations.
+import { tryLock } from "fs-native-extensions";
+import { explainFileError } from "./file-error.ts";
+import { HostError } from "../system/host-error.ts";
+import { giveOwner } from "./owner.ts";
+import { findSocketHolder, findWalWriter } from "./released-lock.ts";
+
+export const LOCK_DIRECTORY = "lock";
+
+export interface DirectoryLock {
+  release(): Promise<void>;
+}
+
+export class DirectoryInUse extends HostError {}
+
+/** The command-line flag that sets each kind of directory. */
+const FLAGS = { data: "--data-dir", WAL: "--wal-dir", backup: "--backup-location" } as const;
+
+export interface LockOptions {
+  readonly kind?: keyof typeof FLAGS;
+  /** A path whose owner is given the lock files when run as root. Default: `<directory>/member`. */
+  readonly ownerModel?: string;
+}
+
+/** Rejects with DirectoryInUse, or with HostError when the lock file cannot be used. */
+export async function lockDirectory(
+  directory: string,
+  options: LockOptions = {},
+): Promise<DirectoryLock> {
+  const { kind = "data", ownerModel = join(directory, "member") } = options;
+  const place = join(directory, LOCK_DIRECTORY);
+  const path = join(place, "holder");
+  let descriptor: number | undefined;
+  const release = async (): Promise<void> => {
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptor = undefined;
+  };
+  try {
+    makeIfMissing(place);
+    descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
+    giveOwner(ownerModel, place);
+    const holder = await acquire(descriptor, directory, kind);
+    if (holder !== undefined) {
+      throw new DirectoryInUse(
+        `${kind} directory ${directory} is in use by ${holder}: stop it first, or choose another ${FLAGS[kind]}`,
+      );
+    }
+    recordHolder(descriptor);
+    return { release };
+  } catch (error) {
+    await release();
+    if (error instanceof DirectoryInUse) throw error;
+    const reason = explainFileError(error, path).message;
+    throw new HostError(`cannot lock ${kind} directory ${directory}: ${reason}`, error);
+  }
+}
+
+/** Takes an exclusive OFD lock on the whole file. False if another holds one. */
+export function tryLockFile(descriptor: number): boolean {
+  return (tryLock as (descriptor: number) => boolean)(descriptor);
+}
+
+/** Takes the lock. Returns undefined on success, or else a description of its holder. */
+async function acquire(
+  descriptor: number,
+  directory: string,
+  kind: string,
+): Promise<string | undefined> {
+  const isLocked = tryLockFile(descriptor);
+  const [, pid, host] = /^(\d+) (\S*)\n/.exec(readFileSync(descriptor, "utf8")) ?? [];
+  if (!isLocked) {
+    if (pid === undefined) return "another process";
+    return host === hostname() ? `process ${pid}` : `process ${pid} on host ${host}`;
+  }
+  // Scanning all processes for a WAL writer is slow, so do it only if no holder was ever recorded.
+  if (kind === "WAL" && pid === undefined) return findWalWriter(directory);
+  return await findSocketHolder(join(directory, LOCK_DIRECTORY));
+}
+
+function recordHolder(descriptor: number): void {
+  try {
+    ftruncateSync(descriptor, writeSync(descriptor, `${process.pid} ${hostname()}\n`, 0));
+  } catch (error) {
+    // The lock works without the holder's PID in the file, and a full disk must not block a start.
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "ENOSPC" && code !== "EDQUOT") throw error;
+  }
+}
+
+function makeIfMissing(path: string): void {
+  try {
+    mkdirSync(path, 0o700);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * Implements `Disk` on the real file system.
+ * Every call is one round trip through the thread pool. So is a durable write: it uses a second
+ * descriptor opened with O_DSYNC, which writes and syncs in one system call. For 512 B writes to a
+ * preallocated file, this measured 0.14 to 0.16 ms, against 0.15 to 0.23 ms for a write followed by
+ * fdatasync (docs/design/transport.md).
+ * Systems other than Linux use write and fdatasync. They cannot reopen a renamed file, and on macOS
+ * only Node's fdatasync flushes the drive's cache; O_DSYNC does not.
+ */
+import * as fs from "node:fs";
+import { dirname } from "node:path";
+import type { Disk, OpenFile } from "#io";
+import { IS_LINUX } from "../system/platform.ts";
+
+const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
+
+type Done = (error: Error | null) => void;
+
+/** Runs a callback-style call as a promise, and adds `path` to its error. */
+function settle(path: string, run: (done: Done) => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    run((error) =>
+      error === null || error === undefined ? resolve() : reject(withPath(error, path)),
+    );
+  });
+}
+
+function openDescriptor(path: string, flags: number): Promise<number> {
+  return new Promise((resolve, reject) => {
+    fs.open(path, flags, 0o600, (error, descriptor) =>
+      error ? reject(error) : resolve(descriptor),
+    );
+  });
+}
+
+/** Retries short writes, which happen for example when a signal arrives. */
+function writeAll(fd: number, bytes: Uint8Array, from: number, offset: number, done: Done): void {
+  fs.write(fd, bytes, from, bytes.length - from, offset, (error, written) => {
+    if (error) done(error);
+    else if (from + written === bytes.length) done(null);
+    else if (written === 0) done(new Error(`write at offset ${offset} made no progress`));
+    else writeAll(fd, bytes, from + written, offset + written, done);
+  });
+}
+
+/** A second descriptor for the same file with other flags, opened on first use. */
+class Reopened {
+  /** The second file descriptor; -1 until `open` has succeeded. */
+  descriptor = -1;
+  readonly #paths: readonly [string, string];
+  readonly #flags: number;
+  #opening: Promise<void> | undefined;
+
+  constructor(path: string, descriptor: number, flags: number) {
+    // Try /proc/self/fd before the path: the file may have been renamed since it was opened.
+    this.#paths = [`/proc/self/fd/${descriptor}`, path];
+    this.#flags = flags;
+  }
+
+  open(): Promise<void> {
+    const [first, second] = this.#paths;
+    this.#opening ??= openDescriptor(first, this.#flags)
+      .catch((error: NodeJS.ErrnoException) => {
+        // EINVAL means unsupported flags, so retrying by path (which may be stale) would not help.
+        if (error.code === "EINVAL") throw error;
+        return openDescriptor(second, this.#flags);
+      })
+      .then((descriptor) => void (this.descriptor = descriptor));
+    return this.#opening;
+  }
+
+  async close(): Promise<void> {
+    // A failed open was already reported to the writer.
+    await this.#opening?.catch(() => undefined);
+    if (this.descriptor >= 0)
+      await settle(this.#paths[1], (done) => fs.close(this.descriptor, done));
+  }
+}
+
+class HostFile implements OpenFile {
+  readonly path: string;
+  readonly #descriptor: number;
+  readonly #durable: Reopened;
+  readonly #uncached: Reopened;
+  #isUncachedRefused = !IS_LINUX;
+
+  constructor(path: string, descriptor: number) {
+    this.path = path;
+    this.#descriptor = descriptor;
+    this.#durable = new Reopened(path, descriptor, DURABLE);
+    this.#uncached = new Reopened(path, descriptor, DURABLE | fs.constants.O_DIRECT);
+  }
+
+  write(bytes: Uint8Array, offset: number): Promise<void> {
+    if (bytes.length === 0) return Promise.resolve();
+    return settle(this.path, (done) => writeAll(this.#descriptor, bytes, 0, offset, done));
+  }
+
+  writeDurable(bytes: Uint8Array, offset: number): Promise<void> {
+    if (bytes.length === 0) return this.sync();
+    if (!IS_LINUX) return this.write(bytes, offset).then(() => this.sync());
+    const { descriptor } = this.#durable;
+    if (descriptor < 0) return this.#durable.open().then(() => this.writeDurable(bytes, offset));
+    return settle(this.path, (done) => writeAll(descriptor, bytes, 0, offset, done));
+  }
+
+  writeUncached(bytes: Uint8Array, offset: number): Promise<void> {
+    if (this.#isUncachedRefused) return this.writeDurable(bytes, offset);
+    const { descriptor } = this.#uncached;
+    if (descriptor < 0) {
+      return this.#uncached.open().then(
+        () => this.writeUncached(bytes, offset),
+        (error: Error) => this.#writeRefused(error, bytes, offset),
+      );
+    }
+    return new Promise((resolve) => {
+      writeAll(descriptor, bytes, 0, offset, (error) =>
+        resolve(error === null ? undefined : this.#writeRefused(error, bytes, offset)),
+      );
+    });
+  }
+
+  /** EINVAL means that O_DIRECT is unsupported or misaligned: use the page cache from now on. */
+  #writeRefused(error: NodeJS.ErrnoException, bytes: Uint8Array, offset: number): Promise<void> {
+    if (error.code !== "EINVAL") return Promise.reject(withPath(error, this.path));
+    this.#isUncachedRefused = true;
+    return this.writeDurable(bytes, offset);
+  }
+
+  async read(into: Uint8Array, offset: number): Promise<number> {
+    let filled = 0;
+    while (filled < into.length) {
+      const count = await this.#readOnce(into, filled, offset + filled);
+      if (count === 0) break;
+      filled += count;
+    }
+    return filled;
+  }
+
+  #readOnce(into: Uint8Array, filled: number, offset: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      fs.read(this.#descriptor, into, filled, into.length - filled, offset, (error, count) =>
+        error ? reject(withPath(error, this.path)) : resolve(count),
+      );
+    });
+  }
+
+  size(): Promise<number> {
+    return new Promise((resolve, reject) => {
+      fs.fstat(this.#descriptor, (error, stats) => (error ? reject(error) : resolve(stats.size)));
+    });
+  }
+
+  truncate(sizeBytes: number): Promise<void> {
+    return settle(this.path, (done) => fs.ftruncate(this.#descriptor, sizeBytes, done));
+  }
+
+  sync(): Promise<void> {
+    return settle(this.path, (done) => fs.fdatasync(this.#descriptor, done));
+  }
+
+  async close(): Promise<void> {
+    await this.#durable.close();
+    await this.#uncached.close();
+    await settle(this.path, (done) => fs.close(this.#descriptor, done));
+  }
+}
+
+/** Node's recursive mkdir loops forever where the kernel always returns ENOENT (/proc). */
+async function makeDirectories(path: string, mode: number): Promise<void> {
+  try {
+    await fs.promises.mkdir(path, mode);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "EEXIST" && (await fs.promises.stat(path)).isDirectory()) return;
+    const parent = dirname(path);
+    if (code !== "ENOENT" || parent === path) throw error;
+    await makeDirectories(parent, mode);
+    // Another process may have created the directory meanwhile.
+    await fs.promises.mkdir(path, mode).catch((failure: NodeJS.ErrnoException) => {
+      if (failure.code !== "EEXIST") throw failure;
+    });
+  }
+}
+
+/** Node names the file only in errors of calls that take a path, not a descriptor. */
+function withPath(error: NodeJS.ErrnoException, path: string): Error {
+  if (error.path !== undefined) return error;
+  error.message += ` '${path}'`;
+  error.path = path;
+  return error;
+}
+
+const OPEN_FLAGS = {
+  read: fs.constants.O_RDONLY,
+  write: fs.constants.O_RDWR,
+  create: fs.constants.O_RDWR | fs.constants.O_CREAT | fs.constants.O_EXCL,
+} as const;
+
+/** Node's file system. Files are made with mode 0600. */
+export const hostDisk: Disk = {
+  async open(path, mode) {
+    return new HostFile(path, await openDescriptor(path, OPEN_FLAGS[mode]));
+  },
+  async list(directory) {
+    return (await fs.promises.readdir(directory)).sort();
+  },
+  async exists(path) {
+    try {
+      await fs.promises.stat(path);
+      return true;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
+      throw error;
+    }
+  },
+  makeDirectory: (path, mode = 0o700) => makeDirectories(path, mode),
+  rename: (source, target) => fs.promises.rename(source, target),
+  remove: (path) => fs.promises.rm(path, { recursive: true }),
+  async syncDirectory(directory) {
+    const descriptor = await openDescriptor(directory, fs.constants.O_RDONLY);
+    try {
+      await settle(directory, (done) => fs.fsync(descriptor, done));
+    } finally {
+      await settle(directory, (done) => fs.close(descriptor, done));
+    }
+  },
+  async readFile(path) {
+    try {
+      return await fs.promises.readFile(path);
+    } catch (error) {
+      throw withPath(error as NodeJS.ErrnoException, path);
+    }
+  },
+  async space(path) {
+    const { bavail, blocks, bsize } = await fs.promises.statfs(path);
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  },
+  // `fsRead` is ru_inblock of getrusage(2), which counts blocks of 512 bytes.
+  fetchedBytes: () => 512 * process.resourceUsage().fsRead,
+};
+
+/** `disk` without syncs (`--unsafe-no-fsync`). A power failure may lose the latest writes. */
+export function withoutSync(disk: Disk): Disk {
+  return {
+    ...disk,
+    async open(path, mode) {
+      const file = await disk.open(path, mode);
+      return {
+        path: file.path,
+        write: (bytes, offset) => file.write(bytes, offset),
+        writeDurable: (bytes, offset) => file.write(bytes, offset),
+        read: (into, offset) => file.read(into, offset),
+        size: () => file.size(),
+        truncate: (sizeBytes) => file.truncate(sizeBytes),
+        sync: () => Promise.resolve(),
+        close: () => file.close(),
+      };
+    },
+    syncDirectory: () => Promise.resolve(),
+  };
+}

@@ -1,0 +1,107 @@
+/** Turns a file system error into one line for an operator: the path, the cause and the remedy. */
+import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { humanBytes } from "#base";
+import { HostError } from "../system/host-error.ts";
+import { mountPointOf } from "./mounts.ts";
+
+/** `existing` is the path itself, or its nearest ancestor that this user can see. */
+type Explain = (existing: string) => string;
+
+const EXPLANATIONS: Readonly<Record<string, Explain>> = {
+  EACCES: (existing) => `permission denied; ${permissionAdvice(existing)}`,
+  EPERM: (existing) =>
+    `operation not permitted; check for an immutable attribute (lsattr -d ${existing}) and for ` +
+    "security policies such as SELinux or a systemd sandbox",
+  EROFS: (existing) =>
+    `the file system mounted at ${mountPointOf(existing)} is read-only; mount it read-write ` +
+    "(under systemd, add the path to ReadWritePaths), or use another directory",
+  ENOSPC: (existing) => {
+    const { bavail, bsize, files, ffree } = statfsSync(existing);
+    const left = files > 0 && ffree === 0 ? "no inodes" : humanBytes(bavail * bsize);
+    return (
+      `no space left on the file system mounted at ${mountPointOf(existing)} (${left} free now); ` +
+      "free up space or enlarge the volume, then try again"
+    );
+  },
+  EDQUOT: () => "disk quota exceeded; raise this user's quota or free up space, then try again",
+  EFBIG: () => "file too large; raise the file size limit (ulimit -f, LimitFSIZE)",
+  EBUSY: () => "a mount point cannot be renamed or removed; mount the volume on its parent instead",
+  EXDEV: () =>
+    "it cannot be moved to another file system; mount one volume for the whole directory",
+  ENOENT: (existing) =>
+    `no such file or directory; check the path below ${existing}, and that its volume is mounted`,
+  ENOTDIR: (existing) => `${existing} is not a directory; move it away, or use another path`,
+  EEXIST: () => "a file of that name exists; move it away, or use another path",
+  EISDIR: () => "it is a directory, but a file is expected; check the path",
+  ELOOP: () => "too many levels of symbolic links; correct the link",
+  ENAMETOOLONG: () => "file name too long; use a shorter path",
+  EMFILE: () => "too many open files; raise the limit (ulimit -n, LimitNOFILE)",
+  EIO: () => "input/output error; the disk may be failing: check the kernel log (dmesg)",
+  ENOLCK: () => "the file system does not support locks; enable locking on it, or use a local disk",
+};
+
+/**
+ * A HostError if `error` or one of its causes comes from the file system, and otherwise `error`
+ * itself. `fallbackPath` is named for an error that carries no path, as a failed write does.
+ */
+export function explainFileError(error: unknown, fallbackPath?: string): Error {
+  if (!(error instanceof Error)) return new Error(String(error));
+  if (error instanceof HostError) return error;
+  for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
+    const { code = "", syscall, path = fallbackPath } = cause as NodeJS.ErrnoException;
+    const explain = EXPLANATIONS[code];
+    // Sockets and buckets use some of the same codes.
+    if (explain === undefined || path === undefined || "address" in cause || "url" in cause)
+      continue;
+    const verb = VERBS[syscall ?? "write"] ?? syscall ?? "write";
+    return new HostError(
+      `cannot ${verb} ${path} (${code}): ${explain(nearestExisting(path))}`,
+      error,
+    );
+  }
+  return error;
+}
+
+/** System calls whose names do not read as verbs. */
+const VERBS: Readonly<Record<string, string>> = {
+  mkdir: "create",
+  scandir: "list",
+  stat: "access",
+  lstat: "access",
+  rmdir: "remove",
+  unlink: "remove",
+  ftruncate: "resize",
+  fsync: "sync",
+  fdatasync: "sync",
+};
+
+function nearestExisting(path: string): string {
+  let at = resolve(path);
+  while (!existsSync(at) && at !== dirname(at)) at = dirname(at);
+  return at;
+}
+
+function permissionAdvice(existing: string): string {
+  // Renaming or removing an accessible file fails because of its directory.
+  const culprit = isFullyAccessible(existing) ? dirname(existing) : existing;
+  const stats = statSync(culprit);
+  const uid = process.geteuid?.();
+  const mode = (stats.mode & 0o7777).toString(8).padStart(4, "0");
+  const found = `${culprit} has owner ${stats.uid}:${stats.gid} and mode ${mode}, and this process runs as uid ${uid}`;
+  if (isFullyAccessible(culprit)) return `${found}: check for security policies such as SELinux`;
+  if (stats.uid === uid) return `${found}: run chmod u+rwX ${culprit}`;
+  // Do not suggest chown on this very path: it may be a system directory such as /var/lib.
+  return `${found}: run as its owner, or give this user the files that it needs (chown -R ${uid} <directory>), creating the directory first if it is missing`;
+}
+
+function isFullyAccessible(path: string): boolean {
+  const { R_OK, W_OK, X_OK } = constants;
+  try {
+    accessSync(path, R_OK | W_OK | (statSync(path).isDirectory() ? X_OK : 0));
+    return true;
+  } catch (error) {
+    // Only EACCES is about this path's permissions; a read-only mount, for example, is not.
+    return (error as NodeJS.ErrnoException).code !== "EACCES";
+  }
+}

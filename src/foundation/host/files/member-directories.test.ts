@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { explainFileError } from "./file-error.ts";
+import { lockMemberDirectories, makeMemberDirectories } from "./member-directories.ts";
+import { IS_LINUX } from "../system/platform.ts";
+
+function temporary(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-directories-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+async function take(dataDirectory: string, walDirectory?: string) {
+  await makeMemberDirectories({ dataDirectory, walDirectory });
+  return await lockMemberDirectories({ dataDirectory, walDirectory });
+}
+
+test("member directories: a second member on the same WAL directory is refused, also through a symlink", async (t) => {
+  const root = temporary(t);
+  const first = await take(`${root}/d1`, `${root}/wal`);
+  symlinkSync(`${root}/wal`, `${root}/link`);
+  for (const wal of [`${root}/wal`, `${root}/link`]) {
+    await assert.rejects(take(`${root}/d2`, wal), /WAL directory .* is in use by .*--wal-dir$/);
+  }
+  await first.release();
+  // The refused member has released its data directory.
+  await (await take(`${root}/d2`, `${root}/wal`)).release();
+});
+
+test("member directories: a WAL directory inside a running member's data → refused", async (t) => {
+  const root = temporary(t);
+  mkdirSync(`${root}/d1/member/wal`, { recursive: true });
+  writeFileSync(`${root}/d1/member/format`, "");
+  const first = await take(`${root}/d1`, `${root}/d1/member/wal`);
+  await assert.rejects(
+    take(`${root}/d2`, `${root}/d1/member/wal`),
+    /data directory .*d1 is in use/,
+  );
+  await first.release();
+  await (await take(`${root}/d3`, `${root}/d3`)).release();
+});
+
+test("member directories: a WAL that is written without a lock, as by Holdfast 0.1 → refused", {
+  skip: !IS_LINUX && "Holdfast 0.1 ran only on Linux",
+}, async (t) => {
+  const root = temporary(t);
+  mkdirSync(`${root}/wal`);
+  const segment = `${root}/wal/0000000000000000-0000000000000000.wal`;
+  const writer = openSync(segment, "w");
+  const reader = openSync(segment, "r");
+  t.after(() => closeSync(reader));
+  await assert.rejects(take(`${root}/d`, `${root}/wal`), new RegExp(`process ${process.pid}:`));
+  closeSync(writer);
+  await (await take(`${root}/d`, `${root}/wal`)).release();
+});
+
+test("file errors: a file in the way, a nested cause, another error → explained or unchanged", async (t) => {
+  const root = temporary(t);
+  writeFileSync(`${root}/file`, "");
+  await assert.rejects(take(`${root}/file/d`), /ENOTDIR\): .*\/file is not a directory; move it/);
+  const cause = Object.assign(new Error("full"), { code: "ENOSPC" });
+  const { message } = explainFileError(new Error("outer", { cause }), root);
+  assert.ok(message.startsWith(`cannot write ${root} (ENOSPC): no space left on`), message);
+  const bug = new TypeError("a bug");
+  assert.equal(explainFileError(bug, root), bug);
+});

@@ -1,0 +1,31 @@
+/** Finds mount points: on Linux in the mount table, elsewhere by device number (no bind mounts). */
+import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { IS_LINUX } from "../system/platform.ts";
+
+const TABLE = "/proc/self/mountinfo";
+
+/** The mount point of the file system that holds `path`, which must exist. */
+export function mountPointOf(path: string): string {
+  if (!IS_LINUX || !existsSync(TABLE)) return topOfDevice(realpathSync(path));
+  const real = `${realpathSync(path)}/`;
+  let longest = "/";
+  for (const line of readFileSync(TABLE, "utf8").split("\n")) {
+    const point = (line.split(" ")[4] ?? "").replace(/\\([0-7]{3})/g, (_, octal: string) =>
+      String.fromCharCode(Number.parseInt(octal, 8)),
+    );
+    if (point.length > longest.length && real.startsWith(`${point}/`)) longest = point;
+  }
+  return longest;
+}
+
+function topOfDevice(path: string): string {
+  const parent = dirname(path);
+  return parent !== path && statSync(parent).dev === statSync(path).dev
+    ? topOfDevice(parent)
+    : path;
+}
+
+export function isMountPoint(path: string): boolean {
+  return existsSync(path) && mountPointOf(path) === realpathSync(path);
+}

@@ -1,0 +1,173 @@
+/**
+ * Replaces a file that the operator may have set up, and keeps its mode, owner and place: a
+ * symbolic link stays a link, and a file that is a mount point stays mounted. Everything blocks.
+ */
+import { closeSync, copyFileSync, fchmodSync, fchownSync, fstatSync, fsyncSync } from "node:fs";
+import { lstatSync, openSync, readlinkSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { type Stats, statSync, writeFileSync } from "node:fs";
+import { dirname, isAbsolute, resolve } from "node:path";
+import { failureOf, HostError } from "../system/host-error.ts";
+
+/** The same limit as the kernel's. */
+const LINKS_MAX = 40;
+const GROUP_BITS = 0o070;
+/** Sticky and writable by all, as /tmp is. */
+const SHARED_DIRECTORY = 0o1002;
+
+export interface DraftOptions {
+  /** The mode if there is no file yet, before the umask. */
+  readonly mode: number;
+  /** Added to the file's name to name the draft. By default ".tmp". */
+  readonly suffix?: string;
+  /** The draft locks out other writers: if one exists already, fail with EEXIST. */
+  readonly isLock?: boolean;
+  /** False if the contents need not survive a power loss. */
+  readonly isSynced?: boolean;
+}
+
+/** The next contents of a file. Write to `descriptor`, then commit. Disposal discards the rest. */
+export class FileDraft implements Disposable {
+  readonly descriptor: number;
+  /** Says which owner or group this user cannot give to the new file, if so. */
+  readonly ownerProblem: string | undefined;
+  readonly #target: string;
+  readonly #path: string;
+  readonly #isSynced: boolean;
+  #isDiscardable = true;
+
+  constructor(path: string, { mode, suffix = ".tmp", isLock, isSynced = true }: DraftOptions) {
+    this.#target = followLinks(path);
+    this.#path = this.#target + suffix;
+    this.#isSynced = isSynced;
+    const model = modelAt(this.#target);
+    // Exclusive creation does not follow a link that someone left in a shared directory.
+    if (isLock !== true) rmSync(this.#path, { force: true });
+    this.descriptor = openSync(this.#path, "wx", model === undefined ? mode : 0o600);
+    try {
+      if (model !== undefined && !copyAccess(model, this.descriptor)) {
+        this.ownerProblem = `only root can keep the owner and group of ${path} (${model.uid}:${model.gid})`;
+      }
+    } catch (error) {
+      this[Symbol.dispose]();
+      throw error;
+    }
+  }
+
+  /** Writes the whole contents, so that a full disk shows before any file is replaced. */
+  write(text: string): void {
+    writeFileSync(this.descriptor, text);
+    if (this.#isSynced) fsyncSync(this.descriptor);
+  }
+
+  /** Atomic, except for a mount point, which can only be overwritten. */
+  commit(): void {
+    if (this.#isSynced) fsyncSync(this.descriptor);
+    try {
+      renameSync(this.#path, this.#target);
+    } catch (error) {
+      if (failureOf(error) !== "EBUSY") throw error;
+      return this.#overwrite();
+    }
+    this.#isDiscardable = false;
+    if (this.#isSynced) syncPath(dirname(this.#target));
+  }
+
+  #overwrite(): void {
+    // A read-only mount fails here, with the file still whole.
+    closeSync(openSync(this.#target, "r+"));
+    try {
+      copyFileSync(this.#path, this.#target);
+      if (this.#isSynced) syncPath(this.#target);
+    } catch (error) {
+      this.#isDiscardable = false;
+      throw new HostError(
+        `${this.#target} is a mount point, and overwriting it failed (${failureOf(error)}); ` +
+          `its new contents are in ${this.#path}`,
+        error,
+      );
+    }
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.descriptor);
+    if (this.#isDiscardable) rmSync(this.#path, { force: true });
+  }
+}
+
+/** For a file of the program's own, where an owner that cannot be kept is no reason to fail. */
+export function replaceFile(path: string, text: string, options: DraftOptions): void {
+  const draft = new FileDraft(path, options);
+  try {
+    writeFileSync(draft.descriptor, text);
+    draft.commit();
+  } finally {
+    draft[Symbol.dispose]();
+  }
+}
+
+/** Where `path` leads, even if nothing is there yet. */
+function followLinks(path: string): string {
+  let at = path;
+  for (let count = 0; count < LINKS_MAX; count += 1) {
+    const link = lstatSync(at, { throwIfNoEntry: false });
+    if (link?.isSymbolicLink() !== true) return at;
+    const text = readlinkSync(at);
+    const next = isAbsolute(text) ? text : resolve(realpathSync(dirname(at)), text);
+    // Otherwise a service could have root overwrite any file, by a link in its own directory.
+    const { uid } = lstatSync(next, { throwIfNoEntry: false }) ?? statSync(dirname(next));
+    if (!isTrusted(link.uid) && link.uid !== uid) {
+      throw new HostError(
+        `${at} is a link of user ${link.uid} to ${next}, which is not that user's; ` +
+          "name the file itself, or remove the link",
+      );
+    }
+    at = next;
+  }
+  throw new HostError(`${path} leads through too many symbolic links`);
+}
+
+/** The file whose mode and owner are kept. Anyone can put one into a shared directory. */
+function modelAt(target: string): Stats | undefined {
+  const found = statSync(target, { throwIfNoEntry: false });
+  if (found === undefined) return undefined;
+  if (!found.isFile()) throw new HostError(`${target} is not a regular file`);
+  const isShared = (statSync(dirname(target)).mode & SHARED_DIRECTORY) === SHARED_DIRECTORY;
+  return isShared && !isTrusted(found.uid) ? undefined : found;
+}
+
+function isTrusted(uid: number): boolean {
+  return uid === 0 || uid === process.geteuid?.();
+}
+
+/** False if the owner or the group could not be kept. Another group gets no access. */
+function copyAccess({ uid, gid, mode }: Stats, descriptor: number): boolean {
+  const own = fstatSync(descriptor);
+  const hasGroup = own.gid === gid || tryChown(descriptor, -1, gid);
+  const wanted = mode & 0o777 & (hasGroup ? ~0 : ~GROUP_BITS);
+  if ((own.mode & 0o777) !== wanted) fchmodSync(descriptor, wanted);
+  return (own.uid === uid || tryChown(descriptor, uid, -1)) && hasGroup;
+}
+
+function tryChown(descriptor: number, uid: number, gid: number): boolean {
+  try {
+    fchownSync(descriptor, uid, gid);
+    return true;
+  } catch (error) {
+    if (isChownRefusal(error)) return false;
+    throw error;
+  }
+}
+
+/** EINVAL is for an ID that a user namespace does not map. */
+export function isChownRefusal(error: unknown): boolean {
+  return ["EPERM", "EINVAL"].includes(failureOf(error));
+}
+
+function syncPath(path: string): void {
+  const descriptor = openSync(path, "r");
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}

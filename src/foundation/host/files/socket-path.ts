@@ -1,0 +1,33 @@
+/** Reaches unix sockets in directories whose paths are too long for a socket address. */
+import { closeSync, mkdtempSync, openSync, rmSync, symlinkSync } from "node:fs";
+import { resolve } from "node:path";
+import { IS_LINUX } from "../system/platform.ts";
+
+/** Longest unix socket path that is used directly. Linux allows 107 bytes, macOS 103. */
+const PATH_BYTES_MAX = 100;
+
+/** Calls `use` with a short path to `directory`/`name`, which is valid until `use` settles. */
+export async function withSocketPath<T>(
+  directory: string,
+  name: string,
+  use: (path: string) => Promise<T>,
+): Promise<T> {
+  const path = `${directory}/${name}`;
+  if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return use(path);
+  if (IS_LINUX) {
+    const descriptor = openSync(directory, "r");
+    try {
+      return await use(`/proc/self/fd/${descriptor}/${name}`);
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+  // Use /tmp, because the path of the system's temporary directory is too long on macOS.
+  const temporary = mkdtempSync("/tmp/holdfast-");
+  try {
+    symlinkSync(resolve(directory), `${temporary}/link`);
+    return await use(`${temporary}/link/${name}`);
+  } finally {
+    rmSync(temporary, { recursive: true });
+  }
+}

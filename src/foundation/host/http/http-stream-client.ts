@@ -1,0 +1,321 @@
+/** Implements `HttpClient` with node:http, for a member's requests to its peers. */
+import type { ClientRequest, ClientRequestArgs, IncomingMessage } from "node:http";
+import { connect as connectSocket, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import { connect as connectTls, type TLSSocket } from "node:tls";
+import { type HttpClient, type HttpClientRequest, type HttpClientResponse, yieldToLoop } from "#io";
+import { isValidForHost } from "../credentials/certificate-names.ts";
+import { HostError } from "../system/host-error.ts";
+import { failed, IncomingBody, joinHeaders } from "./http-body.ts";
+import { type ListenAddress, parseListenUrl, serverNameOf } from "../net/listen-url.ts";
+import { NameLookup } from "../net/name-lookup.ts";
+import { Agent, request as openRequest } from "./node-http.ts";
+import type { TlsMaterial } from "../tls/tls-material.ts";
+import { SECRET_PROTOCOL } from "../tls/tls-transition.ts";
+import { systemTimers } from "../system/timers.ts";
+
+export interface HttpClientOptions {
+  /** For https and unixs URLs: the client certificate and the trusted CAs. */
+  readonly tls?: TlsMaterial;
+  /** Do not verify the server's certificate, which is self-signed (--peer-auto-tls). */
+  readonly isUnverified?: boolean;
+  /** The name that a server's certificate must have, instead of the host in its URL. */
+  readonly serverName?: string | undefined;
+  /** Use `tls` for http URLs too. Peers keep such URLs until they have finished a transition. */
+  readonly isAlwaysTls?: boolean;
+  /** Try the cluster secret first, and connect as the URL and `tls` say only if that fails. */
+  readonly transition?:
+    | {
+        readonly secret: TlsMaterial;
+        /** `hasSecret` is undefined if nothing listens there. Other failures are not reported. */
+        readonly onDialled: (url: string, hasSecret: boolean | undefined) => void;
+      }
+    | undefined;
+}
+
+/** Node checks the host only after the chain has been verified. */
+const HOST_MISMATCH = "ERR_TLS_CERT_ALTNAME_INVALID";
+const KEEP_ALIVE_DELAY_MS = 10_000;
+/**
+ * Idle connections kept per peer; further ones are closed after use. A follower forwards each lease
+ * renewal as one request. A new connection would take longer than the request itself, and leave a
+ * port in TIME_WAIT for a minute.
+ */
+const IDLE_CONNECTIONS_MAX = 64;
+
+/** Bytes of a streamed body that are sent before yielding to the event loop. */
+const YIELD_BYTES = 256 * 1024;
+
+/** Request options that node:http passes on to the agent's `createConnection`. */
+interface ConnectArgs extends ClientRequestArgs {
+  readonly address: ListenAddress;
+  readonly connectTimeoutMs: number;
+}
+
+export function openHttpClient(options: HttpClientOptions = {}): HttpClient {
+  const names = new NameLookup();
+  const kept = new PeerAgent(options, names, true);
+  const alone = new PeerAgent(options, names, false);
+  return {
+    request: async (request) => {
+      // The response to a streamed body may come early, which leaves the connection unusable.
+      const agent = request.isAlone === true || !isWhole(request.body) ? alone : kept;
+      try {
+        return await exchange(agent, request);
+      } catch (error) {
+        if (!(error instanceof StaleConnection)) throw error;
+        return await exchange(alone, request);
+      }
+    },
+    close: () => {
+      kept.destroy();
+      alone.destroy();
+    },
+  };
+}
+
+/** The server had closed a pooled connection. The request can be retried on a new one. */
+class StaleConnection extends Error {}
+
+class PeerAgent extends Agent {
+  readonly #options: HttpClientOptions;
+  readonly #names: NameLookup;
+
+  constructor(options: HttpClientOptions, names: NameLookup, keepAlive: boolean) {
+    super({ keepAlive, maxFreeSockets: IDLE_CONNECTIONS_MAX });
+    this.#options = options;
+    this.#names = names;
+  }
+
+  override getName(options?: ConnectArgs): string {
+    return options?.address.url ?? "";
+  }
+
+  override createConnection(
+    options: ClientRequestArgs,
+    callback?: (error: Error | null, stream: Duplex) => void,
+  ): null {
+    if (callback) void this.#answer(options as ConnectArgs, callback);
+    return null;
+  }
+
+  async #answer(
+    { address, connectTimeoutMs }: ConnectArgs,
+    callback: (error: Error | null, stream: Duplex) => void,
+  ): Promise<void> {
+    let socket: Socket;
+    try {
+      socket = await this.#connect(address, connectTimeoutMs);
+    } catch (error) {
+      return callback(error as Error, undefined as never);
+    }
+    callback(null, socket);
+  }
+
+  async #connect(address: ListenAddress, timeoutMs: number): Promise<Socket> {
+    const { transition, isAlwaysTls } = this.#options;
+    const secured = address.kind === "tcp" ? { ...address, isTls: true } : address;
+    if (transition === undefined || !secured.isTls) {
+      return await this.#open(isAlwaysTls === true ? secured : address, timeoutMs, this.#options);
+    }
+    try {
+      const socket = await this.#open(secured, timeoutMs, { tls: transition.secret });
+      transition.onDialled(address.url, true);
+      return socket;
+    } catch (error) {
+      const { syscall } = error as NodeJS.ErrnoException;
+      if (syscall === "connect" || syscall === "getaddrinfo") {
+        // Nothing listens there, so a second attempt would fail too.
+        transition.onDialled(address.url, undefined);
+        throw error;
+      }
+      const socket = await this.#open(address, timeoutMs, this.#options);
+      transition.onDialled(address.url, false);
+      return socket;
+    }
+  }
+
+  async #open(
+    address: ListenAddress,
+    timeoutMs: number,
+    { tls, isUnverified, serverName }: HttpClientOptions,
+  ): Promise<Socket> {
+    const { lookup } = this.#names;
+    const where =
+      address.kind === "unix"
+        ? { path: address.path }
+        : { host: address.host, port: address.port, lookup };
+    if (!address.isTls) return connected(connectSocket(where), "connect", timeoutMs);
+    if (tls === undefined && isUnverified !== true) {
+      throw new HostError(
+        `${address.url}: a TLS peer needs --peer-cert-file and --peer-key-file, or --peer-auto-tls`,
+      );
+    }
+    await tls?.refresh();
+    const socket = connectTls({
+      // Without verification there is no need to load the system's trust store.
+      ...(tls && { secureContext: isUnverified === true ? tls.serverContext : tls.clientContext }),
+      ...where,
+      ...serverNameOf(address),
+      ...(tls?.secret && { ALPNProtocols: [SECRET_PROTOCOL, "http/1.1"] }),
+      // With a cluster secret the verdict is read below, where the refusal can be explained.
+      rejectUnauthorized: isUnverified !== true && tls?.secret === undefined,
+      // Node's name check accepts a common name and partial wildcards. Go's is applied below.
+      ...(address.kind === "tcp" && { checkServerIdentity: () => undefined }),
+    });
+    await connected(socket, "secureConnect", timeoutMs);
+    if (tls === undefined || isUnverified === true) return socket;
+    const host = address.kind === "tcp" ? (serverName ?? address.host) : undefined;
+    const refusal = refusalOfServer(socket, tls, host);
+    if (refusal === undefined) return socket;
+    // Send the end of the handshake first, so that the other side can log its own reason.
+    socket.on("error", () => socket.destroy()).destroySoon();
+    throw new HostError(`${address.url}: ${refusal}`);
+  }
+}
+
+/** Why a server that completed the handshake is not the right one, or undefined. */
+function refusalOfServer(
+  socket: TLSSocket,
+  tls: TlsMaterial,
+  host: string | undefined,
+): string | undefined {
+  const leaf = socket.getPeerX509Certificate();
+  if (leaf === undefined) return "server didn't provide a certificate";
+  if (tls.secret !== undefined) {
+    // The host is not checked: every holder of the secret can issue a certificate for any name.
+    const failure = socket.authorizationError as unknown as string | null;
+    if (failure === null || failure === HOST_MISMATCH) return tls.secret.admit(socket, leaf);
+    return tls.secret.mismatchOf(leaf) ?? `failed to verify certificate: ${failure}`;
+  }
+  if (host !== undefined && !isValidForHost(leaf, host)) {
+    const names = leaf.subjectAltName ?? "no subject alternative name";
+    return `certificate is not valid for ${host}: it has ${names}`;
+  }
+  return tls.disallowedName(leaf);
+}
+
+function connected(socket: Socket, event: string, timeoutMs: number): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const fail = (error: Error): void => {
+      clearTimeout(limit);
+      socket.destroy();
+      reject(error);
+    };
+    const limit = setTimeout(
+      () => fail(failed(`no connection within ${timeoutMs} ms`, "ETIMEDOUT")),
+      timeoutMs,
+    );
+    socket.once("error", fail);
+    socket.once(event, () => {
+      clearTimeout(limit);
+      socket.off("error", fail);
+      socket.setNoDelay(true);
+      socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
+      resolve(socket);
+    });
+  });
+}
+
+function exchange(agent: PeerAgent, request: HttpClientRequest): Promise<HttpClientResponse> {
+  return new Promise((resolve, reject) => {
+    const { body, method, target, signal, connectTimeoutMs, answerTimeoutMs } = request;
+    const address = parseListenUrl(request.url);
+    const headers: Record<string, string | number> = { ...request.headers };
+    if (body instanceof Buffer) headers["content-length"] = body.length;
+    const where = address.kind === "unix" ? {} : { host: address.host, port: address.port };
+    const args: ConnectArgs = {
+      ...where,
+      method,
+      path: target,
+      headers,
+      agent,
+      address,
+      connectTimeoutMs,
+      ...(signal && { signal }),
+    };
+    const outgoing = openRequest(args);
+    let limit: NodeJS.Timeout | undefined;
+    let hasAnswer = false;
+    const expectAnswer = (): void => {
+      limit ??= setTimeout(
+        () => outgoing.destroy(failed(`no response within ${answerTimeoutMs} ms`, "ETIMEDOUT")),
+        answerTimeoutMs,
+      );
+    };
+    outgoing.on("response", (message: IncomingMessage) => {
+      hasAnswer = true;
+      clearTimeout(limit);
+      const { statusCode: status = 0, headers: given } = message;
+      resolve({ status, headers: joinHeaders(given), body: new IncomingBody(message) });
+    });
+    outgoing.on("error", (error: NodeJS.ErrnoException) => {
+      clearTimeout(limit);
+      const isStale = outgoing.reusedSocket && !hasAnswer && error.code !== "ETIMEDOUT";
+      const isAgain = isStale && isWhole(body) && signal?.aborted !== true;
+      reject(isAgain ? new StaleConnection() : error);
+    });
+    outgoing.on("close", () => clearTimeout(limit));
+    if (isWhole(body)) {
+      outgoing.on("socket", expectAnswer);
+      outgoing.end(body);
+    } else {
+      outgoing.on("finish", expectAnswer);
+      pump(outgoing, body, request, () => hasAnswer).catch((error: unknown) =>
+        outgoing.destroy(error as Error),
+      );
+    }
+  });
+}
+
+function isWhole(body: HttpClientRequest["body"]): body is Buffer | undefined {
+  return body === undefined || body instanceof Buffer;
+}
+
+/**
+ * Writes the body with back-pressure, and stops as soon as any response arrives. The source may
+ * reuse a chunk once the next is requested, so small chunks, which may still be queued, are copied.
+ */
+async function pump(
+  outgoing: ClientRequest,
+  body: AsyncIterable<Buffer>,
+  { trailers, writeTimeoutMs }: HttpClientRequest,
+  isAnswered: () => boolean,
+): Promise<void> {
+  let bytesSinceYield = 0;
+  for await (const chunk of body) {
+    if (outgoing.destroyed || isAnswered()) return;
+    bytesSinceYield += chunk.length;
+    const isSmall = chunk.length < outgoing.writableHighWaterMark;
+    const isTaken = outgoing.write(isSmall ? Buffer.from(chunk) : chunk);
+    if (!isTaken) await drained(outgoing, writeTimeoutMs);
+    if (bytesSinceYield < YIELD_BYTES) continue;
+    bytesSinceYield = 0;
+    await yieldToLoop(systemTimers);
+  }
+  if (outgoing.destroyed) return;
+  if (trailers) outgoing.addTrailers(trailers());
+  outgoing.end();
+}
+
+function drained(outgoing: ClientRequest, timeoutMs: number | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const limit =
+      timeoutMs === undefined
+        ? undefined
+        : setTimeout(
+            () => outgoing.destroy(failed(`nothing was sent for ${timeoutMs} ms`, "ETIMEDOUT")),
+            timeoutMs,
+          );
+    const go = (): void => {
+      clearTimeout(limit);
+      outgoing.off("drain", go);
+      outgoing.off("close", go);
+      outgoing.off("response", go);
+      resolve();
+    };
+    outgoing.on("drain", go);
+    outgoing.on("close", go);
+    outgoing.on("response", go);
+  });
+}

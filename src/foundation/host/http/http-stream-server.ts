@@ -1,0 +1,133 @@
+/** Implements `HttpStreamHandler` with node:http, for connections accepted by the listener. */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type {
+  HttpHeaders,
+  HttpStreamEvents,
+  HttpStreamHandler,
+  HttpStreamRequest,
+  HttpStreamResponse,
+  Logger,
+} from "#io";
+import { AcceptedServer } from "./accepted-server.ts";
+import { DirectWriter } from "../net/direct-socket.ts";
+import { IncomingBody, joinHeaders } from "./http-body.ts";
+import { peerOf } from "../net/socket-connection.ts";
+
+export interface HttpStreamServerOptions {
+  readonly headersTimeoutMs: number;
+  readonly logger: Logger;
+  /**
+   * While true, connections are closed after each response. An etcd peer keeps up to 1 024 idle
+   * connections, which would use up the connection limit and lock out Raft streams.
+   */
+  readonly isCrowded: () => boolean;
+}
+
+export class HttpStreamServer {
+  /** The HTTP server. The listener passes accepted connections to it, and closes it. */
+  readonly server: AcceptedServer;
+  readonly #handler: HttpStreamHandler;
+  readonly #logger: Logger;
+  readonly #isCrowded: () => boolean;
+
+  constructor(handler: HttpStreamHandler, options: HttpStreamServerOptions) {
+    this.#handler = handler;
+    this.#logger = options.logger;
+    this.#isCrowded = options.isCrowded;
+    // A body may last for hours. Its reader applies an idle timeout instead.
+    const requestTimeoutMs = 0;
+    const { headersTimeoutMs } = options;
+    this.server = new AcceptedServer(
+      { headersTimeoutMs, requestTimeoutMs, allowsHalfOpen: false },
+      (request, response) => void this.#onRequest(request, response),
+    );
+  }
+
+  async #onRequest(message: IncomingMessage, answer: ServerResponse): Promise<void> {
+    if (this.#isCrowded()) answer.shouldKeepAlive = false;
+    const response = new StreamResponse(message, answer);
+    try {
+      const target = URL.parse(message.url ?? "/", "http://localhost");
+      if (target === null) return response.send(400, PLAIN, "400 bad request target\n");
+      await this.#handler(neutral(message, target), response);
+    } catch (error) {
+      if (answer.destroyed || answer.headersSent) return void answer.destroy();
+      this.#logger.error("HTTP request failed", {
+        url: message.url,
+        error: (error as Error).message,
+      });
+      response.send(500, PLAIN, "500 internal error\n");
+    }
+  }
+}
+
+const PLAIN = { "content-type": "text/plain; charset=utf-8" };
+
+function neutral(message: IncomingMessage, target: URL): HttpStreamRequest {
+  return {
+    method: message.method ?? "GET",
+    path: target.pathname,
+    query: target.searchParams,
+    headers: joinHeaders(message.headers),
+    body: new IncomingBody(message),
+    peer: peerOf(message.socket),
+  };
+}
+
+/** Whether the headers announce a body. Node's `complete` is false at first even without a body. */
+function hasBody({ headers }: IncomingMessage): boolean {
+  return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
+}
+
+class StreamResponse implements HttpStreamResponse {
+  events: HttpStreamEvents | undefined;
+  readonly #message: IncomingMessage;
+  readonly #answer: ServerResponse;
+  #writer: DirectWriter | undefined;
+
+  constructor(message: IncomingMessage, answer: ServerResponse) {
+    this.#message = message;
+    this.#answer = answer;
+    answer.on("close", () => this.events?.onClose());
+    answer.on("error", () => undefined);
+  }
+
+  send(status: number, headers: HttpHeaders, body: Buffer | string = ""): void {
+    const answer = this.#answer;
+    if (answer.destroyed || answer.headersSent) return;
+    // Close the connection instead of draining the unread body to reach the next request.
+    if (!this.#message.complete && hasBody(this.#message)) answer.setHeader("connection", "close");
+    answer.writeHead(status, { ...headers, "content-length": Buffer.byteLength(body) });
+    answer.end(body);
+  }
+
+  writeHead(status: number, headers: HttpHeaders): void {
+    const answer = this.#answer;
+    // No chunked encoding: the body ends with the connection, so writes need no framing.
+    answer.useChunkedEncodingByDefault = false;
+    answer.shouldKeepAlive = false;
+    answer.writeHead(status, headers);
+    answer.flushHeaders();
+    answer.socket?.on("drain", () => this.events?.onDrain());
+  }
+
+  /** Bypasses node:http, which would buffer the write until the current callback has finished. */
+  write(bytes: Buffer): boolean {
+    const { socket } = this.#answer;
+    if (socket === null) return false;
+    this.#writer ??= new DirectWriter(socket);
+    return this.#writer.write(bytes);
+  }
+
+  get bufferedBytes(): number {
+    return this.#answer.writableLength;
+  }
+
+  end(): void {
+    this.#answer.end();
+  }
+
+  destroy(): void {
+    this.#answer.destroy();
+  }
+}

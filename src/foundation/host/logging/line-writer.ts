@@ -1,0 +1,153 @@
+import { fstat, ftruncate, write } from "node:fs";
+import { promisify } from "node:util";
+import { type LineSink, sleep, waitAtMost, yieldToLoop } from "#io";
+import type { LogFile } from "./log-file.ts";
+import { unblockOutput } from "./print.ts";
+import { holdingTimers, systemTimers } from "../system/timers.ts";
+
+const NEWLINE = 0x0a;
+const EAGAIN_WAIT_MS = 10;
+
+/** Those that write to a LogFile, until they are closed. */
+const fileWriters = new Set<LineWriter>();
+
+/**
+ * Makes SIGHUP reopen every log file of this process instead of ending it, until the returned
+ * function is called.
+ */
+export function reopenLogsAtHangup(): () => void {
+  const reopen = (): void => {
+    for (const writer of fileWriters) writer.reopen();
+  };
+  process.on("SIGHUP", reopen);
+  return () => void process.off("SIGHUP", reopen);
+}
+
+export interface LineWriterOptions {
+  /** How long lines are collected for one write. Without it, for one event-loop iteration. */
+  readonly batchMs?: number;
+  /** A failed write is tried again after this long. Without it, its lines are dropped. */
+  readonly retryMs?: number;
+}
+
+/**
+ * Appends lines to a descriptor or a log file without blocking the event loop. One write is in
+ * flight at a time, and lines that arrive meanwhile are batched into the next, in order.
+ * Lines beyond `backlogBytesMax` are dropped and counted, because a stuck log reader must not stall
+ * the member.
+ */
+export class LineWriter implements LineSink {
+  droppedLines = 0;
+  writtenBytes = 0;
+  error: Error | undefined;
+  readonly #target: number | LogFile;
+  readonly #backlogBytesMax: number;
+  readonly #options: LineWriterOptions;
+  #waiting = "";
+  /** What is left of the batch that is being written. */
+  #batch: Buffer = Buffer.alloc(0);
+  /** Settles when nothing is left to write. Undefined while idle. */
+  #writing: Promise<void> | undefined;
+  #isClosed = false;
+  #isReopenDue = false;
+
+  constructor(target: number | LogFile, backlogBytesMax: number, options: LineWriterOptions = {}) {
+    this.#target = target;
+    this.#backlogBytesMax = backlogBytesMax;
+    this.#options = options;
+    if (typeof target === "number") unblockOutput(target);
+    else fileWriters.add(this);
+  }
+
+  get pendingBytes(): number {
+    return this.#batch.length + this.#waiting.length;
+  }
+
+  get rotationError(): Error | undefined {
+    return typeof this.#target === "number" ? undefined : this.#target.rotationError;
+  }
+
+  /** Lets go of a file that was moved away now, and not only at the next line. */
+  reopen(): void {
+    this.#isReopenDue = true;
+    this.#writing ??= this.#drain();
+  }
+
+  write(lines: string): boolean {
+    if (this.#isClosed || this.pendingBytes + lines.length > this.#backlogBytesMax) {
+      this.droppedLines += 1;
+      return false;
+    }
+    this.#waiting += lines;
+    this.#writing ??= this.#drain();
+    return true;
+  }
+
+  /** Resolves when all lines so far have reached the kernel, or after `limitMs`. */
+  async flush(limitMs: number): Promise<void> {
+    await waitAtMost(holdingTimers, limitMs, this.#writing);
+  }
+
+  async close(limitMs: number): Promise<number> {
+    await this.flush(limitMs);
+    this.#isClosed = true;
+    fileWriters.delete(this);
+    const target = this.#target;
+    // A write that is stuck still uses the descriptor.
+    if (typeof target !== "number") void Promise.resolve(this.#writing).then(() => target.close());
+    return `${this.#batch.toString()}${this.#waiting}`.split("\n").length - 1;
+  }
+
+  /** No timer here keeps the process alive, so that a stalled reader cannot hold up an exit. */
+  async #drain(): Promise<void> {
+    const { batchMs, retryMs } = this.#options;
+    do {
+      if (this.#batch.length === 0) {
+        await (batchMs === undefined ? yieldToLoop(systemTimers) : sleep(systemTimers, batchMs));
+        this.#batch = Buffer.from(this.#waiting);
+        this.#waiting = "";
+      }
+      this.#isReopenDue = false;
+      try {
+        await this.#send();
+        this.error = undefined;
+      } catch (error) {
+        this.error = error as Error;
+        if (retryMs === undefined) this.#batch = Buffer.alloc(0);
+        else await sleep(systemTimers, retryMs);
+      }
+    } while (!this.#isClosed && (this.pendingBytes > 0 || this.#isReopenDue));
+    this.#writing = undefined;
+  }
+
+  /** Writes the batch. If that fails, the batch keeps the lines that were not written whole. */
+  async #send(): Promise<void> {
+    const target = this.#target;
+    const descriptor =
+      typeof target === "number" ? target : await target.descriptorFor(this.#batch.length);
+    let partial = 0;
+    while (this.#batch.length > 0 && !this.#isClosed) {
+      try {
+        partial += (await promisify(write)(descriptor, this.#batch.subarray(partial))).bytesWritten;
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "EAGAIN") {
+          if (partial > 0 && typeof target !== "number") await cutOff(descriptor, partial);
+          throw error;
+        }
+        await sleep(systemTimers, EAGAIN_WAIT_MS);
+      }
+      const isAll = partial === this.#batch.length;
+      const whole = isAll ? partial : this.#batch.subarray(0, partial).lastIndexOf(NEWLINE) + 1;
+      this.#batch = this.#batch.subarray(whole);
+      this.writtenBytes += whole;
+      partial -= whole;
+    }
+  }
+}
+
+/** Removes the half line that a full disk leaves at the end of a file. */
+async function cutOff(descriptor: number, bytes: number): Promise<void> {
+  const stats = await promisify(fstat)(descriptor);
+  if (stats.isFile() && stats.size >= bytes)
+    await promisify(ftruncate)(descriptor, stats.size - bytes);
+}

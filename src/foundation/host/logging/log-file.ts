@@ -1,0 +1,125 @@
+/**
+ * A log's file or named pipe. It follows a tool such as logrotate, which moves or truncates the
+ * file, or rotates it by size. Only the constructor blocks, and it never waits for a reader.
+ */
+import { accessSync, close, constants, fstat, fstatSync, mkdirSync, open } from "node:fs";
+import { openSync, type Stats, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { promisify } from "node:util";
+import { failureOf } from "../system/host-error.ts";
+import { createLike, type LogRotation, rotate, statOf, tidyBackups } from "./log-rotation.ts";
+
+const { O_APPEND, O_CREAT, O_NONBLOCK, O_WRONLY } = constants;
+const APPEND = O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK;
+const ROTATION_RETRY_MS = 5_000;
+
+export class LogFile {
+  /** Settles when the backups made so far are compressed and pruned. Never rejects. */
+  tidied: Promise<void> = Promise.resolve();
+  readonly #path: string;
+  readonly #rotation: LogRotation | undefined;
+  readonly #onError: (error: Error) => void;
+  /** Undefined until a named pipe has had a reader. */
+  #opened: { readonly descriptor: number; readonly stats: Stats } | undefined;
+  readonly #errors = new Map<"rotate" | "reopen" | "tidy", Error>();
+  #rotatesFromMs = 0;
+
+  /** Throws if the file cannot be opened. `onError` hears of each new `rotationError`. */
+  constructor(path: string, rotation: LogRotation | undefined, onError: (error: Error) => void) {
+    this.#path = path;
+    this.#rotation = rotation;
+    this.#onError = onError;
+    if (rotation !== undefined) mkdirSync(dirname(path), { recursive: true });
+    if (statSync(path, { throwIfNoEntry: false })?.isFIFO() === true) {
+      accessSync(path, constants.W_OK);
+    } else {
+      const descriptor = openSync(path, APPEND, 0o600);
+      this.#opened = { descriptor, stats: fstatSync(descriptor) };
+    }
+  }
+
+  /** Why the log is not rotated as it should be. Lines still go to the file that is open. */
+  get rotationError(): Error | undefined {
+    return this.#errors.values().next().value;
+  }
+
+  /**
+   * The descriptor to append `bytes` to, of the file that is at the path now. The previous write
+   * must have finished. Rejects if there is nowhere to write.
+   */
+  async descriptorFor(bytes: number): Promise<number> {
+    try {
+      const descriptor = await this.#follow(bytes);
+      this.#errors.delete("reopen");
+      return descriptor;
+    } catch (error) {
+      const descriptor = this.#opened?.descriptor;
+      if (descriptor === undefined || (await promisify(fstat)(descriptor)).nlink === 0) throw error;
+      this.#fail("reopen", error as Error);
+      return descriptor;
+    }
+  }
+
+  close(): void {
+    if (this.#opened === undefined) return;
+    close(this.#opened.descriptor, (error) => error && this.#onError(error));
+    this.#opened = undefined;
+  }
+
+  async #follow(bytes: number): Promise<number> {
+    let found = await statOf(this.#path);
+    if (found?.isFile() === true && (await this.#rotateIfFull(found, bytes))) {
+      found = await statOf(this.#path);
+    }
+    const opened = this.#opened;
+    if (opened && found?.ino === opened.stats.ino && found.dev === opened.stats.dev) {
+      return opened.descriptor;
+    }
+    if (found === undefined && opened?.stats.isFile() !== true) {
+      throw new Error(`${this.#path} is gone; create the named pipe again`);
+    }
+    if (found === undefined && opened !== undefined) {
+      await createLike(this.#path, await promisify(fstat)(opened.descriptor), "a");
+    }
+    const descriptor = await promisify(open)(this.#path, APPEND, 0o600).catch((error: unknown) => {
+      if (failureOf(error) !== "ENXIO") throw error;
+      throw new Error(`no process reads the named pipe ${this.#path}`, { cause: error });
+    });
+    this.close();
+    this.#opened = { descriptor, stats: await promisify(fstat)(descriptor) };
+    return descriptor;
+  }
+
+  async #rotateIfFull(found: Stats, bytes: number): Promise<boolean> {
+    const rotation = this.#rotation;
+    if (rotation === undefined || found.size === 0 || found.size + bytes <= rotation.sizeBytesMax) {
+      this.#errors.delete("rotate");
+      return false;
+    }
+    // A call without bytes is the operator's request to try again.
+    if (bytes > 0 && performance.now() < this.#rotatesFromMs) return false;
+    try {
+      const target = await rotate(this.#path, found, rotation);
+      this.#errors.delete("rotate");
+      this.#rotatesFromMs = 0;
+      this.tidied = this.tidied
+        .then(() => tidyBackups(target, rotation))
+        .then(
+          () => void this.#errors.delete("tidy"),
+          (error: Error) => this.#fail("tidy", error),
+        );
+      return true;
+    } catch (error) {
+      this.#rotatesFromMs = performance.now() + ROTATION_RETRY_MS;
+      this.#fail("rotate", error as Error);
+      return false;
+    }
+  }
+
+  /** Reports only the first failure in a row: the report is logged, which may cause the next. */
+  #fail(step: "rotate" | "reopen" | "tidy", error: Error): void {
+    const isNew = !this.#errors.has(step);
+    this.#errors.set(step, error);
+    if (isNew) this.#onError(error);
+  }
+}

@@ -1,0 +1,69 @@
+/** Finds the memory limit of this process's control group, in cgroup v1 or v2. */
+import { readFileSync } from "node:fs";
+import { totalmem } from "node:os";
+import { posix } from "node:path";
+import { IS_LINUX } from "../system/platform.ts";
+
+const MOUNT = "/sys/fs/cgroup";
+
+/** The text of a file; undefined if it does not exist or may not be read. */
+type Read = (path: string) => string | undefined;
+
+/**
+ * The lowest limit of the group and its ancestors; undefined if none is below the host's memory.
+ * `process.constrainedMemory()` would miss the limit of a systemd slice or of a pod.
+ */
+export function cgroupMemoryLimit(
+  read: Read = IS_LINUX ? readIfPresent : () => undefined,
+  hostBytes = totalmem(),
+): number | undefined {
+  const limits = (read("/proc/self/cgroup") ?? "")
+    .split("\n")
+    .flatMap((line) => limitsOf(line, read))
+    // No limit is "max" in v2, and a huge number in v1.
+    .map(Number)
+    .filter((bytes) => bytes > 0 && bytes < hostBytes);
+  return limits.length === 0 ? undefined : Math.min(...limits);
+}
+
+/** Takes a line of /proc/self/cgroup. */
+function limitsOf(line: string, read: Read): (string | undefined)[] {
+  const [, controllers, group] = /^\d+:([^:]*):(\/.*)$/.exec(line) ?? [];
+  // A group outside the cgroup namespace is not below the mount point.
+  if (controllers === undefined || group === undefined || group.startsWith("/..")) return [];
+  if (controllers === "") {
+    return directoriesOf(MOUNT, group, read).flatMap((directory) => [
+      read(`${directory}/memory.max`),
+      read(`${directory}/memory.high`),
+    ]);
+  }
+  if (!controllers.split(",").includes("memory")) return [];
+  return directoriesOf(`${MOUNT}/memory`, group, read).flatMap((directory) => [
+    read(`${directory}/memory.limit_in_bytes`),
+    // This covers the ancestors that a container cannot see, such as its pod.
+    /^hierarchical_memory_limit (\d+)$/m.exec(read(`${directory}/memory.stat`) ?? "")?.[1],
+  ]);
+}
+
+/** Those of the group and its ancestors. A container may have its own group at the mount point. */
+function directoriesOf(mount: string, group: string, read: Read): string[] {
+  // The fourth field is the group that is mounted, and the fifth is where. The last mount counts.
+  const mounts = (read("/proc/self/mountinfo") ?? "").split("\n").map((line) => line.split(" "));
+  const root = mounts.findLast((fields) => fields[4] === mount)?.[3] ?? "/";
+  const below = group.startsWith(`${root}/`) ? group.slice(root.length) : group;
+  const directories = [mount];
+  for (let path = group === root ? "/" : below; path !== "/"; path = posix.dirname(path)) {
+    directories.push(mount + path);
+  }
+  return directories;
+}
+
+function readIfPresent(path: string): string | undefined {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    // Not Linux, no cgroup file system, or a group without the memory controller.
+    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+    return undefined;
+  }
+}

@@ -1,0 +1,70 @@
+/** Measures this process's memory, and gives back what it does not need. */
+import { existsSync, openSync, readSync } from "node:fs";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { errorText } from "#base";
+import type { Logger, ProcessMemory } from "#io";
+import { call } from "../system/libc.ts";
+import { IS_LINUX } from "../system/platform.ts";
+
+const STATUS = "/proc/self/status";
+/** Page tables count too: those of a mapped store take 2 MB for each GB that has been read. */
+const USED = /^(?:RssAnon|VmPTE):\s+(\d+) kB$/gm;
+
+/** Kept open for the life of the process, so that measuring needs no free descriptor. */
+let status: { readonly descriptor: number; readonly buffer: Buffer } | undefined;
+type Collector = (options?: typeof SHRINKING) => void;
+/** Also frees the empty heap pages that V8 keeps for reuse. It takes several times as long. */
+const SHRINKING = { type: "major", execution: "sync", flavor: "last-resort" };
+let collectGarbage: Collector | undefined;
+
+export function openProcessMemory(logger: Logger): ProcessMemory {
+  if (IS_LINUX && status === undefined && existsSync(STATUS)) {
+    status = { descriptor: openSync(STATUS, "r"), buffer: Buffer.alloc(16 * 1024) };
+  }
+  let canTrim = true;
+  const trim = (): void => {
+    try {
+      // Freed buffers otherwise stay in the allocator's heap, where they still count.
+      if (canTrim) call("malloc_trim", 0);
+    } catch (error) {
+      canTrim = false;
+      logger.warn("cannot return free memory to the system", { error: errorText(error) });
+    }
+  };
+  /** The largest size of the heap since it was last shrunk. */
+  let heapBytesMax = 0;
+  const heapBytes = (): number => getHeapStatistics().total_physical_size;
+  const reclaim = (targetBytes: number): void => {
+    collectGarbage ??= exposeCollector();
+    heapBytesMax = Math.max(heapBytesMax, heapBytes());
+    collectGarbage();
+    trim();
+    const excessBytes = usedBytes() - targetBytes;
+    if (excessBytes < 0 || excessBytes >= heapBytesMax - heapBytes()) return;
+    heapBytesMax = 0;
+    collectGarbage(SHRINKING);
+    trim();
+  };
+  return { usedBytes, reclaim };
+}
+
+function usedBytes(): number {
+  let bytes = 0;
+  if (status !== undefined) {
+    const { descriptor, buffer } = status;
+    const text = buffer.latin1Slice(0, readSync(descriptor, buffer, 0, buffer.length, 0));
+    for (const [, kiB] of text.matchAll(USED)) bytes += Number(kiB) * 1024;
+  }
+  if (bytes > 0) return bytes;
+  // Without Linux's figures. RSS would include the mapped store.
+  const { heapTotal, external } = process.memoryUsage();
+  return heapTotal + external;
+}
+
+function exposeCollector(): Collector {
+  // Buffers must be freed when the collection returns, not later on another thread.
+  setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+  setFlagsFromString("--expose-gc");
+  return runInNewContext("gc") as Collector;
+}

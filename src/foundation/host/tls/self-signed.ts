@@ -1,0 +1,50 @@
+/** Keeps the self-signed certificate of `--auto-tls` (TL-05) in a directory. */
+import { X509Certificate } from "node:crypto";
+import { mkdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Logger } from "#io";
+import type { SelfSignedOptions } from "../pki/x509.ts";
+import { replaceFile } from "../files/replace-file.ts";
+
+const RENEWAL_MARGIN_MS = 2 * 3_600_000;
+
+export interface CertificateFiles {
+  readonly certFile: string;
+  readonly keyFile: string;
+}
+
+/**
+ * The key pair in `directory`, generated if it is missing or about to expire. Clients may have
+ * pinned the certificate, so it is not renewed any earlier. Call it at least once an hour.
+ */
+export async function keepSelfSigned(
+  directory: string,
+  options: SelfSignedOptions & { readonly logger?: Logger },
+): Promise<CertificateFiles> {
+  const files = { certFile: join(directory, "cert.pem"), keyFile: join(directory, "key.pem") };
+  try {
+    const [cert] = await Promise.all([readFile(files.certFile), readFile(files.keyFile)]);
+    if (!expiresBefore(cert, options.now.getTime() + RENEWAL_MARGIN_MS)) return files;
+    options.logger?.warn("self-signed certificate has expired or is about to; renewing it", {
+      "cert-file": files.certFile,
+    });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+  }
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  const { makeSelfSigned } = await import("../pki/x509.ts");
+  const { cert, key } = makeSelfSigned(options);
+  // Write the certificate after the key: if it is missing, the next start regenerates both.
+  replaceFile(files.keyFile, key, { mode: 0o600 });
+  replaceFile(files.certFile, cert, { mode: 0o600 });
+  return files;
+}
+
+function expiresBefore(pem: Buffer, timeMs: number): boolean {
+  try {
+    return Date.parse(new X509Certificate(pem).validTo) < timeMs;
+  } catch {
+    // A damaged file is left alone. Loading it reports the damage with the file's name.
+    return false;
+  }
+}

@@ -1,0 +1,348 @@
+/**
+ * A certificate, its key, the trusted CAs and the revocation list, kept up to date with their
+ * files.
+ *
+ * Before each handshake the files are checked with one asynchronous stat each, shared by concurrent
+ * handshakes, and reloaded if one has changed (TL-01, TL-02). Files that do not match, as in the
+ * middle of a rotation, are reported once and leave the last good ones in use. With a cluster
+ * secret, they come from its `PortCredentials` instead of files.
+ */
+import { constants, X509Certificate } from "node:crypto";
+import { readFile, stat } from "node:fs/promises";
+import {
+  createSecureContext,
+  rootCertificates,
+  type SecureContext,
+  type SecureContextOptions,
+  type TLSSocket,
+} from "node:tls";
+import { LogBudget, userPem } from "#base";
+import { type Logger, waitAtMost } from "#io";
+import { warningPeriodMs, warnOfExpiry } from "../credentials/certificate-expiry.ts";
+import { commonNameOf, isValidForHost } from "../credentials/certificate-names.ts";
+import { readPem } from "../credentials/der.ts";
+import { failureOf, HostError } from "../system/host-error.ts";
+import type { Credentials, PortCredentials } from "../pki/port-credentials.ts";
+import { readRevokedSerials, serialKey } from "../credentials/revocations.ts";
+import { protocolOptions, type TlsProtocol } from "./tls-names.ts";
+import { refuseEncryptedKey, trusting } from "../credentials/trust-store.ts";
+import { holdingTimers } from "../system/timers.ts";
+
+/** How long a handshake waits for a slow disk before it uses the files that were read last. */
+const REFRESH_WAIT_MS_MAX = 250;
+
+export interface TlsOptions extends TlsProtocol {
+  readonly certFile: string;
+  readonly keyFile: string;
+  /** Every certificate in it is a trust anchor. If set, clients must present a certificate. */
+  readonly trustedCaFile?: string;
+  /** Require client certificates; without `trustedCaFile`, from the system's trust store. */
+  readonly clientCertAuth?: boolean;
+  readonly crlFile?: string;
+  /** The other side's certificate must match one of these. At most one list may be set. */
+  readonly allowedCommonNames?: readonly string[];
+  readonly allowedHostnames?: readonly string[];
+  /** Check a client's source address against its certificate, as etcd does for peers (TL-03). */
+  readonly checksClientAddress?: boolean;
+}
+
+interface Loaded {
+  /** Changes when the files do, or the credentials of the cluster secret. */
+  readonly stamp: string | Credentials;
+  /** TLS options without the trusted CAs. */
+  readonly identity: SecureContextOptions;
+  readonly ca: Buffer | undefined;
+  readonly chain: readonly X509Certificate[];
+  readonly anchors: readonly X509Certificate[];
+  readonly revokedSerials: ReadonlySet<string>;
+  /** The TLS contexts are built on first use, since loading the system's trust store is slow. */
+  serverContext?: SecureContext;
+  clientContext?: SecureContext;
+  combined?: { readonly other: Loaded; readonly context: SecureContext };
+}
+
+export class TlsMaterial {
+  readonly asksForCertificate: boolean;
+  readonly checksClientAddress: boolean;
+  /** Limits the warnings about rejected connections. The rest are logged at debug level. */
+  readonly rejectionWarnings = new LogBudget();
+  /** Set if the certificates come from the cluster secret. */
+  readonly secret: PortCredentials | undefined;
+  readonly #options: TlsOptions;
+  readonly #logger: Logger;
+  readonly #protocol: SecureContextOptions;
+  /** Its certificate is presented to clients instead of the cluster secret's. */
+  #presented: TlsMaterial | undefined;
+  #loaded: Loaded;
+  #refreshing: Promise<void> | undefined;
+  /** The last reload failure that was logged, so that it is not logged at every handshake. */
+  #loggedFailure = "";
+
+  private constructor(
+    options: TlsOptions,
+    logger: Logger,
+    protocol: SecureContextOptions,
+    loaded: Loaded,
+    secret?: PortCredentials,
+  ) {
+    this.secret = secret;
+    this.#options = options;
+    this.#logger = logger;
+    this.#protocol = protocol;
+    this.#loaded = loaded;
+    this.asksForCertificate = options.clientCertAuth === true || loaded.ca !== undefined;
+    this.checksClientAddress = options.checksClientAddress === true;
+  }
+
+  /** Reads all files once. Throws HostError naming the file that is wrong. */
+  static async load(options: TlsOptions, logger: Logger): Promise<TlsMaterial> {
+    const { allowedCommonNames = [], allowedHostnames = [] } = options;
+    if (allowedCommonNames.length > 0 && allowedHostnames.length > 0) {
+      throw new HostError("allowed common names and allowed hostnames are mutually exclusive");
+    }
+    const protocol = protocolOptions(options, logger);
+    const loaded = await load(options, protocol, await stampOf(options));
+    return new TlsMaterial(options, logger, protocol, loaded);
+  }
+
+  /**
+   * Mutual TLS from the cluster secret. With `presented`, which must ask for no certificate, the
+   * secret only verifies clients. Throws HostError if `options` are invalid.
+   */
+  static ofSecret(
+    secret: PortCredentials,
+    options: TlsProtocol,
+    logger: Logger,
+    presented?: TlsMaterial,
+  ): TlsMaterial {
+    const protocol = protocolOptions(options, logger);
+    const loaded = loadedFrom(secret.credentials, protocol);
+    const material = new TlsMaterial(
+      { certFile: "", keyFile: "" },
+      logger,
+      protocol,
+      loaded,
+      secret,
+    );
+    material.#presented = presented;
+    return material;
+  }
+
+  /** The TLS context for accepted connections. */
+  get serverContext(): SecureContext {
+    if (this.#presented !== undefined) return this.#presented.alsoTrusting(this);
+    const loaded = this.#loaded;
+    // A resumed session has no certificate chain, so it would escape the revocation check.
+    const secureOptions = this.#options.crlFile || this.secret ? constants.SSL_OP_NO_TICKET : 0;
+    loaded.serverContext ??= createSecureContext({
+      ...loaded.identity,
+      ...(this.asksForCertificate && trusting(loaded.ca)),
+      secureOptions,
+      honorCipherOrder: true,
+      sessionIdContext: "holdfast",
+    });
+    return loaded.serverContext;
+  }
+
+  /** Like `serverContext`, but it also trusts the CAs of `material`. */
+  alsoTrusting(material: TlsMaterial): SecureContext {
+    const [loaded, other] = [this.#loaded, material.#loaded];
+    if (loaded.combined?.other === other) return loaded.combined.context;
+    const own = this.asksForCertificate ? (trusting(loaded.ca).ca ?? rootCertificates) : [];
+    const context = createSecureContext({
+      ...loaded.identity,
+      ...trusting([own, other.ca ?? []].flat()),
+      secureOptions: constants.SSL_OP_NO_TICKET,
+      honorCipherOrder: true,
+      sessionIdContext: "holdfast",
+    });
+    loaded.combined = { other, context };
+    return context;
+  }
+
+  /** Whether one of the trusted CAs signed the certificate directly. */
+  hasSigned(leaf: X509Certificate): boolean {
+    return this.anchors.some(({ publicKey }) => leaf.verify(publicKey));
+  }
+
+  /** The TLS context for outgoing connections. */
+  get clientContext(): SecureContext {
+    const loaded = this.#loaded;
+    loaded.clientContext ??= createSecureContext({ ...loaded.identity, ...trusting(loaded.ca) });
+    return loaded.clientContext;
+  }
+
+  /** The trusted CAs; none if the system's trust store is used. */
+  get anchors(): readonly X509Certificate[] {
+    return this.#loaded.anchors;
+  }
+
+  /** Only certificates with one of the allowed common names or hostnames pass. */
+  get restrictsNames(): boolean {
+    const { allowedCommonNames = [], allowedHostnames = [] } = this.#options;
+    return allowedCommonNames.length + allowedHostnames.length > 0;
+  }
+
+  /** When our own certificate expires, in Unix milliseconds. Undefined if it renews itself. */
+  get expiresAtMs(): number | undefined {
+    if (this.secret !== undefined) return this.#presented?.expiresAtMs;
+    return Date.parse((this.#loaded.chain[0] as X509Certificate).validTo);
+  }
+
+  /** Our own certificate, if it has expired or soon will. */
+  expiring(nowMs: number): { readonly file: string; readonly expiresAtMs: number } | undefined {
+    if (this.secret !== undefined) return this.#presented?.expiring(nowMs);
+    const leaf = this.#loaded.chain[0] as X509Certificate;
+    const expiresAtMs = leaf.validToDate.getTime();
+    const isDue = expiresAtMs - nowMs < warningPeriodMs(leaf);
+    return isDue ? { file: this.#options.certFile, expiresAtMs } : undefined;
+  }
+
+  /** Logs a warning for each certificate in the files that has expired or soon will. */
+  warnOfExpiry(nowMs: number): void {
+    if (this.secret !== undefined) return;
+    const { certFile, trustedCaFile = "" } = this.#options;
+    for (const own of this.#loaded.chain) warnOfExpiry(own, certFile, nowMs, this.#logger);
+    for (const ca of this.#loaded.anchors) warnOfExpiry(ca, trustedCaFile, nowMs, this.#logger);
+  }
+
+  /** Reloads the files if they have changed, waiting only briefly. Never rejects. */
+  async refresh(): Promise<void> {
+    this.#refreshing ??= this.#reload().finally(() => {
+      this.#refreshing = undefined;
+    });
+    await waitAtMost(holdingTimers, REFRESH_WAIT_MS_MAX, this.#refreshing);
+  }
+
+  async #reload(): Promise<void> {
+    if (this.secret !== undefined) {
+      await Promise.all([this.secret.refresh(), this.#presented?.refresh()]);
+      const { credentials } = this.secret;
+      if (credentials !== this.#loaded.stamp)
+        this.#loaded = loadedFrom(credentials, this.#protocol);
+      return;
+    }
+    let stamp = "";
+    try {
+      stamp = await stampOf(this.#options);
+      if (stamp !== this.#loaded.stamp) {
+        this.#loaded = await load(this.#options, this.#protocol, stamp);
+        this.#logger.info("reloaded TLS files", { "cert-file": this.#options.certFile });
+        this.warnOfExpiry(Date.now());
+      }
+      this.#loggedFailure = "";
+    } catch (error) {
+      const { message } = error as Error;
+      const failure = `${stamp} ${message}`;
+      if (failure === this.#loggedFailure) return;
+      this.#loggedFailure = failure;
+      this.#logger.error("TLS files changed but cannot be used; keeping the previous ones", {
+        error: message,
+      });
+    }
+  }
+
+  /** Says which of the presented certificates is revoked, or returns undefined. */
+  revocationIn(chain: readonly X509Certificate[]): string | undefined {
+    const { revokedSerials } = this.#loaded;
+    const revoked = chain.find(({ serialNumber }) => revokedSerials.has(serialKey(serialNumber)));
+    return revoked && `certificate serial ${revoked.serialNumber} is revoked`;
+  }
+
+  /** Says why the allowed names exclude the other side's certificate, or returns undefined. */
+  disallowedName(leaf: X509Certificate): string | undefined {
+    const { allowedCommonNames: commonNames = [], allowedHostnames: hosts = [] } = this.#options;
+    if (commonNames.length > 0 && !commonNames.includes(commonNameOf(leaf))) {
+      return `certificate common name is not allowed: ${commonNameOf(leaf)}`;
+    }
+    if (hosts.length > 0 && !hosts.some((host) => isValidForHost(leaf, host))) {
+      return `certificate is not valid for an allowed hostname (${hosts.join(", ")})`;
+    }
+    return undefined;
+  }
+}
+
+/** The certificates that the other side sent, leaf first. Node yields the chain only once. */
+export function presentedChain(socket: TLSSocket): X509Certificate[] {
+  const chain: X509Certificate[] = [];
+  for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate) {
+    chain.push(at);
+  }
+  return chain;
+}
+
+function pathsOf(options: TlsOptions): string[] {
+  const { certFile, keyFile, trustedCaFile = "", crlFile = "" } = options;
+  return [certFile, keyFile, trustedCaFile, crlFile];
+}
+
+function unreadable(path: string): (error: unknown) => never {
+  return (error) => {
+    throw new HostError(`TLS file ${path} cannot be read: ${failureOf(error)}`, error);
+  };
+}
+
+/** Changes whenever one of the files is modified or replaced, also behind a symbolic link. */
+async function stampOf(options: TlsOptions): Promise<string> {
+  const stamps = await Promise.all(
+    pathsOf(options).map(async (path) => {
+      if (path === "") return "";
+      const file = await stat(path, { bigint: true }).catch(unreadable(path));
+      return `${file.ino}.${file.size}.${file.mtimeNs}.${file.ctimeNs}`;
+    }),
+  );
+  return stamps.join("/");
+}
+
+async function load(
+  options: TlsOptions,
+  protocol: SecureContextOptions,
+  stamp: string,
+): Promise<Loaded> {
+  const { certFile, keyFile, trustedCaFile, crlFile } = options;
+  const [cert, key, ca, crl] = (await Promise.all(
+    pathsOf(options).map(async (path) =>
+      path === ""
+        ? undefined
+        : await readFile(path)
+            .then((bytes) => userPem(bytes, "it"))
+            .catch(unreadable(path)),
+    ),
+  )) as [Buffer, Buffer, Buffer | undefined, Buffer | undefined];
+  refuseEncryptedKey(key, `the private key ${keyFile}`);
+  const identity: SecureContextOptions = { ...protocol, cert, key };
+  const chain = attempt(`certificate ${certFile}`, () => certificatesIn(cert));
+  const anchors = ca ? attempt(`CA bundle ${trustedCaFile}`, () => certificatesIn(ca)) : [];
+  attempt(`certificate ${certFile} with key ${keyFile}`, () => createSecureContext(identity));
+  const revokedSerials = crl
+    ? attempt(`revocation list ${crlFile}`, () => readRevokedSerials(crl))
+    : new Set<string>();
+  return { stamp, identity, ca, chain, anchors, revokedSerials };
+}
+
+function loadedFrom(credentials: Credentials, protocol: SecureContextOptions): Loaded {
+  const [cert, ca] = [Buffer.from(credentials.cert), Buffer.from(credentials.ca)];
+  return {
+    stamp: credentials,
+    identity: { ...protocol, cert, key: credentials.key },
+    ca,
+    chain: certificatesIn(cert),
+    anchors: certificatesIn(ca),
+    revokedSerials: new Set(),
+  };
+}
+
+/** Returns at least one certificate. */
+function certificatesIn(pem: Buffer): X509Certificate[] {
+  if (pem.length === 0) throw new Error("the file is empty");
+  const blocks = readPem(pem.toString("latin1"), "CERTIFICATE");
+  return (blocks.length === 0 ? [pem] : blocks).map((block) => new X509Certificate(block));
+}
+
+function attempt<T>(what: string, run: () => T): T {
+  try {
+    return run();
+  } catch (error) {
+    throw new HostError(`${what} is not usable: ${(error as Error).message}`, error);
+  }
+}
