@@ -100,7 +100,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   utl: { never: ["member", "peer", "api"], ...PROCESS },
   disaster: { never: ["member", "peer", "api"], ...PROCESS },
-  dev: { uses: ["console"], only: ["base", "wire", "fleet", "clients"], ...PROCESS },
+  dev: { uses: ["console"], only: ["base", "wire", "io", "host", "fleet", "clients"], ...PROCESS },
   // The console's browser/ has its own tsconfig.json, and imports only api.ts and humanBytes.
   console: { only: ["base", "schema", "clients"], ...PROCESS },
   guard: { only: ["base", "errors", "io", "host", "prometheus", "clients"], ...PROCESS },

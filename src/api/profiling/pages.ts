@@ -118,7 +118,8 @@ export class ProfilePages {
     }
     busy.add(sampler);
     try {
-      const body = await encodePprof(await kind.take(() => this.#wait(seconds, request)));
+      const profile = await kind.take(() => this.#wait(seconds, request));
+      const body = await encodePprof(profile, this.#options.timers);
       const headers = {
         "content-type": "application/octet-stream",
         "content-disposition": `attachment; filename="${name}"`,

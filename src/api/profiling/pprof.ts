@@ -1,10 +1,10 @@
 /** Writes V8's call trees in pprof's format: a gzipped profile.proto. */
 import type { Runtime } from "node:inspector";
 import { basename } from "node:path";
-import { setImmediate as nextIteration } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { emptyTableToken, Profile, type ProfileInput, StringTable } from "pprof-format";
+import { type Timers, yieldToLoop } from "#io";
 
 /** The number of samples that are encoded in one iteration of the event loop. */
 const SLICE_SAMPLES = 200;
@@ -38,16 +38,16 @@ export interface SampledProfile {
  * Protobuf messages that are joined decode as one, with their lists appended. So each slice of the
  * samples is encoded as a profile of its own, and the event loop runs in between.
  */
-export async function encodePprof(profile: SampledProfile): Promise<Buffer> {
+export async function encodePprof(profile: SampledProfile, timers: Timers): Promise<Buffer> {
   const encoder = new SliceEncoder();
   const slices = [encoder.header(profile)];
   let samples: Sample[] = [];
-  await nextIteration();
+  await yieldToLoop(timers);
   for (const sample of profile.samples) {
     if (samples.push(sample) < SLICE_SAMPLES) continue;
     slices.push(encoder.slice(samples));
     samples = [];
-    await nextIteration();
+    await yieldToLoop(timers);
   }
   slices.push(encoder.slice(samples), encoder.strings.encode());
   return promisify(gzip)(Buffer.concat(slices));

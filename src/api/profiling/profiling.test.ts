@@ -43,7 +43,7 @@ test("CPU profile: time is summed by stack, without the idle time and the start"
     samples: [2, 3, 4, 3, 2],
     timeDeltas: [90_000, 10, 20, 30, 50],
   });
-  assert.deepEqual(linesOf(await encodePprof({ ...HEADER, samples })), [
+  assert.deepEqual(linesOf(await encodePprof({ ...HEADER, samples }, systemTimers)), [
     "(anonymous) a.ts:7 1,50000",
     "write<(anonymous) a.ts:7 2,40000",
   ]);
@@ -61,7 +61,7 @@ test("encodePprof: many samples → all arrive, and the event loop runs meanwhil
     assert.ok(hasYielded);
   }
   assert.deepEqual(
-    linesOf(await encodePprof({ ...HEADER, samples: samples() })),
+    linesOf(await encodePprof({ ...HEADER, samples: samples() }, systemTimers)),
     indexes.map((index) => `f${index % 700}<main 1,${index}`),
   );
 });
@@ -71,14 +71,20 @@ test("profileCpu: a function that keeps the thread busy → it is in the profile
     const before = process.threadCpuUsage();
     while (process.threadCpuUsage(before).user < 200_000);
   });
-  assert.match(linesOf(await encodePprof(profile)).join("\n"), /\bspin profiling\.test\.ts:\d+</);
+  assert.match(
+    linesOf(await encodePprof(profile, systemTimers)).join("\n"),
+    /\bspin profiling\.test\.ts:\d+</,
+  );
 });
 
 test("heapSampler.allocations: an object that has died → it is in the profile", async () => {
   const profile = await heapSampler.allocations(async function dropped() {
     assert.equal(new Array(2_000_000).length, 2_000_000);
   });
-  assert.match(linesOf(await encodePprof(profile)).join("\n"), /\bdropped .* 16\d{6}$/m);
+  assert.match(
+    linesOf(await encodePprof(profile, systemTimers)).join("\n"),
+    /\bdropped .* 16\d{6}$/m,
+  );
 });
 
 function ask(pages: ProfilePages, name: string, query = "") {

@@ -11,6 +11,8 @@ import { keepPlan, makePlan, type Plan, PlanError, siteName } from "./plan.ts";
 import { leaderOf, type Row, Screen } from "./screen.ts";
 import { SiteNetwork } from "./site-network.ts";
 import type { FleetStatus } from "#fleet";
+import { holdingTimers } from "#host";
+import { waitAtMost } from "#io";
 import { askFleet, isSettled, newDecisions } from "./fleet-status.ts";
 
 const POLL_PERIOD_MS = 500;
@@ -133,10 +135,7 @@ class DevCluster {
         this.#screen.say(`no leader yet; see the logs in ${this.#plan.directory}`);
       }
       this.#screen.show(rows, this.#footer());
-      await Promise.race([
-        this.#stopped.promise,
-        new Promise((resolve) => setTimeout(resolve, POLL_PERIOD_MS)),
-      ]);
+      await waitAtMost(holdingTimers, POLL_PERIOD_MS, this.#stopped.promise);
     }
   }
 
