@@ -33,45 +33,33 @@ export function makeContext(options: PeerOptions): Context {
 
 /** Headers sent with every request to a peer. */
 export function requestHeaders(context: Context): Record<string, string> {
-  const { handler, serverVersion, holdfastVersion, peerUrls } = context;
   return {
-    [HEADER.from]: formatId(handler.id),
-    [HEADER.serverVersion]: serverVersion,
-    [HEADER.minClusterVersion]: MIN_CLUSTER_VERSION,
-    [HEADER.clusterId]: formatId(handler.clusterId),
-    [HEADER.peerUrls]: peerUrls.join(","),
-    [HEADER.holdfastVersion]: holdfastVersion,
-    [HEADER.features]: PEER_FEATURES.join(","),
-    ...zoneHeader(context),
-    [HEADER.process]: context.processId,
-    [HEADER.snapshotsTaken]: STORE_FORMAT,
-    ...(context.compressesValues === true && { [HEADER.compressedRecords]: COMPRESSED_RECORDS }),
-    ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
-    ...(handler.origin !== undefined && { [HEADER.origin]: handler.origin }),
+    [HEADER.from]: formatId(context.handler.id),
+    [HEADER.peerUrls]: context.peerUrls.join(","),
+    ...commonHeaders(context),
   };
 }
 
 /** Headers sent with every response to a peer. */
 export function answerHeaders(context: Context): HttpHeaders {
-  const { handler, serverVersion, holdfastVersion } = context;
+  return { [HEADER.memberId]: formatId(context.handler.id), ...commonHeaders(context) };
+}
+
+function commonHeaders(context: Context): Record<string, string> {
+  const { handler, zone } = context;
   return {
-    [HEADER.serverVersion]: serverVersion,
+    [HEADER.serverVersion]: context.serverVersion,
     [HEADER.minClusterVersion]: MIN_CLUSTER_VERSION,
     [HEADER.clusterId]: formatId(handler.clusterId),
-    [HEADER.holdfastVersion]: holdfastVersion,
-    [HEADER.memberId]: formatId(handler.id),
+    [HEADER.holdfastVersion]: context.holdfastVersion,
     [HEADER.features]: PEER_FEATURES.join(","),
-    ...zoneHeader(context),
+    ...(zone ? { [HEADER.zone]: Buffer.from(zone).toString("base64url") } : {}),
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(context.compressesValues === true && { [HEADER.compressedRecords]: COMPRESSED_RECORDS }),
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
     ...(handler.origin !== undefined && { [HEADER.origin]: handler.origin }),
   };
-}
-
-function zoneHeader({ zone }: Context): Record<string, string> {
-  return zone ? { [HEADER.zone]: Buffer.from(zone).toString("base64url") } : {};
 }
 
 /** `code` of a failed system call, or the message of anything else. */
