@@ -1,5 +1,5 @@
 /** Converts KV arguments to wire messages, and wire responses to the public types. */
-import { latin1FromBytes, latin1FromText, type Key } from "#base";
+import { endOfPrefix, type Key, latin1FromBytes, latin1FromText } from "#base";
 import {
   decodeDeleteRangeResponse,
   decodeHeaderOf,
@@ -43,15 +43,6 @@ export function keyOf(bytes: Bytes): Key {
 export function valueOf(bytes: Bytes): Buffer {
   if (typeof bytes === "string") return Buffer.from(bytes, "utf8");
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-/** The smallest key that is above all keys with this prefix; "\0" (no end) when there is none. */
-export function endOfPrefix(prefix: Key): Key {
-  for (let at = prefix.length - 1; at >= 0; at -= 1) {
-    const byte = prefix.charCodeAt(at);
-    if (byte < 0xff) return prefix.slice(0, at) + String.fromCharCode(byte + 1);
-  }
-  return "\0";
 }
 
 /** `key` and `rangeEnd` as sent, with the namespace prefix. */

@@ -4,7 +4,7 @@
  */
 import type { Client, RangeResponse } from "#client";
 import { readableText } from "./bytes.ts";
-import { quote } from "#base";
+import { bytesFromLatin1, endOfPrefix, latin1FromBytes, quote } from "#base";
 
 /** Keys per page. */
 export const PAGE_KEYS = 256;
@@ -69,14 +69,8 @@ export function keyReaderOf(client: Client, timeoutMs: number): KeyReader & Size
 
 /** The range end for `prefix`; empty if the range has no upper bound. */
 export function endOf(prefix: Buffer): Buffer {
-  for (let at = prefix.length - 1; at >= 0; at -= 1) {
-    const byte = prefix[at] as number;
-    if (byte === 0xff) continue;
-    const end = Buffer.from(prefix.subarray(0, at + 1));
-    end[at] = byte + 1;
-    return end;
-  }
-  return Buffer.alloc(0);
+  const end = endOfPrefix(latin1FromBytes(prefix));
+  return bytesFromLatin1(end === "\0" ? "" : end);
 }
 
 /** A cursor over the entries of one directory. */

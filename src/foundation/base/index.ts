@@ -25,7 +25,13 @@ export { humanBytes } from "./human-bytes.ts";
 export { IdTable } from "./id-table.ts";
 export { IntervalTree, OPEN_END } from "./interval-tree.ts";
 export { parseJson, parseJsonObject, stringsOf } from "./json.ts";
-export { bytesFromLatin1, latin1FromBytes, latin1FromText, type Key } from "./latin1.ts";
+export {
+  bytesFromLatin1,
+  endOfPrefix,
+  latin1FromBytes,
+  latin1FromText,
+  type Key,
+} from "./latin1.ts";
 export * from "./limits.ts";
 export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { NumberList } from "./number-list.ts";

@@ -31,3 +31,12 @@ export function bytesFromLatin1(key: Key): Buffer {
 export function latin1FromText(text: string): Key {
   return Buffer.from(text, "utf8").latin1Slice();
 }
+
+/** The smallest key that is above all keys with this prefix; "\0" (no end) when there is none. */
+export function endOfPrefix(prefix: Key): Key {
+  for (let at = prefix.length - 1; at >= 0; at -= 1) {
+    const byte = prefix.charCodeAt(at);
+    if (byte < 0xff) return prefix.slice(0, at) + String.fromCharCode(byte + 1);
+  }
+  return "\0";
+}

@@ -2,7 +2,7 @@
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson } from "../print/header.ts";
 import { type GoJson, goJson, omitEmpty } from "../print/json.ts";
-import { quote } from "#base";
+import { bytesFromLatin1, endOfPrefix, latin1FromBytes, quote } from "#base";
 import type { Answer, NamesAnswer, Permission, RoleAnswer, StatusAnswer } from "./methods.ts";
 
 interface Style {
@@ -100,11 +100,7 @@ function rangeLine({ key, rangeEnd }: Permission): string {
 
 /** The range end for the prefix `key`; a zero byte if the range has no upper bound. */
 export function prefixEnd(key: Buffer): Buffer {
-  for (let at = key.length - 1; at >= 0; at -= 1) {
-    const byte = key[at] as number;
-    if (byte < 0xff) return Buffer.concat([key.subarray(0, at), Buffer.from([byte + 1])]);
-  }
-  return Buffer.from([0]);
+  return bytesFromLatin1(endOfPrefix(latin1FromBytes(key)));
 }
 
 function encoded(answer: Answer, fields: Record<string, GoJson>) {
