@@ -1,13 +1,5 @@
 /** `member replace`: replaces a lost member with a new one. */
-import {
-  badArgs,
-  durationFlag,
-  type Flags,
-  parseUint64,
-  singleFlag,
-  switchFlag,
-  textFlag,
-} from "#cli";
+import { durationFlag, type Flags, singleFlag, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
@@ -16,6 +8,10 @@ import { memberChangesOf, Replacement } from "../operate/replace.ts";
 import { REPLACE_NOTES } from "../operate/replace-plan.ts";
 import { openOperation } from "../operate/steps.ts";
 import { peerUrlList } from "../peer-url-list.ts";
+import { memberId } from "./member.ts";
+
+/** Names are not accepted: on a rerun, the old and the new member would have the same name. */
+const ID_HINT = "; give the member's ID from `holdfast health` or `member list`, not its name";
 
 export const memberReplace: Command = {
   usage: "<id> [options]",
@@ -63,7 +59,7 @@ export const memberReplace: Command = {
 };
 
 async function optionsOf(context: Context, args: readonly string[], flags: Flags) {
-  const oldId = idOf(args);
+  const oldId = memberId(args, ID_HINT);
   const urls = flags.text("peer-urls");
   const peerUrls = urls === "" ? [] : peerUrlList(urls);
   const { operation, client, cluster } = await openOperation(context, flags.durationMs("timeout"));
@@ -78,19 +74,4 @@ async function optionsOf(context: Context, args: readonly string[], flags: Flags
     exec: flags.text("exec"),
     notes: new Notes(notesPath(context.io, flags, file), REPLACE_NOTES),
   };
-}
-
-function idOf(args: readonly string[]): bigint {
-  const [text] = args;
-  if (text === undefined || args.length > 1) {
-    throw badArgs("member ID is not provided");
-  }
-  try {
-    return parseUint64(text, 16);
-  } catch (error) {
-    const why = (error as Error).message;
-    // Names are not accepted: on a rerun, the old and the new member would have the same name.
-    const hint = "give the member's ID from `holdfast health` or `member list`, not its name";
-    throw badArgs(`bad member ID arg (${why}), expecting ID in Hex; ${hint}`);
-  }
 }

@@ -145,13 +145,14 @@ function peerUrls(flags: Flags): string {
   return text;
 }
 
-function memberId(args: readonly string[]): bigint {
+/** `hint` is appended to the error for an ID that is not hexadecimal. */
+export function memberId(args: readonly string[], hint = ""): bigint {
   const [text] = args;
   if (text === undefined || args.length > 1) throw badArgs("member ID is not provided");
   try {
     return parseUint64(text, 16);
   } catch (error) {
-    throw badArgs(`bad member ID arg (${(error as Error).message}), expecting ID in Hex`);
+    throw badArgs(`bad member ID arg (${(error as Error).message}), expecting ID in Hex${hint}`);
   }
 }
 
