@@ -1,13 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { endOfPrefix, keyOf, putRequestOf, spanOf, valueOf } from "./kv-messages.ts";
-
-test("endOfPrefix: returns the smallest key above all keys with the prefix", () => {
-  assert.equal(endOfPrefix("ab"), "ac");
-  assert.equal(endOfPrefix("a\xff"), "b");
-  assert.equal(endOfPrefix("a\xfe\xff\xff"), "a\xff");
-  assert.equal(endOfPrefix("\xff\xff"), "\0");
-});
+import { keyOf, putRequestOf, spanOf, valueOf } from "./kv-messages.ts";
 
 test("spanOf: encodes one key, a range, a prefix, an open range and all keys", () => {
   assert.deepEqual(spanOf("k", {}, ""), { key: "k", rangeEnd: "" });
