@@ -20,7 +20,8 @@ import {
   UserAddOptionsSchema,
 } from "./auth-schemas.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
-import { type EntryCodec, message, type MessageShape, type Schema } from "./schema.ts";
+import type { EntryCodec } from "./entry-codec.ts";
+import { message, type MessageShape, type Schema } from "./schema.ts";
 
 export const AuthUserRowSchema = message("authpb.User", {
   name: [1, "string"],
@@ -75,10 +76,11 @@ export type AuthOperation = { kind: "auth"; auth: AuthRequest };
 
 export const AUTH_CODEC: EntryCodec<AuthOperation> = {
   fields: [...TYPE_OF_FIELD.keys()],
-  encode: ({ auth }) => [REQUESTS[auth.type][0], encodeAuthRequest(auth)],
-  decode: (field, bytes) => ({
+  fieldOf: ({ auth }) => REQUESTS[auth.type][0],
+  write: (writer, { auth }) => writer.raw(encodeAuthRequest(auth)),
+  read: ({ buffer, pos, end }, field) => ({
     kind: "auth",
-    auth: decodeAuthRequest(TYPE_OF_FIELD.get(field) as AuthRequestType, bytes),
+    auth: decodeAuthRequest(TYPE_OF_FIELD.get(field) as AuthRequestType, buffer.subarray(pos, end)),
   }),
 };
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeRaftRequest, entryForEtcd } from "./internal-raft.ts";
+import { entryForEtcd } from "./alarm-entry.ts";
+import { decodeRaftRequest } from "./internal-raft.ts";
 import { EntryType } from "./messages.ts";
 
 const HEADER = "a206020801";

@@ -1,4 +1,5 @@
 export * from "./alarm.ts";
+export { entryForEtcd } from "./alarm-entry.ts";
 export { decodeMessage, encodeMessage } from "./cold.ts";
 export * from "./cold-schemas.ts";
 export { ResponseHeaderSchema } from "./header-schema.ts";
@@ -8,12 +9,13 @@ export {
   decodeHeaderOf,
   encodeHeader,
   encodeHeaderField,
+  encodeHeaderField as encodeCompactionResponse,
+  encodeHeaderField as encodeLeaseRevokeResponse,
   sizeHeaderField,
 } from "./header.ts";
 export {
   decodeRaftRequest,
   encodeRaftRequest,
-  entryForEtcd,
   marshalRaftRequest,
   readRaftRequestHeader,
 } from "./internal-raft.ts";
@@ -41,7 +43,6 @@ export {
   emptyPutRequest,
   emptyRangeRequest,
   encodeCompactionRequest,
-  encodeCompactionResponse,
   encodeDeleteRangeRequest,
   encodeDeleteRangeResponse,
   encodePutRequest,
@@ -51,17 +52,16 @@ export {
 export {
   decodeLeaseGrantRequest,
   decodeLeaseGrantResponse,
-  decodeLeaseKeepAliveRequest,
-  decodeLeaseKeepAliveResponse,
+  decodeLeaseRevokeRequest as decodeLeaseKeepAliveRequest,
+  decodeLeaseGrantResponse as decodeLeaseKeepAliveResponse,
   decodeLeaseRecord,
   decodeLeaseRevokeRequest,
   encodeLeaseGrantRequest,
   encodeLeaseGrantResponse,
-  encodeLeaseKeepAliveRequest,
-  encodeLeaseKeepAliveResponse,
+  encodeLeaseRevokeRequest as encodeLeaseKeepAliveRequest,
+  encodeLeaseGrantResponse as encodeLeaseKeepAliveResponse,
   encodeLeaseRecord,
   encodeLeaseRevokeRequest,
-  encodeLeaseRevokeResponse,
 } from "./lease.ts";
 export { RECORD_NAMES, type RecordName, RECORDS, revisionOfRecord } from "./records.ts";
 export { emptyV2Request } from "./v2-request.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ByteReader } from "#base";
 import { decodeRaftRequest, marshalRaftRequest } from "./internal-raft.ts";
 import { CODECS, type RaftOperation } from "./operations.ts";
 
@@ -16,19 +17,28 @@ test("decodeRaftRequest: clusterVersionSet round-trips with and without the clus
   assert.deepEqual(roundTrip(withOne), withOne);
 });
 
-test("CODECS: each field number has one codec, and follows the header on the wire", () => {
+test("CODECS: no two kinds of entry share a field number", () => {
+  const rangePutDeleteTxnHeaderDigest = [3, 4, 5, 6, 100, 2003];
   const fields = Object.values(CODECS).flatMap((codec) => codec.fields);
-  const builtIn = [1300, 1301, 1302, 2004, 2005];
-  assert.equal(new Set([...fields, ...builtIn]).size, fields.length + builtIn.length);
-  assert.ok(fields.every((field) => field > 100));
+  fields.push(...rangePutDeleteTxnHeaderDigest);
+  assert.equal(new Set(fields).size, fields.length);
 });
 
 test("decodeRaftRequest: every field of every codec round-trips", () => {
   for (const [kind, codec] of Object.entries(CODECS)) {
     for (const field of codec.fields) {
-      const operation = codec.decode(field, Buffer.alloc(0));
-      assert.deepEqual([operation.kind, codec.encode(operation)[0]], [kind, field]);
+      const operation = codec.read(new ByteReader(Buffer.alloc(0)), field, undefined);
+      assert.equal(operation.kind, kind);
       assert.deepEqual(roundTrip(operation), operation);
     }
   }
+});
+
+test("marshalRaftRequest: the replicated records keep their field numbers and order", () => {
+  const attributes = { name: "", clientUrls: [] };
+  const records = { tokenId: "d", priorities: "c", features: "b", fleet: "a" };
+  const operation = { kind: "memberAttributesSet", memberId: 0n, attributes, ...records } as const;
+  const hex = marshalRaftRequest({ header, operation }).toString("hex");
+  assert.ok(hex.endsWith("aa51121200aa060161b2060162ba060163f2060164"), hex);
+  assert.deepEqual(roundTrip(operation), operation);
 });

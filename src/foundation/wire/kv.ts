@@ -5,6 +5,7 @@
  * inside a transaction, with only the revision (FR-30). Key-values are copied as stored.
  */
 import { ByteReader, type ByteWriter } from "#base";
+import { entryCodec } from "./entry-codec.ts";
 import {
   EMPTY,
   fieldBig,
@@ -292,7 +293,7 @@ export function decodeCompactionRequest(
   return request;
 }
 
-export function readCompactionRequest(reader: ByteReader, request: CompactionRequest): void {
+function readCompactionRequest(reader: ByteReader, request: CompactionRequest): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     if (tag === 8) request.revision = reader.int();
@@ -306,9 +307,12 @@ export function encodeCompactionRequest(writer: ByteWriter, request: CompactionR
   fieldBool(writer, 16, request.physical); // Field 2
 }
 
-export function encodeCompactionResponse(writer: ByteWriter, header: ResponseHeader): void {
-  encodeHeaderField(writer, header); // Field 1
-}
+export const COMPACTION_CODEC = entryCodec(
+  7,
+  () => ({ kind: "compaction" as const, compaction: { revision: 0, physical: false } }),
+  (reader, { compaction }) => readCompactionRequest(reader, compaction),
+  (writer, { compaction }) => encodeCompactionRequest(writer, compaction),
+);
 
 /* Shared with txn.ts and watch.ts */
 

@@ -1,13 +1,15 @@
-/** The Lease service's messages, the stored lease (leasepb) and lease checkpoints. */
+/**
+ * The Lease service's messages, the stored lease (leasepb) and the log entries of leases. A
+ * keep-alive has the request of a revoke and the response of a grant.
+ */
 import { ByteReader, type ByteWriter } from "#base";
+import { entryCodec } from "./entry-codec.ts";
 import { fieldBig, fieldInt } from "./fields.ts";
 import { encodeHeaderField } from "./header.ts";
 import type {
   LeaseCheckpoint,
   LeaseGrantRequest,
   LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
   LeaseRecord,
   LeaseRevokeRequest,
   ResponseHeader,
@@ -23,7 +25,7 @@ export function decodeLeaseGrantRequest(
   return request;
 }
 
-export function readLeaseGrantRequest(reader: ByteReader, request: LeaseGrantRequest): void {
+function readLeaseGrantRequest(reader: ByteReader, request: LeaseGrantRequest): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     if (tag === 8) request.ttlSeconds = reader.int();
@@ -52,7 +54,15 @@ export function decodeLeaseGrantResponse(
   lo = 0,
   hi = bytes.length,
 ): LeaseGrantResponse {
-  return readIdAndTtl(new ByteReader(bytes, lo, hi));
+  const reader = new ByteReader(bytes, lo, hi);
+  const response = { id: 0n, ttlSeconds: 0 };
+  while (reader.pos < reader.end) {
+    const tag = reader.tag();
+    if (tag === 16) response.id = reader.bigInt();
+    else if (tag === 24) response.ttlSeconds = reader.int();
+    else reader.skip(tag);
+  }
+  return response;
 }
 
 export function decodeLeaseRevokeRequest(
@@ -69,63 +79,13 @@ export function encodeLeaseRevokeRequest(writer: ByteWriter, request: LeaseRevok
   fieldBig(writer, 8, request.id); // Field 1: ID
 }
 
-export function encodeLeaseRevokeResponse(writer: ByteWriter, header: ResponseHeader): void {
-  encodeHeaderField(writer, header); // Field 1
-}
-
-export function decodeLeaseKeepAliveRequest(
-  bytes: Buffer,
-  lo = 0,
-  hi = bytes.length,
-): LeaseKeepAliveRequest {
-  const request: LeaseKeepAliveRequest = { id: 0n };
-  readLeaseId(new ByteReader(bytes, lo, hi), request);
-  return request;
-}
-
-export function encodeLeaseKeepAliveRequest(
-  writer: ByteWriter,
-  request: LeaseKeepAliveRequest,
-): void {
-  fieldBig(writer, 8, request.id); // Field 1: ID
-}
-
-export function encodeLeaseKeepAliveResponse(
-  writer: ByteWriter,
-  header: ResponseHeader,
-  response: LeaseKeepAliveResponse,
-): void {
-  encodeHeaderField(writer, header); // Field 1
-  fieldBig(writer, 16, response.id); // Field 2: ID
-  fieldInt(writer, 24, response.ttlSeconds); // Field 3: TTL
-}
-
-export function decodeLeaseKeepAliveResponse(
-  bytes: Buffer,
-  lo = 0,
-  hi = bytes.length,
-): LeaseKeepAliveResponse {
-  return readIdAndTtl(new ByteReader(bytes, lo, hi));
-}
-
 /** Reads a message whose only field is the lease ID (field 1). */
-export function readLeaseId(reader: ByteReader, request: { id: bigint }): void {
+function readLeaseId(reader: ByteReader, request: { id: bigint }): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     if (tag === 8) request.id = reader.bigInt();
     else reader.skip(tag);
   }
-}
-
-function readIdAndTtl(reader: ByteReader): { id: bigint; ttlSeconds: number } {
-  const response = { id: 0n, ttlSeconds: 0 };
-  while (reader.pos < reader.end) {
-    const tag = reader.tag();
-    if (tag === 16) response.id = reader.bigInt();
-    else if (tag === 24) response.ttlSeconds = reader.int();
-    else reader.skip(tag);
-  }
-  return response;
 }
 
 /* Lease records in the store and the log */
@@ -151,10 +111,7 @@ export function decodeLeaseRecord(bytes: Buffer, lo = 0, hi = bytes.length): Lea
 }
 
 /** LeaseCheckpointRequest { checkpoints = 1 }. */
-export function encodeLeaseCheckpoints(
-  writer: ByteWriter,
-  checkpoints: readonly LeaseCheckpoint[],
-): void {
+function encodeLeaseCheckpoints(writer: ByteWriter, checkpoints: readonly LeaseCheckpoint[]): void {
   for (const checkpoint of checkpoints) {
     writer.byte(10); // Field 1
     const mark = writer.beginMessage();
@@ -165,7 +122,7 @@ export function encodeLeaseCheckpoints(
 }
 
 /** Appends what is read to `checkpoints`. */
-export function readLeaseCheckpoints(reader: ByteReader, checkpoints: LeaseCheckpoint[]): void {
+function readLeaseCheckpoints(reader: ByteReader, checkpoints: LeaseCheckpoint[]): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     if (tag !== 10) {
@@ -184,3 +141,26 @@ export function readLeaseCheckpoints(reader: ByteReader, checkpoints: LeaseCheck
     reader.leave(outer);
   }
 }
+
+export const LEASE_GRANT_CODEC = entryCodec(
+  8,
+  () => ({ kind: "leaseGrant" as const, leaseGrant: { ttlSeconds: 0, id: 0n } }),
+  (reader, { leaseGrant }) => readLeaseGrantRequest(reader, leaseGrant),
+  (writer, { leaseGrant }) => encodeLeaseGrantRequest(writer, leaseGrant),
+);
+
+export const LEASE_REVOKE_CODEC = entryCodec(
+  9,
+  () => ({ kind: "leaseRevoke" as const, leaseRevoke: { id: 0n } }),
+  (reader, { leaseRevoke }) => readLeaseId(reader, leaseRevoke),
+  (writer, { leaseRevoke }) => encodeLeaseRevokeRequest(writer, leaseRevoke),
+);
+
+export const CHECKPOINT_FIELD = 11;
+
+export const LEASE_CHECKPOINT_CODEC = entryCodec(
+  CHECKPOINT_FIELD,
+  () => ({ kind: "leaseCheckpoint" as const, checkpoints: [] as LeaseCheckpoint[] }),
+  (reader, { checkpoints }) => readLeaseCheckpoints(reader, checkpoints),
+  (writer, { checkpoints }) => encodeLeaseCheckpoints(writer, checkpoints),
+);

@@ -143,17 +143,8 @@ export interface LeaseRevokeRequest {
   id: bigint;
 }
 
+/** Also of a keep-alive, where `ttlSeconds` 0 = the lease is unknown or expired (LE-04). */
 export interface LeaseGrantResponse {
-  id: bigint;
-  ttlSeconds: number;
-}
-
-export interface LeaseKeepAliveRequest {
-  id: bigint;
-}
-
-/** `ttlSeconds` 0 = the lease is unknown or expired (LE-04). */
-export interface LeaseKeepAliveResponse {
   id: bigint;
   ttlSeconds: number;
 }

@@ -1,9 +1,10 @@
 /** A quota's definition, as holdfastpb.QuotaSetRequest. Log entries hold the same message. */
 import { bytesFromLatin1, latin1FromBytes } from "#base";
 import { decodeMessage, encodeMessage } from "./cold.ts";
+import type { EntryCodec } from "./entry-codec.ts";
 import type { QuotaAction, QuotaSpec } from "./messages.ts";
 import { QuotaSetRequestSchema } from "./quota-schemas.ts";
-import type { EntryCodec, MessageShape } from "./schema.ts";
+import type { MessageShape } from "./schema.ts";
 
 export type QuotaMessage = MessageShape<typeof QuotaSetRequestSchema.fields>;
 
@@ -47,12 +48,11 @@ const FIELD_OF = { set: 2010, delete: 2011, count: 2012 } as const;
 
 export const QUOTA_CODEC: EntryCodec<QuotaOperation> = {
   fields: Object.values(FIELD_OF),
-  encode: ({ action, quota }) => [
-    FIELD_OF[action],
-    encodeMessage(QuotaSetRequestSchema, quotaMessageOf(quota)),
-  ],
-  decode(field, bytes) {
+  fieldOf: ({ action }) => FIELD_OF[action],
+  write: (writer, { quota }) =>
+    writer.raw(encodeMessage(QuotaSetRequestSchema, quotaMessageOf(quota))),
+  read({ buffer, pos, end }, field) {
     const action = field === FIELD_OF.set ? "set" : field === FIELD_OF.delete ? "delete" : "count";
-    return { kind: "quota", action, quota: decodeQuota(bytes) };
+    return { kind: "quota", action, quota: decodeQuota(buffer.subarray(pos, end)) };
   },
 };

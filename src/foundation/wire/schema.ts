@@ -78,12 +78,3 @@ type FieldInit<F extends Field> = F extends readonly [number, infer K, "list"]
 export type MessageInit<F extends Fields> = {
   readonly [K in keyof F]?: FieldInit<F[K]> | undefined;
 };
-
-/** The codec of a kind of log entry that is off the hot path. */
-export interface EntryCodec<Operation> {
-  /** Its field numbers in InternalRaftRequest. Holdfast's own begin at 2000. */
-  readonly fields: readonly number[];
-  encode(operation: Operation): [field: number, message: Buffer];
-  /** Throws MalformedError. */
-  decode(field: number, message: Buffer): Operation;
-}

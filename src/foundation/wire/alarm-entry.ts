@@ -1,0 +1,85 @@
+/** The log entry of an alarm, in the forms that etcd and older releases apply or skip. */
+import { ByteReader, type ByteWriter, MalformedError } from "#base";
+import {
+  decodeAlarmRequest,
+  encodeAlarmRequest,
+  isHiddenFromEtcd,
+  readAlarmRequest,
+} from "./alarm.ts";
+import type { EntryCodec } from "./entry-codec.ts";
+import { CHECKPOINT_FIELD } from "./lease.ts";
+import { marshal } from "./marshal.ts";
+import { AlarmAction, type AlarmRequest, AlarmType, type Entry, EntryType } from "./messages.ts";
+
+const ALARM_FIELD = 10;
+/** Field numbers for alarm requests that etcd and releases before 0.3.0 must skip. */
+const OPTIONAL_ALARM_FIELD = 2004;
+const REWRITTEN_ALARM_FIELD = 2005;
+
+export const ALARM_CODEC: EntryCodec<{ kind: "alarm"; alarm: AlarmRequest }> = {
+  fields: [ALARM_FIELD, OPTIONAL_ALARM_FIELD, REWRITTEN_ALARM_FIELD],
+  fieldOf: ({ alarm }) => (alarm.isOptional ? OPTIONAL_ALARM_FIELD : ALARM_FIELD),
+  write: (writer, { alarm }) => encodeAlarmRequest(writer, alarm),
+  read(reader, field, before) {
+    const merged = field === ALARM_FIELD ? before?.alarm : undefined;
+    const alarm: AlarmRequest = merged ?? { action: 0, memberId: 0n, alarm: 0 };
+    readAlarmRequest(reader, alarm);
+    if (field === OPTIONAL_ALARM_FIELD) alarm.isOptional = true;
+    return { kind: "alarm", alarm };
+  },
+};
+
+export function raisesHiddenAlarm(request: AlarmRequest): boolean {
+  return request.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(request);
+}
+
+/**
+ * Hides an alarm from etcd by writing an empty lease checkpoint before it. etcd applies only the
+ * checkpoint, which does nothing. Holdfast applies only the alarm, if it knows the alarm's field.
+ * This also protects an etcd member that joins later and replays the entry.
+ */
+export function hideFromEtcd(writer: ByteWriter): void {
+  writer.uint(CHECKPOINT_FIELD * 8 + 2);
+  writer.uint(0);
+}
+
+/**
+ * Releases before 0.3.0 logged member-scoped alarms in a form that etcd would apply cluster-wide.
+ * Rewrites such an entry so that it is safe for etcd and means the same to this release. Returns
+ * any other entry unchanged.
+ */
+export function entryForEtcd(entry: Entry): Entry {
+  const { type, data } = entry;
+  if (type !== EntryType.NORMAL || data[0] !== ALARM_FIELD * 8 + 2) return entry;
+  const seen = firstAlarmIn(data);
+  if (seen === undefined || !raisesHiddenAlarm(seen)) return entry;
+  const { memberId, alarm } = seen;
+  const rewrite = (writer: ByteWriter): void => {
+    if (alarm === AlarmType.NOSPACE) {
+      // A single-member NOSPACE alarm replaces that member's cluster-wide one: etcd must clear it.
+      const cleared = { action: AlarmAction.DEACTIVATE, memberId, alarm };
+      writer.uint(ALARM_FIELD * 8 + 2);
+      const mark = writer.beginMessage();
+      encodeAlarmRequest(writer, cleared);
+      writer.endMessage(mark);
+      writer.uint(REWRITTEN_ALARM_FIELD * 8 + 2);
+    } else {
+      hideFromEtcd(writer);
+      writer.uint(ALARM_FIELD * 8 + 2);
+    }
+    writer.raw(data.subarray(1));
+  };
+  return { ...entry, data: marshal(rewrite, undefined) };
+}
+
+/** The alarm request in an entry's first field. Undefined if malformed; applying reports that. */
+function firstAlarmIn(data: Buffer): AlarmRequest | undefined {
+  try {
+    const reader = new ByteReader(data, 1, data.length);
+    reader.enter();
+    return decodeAlarmRequest(data, reader.pos, reader.end);
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
+}

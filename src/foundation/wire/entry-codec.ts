@@ -1,0 +1,25 @@
+import type { ByteReader, ByteWriter } from "#base";
+
+/** The codec of a kind of log entry: the message inside a field of InternalRaftRequest. */
+export interface EntryCodec<Operation> {
+  /** Its field numbers. Holdfast's own begin at 2000. */
+  readonly fields: readonly number[];
+  fieldOf(operation: Operation): number;
+  write(writer: ByteWriter, operation: Operation): void;
+  /** `before` is an earlier operation of this kind in the same entry. Throws MalformedError. */
+  read(reader: ByteReader, field: number, before: Operation | undefined): Operation;
+}
+
+/** A kind with one field. If that occurs twice, the messages are merged, as protobuf requires. */
+export function entryCodec<Operation>(
+  field: number,
+  empty: () => Operation,
+  readInto: (reader: ByteReader, operation: Operation) => void,
+  write: (writer: ByteWriter, operation: Operation) => void,
+): EntryCodec<Operation> {
+  const read = (reader: ByteReader, _field: number, operation = empty()): Operation => {
+    readInto(reader, operation);
+    return operation;
+  };
+  return { fields: [field], fieldOf: () => field, write, read };
+}
