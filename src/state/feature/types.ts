@@ -28,7 +28,7 @@ export interface StoredFeature<
   readonly downgrade: Negotiation<State> | "compatible";
 }
 
-interface Entries<State, Operation extends RaftOperation, Result> {
+export interface Entries<State, Operation extends RaftOperation, Result> {
   readonly kinds: readonly Operation["kind"][];
   /** A pure function of the state and the entry. An error is a refusal, without effect. */
   apply(state: State, operation: Operation, entry: EntryContext): Applied<Result>;
