@@ -132,7 +132,7 @@ export class ClusterTraffic {
 /** A member's local contents at the current revision and at a sample of older ones. */
 function storeOf(member: string, running: ClusterMember): StoreContent {
   const at = (revision: number) => {
-    const found = readRange(running.kv, {
+    const found = readRange(running, {
       ...emptyRangeRequest(),
       key: "a",
       rangeEnd: "z",

@@ -153,7 +153,7 @@ export class MemberEndpoint implements Endpoint {
     if (isPlain && first?.kind === "range") {
       const wire = rangeOf(first, request.isSerializable);
       return this.#read(member, request, () => {
-        const range = readRange(member.kv, wire);
+        const range = readRange(member, wire);
         return range instanceof EtcdError ? range : rangeAnswer(range);
       });
     }

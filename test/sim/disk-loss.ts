@@ -295,6 +295,6 @@ function isWhole({ member }: ClusterNode, { nodes }: Cluster): boolean {
 
 /** The keys in the member's local store; none while the member is quarantined. */
 function keysOf({ running }: ClusterNode, key = "\0", rangeEnd = "\0"): string[] {
-  const found = readRange(running.kv, { ...emptyRangeRequest(), key, rangeEnd });
+  const found = readRange(running, { ...emptyRangeRequest(), key, rangeEnd });
   return found instanceof EtcdError ? [] : found.kvs.map((kv) => decodeKeyValue(kv).key);
 }

@@ -90,7 +90,7 @@ export class QuotaOperator {
 
 /** Compares each quota's usage on a member with the keys that the member serves. */
 export function miscountOn({ host, running }: ClusterNode): string | undefined {
-  const found = readRange(running.kv, { ...emptyRangeRequest(), key: "\0", rangeEnd: "\0" });
+  const found = readRange(running, { ...emptyRangeRequest(), key: "\0", rangeEnd: "\0" });
   if (found instanceof EtcdError) return undefined;
   const pairs = found.kvs.map((kv) => decodeKeyValue(kv));
   for (const { spec, bytes, keys, isCounting } of running.quotas.list()) {

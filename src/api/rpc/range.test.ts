@@ -17,7 +17,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire";
-import { readRange, readsOf } from "../../../test/fixtures/read-range.ts";
+import { readStore } from "../../../test/fixtures/read-range.ts";
 import { RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
@@ -74,7 +74,7 @@ test("Range: sorted or filtered ranges are read incrementally, with the same res
   const { rpc, store, whole, prng } = await openFixture(800);
   for (let run = 0; run < 150; run += 1) {
     const request = randomRequest(prng, store.currentRevision);
-    const wanted = readRange(readsOf(store), request);
+    const wanted = readStore(store, request);
     assert.ok(!("code" in wanted));
     const answers: Buffer[] = [];
     const bytes = marshal(encodeRangeRequest, request);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { EtcdError } from "#errors";
 import { decodeKeyValue, type RangeRequest, SortOrder, SortTarget } from "#wire";
 import { type Fixture, openFixture, pairs, rangeRequest } from "../../../test/fixtures/apply.ts";
-import { readRange, readsOf } from "../../../test/fixtures/read-range.ts";
+import { readStore } from "../../../test/fixtures/read-range.ts";
 import { hasKnownSort } from "./range.ts";
 
 const { NONE, ASCEND, DESCEND } = SortOrder;
@@ -12,7 +12,7 @@ const ALL = { rangeEnd: "\0" };
 
 function range(fixture: Fixture, key: string, more: Partial<RangeRequest>) {
   const { store } = fixture;
-  const answer = readRange(readsOf(store), rangeRequest(key, more));
+  const answer = readStore(store, rangeRequest(key, more));
   if (answer instanceof EtcdError) throw answer;
   return answer;
 }
@@ -141,7 +141,7 @@ test("range: a negative revision means the latest, and compacted or future ones 
   const fixture = await sample();
   fixture.done("compaction", { kind: "compaction", compaction: { revision: 4, physical: false } });
   const at = (revision: number) => {
-    const answer = readRange(readsOf(fixture.store), rangeRequest("a", { revision }));
+    const answer = readStore(fixture.store, rangeRequest("a", { revision }));
     return answer instanceof EtcdError ? answer.id : pairs(answer.kvs).join();
   };
   assert.equal(at(-5), "a=9");

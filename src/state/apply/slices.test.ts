@@ -18,7 +18,7 @@ import {
   txnOf,
   txnRequest,
 } from "../../../test/fixtures/apply.ts";
-import { readRange, readsOf } from "../../../test/fixtures/read-range.ts";
+import { readStore } from "../../../test/fixtures/read-range.ts";
 import { startReadTxn } from "./read-txn.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 
@@ -63,7 +63,7 @@ function countAccesses(backend: MemoryBackend): { count: number } {
 /** The state that a client can observe, for comparing two state machines. */
 function visible({ store, lessor, machine, changes }: Fixture) {
   return {
-    all: readRange(readsOf(store), rangeRequest("\0", { rangeEnd: "\0" })),
+    all: readStore(store, rangeRequest("\0", { rangeEnd: "\0" })),
     first: store.get("k1000", 0),
     history: store.changesFrom(store.currentRevision, 10),
     counts: [store.keyCount, lessor.size, machine.appliedIndex, changes.length],
@@ -145,7 +145,7 @@ test("txn: a write with an oversized response is applied, and fails without read
       error.message,
       "bytesMax" in limits ? /vs\. 100000\)/ : /more than 1800 key-value/,
     );
-    const left = readRange(readsOf(fixture.store), rangeRequest("\0", { rangeEnd: "\0" }));
+    const left = readStore(fixture.store, rangeRequest("\0", { rangeEnd: "\0" }));
     assert.deepEqual("kvs" in left && pairs(left.kvs), ["a=1"]);
   }
 });
