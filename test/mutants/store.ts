@@ -146,6 +146,11 @@ export const STORE: readonly Mutant[] = [
         search: '  if (query.revision < compactRevision) return "compacted";\n',
         replace: "",
       },
+      {
+        file: "src/state/mvcc/range-cursor.ts",
+        search: "return this.revision < this.#host.compaction.scrubbedRevision;",
+        replace: "return false;",
+      },
     ],
     trial: { kind: "simulate", members: 3 },
   },
