@@ -11,6 +11,7 @@ import { type AuthRequest, emptyPutRequest } from "#wire";
 import { numberFromEnv } from "../harness/process.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
+import { metricOf } from "./metric.ts";
 
 const SEEDS = Math.ceil(numberFromEnv("SIM_SEEDS", 20) / 5);
 const ROUNDS = 25;
@@ -110,7 +111,8 @@ async function simulate(seed: number): Promise<{ run: Run; snapshots: number }> 
   await cluster.untilApplied();
   await cluster.sameHash();
   const snapshots = cluster.snapshotsDelivered;
-  for (const { running } of cluster.live) assert.equal(running.metrics.repair?.mismatches, 0);
+  for (const { running } of cluster.live)
+    assert.equal(metricOf(running, "holdfast_digest_mismatch_total"), 0);
   await cluster.close();
   return { run, snapshots };
 }

@@ -8,6 +8,7 @@ import type { Disk } from "#io";
 import { emptyDeleteRangeRequest } from "#wire";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode, NodeImage } from "./node.ts";
+import { metricOf } from "./metric.ts";
 
 /** Longer than a member needs after its start to verify its store and log. */
 const VERIFIED_MS = 2_000;
@@ -202,14 +203,14 @@ function isWell(cluster: Cluster, { member }: ClusterNode): boolean {
 
 /** Whether background verification of store and log has completed a pass since the start. */
 function isVerified({ member }: ClusterNode): boolean {
-  return (member?.metrics.repair?.verifyPasses ?? 0) > 0;
+  return member !== undefined && metricOf(member, "holdfast_verify_passes_total") > 0;
 }
 
 /** Corrupts a running member, waits long enough for a verification pass, then kills it. */
 async function underIt(cluster: Cluster, node: ClusterNode, corrupt: () => void): Promise<void> {
   await cluster.settled(node.start());
   await cluster.untilApplied();
-  assert.equal(node.running.metrics.repair?.verifiedBytes, 0);
+  assert.equal(metricOf(node.running, "holdfast_verified_bytes_total"), 0);
   corrupt();
   await cluster.put("k3", "under it");
   await cluster.run(VERIFIED_MS);

@@ -141,7 +141,7 @@ function storeOf(member: string, running: ClusterMember): StoreContent {
     return found instanceof EtcdError ? found.message : found.kvs.map((kv) => pairOf(kv));
   };
   const { currentRevision } = running;
-  const oldest = Math.max(1, running.metrics.compactRevision);
+  const oldest = Math.max(1, running.core.state.current.store.compactRevision);
   const step = Math.max(1, Math.floor((currentRevision - oldest) / OLD_REVISIONS_MAX));
   const states = new Map<number, ReturnType<typeof at>>();
   for (let revision = oldest; revision < currentRevision; revision += step) {

@@ -224,7 +224,7 @@ test("disk rollback: a voter's disk predates its promotion, and the leader dies 
   await cluster.settled(old.start());
   const leader = cluster.leader() as ClusterNode;
   // This leader never proposes adding the member's new ID, so the member must ask again later.
-  leader.running.parts.cluster.changes.add = () => undefined;
+  leader.running.core.cluster.changes.add = () => undefined;
   await cluster.until(() => leader.running.members().length === 3, "its removal");
   for (const node of [leader, old]) node.crash();
   await cluster.untilLeader(leader);

@@ -77,7 +77,7 @@ async function outgrown(seed: number, hasWatermarks = true) {
   const { id } = await cluster.settled(intact.start());
   await cluster.run(20_000);
   assert.equal(intact.id, id, "the intact member is not replaced");
-  const { store } = intact.running.parts.state.current;
+  const { store } = intact.running.core.state.current;
   assert.equal(store.currentRevision, 6, "it keeps its five writes, and takes none of the others'");
   const isReplaced = () => intact.member?.id !== id && intact.member?.isLearner === false;
   const rejoined = () =>

@@ -124,7 +124,7 @@ test("election: a leader 60 ms from its peers is stopped at any moment → it tr
     const first = await cluster.untilLeader();
     await cluster.run(3_000 + offsetMs);
     const { id } = first.running;
-    const { driver } = first.running.parts;
+    const { driver } = first.running.core;
     await cluster.settled(first.stop());
     assert.notEqual(driver.leader, id, `after ${offsetMs} ms`);
     await cluster.close();

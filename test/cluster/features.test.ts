@@ -5,7 +5,7 @@ import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
 const recordOf = (node: ClusterNode) =>
-  node.running.parts.state.current.machine.stored.features.text;
+  node.running.core.state.current.machine.stored.features.text;
 
 function writeRecord(cluster: Cluster, node: ClusterNode, features: string) {
   const attributes = { name: node.host, clientUrls: [...node.clientUrls] };
@@ -26,7 +26,7 @@ test("features: the leader records each member's supported features once, and re
   assert.equal(Object.keys(JSON.parse(record ?? "{}").members).length, 3);
   for (const node of cluster.nodes) assert.equal(recordOf(node), record);
 
-  const { machine } = leader.running.parts.state.current;
+  const { machine } = leader.running.core.state.current;
   const { appliedIndex } = machine;
   await cluster.run(5_000);
   assert.equal(machine.appliedIndex, appliedIndex);

@@ -30,7 +30,7 @@ test("apply: a transaction hits a corrupt record midway → no partial effects a
   node.corruptStore(cluster.prng);
   await writeAndRead(cluster, node);
   // Flush pending writes, as the periodic commit would.
-  await cluster.settled(node.running.parts.state.current.pacer.flush());
+  await cluster.settled(node.running.core.state.current.pacer.flush());
   node.crash();
   // The disk can be read again.
   node.repairStore();

@@ -23,7 +23,7 @@ for (const operation of OPERATIONS) {
     await cluster.untilApplied();
     const [node] = cluster.followers();
     assert.ok(node !== undefined);
-    const { backend, store } = node.running.parts.state.current;
+    const { backend, store } = node.running.core.state.current;
     const { currentRevision } = store;
     const put = backend.put.bind(backend);
     const halfWay = Promise.withResolvers<string | undefined>();
@@ -43,7 +43,7 @@ for (const operation of OPERATIONS) {
     await cluster.untilApplied();
     for (const each of cluster.live) {
       // One revision for the entry, and one for the key that `untilApplied` writes.
-      assert.equal(each.running.parts.state.current.store.currentRevision, currentRevision + 2);
+      assert.equal(each.running.core.state.current.store.currentRevision, currentRevision + 2);
       assert.equal(cluster.read(each, "k0"), undefined);
     }
     await cluster.sameHash();
@@ -58,7 +58,7 @@ async function probedDuringDelete(cluster: Cluster, node: ClusterNode): Promise<
     done: () => void events.push(`${name} sees ${cluster.read(node, "k0") ?? "nothing"}`),
     refused: (error: Error) => void events.push(`${name}: ${error.message}`),
   });
-  const { backend } = node.running.parts.state.current;
+  const { backend } = node.running.core.state.current;
   const put = backend.put.bind(backend);
   let tombstones = 0;
   backend.put = (table, key, value) => {
@@ -76,7 +76,7 @@ test("readiness probe: sent while a long range delete is applied → passes befo
   const cluster = await Cluster.start({ seed: 33, size: 1, settings: { applySliceUnits: 2 } });
   const node = await cluster.untilLeader();
   for (let at = 0; at < KEYS; at += 1) await cluster.put(`k${at}`, "v");
-  await cluster.settled(node.running.parts.state.current.backend.commit());
+  await cluster.settled(node.running.core.state.current.backend.commit());
   const deleted = cluster.propose(node, OPERATIONS[0] as RaftOperation);
   assert.deepEqual(await probedDuringDelete(cluster, node), ["probe sees v", "read sees nothing"]);
   await cluster.settled(deleted);

@@ -22,7 +22,7 @@ test("writes: the leader's store hangs while its log works → another member le
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(1_000);
   // Simulate a commit that never ends: the uncommitted bytes exceed the backlog limit.
-  Object.defineProperty(leader.running.parts.state.current.backend, "overlayBytes", {
+  Object.defineProperty(leader.running.core.state.current.backend, "overlayBytes", {
     get: () => 2 ** 28,
   });
   await assertWritable(cluster, leader);
@@ -34,7 +34,7 @@ test("writes: the leader's disk hangs while it persists the commit of a membersh
   const leader = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(10_000);
-  const { driver } = leader.running.parts;
+  const { driver } = leader.running.core;
   const { committed } = driver;
   const { delay } = leader.disk;
   // The entry itself is written, but disk operations started after its commit never finish.

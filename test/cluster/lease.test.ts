@@ -163,7 +163,7 @@ test("lease: a checkpoint times out behind a slow store → later renewals add n
   const cluster = await Cluster.start({ seed: 97, size: 1 });
   const leader = await cluster.untilLeader();
   await grant(cluster, 60);
-  const { driver, state } = leader.running.parts;
+  const { driver, state } = leader.running.core;
   const local = state.current;
   let heldBytes = 2 ** 30;
   Object.defineProperty(local.backend, "overlayBytes", { get: () => heldBytes });

@@ -291,7 +291,7 @@ export class ClusterNode {
 
   /** Misapplies the next entry that changes keys. Returns a function that cancels this. */
   misapply(mistake: Mistake): () => void {
-    const local = this.running.parts.state.current;
+    const local = this.running.core.state.current;
     const { machine } = local;
     const storage = this.#serving as StableStorage;
     const apply = machine.apply.bind(machine);

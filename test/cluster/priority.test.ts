@@ -4,6 +4,7 @@ import { test, type TestContext } from "node:test";
 import { errors } from "#errors";
 import { AlarmAction, AlarmType } from "#wire";
 import { Cluster, type ClusterOptions } from "./harness.ts";
+import { metricOf } from "./metric.ts";
 import type { ClusterNode } from "./node.ts";
 
 /** Starts one member for each flag value, and waits until the first leads. */
@@ -29,9 +30,9 @@ async function start(t: TestContext, flags: number[], more: Partial<ClusterOptio
 }
 
 const recordOf = (node: ClusterNode) =>
-  node.running.parts.state.current.machine.stored.priorities.text;
+  node.running.core.state.current.machine.stored.priorities.text;
 
-const statesOf = (node: ClusterNode) => node.running.priorityFindings().map(({ state }) => state);
+const statesOf = (node: ClusterNode) => node.running.warnings(false).map(({ state }) => state);
 
 function move(cluster: Cluster, from: ClusterNode, to: ClusterNode): Promise<void> {
   return cluster.settled(
@@ -61,7 +62,7 @@ test("priority: changed under load on distant members → leadership follows, an
   }
   isOver = true;
   await cluster.settled(Promise.all(writers));
-  assert.equal(m2.running.metrics.cluster?.priorityTransfers, 1);
+  assert.equal(metricOf(m2.running, "holdfast_leader_transfers_total"), 1);
 });
 
 test("priority: the preferred member stops → the next best leads, until it is back", async (t) => {
@@ -125,7 +126,7 @@ test("priority: the preferred member is cut off again and again → it waits lon
   await leads(m1);
   await cutOff();
   await stays(m2, 5_000);
-  const [found] = m2.running.priorityFindings();
+  const [found] = m2.running.warnings(false);
   assert.equal(found?.state, "preferred-leader-backoff");
   assert.match(found.problem, /waits another \d+ s because it has lost leadership.* 2 times/);
   assert.deepEqual(found.commands, ["holdfast ctl member priority --release"]);
@@ -140,7 +141,7 @@ test("priority: the preferred member cannot reach a member that the leader serve
   await cluster.settled(m1.start());
   await stays(m2, 10_000);
   await cluster.settled(cluster.putOn(m3, "still", "served"));
-  const [found] = m2.running.priorityFindings();
+  const [found] = m2.running.warnings(false);
   assert.deepEqual([found?.state, found?.member], ["preferred-leader-disconnected", "m1"]);
   assert.match(found?.problem ?? "", /no connection to m3/);
   cluster.network.heal();
@@ -226,7 +227,7 @@ test("priority: a member's release changes → the record is written again for i
   const { cluster, m1, m2 } = await start(t, [2, 1, 1]);
   const before = recordOf(m2);
   const upgraded = { version: "9.0.0", features: [] };
-  const { network } = m1.running.parts;
+  const { network } = m1.running.core;
   const releaseOf = network.releaseOf.bind(network);
   network.releaseOf = (id) => (id === m2.id ? upgraded : releaseOf(id));
   await cluster.until(() => recordOf(m2) !== before, "a new revision", 5_000);
@@ -237,7 +238,7 @@ test("priority: a member's release changes → the record is written again for i
 
 test("priority: an etcd member, whose snapshots lack the record, ceases to lead → the record is written again", async (t) => {
   const { cluster, m1, m2, m3 } = await start(t, [2, 1, 1]);
-  const { features } = m2.running.parts;
+  const { features } = m2.running.core;
   const releaseOf = features.releaseOf.bind(features);
   features.releaseOf = (id) => (id === m1.id ? { version: "", features: [] } : releaseOf(id));
   await cluster.run(2_000);

@@ -14,7 +14,7 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   const learner = await cluster.join("other", { isLearner: true });
   await cluster.settled(cluster.putOn(leader, "x", "old"));
   await cluster.untilApplied();
-  const { driver, state } = leader.running.parts;
+  const { driver, state } = leader.running.core;
   const local = state.current;
   const base = driver.applied;
   // Simulate a store backlog above the limit from index `heldFrom` on.

@@ -43,11 +43,11 @@ test("quotas: a member that lacks them → prevents the first, cannot join, and 
   const cluster = await Cluster.start({ seed: 2, size: 3 });
   t.after(() => cluster.close());
   const leader = await cluster.untilLeader();
-  const { quotas, parts } = leader.running;
+  const { quotas, core } = leader.running;
   const initial = cluster.nodes.map(({ id }) => id);
   let isOld = (id: bigint): boolean => id === cluster.followers()[0]?.id;
-  const releaseOf = parts.network.releaseOf.bind(parts.network);
-  t.mock.method(parts.network, "releaseOf", (id: bigint) =>
+  const releaseOf = core.network.releaseOf.bind(core.network);
+  t.mock.method(core.network, "releaseOf", (id: bigint) =>
     isOld(id) ? { version: "0.2.0", features: ["auth", "v2"] } : releaseOf(id),
   );
   await assert.rejects(quotas.set(QUOTA, ANONYMOUS), /member m\d .* runs Holdfast 0\.2\.0, which/);

@@ -39,7 +39,7 @@ async function removal({ removed, fails, moment }: Removal): Promise<string> {
   let isAnswered = false;
   const asked = cluster.ask<MembershipChange>(follower, (member, waiter) =>
     // Propose directly, bypassing the leadership transfer that precedes a leader's removal.
-    member.parts.cluster.changes.remove(id, waiter),
+    member.core.cluster.changes.remove(id, waiter),
   );
   asked.then(
     () => {
@@ -90,10 +90,10 @@ async function removalFromFour(informed: "the removed member" | "a member with a
   const leader = await cluster.untilLeader();
   await cluster.untilApplied();
   const [removed, first, second] = cluster.followers() as [ClusterNode, ClusterNode, ClusterNode];
-  const { driver } = leader.running.parts;
+  const { driver } = leader.running.core;
   const index = driver.lastIndex + 1;
   const isShorter = informed === "a member with a shorter log";
-  const { network } = leader.running.parts;
+  const { network } = leader.running.core;
   const send = network.send.bind(network);
   const knowing = isShorter ? first.id : removed.id;
   network.send = (message) => {

@@ -16,12 +16,12 @@ test("get: on a leader removed from a cluster of two → needs confirmation from
   const reads: string[] = [];
   let isRemoved = false;
   // Bypass the leadership transfer that normally precedes the removal.
-  member.parts.cluster.changes.remove(member.id, {
+  member.core.cluster.changes.remove(member.id, {
     done: () => {
       isRemoved = true;
       cluster.network.cut(leader.host, other.host);
-      assert.deepEqual(member.parts.cluster.voters, [other.id]);
-      assert.equal(member.parts.driver.isLeader, true);
+      assert.deepEqual(member.core.cluster.voters, [other.id]);
+      assert.equal(member.core.driver.isLeader, true);
       member.readIndex({
         done: () => void reads.push("done"),
         refused: (error: EtcdError) => void reads.push(error.id),

@@ -108,7 +108,7 @@ test("snapshot: leadership moves during the transfer → the follower installs o
 test("snapshot: a second one arrives while the first is being installed → it is refused", async () => {
   const { cluster, late, workload } = await lagging({ seed: 78 });
   await cluster.settled(late.start());
-  const { snapshots } = late.running.parts;
+  const { snapshots } = late.running.core;
   const receive = snapshots.receive.bind(snapshots);
   const install = snapshots.install.bind(snapshots);
   let sendAgain;
@@ -135,7 +135,7 @@ for (const when of ["before", "during"]) {
   test(`snapshot: a defragmentation begins ${when} the replacement of the store → the new store survives a restart`, async () => {
     const { cluster, late, workload } = await lagging({ seed: 79 });
     await cluster.settled(late.start());
-    const { snapshots, state } = late.running.parts;
+    const { snapshots, state } = late.running.core;
     const old = state.current;
     const path = `${STORE}/${STORAGE_FILE}`;
     const oldFile = await cluster.settled(late.disk.readFile(path));
@@ -167,7 +167,7 @@ for (const when of ["before", "during"]) {
     late.crash();
     await cluster.settled(late.start());
     assert.ok(
-      late.running.parts.state.current.backend.applied.index >= index,
+      late.running.core.state.current.backend.applied.index >= index,
       "the old store is back",
     );
     await allWell(cluster, workload);
@@ -211,7 +211,7 @@ test("snapshot: the transfer outlasts the request timeout → the receiver logs 
   const { cluster, late, workload } = await lagging({ seed: 78 });
   await cluster.settled(late.start());
   const note = t.mock.method(cluster, "note");
-  const { snapshots } = late.running.parts;
+  const { snapshots } = late.running.core;
   const receive = snapshots.receive.bind(snapshots);
   async function* slowly(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     await new Promise<void>((resolve) => void cluster.time.after(20_000, resolve));

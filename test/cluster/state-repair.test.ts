@@ -201,12 +201,12 @@ async function contradicted(seed: number, size: 3 | 5 = 3) {
   }
   wrong.misapply("wrongValue");
   await writes(cluster, workload, { count: 1, prefix: "mark", but: wrong });
-  const { unresolvedMismatches } = wrong.running.parts.state.current;
+  const { unresolvedMismatches } = wrong.running.core.state.current;
   await cluster.until(
     () => unresolvedMismatches.ids.length === followers.length,
     "the unresolved mismatches",
   );
-  await cluster.settled(wrong.running.parts.state.current.backend.commit());
+  await cluster.settled(wrong.running.core.state.current.backend.commit());
   return { cluster, workload, wrong, right: followers[0] as ClusterNode, behind };
 }
 
@@ -314,7 +314,7 @@ test("state repair: a linearizable read on the leader hits a corrupt record → 
   const leader = await cluster.untilLeader();
   await writes(cluster, workload, { count: 20, prefix: "k" });
   leader.wasMisled = true;
-  const { store } = leader.running.parts.state.current;
+  const { store } = leader.running.core.state.current;
   const { range } = store;
   store.range = (...parts) => {
     store.range = range;
@@ -361,12 +361,12 @@ test("state repair: corruption is reported from the store that was just replaced
 
 /** Makes the member, like etcd, neither send, compare nor keep state hashes until it restarts. */
 function actAsEtcd({ running }: ClusterNode): void {
-  const { consistency } = running.parts.stateRepair;
+  const consistency = running.ports.repair.digests;
   consistency.report = () => undefined;
   consistency.entryDigest = () => undefined;
   consistency.entry = () => undefined;
   consistency.tick = () => undefined;
-  running.parts.state.current.chain.isKnown = false;
+  running.core.state.current.chain.isKnown = false;
 }
 
 // Regression: the new leader logged a made-up digest, which differed from that of the only member
@@ -423,7 +423,7 @@ test("state repair: puts and a member add are pending on a member whose store is
     );
     asked.push(noted);
   };
-  for (let at = 0; !wrong.running.parts.stateRepair.isApplyHeld; at += 1) {
+  for (let at = 0; !wrong.running.ports.repair.store.isApplyHeld; at += 1) {
     note(cluster.putOn(wrong, `k${at}`, "v"));
     await cluster.run(0.2);
   }

@@ -183,8 +183,8 @@ export const MEMBER: readonly Mutant[] = [
     story: "A former leader keeps expiring leases that were renewed with the new leader.",
     patches: [
       {
-        file: "src/cluster/member/core/core.ts",
-        search: "if (!this.driver.isLeader && lessor.isPrimary) lessor.demote();",
+        file: "src/cluster/member/core/runner.ts",
+        search: "if (!driver.isLeader && lessor.isPrimary) lessor.demote();",
         replace: "",
       },
       {

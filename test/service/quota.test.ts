@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HttpResponse, LogFields, Logger } from "#io";
 import { ClientLoad } from "#load";
-import { quotaFindings } from "../../src/api/metrics-and-probes/quota-report.ts";
 import { openV2Api } from "#v2http";
 import {
   EMPTY_QUOTA,
@@ -70,7 +69,7 @@ test("prefix quota: concurrent writes → exactly as many succeed as fit, also a
   const before = store.service.member.quotas.list();
   await store.service.crash();
   assert.deepEqual(store.service.member.quotas.list(), before);
-  const [finding] = quotaFindings(store.service.member);
+  const [finding] = store.service.member.warnings(true);
   assert.equal(finding?.problem, 'the quota of prefix "own/" is used up: 10 of 10 keys');
 });
 
@@ -89,7 +88,7 @@ test("rate quota: a user over its rate → refused, but renews leases, and other
   await store.service.untilTrue(() => renewal.messages.length > 0);
   await store.must(put("own/1"));
   await store.service.pass(1_000);
-  assert.match(quotaFindings(store.service.member)[0]?.problem ?? "", /"ann" .* 3 of 2 per second/);
+  assert.match(store.service.member.warnings(true)[0]?.problem ?? "", /"ann" .* 3 of 2 per second/);
   assert.equal((await store.send(put("own/1"), store.ann)).status, "OK");
 });
 

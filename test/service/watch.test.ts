@@ -12,6 +12,7 @@ import {
   type WatchResponse,
 } from "#wire";
 import { Service, type StreamRecord } from "./harness.ts";
+import { metricOf } from "../cluster/metric.ts";
 
 const PATH = "/etcdserverpb.Watch/Watch";
 const EMPTY: WatchCreateRequest = {
@@ -195,7 +196,7 @@ test("watch service: a client that stops reading becomes a slow watcher and lose
     await service.put({ key: `k${at}`, value });
     await service.round();
   }
-  assert.equal(service.member.metrics.watch.slowWatchers, 1);
+  assert.equal(metricOf(service.member, "etcd_debugging_mvcc_slow_watcher_total"), 1);
   stream.call.resumeMessages();
   const seen: string[] = [];
   while (seen.length < 100) seen.push(...eventsOf(await next(stream)));

@@ -62,10 +62,10 @@ export class PriorityOperator {
 }
 
 function outranks({ id, running }: ClusterNode, leader: ClusterNode): boolean {
-  const { parts } = leader.running;
+  const { core, priorities } = leader.running;
   const hasAlarm = leader.running
     .alarms()
     .some(({ memberId }) => memberId === id || memberId === 0n);
-  if (hasAlarm || running.isQuarantined || !parts.cluster.voters.includes(id)) return false;
-  return parts.priorities.of(id) > parts.priorities.of(leader.id);
+  if (hasAlarm || running.isQuarantined || !core.cluster.voters.includes(id)) return false;
+  return priorities.of(id) > priorities.of(leader.id);
 }

@@ -3,7 +3,6 @@ import { type Finding, parseFindings } from "#runbook";
 import { formatDigest } from "#integrity";
 import type { Member } from "#member";
 import type { Audience } from "./audience.ts";
-import { quotaFindings } from "./quota-report.ts";
 
 /**
  * An unauthenticated caller sees only what response headers, /version, /metrics and /readyz show.
@@ -20,7 +19,7 @@ export function detailsOf(
     name: member.name,
     clusterId: member.clusterId.toString(16),
     incarnation: member.incarnation ?? null,
-    keys: member.metrics.keys,
+    keys: member.keyCount,
     revision: member.currentRevision,
     isQuarantined: member.isQuarantined,
   };
@@ -30,12 +29,16 @@ export function detailsOf(
   const members = member.members().map((row) => {
     return { ...row, id: row.id.toString(16), zone: member.features.releaseOf(row.id)?.zone };
   });
-  const forUsers = { ...open, members, findings, warnings };
+  const forUsers = {
+    ...open,
+    members,
+    findings,
+    warnings: [...warnings, ...member.warnings(audience === "root")],
+  };
   if (audience === "user") return { ...forUsers, needs: "root" };
   const { stateDigest: digest } = member;
   return {
     ...forUsers,
-    warnings: [...warnings, ...quotaFindings(member)],
     digest: digest === undefined ? null : { index: digest.index, value: formatDigest(digest) },
     log: member.repairEvents,
   };

@@ -78,7 +78,7 @@ export class LocalMember {
   }
 
   leaderPriority(id: string): number {
-    return this.#member.fleet.leaderPriority(parseId(id));
+    return this.#member.priorities.of(parseId(id));
   }
 
   isConnected(id: string): boolean {

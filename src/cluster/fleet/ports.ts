@@ -52,6 +52,7 @@ export type ManagedMember = Pick<
   | "members"
   | "isRemovedMember"
   | "alarms"
+  | "priorities"
   | "readIndex"
   | "fleet"
 >;

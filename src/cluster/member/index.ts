@@ -1,8 +1,11 @@
 export type { StartMode, BootstrapMember, JoinMode } from "./core/cluster/start-mode.ts";
 export { checkDowngrade, parseDowngradeTarget } from "./core/cluster/cluster-version.ts";
 export { openMember, type OpenMemberOptions } from "./startup/open-member.ts";
-export type { AppliedEntry, ChangeObserver } from "./core/common/change-observer.ts";
-export type { MembershipEffect } from "./core/cluster/membership.ts";
+export type {
+  AppliedEntry,
+  ChangeObserver,
+  MembershipEffect,
+} from "./core/common/change-observer.ts";
 export { checkPeerUrls } from "./core/cluster/peer-urls.ts";
 export {
   MEMORY_LIMIT_BYTES_MIN,
@@ -10,9 +13,14 @@ export {
   memoryBudgetsOf,
 } from "./core/common/budgets.ts";
 export type { RaftMember } from "./raft-member.ts";
-export type { MemberSettings, Retention } from "./core/common/settings.ts";
+export type { AuthSettings, MemberSettings, Retention } from "./core/common/settings.ts";
 export type * from "./core/common/types.ts";
-export { type AuthSettings, systemCaller } from "./features/auth/auth-service.ts";
+export type * from "./member.ts";
+export type { MemberAuth } from "./features/auth/auth-service.ts";
+export { systemCaller } from "./features/leases/leader-leases.ts";
+export type { MemberMemory } from "./features/memory/memory-guard.ts";
+export type { MemberPriority } from "./features/priority/priorities.ts";
+export type { QuotaStatus } from "./features/quotas/quota-service.ts";
 export { bestReport, discover, type Discovery } from "./core/cluster/discovery.ts";
 export { decideEmptyStart } from "./startup/empty-start.ts";
 export { promised } from "./core/common/waiter.ts";

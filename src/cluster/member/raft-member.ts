@@ -1,154 +1,151 @@
-/**
- * A running member: the `Member` interface over its components (parts.ts), their timers, and the
- * order in which they start and stop. startup/open-member.ts creates one.
- */
-import type { Finding } from "#runbook";
+/** A running member: the `Member` interface over its core and features. startup/ opens one. */
 import type { ApplyResponse, DowngradeInfo } from "#apply";
 import type { Caller } from "#auth";
 import type { AppliedPoint } from "#backend";
-import { type EtcdError, errors } from "#errors";
-import type { MaintenancePacer, Requester, Scheduler } from "#scheduler";
+import { errors } from "#errors";
 import type { RepairEventRow } from "#integrity";
-import type { LogProgress, Timer } from "#io";
+import type { LogProgress } from "#io";
+import type { MetricSource } from "#prometheus";
 import { NONE } from "#raft";
+import type { Finding } from "#runbook";
+import type { MaintenancePacer, Requester, Scheduler } from "#scheduler";
 import type { AlarmMember, MemberAttributes, RaftOperation, StateDigest } from "#wire";
-import { type FleetAccess, fleetAccessOf } from "./features/fleet/feature.ts";
-import { CLOSE_WAIT_MS, TICK_INTERVAL_MS } from "./core/common/limits.ts";
-import type { AppliedLog } from "./core/log/applied-log.ts";
-import { collectMetrics } from "./core/metrics.ts";
-import type { MemberParts } from "./core/core.ts";
-import type { Proposal } from "./core/replication/proposals.ts";
-import { requestTimeoutMsOf } from "./core/common/settings.ts";
 import type { ChangeObserver } from "./core/common/change-observer.ts";
-import type { ApplyTimer } from "./core/entry-applier.ts";
-import { publish } from "./core/cluster/publish.ts";
-import type { Maintenance } from "./core/snapshot/maintenance.ts";
 import type {
   ClusterMember,
-  Member,
-  MemberAuth,
   MemberCluster,
-  MemberFinding,
   MemberFeatures,
+  MemberFinding,
   MemberKv,
-  MemberLeases,
-  MemberMemory,
-  MemberMetrics,
-  MemberPriorities,
-  MemberQuotas,
-  MemberStatus,
   Waiter,
 } from "./core/common/types.ts";
 import { inStage } from "./core/common/waiter.ts";
+import { type Core, openCore } from "./core/core.ts";
+import type { ApplyTimer } from "./core/entry-applier.ts";
+import type { Feature, Ports } from "./core/feature.ts";
+import type { MemberEnvironment, MemberOwner, RecoveredMember } from "./core/inputs.ts";
+import type { AppliedLog } from "./core/log/applied-log.ts";
+import { coreMetrics } from "./core/metrics.ts";
+import { Runner } from "./core/runner.ts";
+import type { Maintenance } from "./core/snapshot/maintenance.ts";
+import { openFeatures, type Services, servicesOf } from "./features/all.ts";
+import type { CoreMember, MemberStatus } from "./member.ts";
 
-export class RaftMember implements Member {
+export type RaftMember = RunningMember & Services;
+
+/** Builds a member's core and features. `start` connects to the peers and starts Raft. */
+export function assembleMember(
+  environment: MemberEnvironment,
+  recovered: RecoveredMember,
+  owner: MemberOwner,
+): { readonly core: Core; readonly start: (attributes: MemberAttributes) => RaftMember } {
+  const core = openCore(environment, { recovered, owner }, (): Ports => ports);
+  const { features, ports } = openFeatures(core);
+  const start = (attributes: MemberAttributes): RaftMember => {
+    const member = new RunningMember(core, Object.values(features), ports, attributes);
+    return Object.assign(member, servicesOf(features));
+  };
+  return { core, start };
+}
+
+class RunningMember implements CoreMember {
   readonly id: bigint;
   readonly clusterId: bigint;
-  readonly auth: MemberAuth;
-  readonly quotas: MemberQuotas;
-  readonly priorities: MemberPriorities;
-  readonly features: MemberFeatures;
   readonly name: string;
+  readonly scheduler: Scheduler;
+  readonly features: MemberFeatures;
   readonly kv: MemberKv;
-  readonly leases: MemberLeases;
   readonly cluster: MemberCluster;
   readonly maintenance: Maintenance;
   readonly appliedLog: AppliedLog;
-  readonly fleet: FleetAccess;
-  /** Resolves when the cluster has applied this member's attributes; false if it stopped first. */
-  readonly published: Promise<boolean>;
-  /** Public for tests and the simulator, which inject faults into single components. */
-  readonly parts: MemberParts;
-  readonly #attributes: MemberAttributes;
-  readonly #timers: Timer[];
-  #isPublished = false;
+  /** Both are public for tests and the simulator, which inject faults into single components. */
+  readonly core: Core;
+  readonly ports: Ports;
+  readonly #features: readonly Feature[];
+  readonly #runner: Runner;
   #closing: Promise<void> | undefined;
 
-  /** Connects to the peers and starts Raft. */
-  constructor(parts: MemberParts, attributes: MemberAttributes) {
-    const { environment, cluster, driver, proposer, snapshots } = parts;
-    const { id, clusterId, timers, settings } = environment;
-    this.parts = parts;
-    this.id = id;
+  constructor(
+    core: Core,
+    features: readonly Feature[],
+    ports: Ports,
+    attributes: MemberAttributes,
+  ) {
+    this.id = core.id;
+    this.clusterId = core.clusterId;
     this.name = attributes.name;
-    this.clusterId = clusterId;
-    this.auth = parts.auth;
-    this.quotas = parts.quotas;
-    this.priorities = parts.priorities;
-    this.features = parts.features;
-    this.#attributes = attributes;
-    this.kv = parts.reads;
-    this.leases = parts.leases;
-    this.cluster = cluster;
-    this.maintenance = parts.maintenance;
-    this.appliedLog = parts.appliedLog;
-    this.fleet = fleetAccessOf(parts);
-    cluster.connect(parts.recovered.knownPeers);
-    const tickMs = TICK_INTERVAL_MS / (settings.heartbeatMs < TICK_INTERVAL_MS ? 2 : 1);
-    this.#timers = [
-      timers.every(settings.heartbeatMs, () => this.#onHeartbeat()),
-      timers.every(tickMs, () => this.#onTick()),
-    ];
-    parts.features.reloadRecord();
-    parts.rollback.start();
-    driver.wake();
-    cluster.elections.campaignIfAlone();
-    const { tokenId } = parts;
-    this.published = publish({ ...environment, attributes, tokenId, proposer, snapshots });
-    void this.published.then((isPublished) => (this.#isPublished = isPublished));
+    this.scheduler = core.scheduler;
+    this.features = core.features;
+    this.kv = core.reads;
+    this.cluster = core.cluster;
+    this.maintenance = core.maintenance;
+    this.appliedLog = core.appliedLog;
+    this.core = core;
+    this.ports = ports;
+    this.#features = features;
+    this.#runner = new Runner(core, features, ports, attributes);
   }
 
   /* Status */
 
+  /** Resolves when the cluster has applied this member's attributes; false if it stopped first. */
+  get published(): Promise<boolean> {
+    return this.#runner.published;
+  }
+
   get raftTerm(): number {
-    return this.parts.driver.term;
+    return this.core.driver.term;
   }
 
   get leader(): bigint {
-    return this.parts.lifecycle.hasFailed ? NONE : this.parts.driver.leader;
+    return this.core.lifecycle.hasFailed ? NONE : this.core.driver.leader;
   }
 
   get isLearner(): boolean {
-    return this.parts.driver.progressOf(this.id)?.isLearner ?? false;
+    return this.core.driver.progressOf(this.id)?.isLearner ?? false;
   }
 
   get isQuarantined(): boolean {
-    return this.parts.repair.isQuarantined;
+    return this.ports.repair.faults.isQuarantined;
   }
 
   get rollbackEvidence(): string | undefined {
-    return this.parts.rollback.quarantine;
+    return this.ports.repair.rollback.quarantine;
   }
 
   get currentRevision(): number {
-    return this.parts.state.current.store.currentRevision;
+    return this.core.state.current.store.currentRevision;
+  }
+
+  get keyCount(): number {
+    return this.core.state.current.store.keyCount;
   }
 
   get clusterVersion(): string | undefined {
-    return this.parts.state.current.machine.clusterVersion;
+    return this.core.state.current.machine.clusterVersion;
   }
 
   get incarnation(): string | undefined {
-    return this.parts.state.current.machine.incarnation;
+    return this.core.state.current.machine.incarnation;
   }
 
   get downgrade(): DowngradeInfo {
-    return this.parts.state.current.machine.downgrade;
+    return this.core.state.current.machine.downgrade;
   }
 
   /** The applied index and the revision, read at the same moment. */
   get position(): { readonly applied: AppliedPoint; readonly revision: number } {
-    return { applied: this.parts.state.current.backend.applied, revision: this.currentRevision };
+    return { applied: this.core.state.current.backend.applied, revision: this.currentRevision };
   }
 
   status(): MemberStatus {
-    const { driver, state } = this.parts;
+    const { driver, state } = this.core;
     const size = state.current.backend.sizeBytes();
     return {
       leader: this.leader,
       raftTerm: this.raftTerm,
       raftVote: driver.vote,
-      raftRole: this.parts.lifecycle.hasFailed ? "follower" : driver.role,
+      raftRole: this.core.lifecycle.hasFailed ? "follower" : driver.role,
       raftIndex: driver.committed,
       raftAppliedIndex: driver.applied,
       isLearner: this.isLearner,
@@ -158,60 +155,58 @@ export class RaftMember implements Member {
     };
   }
 
-  get v2(): Member["v2"] {
-    return this.parts.state.current.machine.v2;
+  get v2(): CoreMember["v2"] {
+    return this.core.state.current.machine.v2;
   }
 
   isRemovedMember(id: bigint): boolean {
-    return this.parts.state.current.machine.isRemovedMember(id);
+    return this.core.state.current.machine.isRemovedMember(id);
   }
 
   members(): readonly ClusterMember[] {
-    return this.parts.state.current.machine.members();
+    return this.core.state.current.machine.members();
   }
 
   alarms(): readonly AlarmMember[] {
-    return this.parts.state.current.alarmSet.list();
+    return this.core.state.current.alarmSet.list();
   }
 
   onLeaderChange(run: (leader: bigint) => void): () => void {
-    return this.parts.cluster.leadership.onChange(run);
+    return this.core.cluster.leadership.onChange(run);
   }
 
-  get metrics(): MemberMetrics {
-    return collectMetrics(this.parts);
+  metrics(): MetricSource[] {
+    const ofFeatures = this.#features.flatMap(({ metrics }) => metrics?.() ?? []);
+    return [...coreMetrics(this.core, this.#runner.applier), ...ofFeatures];
   }
 
   findings(): readonly MemberFinding[] {
-    return this.parts.diagnosis.findings();
+    return this.#features.flatMap(({ findings }) =>
+      findings?.shownTo === "anyone" ? findings.list() : [],
+    );
   }
 
-  /** Why leader priorities do not move leadership. Unlike `findings`, these concern no probe. */
-  priorityFindings(): Finding[] {
-    return this.parts.priorityTransfers.findings();
+  warnings(isRoot: boolean): readonly Finding[] {
+    return this.#features.flatMap(({ findings }) =>
+      findings?.shownTo === "user" || (findings?.shownTo === "root" && isRoot)
+        ? findings.list()
+        : [],
+    );
   }
 
   get repairEvents(): readonly RepairEventRow[] {
-    return this.parts.recovered.eventLog.rows;
+    return this.core.recovered.eventLog.rows;
   }
 
   get stateDigest(): StateDigest | undefined {
-    const { chain } = this.parts.state.current;
+    const { chain } = this.core.state.current;
     return chain.isKnown ? chain.current : undefined;
   }
 
   /* Requests */
 
   get maintenancePacer(): MaintenancePacer {
-    return this.parts.recovered.maintenancePacer;
-  }
-
-  get memory(): MemberMemory | undefined {
-    return this.parts.memory;
-  }
-
-  get scheduler(): Scheduler {
-    return this.parts.scheduler;
+    return this.core.recovered.maintenancePacer;
   }
 
   propose(
@@ -222,136 +217,56 @@ export class RaftMember implements Member {
   ): void {
     if (this.isQuarantined) return waiter.refused(errors.Corrupt);
     requester?.trace?.enter("queue");
-    this.parts.proposer.propose(operation, waiter, caller, requester);
+    this.core.proposer.propose(operation, waiter, caller, requester);
   }
 
   readIndex(waiter: Waiter<void>, requester?: Requester): void {
     const trace = requester?.trace;
     const traced = trace === undefined ? waiter : inStage(trace, "read_index", waiter);
-    this.parts.barrier.readIndex(traced, false, requester);
+    this.core.barrier.readIndex(traced, false, requester);
   }
 
   probe(waiter: Waiter<void>): void {
     // Until its attributes are published, the member is replaying its log or catching up, so a
     // probe waits like a normal read.
-    this.parts.barrier.readIndex(waiter, this.#isPublished);
+    this.core.barrier.readIndex(waiter, this.core.lifecycle.isPublished);
   }
 
   reportCorruption(error: Error): void {
     // A read of a store that was just replaced may hit the corruption that caused the replacement.
     // Corruption in the new store is found again by the next read or by the scrubber.
-    if (!this.parts.snapshots.isOldStoreRead) this.parts.repair.report(error);
+    if (!this.core.snapshots.isOldStoreRead) this.ports.repair.faults.report(error);
   }
 
   /** Calls `listener` after each applied batch, so that its responses leave in one write. */
   onBatchApplied(listener: () => void): void {
-    this.parts.applier.onBatchApplied(listener);
+    this.#runner.applier.onBatchApplied(listener);
   }
 
   timeApplies(timer: ApplyTimer): void {
-    this.parts.applier.timer = timer;
+    this.#runner.applier.timer = timer;
   }
 
   observeLog(progress: LogProgress): void {
-    this.parts.driver.logProgress = progress;
+    this.core.driver.logProgress = progress;
   }
 
   observeChanges(observer: ChangeObserver): void {
-    const { proposer, applier, cluster, state } = this.parts;
-    for (const part of [proposer, applier, cluster]) part.observer = observer;
+    const { proposer, cluster, state } = this.core;
+    for (const part of [proposer, this.#runner.applier, cluster]) part.observer = observer;
     state.onReplaced(() => observer.storeReplaced());
-  }
-
-  /* Timers */
-
-  #onHeartbeat(): void {
-    const { stalls, driver, cluster } = this.parts;
-    stalls.ticked();
-    driver.tick();
-    cluster.elections.tick();
-  }
-
-  #onTick(): void {
-    const { environment, driver, cluster, repair, rollback, watch, reads } = this.parts;
-    const nowMs = environment.clock.monotonicMs();
-    const deadlineMs = nowMs - requestTimeoutMsOf(environment.settings);
-    driver.nowMs = nowMs;
-    driver.proposals.expire(deadlineMs, (proposal) => this.#timedOut(proposal));
-    driver.expireChanges(deadlineMs);
-    driver.reads.tick(nowMs, deadlineMs, (atMs) => cluster.leadership.timeoutError(atMs));
-    cluster.tick(nowMs, deadlineMs);
-    this.parts.memory?.tick();
-    repair.tick(nowMs);
-    rollback.tick(nowMs);
-    this.parts.incarnations.tick(nowMs);
-    this.parts.diagnosis.tick(nowMs);
-    watch.hub.tick(nowMs);
-    reads.tick(nowMs);
-    this.parts.scheduler.tick(nowMs);
-    this.parts.auth.tick(nowMs);
-    this.parts.quotas.tick();
-    this.parts.obsoleteEntries.tick(nowMs);
-    if (this.#isPublished) this.parts.features.tick(nowMs, this.#attributes);
-    if (this.#isPublished) this.parts.priorities.tick(nowMs);
-    this.parts.priorityTransfers.tick();
-    if (driver.reads.isBusy) driver.wake();
-  }
-
-  #timedOut({ atMs, isLeaders, term }: Proposal): EtcdError {
-    this.parts.proposer.failed += 1;
-    // leader-leases.ts takes TooManyRequests to mean that the proposal never reached the log.
-    if (isLeaders && term === 0) return errors.TooManyRequests;
-    // No leader received the proposal. etcd's clients take this code to mean that a retry is safe.
-    if (term === 0) return errors.DeadlineExceeded;
-    return this.parts.cluster.leadership.timeoutError(atMs);
   }
 
   /* Shutdown */
 
   /** If this member leads, transfers the leadership to the best follower. */
   tryTransferLeadership(): Promise<void> {
-    return this.parts.cluster.tryTransferLeadership();
+    return this.core.cluster.tryTransferLeadership();
   }
 
   /** Transfers leadership, completes pending requests, flushes the store and closes all files. */
   close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= this.#runner.close();
     return this.#closing;
-  }
-
-  async #close(): Promise<void> {
-    const { parts } = this;
-    const { lifecycle, cluster } = parts;
-    if (!lifecycle.hasFailed && !cluster.isRemoved) await this.tryTransferLeadership();
-    lifecycle.beginClose();
-    parts.incarnations.close();
-    parts.leases.close();
-    cluster.versions.close();
-    parts.autoCompactor.close();
-    // Nothing that a rolled-back member has proposed can complete.
-    if (!lifecycle.hasFailed && parts.rollback.quarantine === undefined) await this.#drain();
-    for (const timer of this.#timers) timer.cancel();
-    cluster.stop();
-    parts.driver.stop();
-    await parts.rollback.close();
-    await parts.network.close();
-    await parts.snapshots.close();
-    await parts.repair.close();
-    await parts.releaser.close();
-    await parts.state.current.close(lifecycle.hasFailed);
-    if (!lifecycle.hasFailed) await parts.obsoleteEntries.finish();
-    await parts.recovered.wal.close();
-  }
-
-  /** Waits for pending proposals and reads, at most `CLOSE_WAIT_MS`. */
-  #drain(): Promise<void> {
-    const { environment, driver } = this.parts;
-    return new Promise((resolve) => {
-      const timer = environment.timers.after(CLOSE_WAIT_MS, resolve);
-      void driver.idle().then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
   }
 }

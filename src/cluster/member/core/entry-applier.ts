@@ -1,36 +1,34 @@
 /** Applies committed entries to the state machine, then triggers what follows from them locally. */
 import { ALREADY_APPLIED, type Applying, type ApplyOutcome } from "#apply";
-import { exponentialBounds, Histogram, type Sliced, SlicedTask } from "#base";
+import { type Sliced, SlicedTask } from "#base";
 import { EtcdError, errors } from "#errors";
 import type { Consistency } from "#integrity";
 import type { Clock, Logger, Timers } from "#io";
 import type { RevisionChanges } from "#mvcc";
 import { NONE } from "#raft";
 import type { Entry, RaftRequest } from "#wire";
-import type { AuthService } from "../features/auth/auth-service.ts";
 import type { ChangeObserver } from "./common/change-observer.ts";
 import type { Features } from "./cluster/features.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
-import type { MemberRepair } from "../features/repair/member-repair.ts";
 import type { Applier } from "./replication/apply-queue.ts";
 import type { Driver } from "./replication/driver.ts";
 import type { Proposer } from "./replication/proposer.ts";
 import type { AlarmRaiser } from "./cluster/alarm-raiser.ts";
 import type { MemberSettings } from "./common/settings.ts";
-import type { StateRef } from "./store/state-ref.ts";
+import type { CurrentState } from "./store/state-ref.ts";
 import type { WatchPump } from "./reads/watch-pump.ts";
 
 export interface EntryApplierOptions {
-  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly state: CurrentState;
   readonly driver: Pick<Driver, "isLeader" | "leader" | "term" | "proposals" | "reads">;
   readonly storage: Pick<RaftStorage, "setApplied">;
   readonly cluster: Pick<ClusterService, "changes" | "elections" | "leadership" | "versions">;
   readonly proposer: Pick<Proposer, "isOfEarlierRun" | "releaseHeld">;
   readonly alarms: Pick<AlarmRaiser, "applied">;
   readonly consistency: Pick<Consistency, "entry">;
-  readonly repair: Pick<MemberRepair, "recheckSpaceAlarm">;
-  readonly auth: Pick<AuthService, "applied">;
+  /** By kind of entry: what to tell of one that succeeds. */
+  readonly listeners: ReadonlyMap<string, ((request: RaftRequest) => void) | undefined>;
   readonly features: Pick<Features, "reloadRecord">;
   readonly watch: Pick<WatchPump, "hub" | "step">;
   readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
@@ -50,14 +48,7 @@ export class EntryApplier implements Applier {
   timer: ApplyTimer | undefined;
   observer: ChangeObserver | undefined;
   /** Counts of operations applied since startup, excluding those that arrived in a snapshot. */
-  readonly operations = {
-    puts: 0,
-    deletes: 0,
-    txns: 0,
-    leasesGranted: 0,
-    leasesRevoked: 0,
-  };
-  readonly leaseTtlSeconds = new Histogram(exponentialBounds(1, 2, 24));
+  readonly operations = { puts: 0, deletes: 0, txns: 0 };
   readonly #options: EntryApplierOptions;
   #hasWarnedOfV2 = false;
   /** What the current entry changed, kept for the observer. */
@@ -66,8 +57,7 @@ export class EntryApplier implements Applier {
 
   constructor(options: EntryApplierOptions) {
     this.#options = options;
-    this.#subscribe();
-    options.state.onReplaced(() => this.#subscribe());
+    this.followStore();
   }
 
   /** Calls `listener` after each batch, once its waiters have their results. */
@@ -75,7 +65,8 @@ export class EntryApplier implements Applier {
     this.#batchListeners.push(listener);
   }
 
-  #subscribe(): void {
+  /** Call it whenever the store was replaced. */
+  followStore(): void {
     this.#options.state.current.machine.onChanges = (changes) => this.#onChanges(changes);
   }
 
@@ -141,29 +132,22 @@ export class EntryApplier implements Applier {
     this.timer?.compacted(startMs);
   }
 
-  #applied({ header, operation }: RaftRequest, outcome: ApplyOutcome): void {
+  #applied(request: RaftRequest, outcome: ApplyOutcome): void {
+    const { header, operation } = request;
     // An attributes entry updates the feature record even if it fails for a removed member.
     if (operation.kind === "memberAttributesSet") this.#options.features.reloadRecord();
     if (outcome instanceof EtcdError) return;
-    const { state, cluster, proposer, repair, auth } = this.#options;
-    if (operation.kind === "txn") this.operations.txns += 1;
-    else if (operation.kind === "leaseGrant") this.#granted(operation.leaseGrant.ttlSeconds);
-    else if (operation.kind === "leaseRevoke") this.operations.leasesRevoked += 1;
-    else if (operation.kind === "compaction") state.current.compactionWorker.wake();
-    else if (operation.kind === "auth")
-      auth.applied(operation.auth, state.current.machine.appliedIndex);
+    if (operation.kind === "put") return;
+    if (operation.kind === "txn") return void (this.operations.txns += 1);
+    const { state, cluster, proposer, alarms, listeners } = this.#options;
+    if (operation.kind === "compaction") state.current.compactionWorker.wake();
     else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
     else if (operation.kind === "clusterVersionSet") proposer.releaseHeld();
-    else if (operation.kind === "alarm") {
-      if (proposer.isOfEarlierRun(header)) repair.recheckSpaceAlarm();
-      else this.#options.alarms.applied(operation.alarm);
+    else if (operation.kind === "alarm" && !proposer.isOfEarlierRun(header)) {
+      alarms.applied(operation.alarm);
     }
-  }
-
-  #granted(ttlSeconds: number): void {
-    this.operations.leasesGranted += 1;
-    this.leaseTtlSeconds.observe(ttlSeconds);
+    listeners.get(operation.kind)?.(request);
   }
 
   #warnOfV2(): void {

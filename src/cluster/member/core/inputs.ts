@@ -1,6 +1,6 @@
-/** What a member's components are built from (parts.ts). */
+/** What a member's components are built from. */
 import type { Backend } from "#backend";
-import type { DataDirectory, SnapshotInbox } from "#datadir";
+import type { DataDirectory, Rejoin, SnapshotInbox, StoredBootEpoch } from "#datadir";
 import type { EventLog } from "#integrity";
 import type {
   Clock,
@@ -17,10 +17,9 @@ import type {
 } from "#io";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
-import type { AuthSettings } from "../features/auth/auth-service.ts";
+import type { Watermark } from "#wire";
 import type { StoredLog } from "./log/raft-storage.ts";
-import type { BootState } from "../features/repair/rollback-recovery.ts";
-import type { MemberSettings } from "./common/settings.ts";
+import type { AuthSettings, MemberSettings } from "./common/settings.ts";
 import type { SnapshotsOptions } from "./snapshot/snapshots.ts";
 import type { LocalStore } from "./store/local-store.ts";
 import type { Discovery } from "./cluster/discovery.ts";
@@ -38,6 +37,18 @@ export interface MemberEnvironment {
   readonly entropy: Entropy;
   readonly digests: Digests;
   readonly logger: Logger;
+}
+
+/** What startup read from the disk, and the boot epoch that it chose. */
+export interface BootState {
+  readonly paths: DataDirectory;
+  readonly stored: StoredBootEpoch;
+  readonly watermarks: readonly Watermark[];
+  readonly rejoin: Rejoin | undefined;
+  /** The witness file on another volume, and the watermarks that it held. */
+  readonly witness:
+    | { readonly path: string; readonly watermarks: readonly Watermark[] }
+    | undefined;
 }
 
 /** What startup recovered from the data directory. */
@@ -82,4 +93,9 @@ export interface MemberOwner {
   readonly onFatal: (error: Error) => void;
   /** The cluster removed this member. Called once. */
   readonly onRemoved: () => void;
+}
+
+export interface MemberInputs {
+  readonly recovered: RecoveredMember;
+  readonly owner: MemberOwner;
 }

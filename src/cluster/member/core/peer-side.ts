@@ -17,16 +17,12 @@ import type {
 } from "#io";
 import { AlarmType, type Message, MessageType } from "#wire";
 import type { ClusterService } from "./cluster/cluster-service.ts";
-import type { LeaseService } from "../features/leases/lease-service.ts";
-import type { Replacements } from "../features/repair/replacements.ts";
-import type { RollbackRecovery } from "../features/repair/rollback-recovery.ts";
+import type { Ports } from "./feature.ts";
 import type { Driver } from "./replication/driver.ts";
 import type { Snapshots } from "./snapshot/snapshots.ts";
 import type { CurrentState } from "./store/state-ref.ts";
 import type { MembershipChange } from "./common/types.ts";
 import { promised } from "./common/waiter.ts";
-import type { IncarnationFilter } from "#integrity";
-import type { IncarnationMonitor } from "../features/repair/incarnation-monitor.ts";
 
 export interface PeerSideOptions {
   readonly id: bigint;
@@ -37,21 +33,16 @@ export interface PeerSideOptions {
   readonly origin: () => ClusterOrigin | undefined;
   readonly tokenId: string | undefined;
   readonly keptMinorVersion: number | undefined;
-  readonly filter: Pick<IncarnationFilter, "of" | "takes">;
 }
 
 /** Components that send through the network, and so are built after it and after its handler. */
-export interface PeerServices {
+export interface PeerServices extends Pick<Ports, "leases" | "repair"> {
   readonly driver: Pick<Driver, "isLeader" | "leader" | "receive" | "snapshotSent" | "unreachable">;
   readonly snapshots: Pick<Snapshots, "offset" | "receive" | "sent">;
   readonly cluster: Pick<
     ClusterService,
     "elections" | "promote" | "removalBlockers" | "removalReported"
   >;
-  readonly rollback: Pick<RollbackRecovery, "duplicated">;
-  readonly leases: Pick<LeaseService, "renewHere" | "timesHere">;
-  readonly incarnations: Pick<IncarnationMonitor, "admits" | "checkRemoval">;
-  readonly replacements: Pick<Replacements, "replaceOrForward">;
 }
 
 export class PeerSide implements PeerHandler {
@@ -81,7 +72,7 @@ export class PeerSide implements PeerHandler {
   }
 
   admits(caller: PeerCaller): boolean {
-    return this.#services.incarnations.admits(caller);
+    return this.#services.repair.peers.admits(caller);
   }
 
   report(): PeerReport {
@@ -111,7 +102,7 @@ export class PeerSide implements PeerHandler {
 
   receive(message: Message): Receipt {
     // Check the incarnation before removal: the same ID in another incarnation is another member.
-    if (!this.#options.filter.takes(message)) return "taken";
+    if (!this.#services.repair.peers.isOfThisIncarnation(message)) return "taken";
     if (this.isRemoved(message.from)) return "senderRemoved";
     // A snapshot message without its data would make Raft restore a state that never arrived.
     if (message.type === MessageType.SNAP) return "notForMe";
@@ -119,7 +110,7 @@ export class PeerSide implements PeerHandler {
   }
 
   receiveSnapshot(arrival: SnapshotArrival): Promise<void> {
-    if (!this.#options.filter.takes(arrival.message)) {
+    if (!this.#services.repair.peers.isOfThisIncarnation(arrival.message)) {
       return Promise.reject(new Error("the snapshot belongs to another incarnation"));
     }
     return this.#services.snapshots.receive(arrival);
@@ -181,11 +172,7 @@ export class PeerSide implements PeerHandler {
   }
 
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
-    // The requester would discard its data, so refuse if that is of another cluster incarnation.
-    const theirs = this.#options.filter.of(from);
-    if (theirs !== undefined && theirs !== this.incarnation)
-      return Promise.reject(errors.NotLeader);
-    return this.#services.replacements.replaceOrForward(lost, from);
+    return this.#services.repair.peers.replace(lost, from);
   }
 
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]> {
@@ -195,7 +182,7 @@ export class PeerSide implements PeerHandler {
   }
 
   duplicated(): void {
-    this.#services.rollback.duplicated();
+    this.#services.repair.rollback.duplicated();
   }
 
   unreachable(id: bigint): void {
@@ -212,7 +199,7 @@ export class PeerSide implements PeerHandler {
   }
 
   removedByPeers(): void {
-    const { incarnations, cluster } = this.#services;
-    incarnations.checkRemoval(() => cluster.removalReported());
+    const { repair, cluster } = this.#services;
+    repair.peers.checkRemoval(() => cluster.removalReported());
   }
 }

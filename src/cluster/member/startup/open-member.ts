@@ -45,22 +45,19 @@ import type {
 } from "#io";
 import { MaintenancePacer } from "#scheduler";
 import { type WalOptions, walExists } from "#wal";
-import { type ConfState, emptyConfState } from "#wire";
+import { type ConfState, emptyConfState, type MemberAttributes } from "#wire";
 import type { StartMode } from "../core/cluster/start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
 import { createLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
-import type { BootState } from "../features/repair/rollback-recovery.ts";
 import { compressImported } from "../core/store/compress-imported.ts";
 import { LocalStore } from "../core/store/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
-import { RaftMember } from "../raft-member.ts";
-import type { RecoveredMember } from "../core/inputs.ts";
-import { MemberParts } from "../core/core.ts";
-import type { MemberSettings } from "../core/common/settings.ts";
+import { assembleMember, type RaftMember } from "../raft-member.ts";
+import type { BootState, RecoveredMember } from "../core/inputs.ts";
+import type { AuthSettings, MemberSettings } from "../core/common/settings.ts";
 import type { SnapshotsOptions } from "../core/snapshot/snapshots.ts";
-import type { AuthSettings } from "../features/auth/auth-service.ts";
 import { type Discovery, rejoinNote } from "../core/cluster/discovery.ts";
 import { checkForce } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
@@ -183,19 +180,19 @@ async function open(
     eventLog,
     openStore: (backend) => openLocalStore(options, { paths, maintenancePacer }, backend),
   });
-  let parts: MemberParts;
+  let start: (attributes: MemberAttributes) => RaftMember;
   try {
     const incarnation = await applyRecoveryFlags(options, opened, { paths, rejoin });
     const mode = await chooseStartMode(options, opened, { paths, rejoin });
     const boot = await beginBootEpoch(options, { paths, rejoin }, mode);
     const knownPeers = await createWalIfMissing(options, opened, paths, mode);
     const place = { ...opened, paths, knownPeers, incarnation, inbox, eventLog, boot };
-    parts = await recover(options, { ...place, maintenancePacer });
+    start = await recover(options, { ...place, maintenancePacer });
   } catch (error) {
     await opened.local.close(true);
     throw error;
   }
-  return new RaftMember(parts, { name: options.name, clientUrls: [...options.clientUrls] });
+  return start({ name: options.name, clientUrls: [...options.clientUrls] });
 }
 
 /**
@@ -366,7 +363,11 @@ function withNewBase({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredB
   return { epoch: later, nonce, base: later };
 }
 
-async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<MemberParts> {
+/** Replays the WAL into memory and builds the member. Returns the function that starts it. */
+async function recover(
+  options: OpenMemberOptions,
+  place: MemberPlace,
+): Promise<(attributes: MemberAttributes) => RaftMember> {
   const { paths, local, loss, knownPeers, inbox, eventLog, boot } = place;
   const { disk, logger, settings } = options;
   const base = loss?.base ?? local.backend.applied;
@@ -388,7 +389,7 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
   const applied = base.index;
   const { nodeId: id, clusterId } = found.metadata;
   const { serverVersion, clock, timers, entropy, digests } = options;
-  const parts = new MemberParts(
+  const { core, start } = assembleMember(
     { id, clusterId, serverVersion, settings, disk, clock, timers, entropy, digests, logger },
     {
       paths,
@@ -412,9 +413,9 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
     "cluster-id": formatId(clusterId),
     "store-index": applied,
     "commit-index": log.hardState.commit,
-    "log-index": parts.storage.lastIndex(),
+    "log-index": core.storage.lastIndex(),
   });
-  return parts;
+  return start;
 }
 
 async function openLocalStore(

@@ -139,7 +139,6 @@ function warningsOf(
 ): Finding[] {
   return [
     ...parts.warnings(),
-    ...member.priorityFindings(),
     ...(parts.extension?.findings() ?? []),
     ...outputWarnings(member.name, parts),
     ...clientCertificateWarnings(member.name, ports.certificates, Date.now(), isRoot),

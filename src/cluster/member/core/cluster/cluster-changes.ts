@@ -21,12 +21,12 @@ import {
   type Entry,
   EntryType,
 } from "#wire";
+import type { MembershipEffect } from "../common/change-observer.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { Leadership } from "./leadership.ts";
 import { CHANGES_WAITING_MAX } from "../common/limits.ts";
 import {
   applyConfChangeEntry,
-  type MembershipEffect,
   planAdd,
   planPromote,
   planRemove,

@@ -16,7 +16,7 @@ import type {
   Timers,
 } from "#io";
 import type { ConfState } from "#wire";
-import type { ChangeObserver } from "../common/change-observer.ts";
+import type { ChangeObserver, MembershipEffect } from "../common/change-observer.ts";
 import { ClusterChanges } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";
@@ -25,7 +25,6 @@ import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { Proposer } from "../replication/proposer.ts";
-import type { MembershipEffect } from "./membership.ts";
 import { removalBlockers, wrongRemovalOrder } from "./reconfig-checks.ts";
 import { confirmRemoval, needsConfirmation } from "./removal-confirmation.ts";
 import { electionTicksOf, type MemberSettings } from "../common/settings.ts";

@@ -12,6 +12,7 @@ import { type EtcdError, errors } from "#errors";
 import { APPEND_THREAD, APPLY_THREAD, NONE } from "#raft";
 import type { Digests } from "#io";
 import { type ConfChange, ConfChangeType, decodeConfChange } from "#wire";
+import type { MembershipEffect } from "../common/change-observer.ts";
 import { parsePeerUrls } from "./peer-urls.ts";
 
 /** Default limit on learners, unless the change carries another (CL-03). */
@@ -30,11 +31,6 @@ export interface MembershipTable extends MembershipView {
   putMember(member: MemberRecord): void;
   removeMember(id: bigint): void;
 }
-
-/** The effect of an applied change, used to update the peer connections. */
-export type MembershipEffect =
-  | { readonly kind: "added" | "promoted" | "updated"; readonly member: MemberRecord }
-  | { readonly kind: "removed"; readonly id: bigint };
 
 export interface AddPlan {
   /** Matches the applied change to the waiting request. */

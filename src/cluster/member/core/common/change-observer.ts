@@ -1,9 +1,8 @@
 /** What a member tells the audit log. The methods run inside the apply loop, and must not throw. */
-import type { ApplyOutcome } from "#apply";
+import type { ApplyOutcome, MemberRecord } from "#apply";
 import type { PeerInfo } from "#io";
 import type { RevisionChanges } from "#mvcc";
 import type { RaftRequest } from "#wire";
-import type { MembershipEffect } from "../cluster/membership.ts";
 
 /** Valid only during the call that it is passed to. */
 export interface AppliedEntry {
@@ -15,6 +14,11 @@ export interface AppliedEntry {
   /** For a transaction that ran: `Machine.lastTxnPath`. */
   readonly txnPath: readonly boolean[];
 }
+
+/** The effect of an applied change, used to update the peer connections. */
+export type MembershipEffect =
+  | { readonly kind: "added" | "promoted" | "updated"; readonly member: MemberRecord }
+  | { readonly kind: "removed"; readonly id: bigint };
 
 export interface ChangeObserver {
   /** This member proposes its request `sequence`, for the client `peer` or else for itself. */

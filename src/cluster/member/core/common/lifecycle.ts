@@ -1,5 +1,7 @@
 /** Whether the member still accepts work: running, then closing or failed. */
 export class Lifecycle {
+  /** The cluster has applied this member's attributes, so the member has caught up once. */
+  isPublished = false;
   readonly #onFailed: (error: Error) => void;
   #hasFailed = false;
   #isClosing = false;

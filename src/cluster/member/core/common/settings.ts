@@ -1,5 +1,6 @@
 import type { CommitInterval } from "#backend";
 import type { RollbackProtection } from "#integrity";
+import type { PasswordHasher, TokenSigner } from "#io";
 import type { MemoryBudgets } from "./budgets.ts";
 
 /** How much history automatic compaction keeps. */
@@ -7,6 +8,13 @@ export type Retention =
   | { readonly mode: "off" }
   | { readonly mode: "revision"; readonly revisions: number }
   | { readonly mode: "periodic"; readonly periodMs: number };
+
+export interface AuthSettings {
+  readonly hasher: PasswordHasher;
+  /** Signs JWTs; undefined if simple tokens are used. */
+  readonly signer: TokenSigner | undefined;
+  readonly simpleTokenTtlMs: number;
+}
 
 /** What the operator may set; every field has etcd's default in server/. */
 export interface MemberSettings {

@@ -48,9 +48,10 @@ function setUp(isStateVoid = false) {
   const changed: number[] = [];
   const installed: number[] = [];
   const filter = {
-    mayCampaign: true,
-    takes: () => filter.mayCampaign,
-    sends: () => filter.mayCampaign,
+    isOpen: true,
+    mayCampaign: () => filter.isOpen,
+    takes: () => filter.isOpen,
+    sends: () => filter.isOpen,
   };
   const driver: Driver = new Driver({
     id: 1n,
@@ -156,7 +157,7 @@ test("Driver: a leader that is quarantined after a disk rollback steps down (the
   receive({ type: MessageType.VOTE_RESP, term: 2 });
   await run(5);
   assert.equal(driver.isLeader, true);
-  filter.mayCampaign = false;
+  filter.isOpen = false;
   for (let tick = 0; tick < 20; tick += 1) driver.tick();
   assert.deepEqual([driver.isLeader, driver.leader], [false, 0n]);
   // It does not campaign again.

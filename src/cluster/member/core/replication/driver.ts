@@ -128,7 +128,7 @@ export interface StateDigests {
 /** Filters peer traffic while a disk rollback is suspected or proven (integrity/). */
 export interface PeerFilter {
   /** Whether this member may campaign. */
-  readonly mayCampaign: boolean;
+  mayCampaign(): boolean;
   /** Whether Raft may receive the message. */
   takes(message: Message): boolean;
   /** Attaches the watermarks that the peer needs; false drops the message. */
@@ -343,7 +343,7 @@ export class Driver {
     if (this.nowMs >= this.#roundTripsDueMs) this.updateRoundTrips();
     // A member that may not campaign must still notice that its leader is gone, or it would
     // refuse the vote that another candidate needs.
-    const { mayCampaign } = this.#host.filter;
+    const mayCampaign = this.#host.filter.mayCampaign();
     if (this.#isStopped || (!mayCampaign && this.leader === NONE)) return;
     this.#node.tick(mayCampaign);
     this.#scheduler.wakeNow();
@@ -373,7 +373,7 @@ export class Driver {
   }
 
   campaign(): void {
-    if (this.#isStopped || !this.#host.filter.mayCampaign) return;
+    if (this.#isStopped || !this.#host.filter.mayCampaign()) return;
     this.#node.campaign();
     this.wake();
   }

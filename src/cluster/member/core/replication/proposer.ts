@@ -23,7 +23,7 @@ import type { ChangeObserver } from "../common/change-observer.ts";
 import type { Lifecycle } from "../common/lifecycle.ts";
 import type { Driver } from "./driver.ts";
 import type { CurrentState } from "../store/state-ref.ts";
-import type { MemberMemory, Waiter } from "../common/types.ts";
+import type { Waiter } from "../common/types.ts";
 
 export interface ProposerOptions {
   readonly id: bigint;
@@ -36,7 +36,8 @@ export interface ProposerOptions {
   readonly hasOldRelease: () => boolean;
   readonly driver: Pick<Driver, "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
-  readonly memory?: Pick<MemberMemory, "refusalOf"> | undefined;
+  /** The error for a write of this size while memory is short. */
+  readonly memoryRefusalOf?: (bytes: number) => EtcdError | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly onQuotaExceeded: (quotaBytes: number, inUseBytes: number) => void;
@@ -106,7 +107,7 @@ export class Proposer {
         this.#options.onQuotaExceeded(quota.limitBytes, backend.sizeBytes().inUse);
         return this.#refuse(waiter, errors.NoSpace);
       }
-      const refusal = this.#options.memory?.refusalOf(cost);
+      const refusal = this.#options.memoryRefusalOf?.(cost);
       if (refusal !== undefined) return this.#refuse(waiter, refusal);
     }
     if (operation.kind === "leaseGrant" && !state.current.hasLeaseCapacity) {

@@ -12,7 +12,7 @@ export interface ReadBarrierOptions {
   readonly state: CurrentState<"lessor">;
   readonly driver: Pick<Driver, "applied" | "committed" | "isLeader" | "nowMs" | "reads" | "wake">;
   readonly cluster: { readonly voters: readonly bigint[] };
-  readonly rollback: { readonly quarantine: string | undefined };
+  readonly isRolledBack: () => boolean;
 }
 
 export class ReadBarrier {
@@ -24,9 +24,9 @@ export class ReadBarrier {
 
   /** May call the waiter before it returns. For `isProbe` see `Member.probe`. */
   readIndex(waiter: Waiter<void>, isProbe = false, requester?: Requester): void {
-    const { lifecycle, rollback, driver } = this.#options;
+    const { lifecycle, isRolledBack, driver } = this.#options;
     if (lifecycle.isStopped) return waiter.refused(errors.Stopped);
-    if (rollback.quarantine !== undefined) return waiter.refused(errors.Corrupt);
+    if (isRolledBack()) return waiter.refused(errors.Corrupt);
     // A sole voter needs no ReadIndex round (KV-10), unless entries wait to be applied: one of them
     // may promote another member, which may already have acknowledged it to a client.
     const isCaughtUp = driver.applied >= driver.committed;

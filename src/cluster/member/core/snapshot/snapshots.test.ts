@@ -36,7 +36,9 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
         chain: { at: () => undefined },
       },
     },
-    integrity: { attested: async () => assert.ok(isAttested, "the others have another state") },
+    integrity: () => ({
+      attested: async () => assert.ok(isAttested, "the others have another state"),
+    }),
     logHold: { hold: () => {}, unhold: () => {} },
     changes: { confStateAt: () => emptyConfState() },
     driver: { snapshotSent: (_to: bigint, isFailure: boolean) => told.resolve(isFailure) },
@@ -152,7 +154,7 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
   const member = {
     state,
     driver: { allApplied: () => Promise.resolve() },
-    integrity: { isQuarantined: false },
+    integrity: () => ({ isQuarantined: false }),
   };
   const opening = Promise.withResolvers<void>();
   const snapshots = new Snapshots({
@@ -205,7 +207,7 @@ async function healing(context = Buffer.from("resync")) {
       replace: () => void steps.push("replaced"),
     },
     driver: { term: 2, isInstalling: () => false, receive: () => void steps.push("offered") },
-    integrity: { wantsStore: true, reaches: () => reached.promise },
+    integrity: () => ({ wantsStore: true, reaches: () => reached.promise }),
     changes: { confState: emptyConfState() },
   };
   const snapshots = new Snapshots({

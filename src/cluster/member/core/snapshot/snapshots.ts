@@ -85,7 +85,7 @@ export interface SnapshotsOptions extends DamageReporter {
   /** Keeps the log from being released while a snapshot is in flight. */
   readonly logHold: Pick<LogReleaser, "hold" | "unhold">;
   readonly pacer: MaintenancePacer;
-  readonly integrity: IntegrityGate;
+  readonly integrity: () => IntegrityGate;
   readonly inbox: SnapshotInbox;
   readonly disk: Disk;
   readonly paths: DataDirectory;
@@ -181,7 +181,7 @@ export class Snapshots {
         if (!this.#isClosed && source.format !== "store" && !data.equals(v2Store())) {
           throw new Error("the membership changed meanwhile; it will be created again");
         }
-        if (!this.#isClosed) await integrity.attested(applied.index, to);
+        if (!this.#isClosed) await integrity().attested(applied.index, to);
       } catch (error) {
         source.close();
         throw error;
@@ -247,7 +247,7 @@ export class Snapshots {
 
   async #receive(arrival: SnapshotArrival): Promise<void> {
     const isResync = arrival.message.context.equals(RESYNC);
-    const { wantsStore } = this.#options.integrity;
+    const { wantsStore } = this.#options.integrity();
     // Accept even an unrequested replacement store once unapplied entries fill the memory limit, or
     // this member would stop acknowledging entries.
     if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
@@ -305,12 +305,12 @@ export class Snapshots {
   async #replace(message: Message, point: AppliedPoint): Promise<void> {
     const { state, driver, changes, integrity, logger } = this.#options;
     if (message.term < driver.term) throw new Error("the sender is no longer the leader");
-    await integrity.reaches(point);
+    await integrity().reaches(point);
     const { index } = state.current.backend.applied;
     if (point.index < index)
       throw new Error(`the snapshot's index ${point.index} is below the applied index ${index}`);
     // Check again after the wait: a store that is healthy again is not replaced.
-    if (!integrity.wantsStore || this.#isClosed) throw new StoreNotWanted();
+    if (!integrity().wantsStore || this.#isClosed) throw new StoreNotWanted();
     await this.#swap(() => changes.confState, { keepsReplaced: true });
     logger.info("replaced the store with a peer's snapshot", {
       index: point.index,
@@ -355,13 +355,13 @@ export class Snapshots {
     const { state, driver, integrity, wal, storage, logger } = this.#options;
     const { index, term, confState } = metadata;
     await wal.installSnapshot({ index, term, confState });
-    await driver.allApplied(() => integrity.isQuarantined);
+    await driver.allApplied(() => integrity().isQuarantined);
     const confStateOf = (local: LocalStore): ConfState => {
       if (local.machine.confState() === undefined) local.machine.putConfState(confState);
       storage.installSnapshot({ index, term });
       return confState;
     };
-    await this.#swap(confStateOf, { keepsReplaced: integrity.isQuarantined });
+    await this.#swap(confStateOf, { keepsReplaced: integrity().isQuarantined });
     logger.info("applied snapshot", {
       index,
       term,

@@ -17,7 +17,6 @@ function setUp() {
   const world = { obstacles: [] as FeatureObstacle[], nowMs: 0, beforeApply: () => {} };
   const members = () => [1n, 2n].map((id) => ({ id, name: `m${id}` }));
   const machine = { auth: new AuthStore(new MemoryBackend()), appliedIndex: 0, members };
-  let replaced = (_replacement: unknown): void => {};
   const apply = (request: AuthRequest) => {
     machine.appliedIndex += 1;
     const error = applyAuthRequest(machine.auth, request);
@@ -27,10 +26,7 @@ function setUp() {
   const service: AuthService = new AuthService({
     id: 1n,
     auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 1_000 },
-    state: {
-      current: { machine },
-      onReplaced: (listener: typeof replaced) => void (replaced = listener),
-    },
+    state: { current: { machine } },
     driver: world,
     proposer: {
       propose: (
@@ -63,7 +59,7 @@ function setUp() {
   const replace = (auth: AuthStore) => {
     const previous = { machine: { ...machine } };
     machine.auth = auth;
-    replaced({ previous });
+    service.storeReplaced(previous.machine.auth);
   };
   return { world, service, apply, password, enable, replace };
 }

@@ -3,24 +3,17 @@
  * issued and resolved here. Users, roles and permissions are in auth/, inside the state machine.
  */
 import type { ApplyResponse } from "#apply";
-import { ANONYMOUS, type Authorizer, type AuthReader, type Caller, ROOT } from "#auth";
+import { ANONYMOUS, type Authorizer, type AuthReader, type Caller } from "#auth";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
-import type {
-  Clock,
-  Digests,
-  Entropy,
-  Logger,
-  PasswordHasher,
-  TokenRejection,
-  TokenSigner,
-} from "#io";
+import type { Clock, Digests, Entropy, Logger, TokenRejection } from "#io";
 import type { Requester } from "#scheduler";
 import type { AuthRequest } from "#wire";
+import type { AuthSettings } from "../../core/common/settings.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
-import type { StateRef } from "../../core/store/state-ref.ts";
-import type { MemberAuth, MemberFeatures } from "../../core/common/types.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { MemberFeatures } from "../../core/common/types.ts";
 import { promised } from "../../core/common/waiter.ts";
 import { Passwords } from "./passwords.ts";
 import { RejectionLog } from "./rejection-log.ts";
@@ -29,17 +22,44 @@ import { newTokenPrefix, simpleTokenOf, SimpleTokens, tokenIndexOf } from "./sim
 
 const SWEEP_INTERVAL_MS = 30_000;
 
-export interface AuthSettings {
-  readonly hasher: PasswordHasher;
-  /** Signs JWTs; undefined if simple tokens are used. */
-  readonly signer: TokenSigner | undefined;
-  readonly simpleTokenTtlMs: number;
+/** Authentication. Promises reject with an EtcdError. */
+export interface MemberAuth {
+  /** Users and roles as applied on this member. */
+  readonly store: AuthReader;
+  readonly authorizer: Authorizer;
+  /** Undefined for an invalid token, whose cause is logged. Call `prepare` first. */
+  callerOf(token: string, remoteAddress: string): Caller | undefined;
+  /** The user of a valid token. Unlike `callerOf`, it neither logs nor counts as a use. */
+  userOf(token: string): string | undefined;
+  /** Logs that a request was refused because its token was issued at another auth revision. */
+  logOutdated(caller: Caller, remoteAddress: string): void;
+  /** If needed, verifies a new JWT's signature, or awaits the entry that issued a simple token. */
+  prepare(token: string, requester?: Requester): Promise<void> | undefined;
+  /** Resolves to a new token. `isAbandoned` lets a queued password check be skipped. */
+  login(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<string>;
+  /** Like `login`, but against the local state, and without a token or a log entry. */
+  checkPassword(
+    name: string,
+    password: string,
+    isAbandoned: () => boolean,
+    requester?: Requester,
+  ): Promise<Caller>;
+  hashPassword(password: string): Promise<Buffer>;
+  /** Replicates a change to users, roles or auth settings. Fails if a member lacks auth support. */
+  change(request: AuthRequest, caller: Caller): Promise<void>;
+  /** Calls `listener` when a permission may have been lost. Returns a function to unsubscribe. */
+  onChange(listener: () => void): () => void;
 }
 
 export interface AuthServiceOptions {
   readonly id: bigint;
   readonly auth: AuthSettings;
-  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly state: CurrentState<"machine">;
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
   readonly barrier: Pick<ReadBarrier, "readIndex">;
@@ -48,11 +68,6 @@ export interface AuthServiceOptions {
   readonly digests: Digests;
   readonly entropy: Entropy;
   readonly logger: Logger;
-}
-
-/** The identity under which a member itself revokes expired leases. */
-export function systemCaller({ isEnabled, revision }: AuthReader): Caller {
-  return isEnabled ? { username: ROOT, authRevision: revision } : ANONYMOUS;
 }
 
 export class AuthService implements MemberAuth {
@@ -68,13 +83,12 @@ export class AuthService implements MemberAuth {
 
   constructor(options: AuthServiceOptions) {
     this.#options = options;
-    const { auth, state, clock, digests, entropy } = options;
+    const { auth, clock, digests, entropy } = options;
     this.#passwords = new Passwords(auth.hasher, digests, entropy);
     this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
     this.#signed = auth.signer && new SignedTokens(auth.signer, clock);
     this.#tokenLog = new RejectionLog(options.logger, clock);
     this.#passwordLog = new RejectionLog(options.logger, clock);
-    state.onReplaced(({ previous }) => this.#stateReplaced(previous.machine.auth));
     this.#warnIfSuspended();
   }
 
@@ -275,7 +289,7 @@ export class AuthService implements MemberAuth {
   }
 
   /** Revokes outdated tokens after a snapshot, which may hold auth changes never applied here. */
-  #stateReplaced(before: AuthReader): void {
+  storeReplaced(before: AuthReader): void {
     this.#simple.revoke(
       (name) => !this.store.isEnabled || !this.#hasPassword(name, before.user(name)?.passwordHash),
     );

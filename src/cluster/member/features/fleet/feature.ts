@@ -1,7 +1,8 @@
 /** What the fleet agent (`holdfast agent`, which manages membership) may do with its member. */
-import type { ApplyResponse } from "#apply";
+import { type ApplyResponse, STORED_FEATURES } from "#apply";
 import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
-import type { MemberParts } from "../../core/core.ts";
+import type { Core } from "../../core/core.ts";
+import type { Feature } from "../../core/feature.ts";
 import type { Waiter } from "../../core/common/types.ts";
 
 export interface LogPosition {
@@ -20,7 +21,6 @@ export interface FleetAccess {
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
   redirect(id: bigint, peerUrls: readonly string[]): void;
-  leaderPriority(id: bigint): number;
   /** From now on, priorities move leadership only to members that `allows` accepts. */
   limitPriorityTransfers(allows: (id: bigint) => boolean): void;
 
@@ -41,9 +41,14 @@ export interface FleetAccess {
   transferLeadership(id: bigint, waiter: Waiter<unknown>): void;
 }
 
-export function fleetAccessOf(parts: MemberParts): FleetAccess {
-  const { environment, driver, state, network, rollback, proposer, cluster } = parts;
-  return {
+/** The agent runs above the member, and reports its own findings and metrics. */
+export function openFleet(
+  core: Core,
+  transfers: { allows: (id: bigint) => boolean },
+  detector: { silentMs(id: bigint): number },
+): Feature<FleetAccess> {
+  const { id: self, driver, state, network, proposer, cluster } = core;
+  const service: FleetAccess = {
     logPosition: () => {
       const { committed, applied, lastTerm, lastIndex } = driver;
       return { committed, applied, lastTerm, lastIndex };
@@ -52,13 +57,12 @@ export function fleetAccessOf(parts: MemberParts): FleetAccess {
     storeBytes: () => state.current.backend.sizeBytes().total,
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
-    leaderPriority: (id) => parts.priorities.of(id),
-    limitPriorityTransfers: (allows) => void (parts.priorityTransfers.allows = allows),
-    silentMs: (id) => (id === environment.id ? 0 : rollback.detector.silentMs(id)),
+    limitPriorityTransfers: (allows) => void (transfers.allows = allows),
+    silentMs: (id) => (id === self ? 0 : detector.silentMs(id)),
     matchIndex: (id) => driver.progressOf(id)?.match ?? 0,
     commitRecord: (fleet, attributes, waiter) =>
       proposer.proposeAsLeader(
-        { kind: "memberAttributesSet", memberId: environment.id, attributes, fleet },
+        { kind: "memberAttributesSet", memberId: self, attributes, fleet },
         waiter,
       ),
     clearRollbackAlarm: (memberId, waiter) => {
@@ -70,5 +74,14 @@ export function fleetAccessOf(parts: MemberParts): FleetAccess {
     promote: (id, waiter) => cluster.changes.promote(id, waiter),
     setPeerUrls: (id, peerUrls, waiter) => cluster.changes.update(id, peerUrls, waiter),
     transferLeadership: (id, waiter) => cluster.moveLeader(id, waiter),
+  };
+  return {
+    service,
+    stored: STORED_FEATURES.fleet,
+    tick: undefined,
+    storeReplaced: undefined,
+    close: undefined,
+    findings: undefined,
+    metrics: undefined,
   };
 }

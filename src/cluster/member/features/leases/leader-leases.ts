@@ -2,6 +2,7 @@
  * The leader's duties for leases: revoke what expired, replicate remaining times, answer renewals.
  * Everything that changes a lease goes through the log; this only proposes.
  */
+import { ANONYMOUS, type AuthReader, type Caller, ROOT } from "#auth";
 import type { Lessor } from "#lease";
 import { type EtcdError, errors } from "#errors";
 import type { Clock, Timer, Timers } from "#io";
@@ -15,7 +16,11 @@ import {
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
 import { IGNORE_RESULT } from "../../core/common/waiter.ts";
-import { systemCaller } from "../auth/auth-service.ts";
+
+/** The identity under which a member itself revokes expired leases. */
+export function systemCaller({ isEnabled, revision }: AuthReader): Caller {
+  return isEnabled ? { username: ROOT, authRevision: revision } : ANONYMOUS;
+}
 
 export interface LeaderLeasesOptions {
   readonly state: CurrentState<"lessor" | "machine">;

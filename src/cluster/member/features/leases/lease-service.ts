@@ -7,7 +7,7 @@ import { LeaderLeases } from "./leader-leases.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
-import type { MemberLeases, Waiter } from "../../core/common/types.ts";
+import type { Waiter } from "../../core/common/types.ts";
 
 /** The shortest TTL, in election timeouts. */
 export const LEASE_TTL_ELECTIONS_MIN = 1.5;
@@ -17,6 +17,25 @@ const TOO_MANY_KEYS = new EtcdError(
   Code.RESOURCE_EXHAUSTED,
   "holdfast: the lease has too many keys to list within the leader's heap; ask without keys",
 );
+
+/** Lease operations that do not go through the log. Grant and revoke use `Member.propose`. */
+export interface MemberLeases {
+  /** An id for a grant that names none (LE-01). */
+  newId(): bigint;
+  /** The TTL that a grant gets after the minimum is applied (LE-02). */
+  effectiveTtlSeconds(ttlSeconds: number): number;
+  /** Yields the renewed TTL in seconds, or 0 for an unknown or expired lease (LE-04). */
+  keepAlive(leaseId: bigint, waiter: Waiter<number>): void;
+  /** A lease's granted and remaining TTL, as answered by the leader (LE-05). */
+  times(
+    leaseId: bigint,
+    withKeys: boolean,
+    waiter: Waiter<LeaseAnswer>,
+    requester?: Requester,
+  ): void;
+  /** The IDs of all leases, sorted by expiry (LE-06). */
+  list(): bigint[];
+}
 
 export interface LeaseServiceOptions {
   readonly state: CurrentState<"lessor" | "leasedKeys" | "machine">;

@@ -11,7 +11,6 @@
 import { MEMORY_WARNED_SHARE } from "#base";
 import { Code, EtcdError } from "#errors";
 import type { Clock, Logger, ProcessMemory, Timers } from "#io";
-import type { MemberMemory } from "../../core/common/types.ts";
 import type { MemoryBudgets } from "../../core/common/budgets.ts";
 
 const MEMORY_SHORT = new EtcdError(
@@ -31,6 +30,22 @@ const BACKOFF_MS_MAX = 5_000;
 const WARNED_RECLAIM_MS = 5_000;
 const WARNED_RETRY_MS = 30_000;
 const LOG_INTERVAL_MS = 10_000;
+
+/** A member's memory under a limit. */
+export interface MemberMemory {
+  readonly budgets: MemoryBudgets;
+  /** As last measured. */
+  readonly usedBytes: number;
+  /** Requests refused, and garbage collections forced, because the use was high. */
+  readonly refused: number;
+  readonly reclaims: number;
+  /** Asked to free memory when a reclaim was not enough. Returns whether it has freed any. */
+  onShort: ((wantedBytes: number) => boolean) | undefined;
+  /** Announces work that takes about `bytes`, so that a flood is noticed before the next tick. */
+  allocates(bytes: number): void;
+  /** Like `allocates`, for work that can be refused. Undefined if there is enough memory. */
+  refusalOf(bytes: number): EtcdError | undefined;
+}
 
 export interface MemoryGuardOptions {
   readonly budgets: MemoryBudgets;

@@ -15,7 +15,7 @@ import type { Driver } from "../../core/replication/driver.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
-import type { ClusterMember, MemberPriorities, MemberPriority } from "../../core/common/types.ts";
+import type { ClusterMember } from "../../core/common/types.ts";
 import { promised } from "../../core/common/waiter.ts";
 import {
   decodeRecord,
@@ -38,6 +38,32 @@ const OUT_OF_RANGE = new EtcdError(
   Code.INVALID_ARGUMENT,
   `holdfast: a leader priority must be 0 to ${PRIORITY_MAX}`,
 );
+
+export interface MemberPriority {
+  readonly id: bigint;
+  readonly name: string;
+  /** The priority in force. */
+  readonly priority: number;
+  /** The member's --leader-priority. */
+  readonly flag: number;
+  /** `priority` was set at run time. */
+  readonly isOverridden: boolean;
+}
+
+/** Leader priorities. Promises reject with an EtcdError. */
+export interface MemberPriorities {
+  /** As applied on this member. */
+  of(id: bigint): number;
+  list(): MemberPriority[];
+  /** Overrides a member's flag, or with undefined returns to it. Also does what `release` does. */
+  set(id: bigint, priority: number | undefined): Promise<void>;
+  /** An operator chose the current leader, so priorities do not move it. */
+  readonly isHeld: boolean;
+  /** Holds the current leader for the rest of its term, in the background. Logs a failure. */
+  hold(): void;
+  /** Ends a hold, and the backoff from members that failed as leaders. */
+  release(): Promise<void>;
+}
 
 export interface PrioritiesOptions {
   readonly id: bigint;

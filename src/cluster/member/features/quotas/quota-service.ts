@@ -8,20 +8,52 @@ import type { Caller } from "#auth";
 import { formatId } from "#datadir";
 import { Code, EtcdError, RATE_QUOTA_EXCEEDED } from "#errors";
 import { type Clock, type Logger, releaseText } from "#io";
-import { checkQuota, describeQuota, type Excess, type QuotaReader, quotaNotFound } from "#quotas";
+import {
+  checkQuota,
+  describeQuota,
+  type Excess,
+  type LimitKind,
+  type QuotaReader,
+  quotaNotFound,
+  type Usage,
+} from "#quotas";
 import { EMPTY_QUOTA, type QuotaAction, type QuotaSpec } from "#wire";
 import type { Features } from "../../core/cluster/features.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
-import type { StateRef } from "../../core/store/state-ref.ts";
-import type { MemberQuotas, QuotaStatus } from "../../core/common/types.ts";
+import type { CurrentState } from "../../core/store/state-ref.ts";
 import { promised } from "../../core/common/waiter.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
 /** A quota that is exceeded is logged at most this often. */
 const LOG_PERIOD_MS = 10_000;
 
+/** A quota and its usage. That of a user is as seen by this member. */
+export interface QuotaStatus extends Readonly<Usage> {
+  readonly spec: QuotaSpec;
+  /** The prefix's existing keys are still being counted, and its limits are not yet enforced. */
+  readonly isCounting: boolean;
+  /** The user's peak of the last 5 to 10 minutes, including refused requests. */
+  readonly requestsPerSecond: number;
+}
+
+/** Quotas for prefixes and users. Promises reject with an EtcdError. */
+export interface MemberQuotas {
+  /** As applied on this member: prefixes in order, then users in order. */
+  list(): QuotaStatus[];
+  /** Creates or replaces a quota. Fails if a member lacks support for quotas. */
+  set(spec: QuotaSpec, caller: Caller): Promise<void>;
+  /** Deletes the quota of the prefix or user in `spec`. Call `Member.readIndex` first. */
+  delete(spec: QuotaSpec, caller: Caller): Promise<void>;
+  /** Whether any user has a request rate quota. */
+  readonly limitsUsers: boolean;
+  /** Counts one request of `user`. Returns the error that refuses it, if any. */
+  admit(user: string): EtcdError | undefined;
+  /** Requests over a limit since startup. */
+  readonly exceeded: Record<"refused" | "warned", Record<LimitKind, number>>;
+}
+
 export interface QuotaServiceOptions {
-  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly state: CurrentState<"machine">;
   readonly driver: { readonly isLeader: boolean };
   readonly proposer: Pick<Proposer, "propose" | "proposeAsLeader">;
   readonly features: Pick<Features, "obstacles">;
@@ -42,11 +74,12 @@ export class QuotaService implements MemberQuotas {
 
   constructor(options: QuotaServiceOptions) {
     this.#options = options;
-    const subscribe = (): void => {
-      this.#table.onExcess = (excess) => this.#report(excess);
-    };
-    subscribe();
-    options.state.onReplaced(subscribe);
+    this.followStore();
+  }
+
+  /** Call it whenever the store was replaced. */
+  followStore(): void {
+    this.#table.onExcess = (excess) => this.#report(excess);
   }
 
   get #table(): QuotaReader {

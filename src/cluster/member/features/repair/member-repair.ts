@@ -16,7 +16,7 @@ import type { Proposer } from "../../core/replication/proposer.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
 import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
-import type { ClusterMember, RepairMetrics } from "../../core/common/types.ts";
+import type { ClusterMember } from "../../core/common/types.ts";
 import { IGNORE_RESULT } from "../../core/common/waiter.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
 import type { StateRepair } from "./state-repair.ts";
@@ -52,8 +52,8 @@ export interface MemberRepairOptions {
 }
 
 export class MemberRepair {
+  readonly scrubber: Scrubber;
   readonly #options: MemberRepairOptions;
-  readonly #scrubber: Scrubber;
   readonly #disk: DiskMonitor;
   #savedMembers: readonly ClusterMember[] | undefined;
   #savedIncarnation: string | undefined;
@@ -63,7 +63,7 @@ export class MemberRepair {
   constructor(options: MemberRepairOptions) {
     this.#options = options;
     const { state, driver, cluster, alarms, eventLog, settings, disk, clock, timers } = options;
-    this.#scrubber = new Scrubber({
+    this.scrubber = new Scrubber({
       disk,
       clock,
       timers,
@@ -186,19 +186,8 @@ export class MemberRepair {
     return this.#disk.spaceAt(this.#options.diskPaths[1]);
   }
 
-  get metrics(): RepairMetrics {
-    const { eventLog, stateRepair } = this.#options;
-    return {
-      events: eventLog.counts,
-      mismatches: stateRepair.consistency.mismatches,
-      verifiedBytes: this.#scrubber.bytes,
-      verifyPasses: this.#scrubber.passes,
-    };
-  }
-
   async close(): Promise<void> {
     this.#disk.close();
-    await this.#scrubber.close();
-    await this.#options.eventLog.close();
+    await this.scrubber.close();
   }
 }

@@ -6,6 +6,7 @@
  * one's role, so that the next leader can continue an interrupted replacement.
  */
 import { errors } from "#errors";
+import type { IncarnationFilter } from "#integrity";
 import {
   type Logger,
   type LostMember,
@@ -35,6 +36,8 @@ export interface ReplacementsOptions {
   readonly changes: Pick<ClusterChanges, "add" | "removeLost">;
   /** `silentMs` is the time since a member last took part in Raft. */
   readonly detector: { silentMs(id: bigint): number };
+  readonly filter: Pick<IncarnationFilter, "of">;
+  readonly incarnation: () => string | undefined;
   readonly barrier: Pick<ReadBarrier, "readIndex">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
@@ -52,7 +55,10 @@ export class Replacements {
 
   /** A rolled-back member may not know the leader, which may have joined after the disk copy. */
   replaceOrForward(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
-    const { driver, network } = this.#options;
+    const { driver, network, filter, incarnation } = this.#options;
+    // The requester would discard its data, so refuse if that is of another cluster incarnation.
+    const theirs = filter.of(from);
+    if (theirs !== undefined && theirs !== incarnation()) return Promise.reject(errors.NotLeader);
     const { leader, isLeader } = driver;
     const isForwarded = from === lost.id && !isLeader && leader !== NONE && leader !== lost.id;
     const forwarded = isForwarded ? network.replace?.(leader, lost) : undefined;

@@ -6,11 +6,9 @@ import { errorText } from "#base";
 import {
   asideLabel,
   bootEpochPaths,
-  type DataDirectory,
   formatId,
   type Loss,
   lossIn,
-  type Rejoin,
   type StoredBootEpoch,
   withBoot,
   withLoss,
@@ -20,13 +18,14 @@ import {
 import { type EventLog, RollbackDetector, type RollbackDetectorView } from "#integrity";
 import type { Clock, Disk, Logger, PeerMember, PeerNetwork } from "#io";
 import { type Evidence, NONE } from "#raft";
-import type { Message, Watermark } from "#wire";
+import type { Message } from "#wire";
 import type { ClusterService } from "../../core/cluster/cluster-service.ts";
 import {
   BLOCKED_REPEAT_MS,
   CONTACT_HEARTBEATS,
   REPLACE_RETRY_MS,
 } from "../../core/common/limits.ts";
+import type { BootState } from "../../core/inputs.ts";
 import type { Driver } from "../../core/replication/driver.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
@@ -44,18 +43,6 @@ import { PeerWatermarkFile, WitnessFile } from "./watermark-files.ts";
 
 /** A replacement that takes longer than this many election timeouts is reported as blocked. */
 const BLOCKED_TIMEOUTS = 4;
-
-/** What startup read from the disk, and the boot epoch that it chose. */
-export interface BootState {
-  readonly paths: DataDirectory;
-  readonly stored: StoredBootEpoch;
-  readonly watermarks: readonly Watermark[];
-  readonly rejoin: Rejoin | undefined;
-  /** The witness file on another volume, and the watermarks that it held. */
-  readonly witness:
-    | { readonly path: string; readonly watermarks: readonly Watermark[] }
-    | undefined;
-}
 
 export interface RollbackRecoveryOptions {
   readonly id: bigint;

@@ -3,10 +3,10 @@
  * prefix or user. The findings do, and are for root only.
  */
 import { humanBytes, shellWord } from "#base";
-import type { Member, QuotaStatus } from "#member";
 import type { MetricSource } from "#prometheus";
 import { describeQuota } from "#quotas";
 import { diagnose, type Finding } from "#runbook";
+import type { MemberQuotas, QuotaStatus } from "./quota-service.ts";
 
 /** The share of a limit from which a prefix is nearly full. The alert rule has the same. */
 const NEARLY_FULL = 0.9;
@@ -29,7 +29,7 @@ function fullnessOf({ spec, bytes, keys }: QuotaStatus): number {
   return Math.max(shareOf(bytes, spec.bytesMax), shareOf(keys, spec.keysMax));
 }
 
-export function quotaMetrics(quotas: Member["quotas"]): MetricSource[] {
+export function quotaMetrics(quotas: MemberQuotas): MetricSource[] {
   const all = quotas.list();
   const byMode = (value: (inMode: QuotaStatus[]) => number) => () =>
     MODES.map((mode) => ({
@@ -62,8 +62,7 @@ export function quotaMetrics(quotas: Member["quotas"]): MetricSource[] {
 }
 
 /** Findings about prefixes concern the cluster. Those about request rates concern this member. */
-export function quotaFindings({ quotas, name }: Pick<Member, "name" | "quotas">): Finding[] {
-  const all = quotas.list();
+export function quotaFindings(all: readonly QuotaStatus[], name: string): Finding[] {
   const factsOf = (status: QuotaStatus, usage: string) => {
     const { isWarnOnly } = status.spec;
     const quota = describeQuota(status.spec);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Member, QuotaStatus } from "#member";
+import type { QuotaStatus } from "#member";
 import type { QuotaSpec } from "#wire";
 import { quotaFindings } from "./quota-report.ts";
 
@@ -9,8 +9,7 @@ const NO_LIMITS = { prefix: "", user: "", bytesMax: 0, keysMax: 0, requestsPerSe
 function found(limits: Partial<QuotaSpec>, usage: Partial<QuotaStatus>) {
   const spec = { ...NO_LIMITS, isWarnOnly: false, ...limits };
   const status = { spec, bytes: 0, keys: 0, requestsPerSecond: 0, isCounting: false, ...usage };
-  const quotas = { list: () => [status] } as Member["quotas"];
-  return quotaFindings({ name: "m1", quotas }).map(({ state, commands }) => [state, commands?.[0]]);
+  return quotaFindings([status], "m1").map(({ state, commands }) => [state, commands?.[0]]);
 }
 
 test("quotaFindings: a limit is reached → the command raises that limit and keeps the others", () => {

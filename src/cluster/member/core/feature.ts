@@ -1,0 +1,103 @@
+/**
+ * How features plug into the core, which imports none of them. The core tells every `Feature` what
+ * happens, and puts its few questions to the `Ports`.
+ */
+import type { Consistency } from "#integrity";
+import type { EtcdError } from "#errors";
+import type { StoredFeature } from "#feature";
+import type { LeaseAnswer, LostMember, PeerCaller, PeerMember } from "#io";
+import type { MetricSource } from "#prometheus";
+import type { Evidence } from "#raft";
+import type { Finding } from "#runbook";
+import type { Message, RaftRequest } from "#wire";
+import type { MemberFinding, Waiter } from "./common/types.ts";
+import type { PeerFilter } from "./replication/driver.ts";
+import type { IntegrityGate } from "./snapshot/snapshots.ts";
+import type { LocalStore } from "./store/local-store.ts";
+
+/** The first group is required, so that no feature forgets one. `undefined` says "not needed". */
+export interface Feature<Service = unknown> {
+  /** What the API layer may call, as `member.NAME`. */
+  readonly service: Service;
+  /** Its kinds of entry, and what a restore, an export and a downgrade do with its state. */
+  readonly stored: StoredFeature | undefined;
+  /** Called several times a second. */
+  readonly tick: ((nowMs: number) => void) | undefined;
+  /** A snapshot replaced `core.state.current`. No entry has been applied to the new one yet. */
+  readonly storeReplaced: ((previous: LocalStore) => void) | undefined;
+  /**
+   * The member begins to close, and refuses new proposals. `stopped` resolves once Raft has
+   * stopped. The network and the files stay open until the result settles.
+   */
+  readonly close: ((stopped: Promise<void>) => Promise<void> | void) | undefined;
+  readonly findings: Findings | undefined;
+  /** Called once for each scrape. */
+  readonly metrics: (() => MetricSource[]) | undefined;
+
+  /** Raft is about to start. */
+  readonly start?: () => void;
+  /** Raft is about to be ticked. */
+  readonly heartbeat?: () => void;
+  /** The leader or this member's role changed. */
+  readonly leaderChanged?: () => void;
+  /** A follower responded to this leader. */
+  readonly followerAnswered?: (message: Message) => void;
+  /** An entry of a kind that `stored` declares was applied without an error. */
+  readonly applied?: (request: RaftRequest) => void;
+}
+
+/** Health findings, and who may read them. Those for anyone also show on /readyz. */
+export type Findings =
+  | { readonly shownTo: "anyone"; readonly list: () => readonly MemberFinding[] }
+  | { readonly shownTo: "user" | "root"; readonly list: () => readonly Finding[] };
+
+export interface Ports {
+  readonly repair: RepairPort;
+  readonly leases: LeasePort;
+  readonly leaderChoice: LeaderChoice;
+  /** Undefined without a memory limit. */
+  readonly memory: { refusalOf(bytes: number): EtcdError | undefined } | undefined;
+}
+
+/** Whether this member's state and its peers can be trusted. */
+export interface RepairPort {
+  readonly faults: {
+    /** The member serves no client: its state is corrupt, diverged, or was rolled back. */
+    readonly isQuarantined: boolean;
+    /** Starts a repair, or else raises the CORRUPT alarm. */
+    report(error: Error): void;
+    /** Starts a repair, or else returns false. */
+    tryRepair(error: Error): boolean;
+  };
+  readonly store: IntegrityGate & { readonly isApplyHeld: boolean };
+  readonly digests: Pick<Consistency, "areKnownToDiffer" | "entry" | "entryDigest" | "report">;
+  readonly rollback: {
+    /** The evidence of a disk rollback; undefined when there is none. */
+    readonly quarantine: string | undefined;
+    evidence(found: Evidence): void;
+    /** A peer has found another process at this member's peer URL. */
+    duplicated(): void;
+  };
+  readonly filter: PeerFilter & { mayVote(): boolean };
+  readonly peers: {
+    admits(caller: PeerCaller): boolean;
+    isOfThisIncarnation(message: Message): boolean;
+    /** A peer says that this member was removed. Calls `removed` if that is true. */
+    checkRemoval(removed: () => void): void;
+    /** Gives a member that lost acknowledged state a new ID, and returns the members. */
+    replace(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
+  };
+}
+
+/** Serves the lease requests that followers forward. False: this is not the primary lessor. */
+export interface LeasePort {
+  renewHere(leaseId: bigint, waiter: Waiter<number>): boolean;
+  timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean;
+}
+
+export interface LeaderChoice {
+  /** The members that this one has no connection to, if the leader needs to know. */
+  readonly disconnected: readonly bigint[] | undefined;
+  /** On a leader that must resign: the voter that should follow it, if one is preferred. */
+  successor(): bigint | undefined;
+}

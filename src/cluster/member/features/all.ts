@@ -1,0 +1,46 @@
+/** The features of a member. Each gets the core, and what it needs of those before it. */
+import type { Core } from "../core/core.ts";
+import type { Feature, Ports } from "../core/feature.ts";
+import { openAuth } from "./auth/feature.ts";
+import { openCompaction } from "./compaction/feature.ts";
+import { openFleet } from "./fleet/feature.ts";
+import { openLeases } from "./leases/feature.ts";
+import { openMemory } from "./memory/feature.ts";
+import { openPriorities } from "./priority/feature.ts";
+import { openQuotas } from "./quotas/feature.ts";
+import { openRepair } from "./repair/feature.ts";
+
+/** Events reach the features in this order. The return type is inferred to give `Services`. */
+export function openFeatures(core: Core) {
+  const memory = openMemory(core);
+  const repair = openRepair(core, memory.port);
+  const leases = openLeases(core);
+  const priorities = openPriorities(core, repair.port.digests);
+  const features = {
+    memory,
+    repair,
+    leases,
+    priorities,
+    auth: openAuth(core),
+    quotas: openQuotas(core),
+    compaction: openCompaction(core),
+    fleet: openFleet(core, priorities.port, repair.detector),
+  } satisfies Record<string, Feature>;
+  const ports: Ports = {
+    memory: memory.port,
+    repair: repair.port,
+    leases: leases.port,
+    leaderChoice: priorities.port,
+  };
+  return { features, ports };
+}
+
+type FeatureTable = ReturnType<typeof openFeatures>["features"];
+
+/** What the features offer to the API layer, by their names. */
+export type Services = { readonly [Name in keyof FeatureTable]: FeatureTable[Name]["service"] };
+
+export function servicesOf(features: FeatureTable): Services {
+  const rows = Object.entries(features).map(([name, { service }]) => [name, service]);
+  return Object.fromEntries(rows) as Services;
+}

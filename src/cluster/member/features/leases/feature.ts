@@ -1,0 +1,51 @@
+/** Leases: renewal and expiry. Grants and revocations are replicated state, in state/lease. */
+import { STORED_FEATURES } from "#apply";
+import { exponentialBounds, Histogram } from "#base";
+import { counter, histogramOf } from "#prometheus";
+import type { Core } from "../../core/core.ts";
+import type { Feature, LeasePort } from "../../core/feature.ts";
+import { LeaseService, type MemberLeases } from "./lease-service.ts";
+import { StallDetector } from "./stall-detector.ts";
+
+export function openLeases(core: Core): Feature<MemberLeases> & { readonly port: LeasePort } {
+  const { heartbeatMs, electionTimeoutMs } = core.settings;
+  const stalls = new StallDetector({
+    clock: core.clock,
+    heartbeatMs,
+    isLeader: () => core.driver.isLeader,
+    readIndex: (waiter) => core.barrier.readIndex(waiter),
+  });
+  const leases = new LeaseService({ ...core, stalls, electionTimeoutMs });
+  const granted = new Histogram(exponentialBounds(1, 2, 24));
+  let revoked = 0;
+  return {
+    service: leases,
+    stored: STORED_FEATURES.leases,
+    port: leases,
+    tick: undefined,
+    storeReplaced: undefined,
+    close: () => leases.close(),
+    findings: undefined,
+    metrics: () => [
+      counter("etcd_debugging_lease_granted_total", "Leases granted.", () => granted.count),
+      counter("etcd_debugging_lease_revoked_total", "Leases revoked.", () => revoked),
+      histogramOf("etcd_debugging_lease_ttl_total", "TTLs of granted leases, in seconds.", granted),
+      counter("etcd_debugging_lease_renewed_total", "Leases renewed.", () => leases.stats.renewed),
+      counter(
+        "etcd_debugging_server_lease_expired_total",
+        "Leases that expired.",
+        () => leases.stats.expired,
+      ),
+      counter(
+        "etcd_server_heartbeat_send_failures_total",
+        "Heartbeats that were sent late.",
+        () => stalls.lateTicks,
+      ),
+    ],
+    heartbeat: () => stalls.ticked(),
+    applied: ({ operation }) => {
+      if (operation.kind === "leaseGrant") granted.observe(operation.leaseGrant.ttlSeconds);
+      else if (operation.kind === "leaseRevoke") revoked += 1;
+    },
+  };
+}

@@ -1,0 +1,42 @@
+/** The memory limit. `health` derives its findings from the metrics, which the server reports. */
+import type { Core } from "../../core/core.ts";
+import type { Feature } from "../../core/feature.ts";
+import { type MemberMemory, MemoryGuard } from "./memory-guard.ts";
+
+/** The service and the port are undefined without a limit. */
+export function openMemory(
+  core: Core,
+): Feature<MemberMemory | undefined> & { readonly port: MemoryGuard | undefined } {
+  const guard = openGuard(core);
+  return {
+    service: guard,
+    stored: undefined,
+    port: guard,
+    tick: guard && (() => guard.tick()),
+    storeReplaced: undefined,
+    close: undefined,
+    findings: undefined,
+    metrics: undefined,
+  };
+}
+
+function openGuard(core: Core): MemoryGuard | undefined {
+  const { id, state, cluster, alarms } = core;
+  const { memory: budgets } = core.settings;
+  const { processMemory } = core.owner;
+  if (budgets === undefined || processMemory === undefined) return undefined;
+  return new MemoryGuard({
+    ...core,
+    budgets,
+    processMemory,
+    stateBytes: () => state.current.stateBytes,
+    runningCompaction: () => {
+      const { store } = state.current;
+      return store.isCompacting ? store.compactRevision : undefined;
+    },
+    onStateFull: (stateBytes) => {
+      // The cluster does not depend on a learner, so one that is too small must not stop it.
+      if (cluster.voters.includes(id)) alarms.noMemory(budgets.state, stateBytes);
+    },
+  });
+}
