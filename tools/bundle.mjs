@@ -20,7 +20,7 @@ const SERVER = "programs/server/run.js";
 /** The modules that run for each request or heartbeat. */
 const PER_REQUEST = new RegExp(
   "^(foundation/(base|scheduler|wire|host(?!/pki))|protocol|storage|state(?!/auth)|" +
-    "cluster/(member(?!/auth)|peer|integrity)|api/(rpc|load))/",
+    "cluster/(member(?!/features/auth)|peer|integrity)|api/(rpc|load))/",
 );
 
 /** The bundle's entry points: the program, and the worker threads that it starts by file name. */
