@@ -108,6 +108,29 @@ export const MODULES: Readonly<Record<string, Module>> = {
   subnet: { only: ["base", "errors", "io", "host", "prometheus", "clients"], usesNode: true },
 };
 
+/**
+ * The order of the folders inside a module, lowest first. A file may import from its own folder and
+ * from lower ones. "." is the module's own folder. `*` stands for every folder there, and those may
+ * not import each other. A module's index.ts may import anything.
+ */
+export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
+  host: ["system", "files", "process", "logging", "credentials", "pki", "net", "tls", "http", "."],
+  member: [
+    "core/common",
+    "core/store",
+    "core/log",
+    "core/replication",
+    "core/cluster",
+    "core/snapshot",
+    "core/reads",
+    "core",
+    "features/*",
+    "features",
+    ".",
+    "startup",
+  ],
+};
+
 /** Only these groups import host. The others are given the interfaces of io. */
 export const HOST_USERS: readonly string[] = ["clients", "programs"];
 

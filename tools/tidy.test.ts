@@ -8,6 +8,7 @@ import {
   cycles,
   dead,
   dependencies,
+  folders,
   layers,
   makeTree,
   nodeModules,
@@ -50,6 +51,22 @@ test("tidy: files named in the lists of exceptions exist", () => {
 test("tidy: an import from a higher group → refused", () => {
   assert.deepEqual(messages(layers, { "src/storage/wal/a.ts": 'import { x } from "#member";' }), [
     "src/storage/wal/a.ts:1 storage/ must not import cluster/, which is above it",
+  ]);
+});
+
+test("tidy: an import of a higher folder, or of another feature → refused", () => {
+  const at = "src/cluster/member";
+  const found = messages(folders, {
+    [`${at}/core/log/a.ts`]: 'import "../store/a.ts";\nimport "../../features/auth/a.ts";',
+    [`${at}/features/auth/a.ts`]:
+      'import "./b.ts";\nimport "../../core/a.ts";\nimport "../x/a.ts";',
+    [`${at}/core/other/a.ts`]: "",
+    [`${at}/index.ts`]: 'import "./startup/a.ts";',
+  });
+  assert.deepEqual(found, [
+    `${at}/core/log/a.ts:2 core/log/ must not import features/auth/, which is not below it`,
+    `${at}/features/auth/a.ts:3 features/auth/ must not import features/x/, which is not below it`,
+    `${at}/core/other/a.ts:1 core/other/ is not in FOLDERS in tools/layers.ts`,
   ]);
 });
 

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import {
   ENTRY_POINTS,
   FILE_LINES_MAX,
+  FOLDERS,
   GROUPS,
   HOST_USERS,
   LARGE_FILE_LINES_MAX,
@@ -129,6 +130,30 @@ export const layers: Rule = (tree) => {
   }
   return findings;
 };
+
+/** The folder of a file inside its module, and its place in `order`; -1 if it has none. */
+function folderOf(path: string, order: readonly string[]): { name: string; rank: number } {
+  const name = path.split("/").slice(3, -1).join("/") || ".";
+  const listed = order.includes(name) ? name : name.replace(/[^/]+$/, "*");
+  return { name, rank: order.indexOf(listed) };
+}
+
+/** Inside the modules that `FOLDERS` lists, imports go downwards too. */
+export const folders: Rule = (tree) =>
+  productFiles(tree).flatMap(({ path, imports }) => {
+    const order = FOLDERS[moduleOf(path)];
+    if (order === undefined || path.split("/")[3] === "index.ts") return [];
+    const own = folderOf(path, order);
+    const finding = (line: number, message: string) => [{ rule: "folders", path, line, message }];
+    if (own.rank < 0) return finding(1, `${own.name}/ is not in FOLDERS in tools/layers.ts`);
+    return imports.flatMap(({ specifier, line }) => {
+      const target = targetOf(tree, path, specifier);
+      if (target === undefined || moduleOf(target) !== moduleOf(path)) return [];
+      const { name, rank } = folderOf(target, order);
+      if (name === own.name || rank < own.rank) return [];
+      return finding(line, `${own.name}/ must not import ${name}/, which is not below it`);
+    });
+  });
 
 /** No source file imports itself, directly or not. A cycle of type imports is one too. */
 export const cycles: Rule = (tree) => {
@@ -391,6 +416,7 @@ export const tested: Rule = (tree) => {
 
 export const RULES: readonly Rule[] = [
   layers,
+  folders,
   cycles,
   dependencies,
   nodeModules,
