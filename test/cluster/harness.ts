@@ -24,7 +24,7 @@ import { Invariants } from "./invariants.ts";
 import { type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
 import { roundTripBetween, siteOf, type SiteRoundTrips } from "./sites.ts";
 import { Trace } from "./trace.ts";
-import { systemCaller } from "../../src/cluster/member/features/auth/auth-service.ts";
+import { systemCaller } from "../../src/cluster/member/features/leases/leader-leases.ts";
 import { MEMBER_SETTINGS } from "../fixtures/member-settings.ts";
 
 export interface ClusterOptions {
