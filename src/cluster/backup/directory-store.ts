@@ -3,7 +3,7 @@
  * is renamed once it has been synced and read back.
  */
 import { crc32 } from "node:zlib";
-import { parentOf } from "#base";
+import { closing, parentOf } from "#base";
 import { LOST_AND_FOUND, writeChunks } from "#datadir";
 import type { Disk, ObjectListing, ObjectStore } from "#io";
 import { codeOf } from "./errors.ts";
@@ -31,12 +31,7 @@ export class DirectoryStore implements ObjectStore {
   /** Undefined if the file is missing, or belongs to a member that runs as another user. */
   async sizeOf(name: string): Promise<number | undefined> {
     try {
-      const file = await this.disk.open(this.describe(name), "read");
-      try {
-        return await file.size();
-      } finally {
-        await file.close();
-      }
+      return await closing(this.disk.open(this.describe(name), "read"), (file) => file.size());
     } catch (error) {
       if (codeOf(error) === "ENOENT" || codeOf(error) === "EACCES") return undefined;
       throw error;

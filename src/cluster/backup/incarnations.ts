@@ -5,6 +5,7 @@
  * A cluster that lost its data and bootstrapped again starts at revision 1. So an incarnation
  * continues another one if it began later and with such a jump; any other pair is unrelated.
  */
+import { closing } from "#base";
 import type { Disk } from "#io";
 import { snapshotStatus } from "#snapshot";
 import { type Chain, newestRevisionOf } from "./chain.ts";
@@ -165,10 +166,5 @@ async function describeKeys(location: BackupLocation, chain: Chain): Promise<str
 }
 
 async function countKeys(disk: Disk, path: string): Promise<number> {
-  const file = await disk.open(path, "read");
-  try {
-    return (await snapshotStatus(file)).totalKey;
-  } finally {
-    await file.close();
-  }
+  return (await closing(disk.open(path, "read"), snapshotStatus)).totalKey;
 }

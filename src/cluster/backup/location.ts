@@ -1,5 +1,5 @@
 /** Opens a backup location, and reads and encodes the files in it. */
-import { errorText, mistypedPath } from "#base";
+import { closing, errorText, mistypedPath } from "#base";
 import type { Disk, Logger, ObjectStore } from "#io";
 import { isS3Url, parseS3Url } from "#s3/location";
 import type { ThreadMonitor } from "#thread";
@@ -167,12 +167,7 @@ export async function withLocation<T>(
   options: LocationOptions,
   use: (location: BackupLocation) => Promise<T>,
 ): Promise<T> {
-  const location = await openLocation(text, options);
-  try {
-    return await use(location);
-  } finally {
-    await location.close();
-  }
+  return closing(openLocation(text, options), use);
 }
 
 /** The name of `name` in `directory`, relative to the location's root. "" is the root. */

@@ -9,6 +9,7 @@
  * Log entries also carry the state digests that members compare with each other. The rebuilt state
  * is checked against each of them.
  */
+import { closing } from "#base";
 import { CLUSTER_INCARNATION } from "#apply";
 import type { Backend } from "#backend";
 import { DigestingBackend } from "#integrity";
@@ -75,8 +76,7 @@ export async function materialize(options: MaterializeOptions): Promise<Material
   }
   const directory = `${scratch}/store`;
   await importStore({ ...options, ...fetched, directory });
-  const backend = await options.openBackend(directory);
-  try {
+  return closing(options.openBackend(directory), async (backend) => {
     const replayed = await replaySegments(options, backend);
     const path = `${scratch}/snapshot.db`;
     const { snapshot } = await openBboltSnapshot({ backend, timers });
@@ -86,9 +86,7 @@ export async function materialize(options: MaterializeOptions): Promise<Material
       snapshot.close();
     }
     return { ...replayed, path };
-  } finally {
-    await backend.close();
-  }
+  });
 }
 
 /** Verifies the plan's snapshot, after copying it to `scratch` unless it is a plain local file. */
@@ -129,18 +127,14 @@ async function checkIntact(
   path: string,
 ): Promise<void> {
   const reader = new FileSnapshotReader(await disk.open(path, "read"), digests.sha256());
-  try {
-    const { applied, revision } = await reader.facts();
-    if (applied.index !== plan.snapshot.index) {
-      throw new BackupRefused(
-        `backup ${path} holds index ${applied.index}, its name says ${plan.snapshot.index}; ` +
-          "move it out of the location",
-      );
-    }
-    checkRevision(path, revision, plan.snapshot.revision);
-  } finally {
-    await reader.close();
+  const { applied, revision } = await closing(reader, () => reader.facts());
+  if (applied.index !== plan.snapshot.index) {
+    throw new BackupRefused(
+      `backup ${path} holds index ${applied.index}, its name says ${plan.snapshot.index}; ` +
+        "move it out of the location",
+    );
   }
+  checkRevision(path, revision, plan.snapshot.revision);
 }
 
 class Rebuild {

@@ -5,6 +5,7 @@
  * Any other cannot be, without a download, a local copy or a key. Its rows are checked against
  * their checksums as they are read, and the ObjectStore checks that the bytes arrive.
  */
+import { closing } from "#base";
 import type { SnapshotSource, Timer } from "#io";
 import type { PacedTask } from "#scheduler";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
@@ -104,11 +105,7 @@ export class SnapshotUploader {
   async #verify(options: Omit<CheckSnapshotOptions, "reader">): Promise<void> {
     const task = this.#parts.pacer.begin();
     const reader = await this.#parts.openReader(options.path, (bytes) => this.#rest(task, bytes));
-    try {
-      await checkSnapshotFile({ ...options, reader });
-    } finally {
-      await reader.close();
-    }
+    await closing(reader, () => checkSnapshotFile({ ...options, reader }));
     this.#refuseQuarantined();
   }
 

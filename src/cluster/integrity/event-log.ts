@@ -3,7 +3,7 @@
  * that survives restarts: `care.jsonl`, one JSON object per line, oldest first. The file is
  * rewritten when it has grown to twice the rows that are kept.
  */
-import { errorText, parseJsonObject } from "#base";
+import { closing, errorText, parseJsonObject } from "#base";
 import { readWhole, writeWhole } from "#datadir";
 import type { Clock, Disk, Logger } from "#io";
 
@@ -166,12 +166,7 @@ export class EventLog {
   ): Promise<void> {
     const { disk, path } = this.#options;
     const bytes = encode(rows);
-    const opened = await disk.open(path, "write");
-    try {
-      await opened.writeDurable(bytes, file.bytes);
-    } finally {
-      await opened.close();
-    }
+    await closing(disk.open(path, "write"), (opened) => opened.writeDurable(bytes, file.bytes));
     this.#file = { bytes: file.bytes + bytes.length, rows: file.rows + rows.length };
   }
 

@@ -14,6 +14,7 @@ export { ByteReader } from "./byte-reader.ts";
 export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byte-writer.ts";
 export { MalformedError } from "./malformed.ts";
 export { assert, AssertionError } from "./assert.ts";
+export { closing } from "./closing.ts";
 export { compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
 export { crc32c, type NativeCrc32c, useNativeCrc32c } from "./crc32c.ts";

@@ -1,5 +1,6 @@
 /** Checks that the survivors have the same data at the highest revision that they all have. */
 import { openStoreReadOnly, scanInSlices } from "#backend";
+import { closing } from "#base";
 import { hashRows } from "#mvcc";
 import { pause, type Survivor } from "./survivor.ts";
 import { divergentIn, type HashDisagreement, isIntact } from "./verdict.ts";
@@ -35,14 +36,11 @@ export async function hashAt(
   compactRevision: number,
 ): Promise<number | undefined> {
   try {
-    const backend = await openStoreReadOnly(storeDirectory);
-    try {
+    return await closing(openStoreReadOnly(storeDirectory), async (backend) => {
       const open = () => scanInSlices(backend, "key", { pause, sliceBytes: SCAN_BYTES });
       const outcome = await hashRows({ open, revision, compactRevision });
       return typeof outcome === "string" ? undefined : outcome.hash;
-    } finally {
-      await backend.close();
-    }
+    });
   } catch {
     return undefined;
   }

@@ -16,6 +16,7 @@
  */
 import { readFileSync } from "node:fs";
 import { dirname, relative } from "node:path";
+import { closing } from "#base";
 import { recordAfterDisaster } from "#fleet";
 import {
   CLUSTER_INCARNATION,
@@ -160,8 +161,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   const openBackend = (directory: string) => openLmdbBackend({ directory });
   const openReadOnly = openStoreReadOnly;
   await finishInstall({ disk, paths: { ...paths, wal: own.wal }, openBackend, openReadOnly });
-  const backend = await openBackend(paths.store);
-  try {
+  await closing(openBackend(paths.store), async (backend) => {
     await recordFormat(disk, paths, backend.compression);
     onStep("replaying the WAL");
     const replay = await Replay.open(backend, pause);
@@ -169,9 +169,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
     for await (const batch of reader.batches()) await replay.apply(batch);
     onStep("creating the single-member cluster");
     await makeSingleMemberCluster(survivor, replay, paths, options);
-  } finally {
-    await backend.close();
-  }
+  });
   await writePlan(disk, `${draft}/plan.json`, plan);
 }
 
@@ -268,13 +266,10 @@ function emptyTable(backend: Backend, table: "members" | "members_removed" | "al
 }
 
 async function writePlan(disk: Disk, path: string, plan: Plan): Promise<void> {
-  const file = await disk.open(path, "create");
-  try {
+  await closing(disk.open(path, "create"), async (file) => {
     await file.write(Buffer.from(`${JSON.stringify(plan)}\n`), 0);
     await file.sync();
-  } finally {
-    await file.close();
-  }
+  });
   await disk.syncDirectory(dirname(path));
 }
 

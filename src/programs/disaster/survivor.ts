@@ -5,6 +5,7 @@
  * verdict.ts compares the results of several directories.
  */
 import { statSync } from "node:fs";
+import { closing } from "#base";
 import { openAlarms } from "#alarm";
 import { CLUSTER_INCARNATION, decodeMemberRecord, type MemberRecord } from "#apply";
 import { type AppliedPoint, type Backend, openStoreReadOnly } from "#backend";
@@ -219,8 +220,7 @@ class Inspection {
 
   async #readStore(directory: string): Promise<void> {
     this.#store = undefined;
-    const backend = await openStoreReadOnly(directory);
-    try {
+    await closing(openStoreReadOnly(directory), async (backend) => {
       this.#readMembers(backend);
       const store = await openStore(backend, { yieldToLoop: pause });
       const outcome = await store.hashKv(0);
@@ -237,9 +237,7 @@ class Inspection {
         isCorruptAlarmed: alarms.isCorrupt,
         mark: readMark(backend),
       };
-    } finally {
-      await backend.close();
-    }
+    });
   }
 
   #readMembers(backend: Backend): void {

@@ -3,6 +3,7 @@
  * the data directory of a stopped member.
  */
 import { statSync } from "node:fs";
+import { closing } from "#base";
 import { readMeta } from "#backup";
 import { hostDisk, systemDigests, systemTimers } from "#host";
 import { type HashOutcome, hashRows, openStore } from "#mvcc";
@@ -64,15 +65,12 @@ async function printHash(
 type Outcome = HashOutcome | "compacted" | "future";
 
 async function ofFile(path: string, revision: number): Promise<Outcome> {
-  const file = await hostDisk.open(path, "read");
-  try {
+  return closing(hostDisk.open(path, "read"), async (file) => {
     const db = await BboltFile.open(file, { reusesBuffers: true });
     await verifySnapshotFile(file, systemDigests.sha256());
     const { compactRevision } = await readMeta(db);
     return await hashRows({ open: () => db.rows("key"), revision, compactRevision });
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Hashes the store only. The WAL may hold later entries, which the member replays at start. */

@@ -1,4 +1,5 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
+import { closing } from "#base";
 import { openLmdbBackend } from "#backend";
 import { loggedRestore, restoreBackups, withLocation } from "#backup";
 import {
@@ -148,13 +149,10 @@ async function checkInput(location: string | undefined, snapshotPath: string): P
  * host but differs from the lost cluster's, so a returning old member has the wrong IDs.
  */
 async function tokenOf(snapshotPath: string): Promise<string> {
-  const file = await hostDisk.open(snapshotPath, "read");
-  try {
+  return closing(hostDisk.open(snapshotPath, "read"), async (file) => {
     const checksum = await checksumIn(file);
     return checksum === undefined ? TOKEN_DEFAULT : `restored-${checksum.toString("hex")}`;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** The restore options that do not depend on the source. */

@@ -3,6 +3,7 @@ import { createReadStream, createWriteStream, statSync, type WriteStream } from 
 import { writeFile } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createZstdDecompress } from "node:zlib";
+import { closing } from "#base";
 import { hasBackups, withLocation } from "#backup";
 import { CliError } from "#cli";
 import { RESTORE_SCRATCH } from "#datadir";
@@ -75,12 +76,8 @@ export async function withPlainSnapshot<T>(
 }
 
 async function decompressorOf(path: string): Promise<Decompress | undefined> {
-  const file = await hostDisk.open(path, "read");
-  try {
-    return DECOMPRESSORS[(await otherFormatOf(file))?.compression ?? ""];
-  } finally {
-    await file.close();
-  }
+  const format = await closing(hostDisk.open(path, "read"), otherFormatOf);
+  return DECOMPRESSORS[format?.compression ?? ""];
 }
 
 async function decompress(from: string, decompressor: Decompress, to: string): Promise<void> {
@@ -94,15 +91,12 @@ async function decompress(from: string, decompressor: Decompress, to: string): P
 }
 
 async function decompressZstd(from: string, to: string): Promise<void> {
-  const file = await hostDisk.open(from, "read");
-  try {
+  await closing(hostDisk.open(from, "read"), async (file) => {
     await writeFile(to, "", { mode: 0o600 });
     for await (const span of zstdFrames(file, statSync(from).size)) {
       await pipeline(createReadStream(from, span), createZstdDecompress(), writerTo(to, "a"));
     }
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 function writerTo(path: string, flags: "w" | "a"): WriteStream {

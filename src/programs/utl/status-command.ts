@@ -1,5 +1,5 @@
 /** `snapshot status`: what is in a snapshot file (UT-02). */
-import { humanBytes } from "#base";
+import { closing, humanBytes } from "#base";
 import { hostDisk, systemDigests } from "#host";
 import { BboltFile, type SnapshotStatus, snapshotStatus, verifySnapshotFile } from "#snapshot";
 import { badArgs, CliError, type CliOutput } from "#cli";
@@ -29,15 +29,12 @@ async function printStatus(files: readonly string[], format: string, io: CliOutp
     throw new CliError(`stat ${path}: no such file or directory`);
   }
   await refuseDirectory(path);
-  const file = await hostDisk.open(path, "read");
-  try {
+  await closing(hostDisk.open(path, "read"), async (file) => {
     // Opened first, so that a file that is not a snapshot is reported as such.
     await BboltFile.open(file);
     await verifySnapshotFile(file, systemDigests.sha256());
     io.stdout(print(fieldsOf(await snapshotStatus(file))));
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 function fieldsOf({ hash, revision, totalKey, totalSize, version }: SnapshotStatus): Field[] {

@@ -5,6 +5,7 @@
 import { statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { closing } from "#base";
 import { CLUSTER_INCARNATION } from "#apply";
 import { openLmdbBackend } from "#backend";
 import {
@@ -78,11 +79,7 @@ export function withSnapshotState<T>(
 /** False if the file has no checksum. Throws SnapshotCorrupt for a wrong one. */
 async function hasValidChecksum(path: string): Promise<boolean> {
   const file = await hostDisk.open(path, "read");
-  try {
-    return (await verifySnapshotFile(file, systemDigests.sha256())).hasChecksum;
-  } finally {
-    await file.close();
-  }
+  return (await closing(file, () => verifySnapshotFile(file, systemDigests.sha256()))).hasChecksum;
 }
 
 export function withBackups<T>(
@@ -161,8 +158,7 @@ async function withState<T>(
   wanted: { readonly path: string; readonly name: string; readonly revision: number | undefined },
   use: UseState<T>,
 ): Promise<T> {
-  const file = await hostDisk.open(wanted.path, "read");
-  try {
+  return closing(hostDisk.open(wanted.path, "read"), async (file) => {
     const db = await BboltFile.open(file, { reusesBuffers: true });
     const oldest = Math.max(1, (await readMeta(db)).compactRevision);
     const newest = Math.max(oldest, Number((await db.lastKey("key"))?.readBigUInt64BE(0) ?? 0));
@@ -179,9 +175,7 @@ async function withState<T>(
       memberIds: [...(await readBucket(db, "members")).keys()].map((id) => BigInt(`0x${id}`)),
       writes: (isWanted) => writesIn(db, revision, isWanted),
     });
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 async function readBucket(db: BboltFile, name: string): Promise<Map<string, string>> {

@@ -8,7 +8,7 @@
  * Invariant: an import is finished once table `local` has a marker row. The last commit writes that
  * row together with the applied index and term, which are zero until then.
  */
-import { parentOf } from "#base";
+import { closing, parentOf } from "#base";
 import { type AppliedPoint, type Backend, type EtcdTable, SLICE_ROWS } from "#backend";
 import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "#backend";
 import { type Disk, type Timers, yieldToLoop } from "#io";
@@ -48,25 +48,17 @@ export interface ImportOptions {
 export async function importStore(options: ImportOptions): Promise<AppliedPoint> {
   const { disk, directory } = options;
   if (await disk.exists(directory)) await disk.remove(directory);
-  const file = await disk.open(options.snapshotPath, "read");
-  try {
+  return closing(disk.open(options.snapshotPath, "read"), async (file) => {
     const bbolt = await BboltFile.open(file, { reusesBuffers: true });
     await disk.makeDirectory(directory, 0o700);
     await requireSpaceForStore(disk, directory);
     const backend = await options.openBackend(directory);
-    let point: AppliedPoint;
-    try {
-      point = await new Import(options, bbolt, backend).run();
-    } finally {
-      await backend.close();
-    }
+    const point = await closing(backend, () => new Import(options, bbolt, backend).run());
     // The rows are durable; now sync the directory entries too.
     await disk.syncDirectory(directory);
     await disk.syncDirectory(parentOf(directory));
     return point;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Call before creating a store: LMDB crashes the process when its first pages do not fit. */

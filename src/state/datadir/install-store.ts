@@ -8,7 +8,7 @@
  *
  * Invariant: after a crash at any step, `finishInstall` leaves one complete store and says which.
  */
-import { parentOf } from "#base";
+import { closing, parentOf } from "#base";
 import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
 import type { Disk } from "#io";
 import { readSnapshots, walExists } from "#wal";
@@ -116,11 +116,7 @@ async function pointOf(
     if (!isMissing && !isStoreDamage(error)) throw error;
     return undefined;
   }
-  try {
-    return read(backend);
-  } finally {
-    await backend.close();
-  }
+  return closing(backend, read);
 }
 
 /** An empty directory counts as missing. */

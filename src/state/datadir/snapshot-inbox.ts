@@ -8,7 +8,7 @@
  * it. So startup removes all leftovers. After a broken connection the partial file is kept, and the
  * sender can resume from `offset`.
  */
-import { hex16, TransferChecksum } from "#base";
+import { closing, hex16, TransferChecksum } from "#base";
 import type { Digests, Disk, OpenFile, SnapshotFormat } from "#io";
 import { BlockWriter } from "./block-writer.ts";
 
@@ -78,12 +78,7 @@ export class SnapshotInbox {
   async offset(name: SnapshotName): Promise<number> {
     const path = this.#partPath(name);
     if (this.#arriving.has(path) || !this.#parts.has(path)) return 0;
-    const file = await this.#disk.open(path, "read");
-    try {
-      return await file.size();
-    } finally {
-      await file.close();
-    }
+    return closing(this.#disk.open(path, "read"), (file) => file.size());
   }
 
   /**

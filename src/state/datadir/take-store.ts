@@ -9,7 +9,7 @@
  */
 import { type AppliedPoint, type Backend, scanAll, scanInSlices } from "#backend";
 import { isDictionaryKey, META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
-import { errorText, parentOf } from "#base";
+import { closing, errorText, parentOf } from "#base";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
 import type { Disk, OpenFile } from "#io";
 import { decodeStateDigest, type StateDigest } from "#wire";
@@ -43,8 +43,7 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
   await disk.makeDirectory(directory, 0o700);
   const layout = await split(options);
   await move(disk, snapshotPath, `${directory}/${STORE_FILE_NAME}`);
-  const backend = await openReceived(options);
-  try {
+  await closing(openReceived(options), async (backend) => {
     if (backend.compression === "inactive") {
       const reason = "the store has compressed values, but --value-compression is off here";
       throw new SnapshotRefused(snapshotPath, reason);
@@ -63,9 +62,7 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
     dropLocal(backend, layout);
     markImported(backend, point);
     await backend.commit();
-  } finally {
-    await backend.close();
-  }
+  });
   await disk.syncDirectory(directory);
   await disk.syncDirectory(parentOf(directory));
   return point;
@@ -82,8 +79,7 @@ async function openReceived({ openBackend, directory, snapshotPath }: TakeStoreO
 /** Copies the key index into its own file, and truncates the snapshot to the store's part. */
 async function split(options: TakeStoreOptions): Promise<NativeSnapshotLayout> {
   const { disk, snapshotPath, directory } = options;
-  const file = await disk.open(snapshotPath, "write");
-  try {
+  return closing(disk.open(snapshotPath, "write"), async (file) => {
     const size = await file.size();
     const footer = Buffer.alloc(FOOTER_BYTES);
     const count = await file.read(footer, Math.max(0, size - FOOTER_BYTES));
@@ -91,19 +87,14 @@ async function split(options: TakeStoreOptions): Promise<NativeSnapshotLayout> {
     if (layout === undefined) throw new SnapshotRefused(snapshotPath, "not a Holdfast store file");
     const { storeBytes, indexBytes, indexNumber } = layout;
     if (indexBytes > 0) {
-      const target = await disk.open(`${directory}/${checkpointName(indexNumber)}`, "create");
-      try {
-        await copy(file, target, { from: storeBytes, count: indexBytes });
-      } finally {
-        await target.close();
-      }
+      await closing(disk.open(`${directory}/${checkpointName(indexNumber)}`, "create"), (target) =>
+        copy(file, target, { from: storeBytes, count: indexBytes }),
+      );
     }
     await file.truncate(storeBytes);
     await file.sync();
     return layout;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Renames, or copies if the two paths are on different file systems. */
@@ -113,17 +104,11 @@ async function move(disk: Disk, source: string, target: string): Promise<void> {
   } catch (error) {
     if ((error as { code?: unknown }).code !== "EXDEV") throw error;
   }
-  const from = await disk.open(source, "read");
-  try {
-    const to = await disk.open(target, "create");
-    try {
-      await copy(from, to, { from: 0, count: await from.size() });
-    } finally {
-      await to.close();
-    }
-  } finally {
-    await from.close();
-  }
+  await closing(disk.open(source, "read"), async (from) => {
+    await closing(disk.open(target, "create"), async (to) =>
+      copy(from, to, { from: 0, count: await from.size() }),
+    );
+  });
 }
 
 /**

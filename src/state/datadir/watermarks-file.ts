@@ -3,7 +3,7 @@
  * <data>/member/floors. The file holds two copies ("slots"), each with length and CRC-32C, which
  * are overwritten in place in turn: a crash or bad byte destroys at most one, a full disk neither.
  */
-import { assert, crc32c } from "#base";
+import { assert, closing, crc32c } from "#base";
 import type { Disk } from "#io";
 import { decodePeerNote, encodePeerNote, type Watermark } from "#wire";
 import { NO_BOOT_EPOCH } from "./boot-epoch.ts";
@@ -29,13 +29,10 @@ export async function writeWatermarks(
     const slot = Buffer.concat([bytes], SLOT_BYTES);
     return writeWhole(disk, path, Buffer.concat([slot, slot]));
   }
-  const file = await disk.open(path, "write");
-  try {
+  await closing(disk.open(path, "write"), async (file) => {
     await file.writeDurable(bytes, 0);
     await file.writeDurable(bytes, SLOT_BYTES);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Returns [] if the file is missing, and undefined if both slots are corrupt. */

@@ -1,17 +1,12 @@
 /** Small files that are replaced atomically: a crash leaves either the old or the new content. */
-import { parentOf } from "#base";
+import { closing, parentOf } from "#base";
 import type { Disk } from "#io";
 
 /** Resolves when the file is durable. */
 export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promise<void> {
   const temporary = `${path}.tmp`;
   if (await disk.exists(temporary)) await disk.remove(temporary);
-  const file = await disk.open(temporary, "create");
-  try {
-    await file.writeDurable(bytes, 0);
-  } finally {
-    await file.close();
-  }
+  await closing(disk.open(temporary, "create"), (file) => file.writeDurable(bytes, 0));
   await disk.rename(temporary, path);
   await disk.syncDirectory(parentOf(path));
 }

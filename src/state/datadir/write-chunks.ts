@@ -1,3 +1,4 @@
+import { closing } from "#base";
 import type { Disk } from "#io";
 
 /**
@@ -11,15 +12,12 @@ export async function writeChunks(
   { syncs = true } = {},
 ): Promise<void> {
   if (await disk.exists(path)) await disk.remove(path);
-  const file = await disk.open(path, "create");
-  try {
+  await closing(disk.open(path, "create"), async (file) => {
     let offset = 0;
     for await (const chunk of chunks) {
       await file.write(chunk, offset);
       offset += chunk.length;
     }
     if (syncs) await file.sync();
-  } finally {
-    await file.close();
-  }
+  });
 }

@@ -12,7 +12,7 @@
  * Invariant: the entry in `local` becomes durable with, or after, all revisions in the file.
  */
 import type { Backend } from "#backend";
-import { ByteWriter, crc32c, errorText } from "#base";
+import { ByteWriter, closing, crc32c, errorText } from "#base";
 import type { Disk, OpenFile } from "#io";
 import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
@@ -222,8 +222,7 @@ export class CheckpointFile {
 
   async #read(record: CheckpointRecord): Promise<KeyIndex> {
     const path = `${this.#place.directory}/${record.file}`;
-    const file = await this.#place.disk.open(path, "read");
-    try {
+    return closing(this.#place.disk.open(path, "read"), async (file) => {
       const size = await file.size();
       if (size !== record.sizeBytes) {
         throw new Error(`${path}: found ${size} bytes, expected ${record.sizeBytes}`);
@@ -242,9 +241,7 @@ export class CheckpointFile {
         throw new Error(`${path}: found ${decoder.keys} keys, expected ${record.keys}`);
       }
       return index;
-    } finally {
-      await file.close();
-    }
+    });
   }
 }
 

@@ -3,6 +3,7 @@
  * `member/snap/db` (UT-08).
  */
 import { statSync } from "node:fs";
+import { closing } from "#base";
 import { hostDisk, systemDigests } from "#host";
 import { BboltFile, BboltPages, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
 import { CliError, type CliOutput } from "#cli";
@@ -18,12 +19,7 @@ async function withFile<T>(path: string, work: (file: OpenFile) => Promise<T>): 
         "member/snap/db. To verify a Holdfast data directory, use holdfast utl hashkv",
     );
   }
-  const file = await hostDisk.open(path, "read");
-  try {
-    return await work(file);
-  } finally {
-    await file.close();
-  }
+  return closing(hostDisk.open(path, "read"), work);
 }
 
 /** Prints any faults, and then throws CliError if there were some. */

@@ -1,5 +1,5 @@
 /** Finds, without changing anything, the state that etcd would recover from its data directory. */
-import { hex16 } from "#base";
+import { closing, hex16 } from "#base";
 import { CLUSTER_INCARNATION, decodeMemberRecord } from "#apply";
 import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM } from "#backend";
 import type { Disk } from "#io";
@@ -130,8 +130,7 @@ function incarnationIn(entries: readonly Entry[]): string | undefined {
 }
 
 async function readBbolt(disk: Disk, path: string): Promise<BboltState> {
-  const file = await disk.open(path, "read");
-  try {
+  return closing(disk.open(path, "read"), async (file) => {
     const bbolt = await BboltFile.open(file);
     const bucket = async (name: string): Promise<Map<string, Buffer>> => {
       const found = new Map<string, Buffer>();
@@ -156,9 +155,7 @@ async function readBbolt(disk: Disk, path: string): Promise<BboltState> {
       incarnation: cluster.get(CLUSTER_INCARNATION.toString())?.toString(),
       hasRecords: (await bbolt.lastKey("key")) !== undefined,
     };
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** etcd may have been killed between accepting a leader's snapshot and renaming the file. */

@@ -1,0 +1,12 @@
+/** Runs `use` on what `opening` yields, and closes that afterwards, also if `use` fails. */
+export async function closing<R extends { close(): Promise<void> }, T>(
+  opening: R | Promise<R>,
+  use: (resource: R) => Promise<T> | T,
+): Promise<T> {
+  const resource = await opening;
+  try {
+    return await use(resource);
+  } finally {
+    await resource.close();
+  }
+}
