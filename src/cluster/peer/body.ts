@@ -24,6 +24,11 @@ export function readAll(body: HttpBody, bytesMax: number, silenceMs: number): Pr
   });
 }
 
+/** Describes a response that was not the expected one. */
+export function statusText(status: number, body: Buffer | string): string {
+  return `status ${status}: ${body.toString().trim().slice(0, 200)}`;
+}
+
 export class BodyTooLong extends Error {
   constructor(bytesMax: number) {
     super(`body is longer than ${bytesMax} bytes`);

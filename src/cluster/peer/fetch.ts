@@ -1,6 +1,6 @@
 /** Requests that a process sends to a cluster before it is a member (PV-04, PV-05). */
 import type { HttpClient, HttpHeaders, PeerMember, PeerVersions } from "#io";
-import { readAll } from "./body.ts";
+import { readAll, statusText } from "./body.ts";
 import { decodeMembers } from "./members-json.ts";
 import { HEADER, parseId } from "./versions.ts";
 
@@ -86,7 +86,7 @@ export function decodeVersions(text: string): PeerVersions {
 async function get(options: FetchOptions, url: string, target: string): Promise<Fetched> {
   const fetched = await ask(options, url, "GET", target);
   if (fetched.status === 200) return fetched;
-  throw new Error(`status ${fetched.status}: ${fetched.text.trim().slice(0, 200)}`);
+  throw new Error(statusText(fetched.status, fetched.text));
 }
 
 interface Fetched {

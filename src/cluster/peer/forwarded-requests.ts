@@ -17,7 +17,7 @@ import {
   LeaseInternalResponseSchema,
   marshal,
 } from "#wire";
-import { readAll } from "./body.ts";
+import { readAll, statusText } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { decodeVersions } from "./fetch.ts";
 import {
@@ -249,7 +249,7 @@ function expectedOfLease(answer: Answer): Buffer {
 }
 
 function unexpected({ status, body }: Answer): Error {
-  return new Error(`status ${status}: ${body.toString("utf8").trim().slice(0, 200)}`);
+  return new Error(statusText(status, body));
 }
 
 /** Errors recognized by their text, with or without the "etcdserver: " prefix. */

@@ -104,8 +104,8 @@ class Network implements PeerNetwork {
     if (this.#isClosed || this.#peers.has(id) || id === handler.id || handler.isRemoved(id)) return;
     const known = this.#remotes.get(id);
     if (known !== undefined) return known.picker.update(urls);
-    if (this.#remotes.size >= REMOTES_MAX) {
-      const [[oldest, remote]] = this.#remotes as unknown as [[bigint, Peer]];
+    for (const [oldest, remote] of this.#remotes) {
+      if (this.#remotes.size < REMOTES_MAX) break;
       remote.stop();
       this.#remotes.delete(oldest);
     }

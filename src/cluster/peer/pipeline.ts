@@ -2,7 +2,7 @@
 import { formatId } from "#datadir";
 import type { Counter } from "#base";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
-import { readAll } from "./body.ts";
+import { readAll, statusText } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import {
   PIPELINE_BYTES_MAX,
@@ -86,7 +86,7 @@ export class Pipeline {
         return;
       }
       if (isRemoval(answer.status, text.toString("utf8"))) onRemoved();
-      throw new Error(`status ${answer.status}: ${text.toString("utf8").trim().slice(0, 200)}`);
+      throw new Error(statusText(answer.status, text));
     } catch (error) {
       if (this.#stop.signal.aborted) return;
       sentFailures.add();

@@ -1,6 +1,6 @@
 /** Periodically measures a peer's round-trip time and clock skew, on reused connections (PE-05). */
 import { formatId } from "#datadir";
-import { readAll } from "./body.ts";
+import { readAll, statusText } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { CLOCK_DIFFERENCE_SECONDS_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
 import type { TransportMetrics } from "./metrics.ts";
@@ -56,8 +56,7 @@ export class Prober {
       signal: this.#stop.signal,
     });
     const text = (await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
-    if (answer.status !== 200)
-      throw new Error(`status ${answer.status}: ${text.trim().slice(0, 200)}`);
+    if (answer.status !== 200) throw new Error(statusText(answer.status, text));
     const roundTripMs = clock.monotonicMs() - startMs;
     const { OK: isOk, Now: now } = JSON.parse(text) as Record<string, unknown>;
     const theirMs = typeof now === "string" ? Date.parse(now) : Number.NaN;

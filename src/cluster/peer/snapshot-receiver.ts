@@ -1,13 +1,7 @@
 /** Receives snapshots, one at a time per member. A new transfer aborts the previous one (PE-04). */
 import { MalformedError, storePassMsMax } from "#base";
 import { formatId } from "#datadir";
-import type {
-  Compressor,
-  HttpBody,
-  HttpStreamRequest,
-  HttpStreamResponse,
-  SnapshotFormat,
-} from "#io";
+import type { HttpBody, HttpStreamRequest, HttpStreamResponse, SnapshotFormat } from "#io";
 import { decodeRaftMessage, type Message, MessageType } from "#wire";
 import { BodyStream } from "./body-stream.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
@@ -58,7 +52,7 @@ export class SnapshotReceiver {
     response: HttpStreamResponse,
     from: bigint,
   ): Promise<void> {
-    const { handler } = this.#context;
+    const { clock, handler, logger } = this.#context;
     const refuse = (status: number, text: string): void =>
       response.send(status, answerHeaders(this.#context), `${text}\n`);
     const offset = parseOffset(request.headers[HEADER.snapshotOffset]);
@@ -83,28 +77,6 @@ export class SnapshotReceiver {
     if (handler.isRemoved(message.from)) return refuse(403, "the sender was removed");
     if (message.to !== handler.id) return refuse(403, "the snapshot is for another member");
     const isCold = request.headers[HEADER.snapshotCold] === "1";
-    const arrival = { message, format, isCold, offset, stream, compressor };
-    await this.#keep(arrival, from, { response, refuse });
-  }
-
-  async #keep(
-    arrival: {
-      message: Message;
-      format: SnapshotFormat;
-      isCold: boolean;
-      offset: number;
-      stream: BodyStream;
-      /** Set if the file comes in blocks. */
-      compressor: Compressor | undefined;
-    },
-    from: bigint,
-    answer: {
-      response: HttpStreamResponse;
-      refuse: (status: number, text: string) => void;
-    },
-  ): Promise<void> {
-    const { clock, handler, logger } = this.#context;
-    const { message, format, isCold, offset, stream, compressor } = arrival;
     const metrics = this.#metricsOf(from);
     const chunks = countedChunks(stream, metrics);
     const fields = {
@@ -128,11 +100,11 @@ export class SnapshotReceiver {
       metrics?.snapshotsReceived.add();
       metrics?.snapshotReceiveSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       logger.info("received a snapshot", fields);
-      answer.response.send(204, answerHeaders(this.#context));
+      response.send(204, answerHeaders(this.#context));
     } catch (error) {
       metrics?.snapshotReceiveFailures.add();
       logger.warn("cannot receive a snapshot", { ...fields, error: reasonOf(error) });
-      answer.refuse(500, reasonOf(error));
+      refuse(500, reasonOf(error));
     } finally {
       if (metrics) metrics.snapshotsBeingReceived -= 1;
     }

@@ -15,7 +15,7 @@ import {
   waitAtMost,
 } from "#io";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
-import { readAll } from "./body.ts";
+import { readAll, statusText } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import {
   FORWARDED_BYTES_MAX,
@@ -187,7 +187,7 @@ export class SnapshotSender {
     const text = (await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
     if (answer.status === 204 || answer.status === 200) return;
     if (isRemoval(answer.status, text)) onRemoved();
-    const reason = `status ${answer.status}: ${text.trim().slice(0, 200)}`;
+    const reason = statusText(answer.status, text);
     throw answer.status < 500 ? new SnapshotRejected(reason) : new Error(reason);
   }
 
@@ -211,7 +211,7 @@ export class SnapshotSender {
     });
     const body = await readAll(answer.body, FORWARDED_BYTES_MAX, forwardTimeoutMs);
     const text = body.toString("latin1").trim();
-    if (answer.status !== 200) throw new Error(`status ${answer.status}: ${text.slice(0, 200)}`);
+    if (answer.status !== 200) throw new Error(statusText(answer.status, text));
     // The peer may have restarted since the transfer began, even with an earlier release.
     if (hasCompressedValues && !takesCompressedStores(answer.headers)) {
       throw new SnapshotRejected("the peer no longer accepts compressed values");

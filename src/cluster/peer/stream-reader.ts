@@ -9,7 +9,7 @@ import { MalformedError } from "#base";
 import { formatId } from "#datadir";
 import type { HttpBody, HttpClientResponse, HttpHeaders, Timer } from "#io";
 import type { Message } from "#wire";
-import { readAll } from "./body.ts";
+import { readAll, statusText } from "./body.ts";
 import { type Context, isRefused, reasonOf, requestHeaders } from "./context.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import type { StreamKind } from "./frame-encoder.ts";
@@ -124,7 +124,7 @@ export class StreamReader {
     if (status !== 200) {
       const text = (await readAll(body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
       if (headers[HEADER.duplicate] !== undefined) this.#options.events.onDuplicate();
-      throw new Refusal(`status ${status}: ${text.trim().slice(0, 200)}`, status === 410);
+      throw new Refusal(statusText(status, text), status === 410);
     }
     const mismatch = supportsStreams(headers, serverVersion)
       ? skewError(holdfastVersion, headers)
