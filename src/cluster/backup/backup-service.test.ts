@@ -451,3 +451,39 @@ test("BackupService: without a set period, a large store gets fewer snapshots th
   await fixture.pass(10_000);
   assert.deepEqual([metrics.snapshots, metrics.periodMs], [3, 10_000]);
 });
+
+test("BackupService: a bug makes the log skip an entry → reported, and no file has the gap", async () => {
+  const fixture = await Fixture.open();
+  await fixture.pass(2_000);
+  const { appliedLog } = fixture.member;
+  const { read } = appliedLog;
+  appliedLog.read = async (lo, hi) => {
+    const entries = await read(lo, hi);
+    return entries === "released" ? entries : entries.filter((_, at) => at !== 2);
+  };
+  await fixture.member.write(10);
+  await fixture.pass(12_000);
+  assert.match(fixture.service.metrics.problem ?? "", /must be contiguous/);
+  assert.deepEqual((await fixture.chain()).segments, []);
+  appliedLog.read = read;
+  await fixture.pass(30_000);
+  assert.equal(fixture.service.metrics.problem, undefined);
+  assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
+});
+
+test("BackupService: a bug ends a snapshot early → reported, also where files are not read back", async () => {
+  const fixture = await Fixture.open();
+  fixture.coding = { isCompressed: true };
+  const { member } = fixture;
+  const openBboltSnapshot = member.openBboltSnapshot.bind(member);
+  member.openBboltSnapshot = async () => {
+    const opened = await openBboltSnapshot();
+    const { snapshot } = opened;
+    const read = snapshot.read.bind(snapshot);
+    snapshot.read = () => read(4096);
+    return opened;
+  };
+  await fixture.pass(3_000);
+  assert.match(fixture.service.metrics.problem ?? "", /must be read to its end/);
+  assert.deepEqual((await fixture.chain()).snapshots, []);
+});

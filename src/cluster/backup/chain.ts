@@ -4,6 +4,7 @@
  * Snapshots and archived WAL files form a chain: a snapshot covers the log up to
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
+import { assert } from "#base";
 import type { ObjectListing, ObjectStore } from "#io";
 import { BackupGap, BackupRefused } from "./errors.ts";
 import { pathIn } from "./location.ts";
@@ -119,6 +120,7 @@ export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
     const next = following.next().value;
     if (next === undefined) checkNoHole(chain, { index, revision }, target);
     if (next === undefined || isLater(next)) break;
+    assert(next.first <= index + 1 && next.last > index, "a restore must not cross a gap");
     segments.push(next);
     index = next.last;
     revision = next.revision;

@@ -9,6 +9,7 @@
  * ARCHIVE_BUFFER_BYTES is streamed from the log. A backlog of several periods is cut into one file
  * for each (timeline.ts).
  */
+import { assert } from "#base";
 import { type Clock, type Logger, type Timers, yieldToLoop } from "#io";
 import { type LogPoint, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
@@ -139,6 +140,8 @@ export class LogArchiver {
     const startMs = clock.monotonicMs();
     const { timeMs, atMs, ...last } = open.end;
     const { revision, index } = last;
+    assert(open.first - 1 === this.#archived?.index, "a WAL file must continue the archive");
+    assert(index >= open.first, "the archive must only advance");
     const { encoding } = location;
     // Release 0.2.0 reads only plain files in a directory, and ignores names with a fingerprint.
     const isReadInPlace = location.local !== undefined && isPlain(encoding);
@@ -218,6 +221,7 @@ export class LogArchiver {
     const { writer, chunks, end } = open;
     for (let chunk = chunks.shift(); chunk !== undefined; chunk = chunks.shift()) yield chunk;
     while (writer.last.index < end.index) yield await this.#encodeNext(open);
+    assert(writer.last.index === end.index, "a WAL file must end where its name says");
     writer.end();
     yield writer.take();
   }
@@ -230,6 +234,8 @@ export class LogArchiver {
     const { index } = writer.last;
     const entries = await source.appliedLog.read(index + 1, end.index + 1, COLLECT_BYTES);
     if (entries === "released") throw new EntriesReleased();
+    const isNext = entries.length > 0 && entries.every((one, at) => one.index === index + 1 + at);
+    assert(isNext, "archived entries must be contiguous", index);
     writer.add(entries);
     return writer.take();
   }

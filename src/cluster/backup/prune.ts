@@ -2,11 +2,11 @@
  * Removes expired backups. It only ever touches the member's own history: the backups of other
  * clusters and of earlier incarnations are for an operator to remove.
  */
-import { errorText } from "#base";
+import { assert, errorText } from "#base";
 import type { ObjectStore } from "#io";
-import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
+import { type Chain, endOf, latestFilesOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
 import { codeOf } from "./errors.ts";
-import type { MemberChain } from "./history.ts";
+import { joinChains, type MemberChain } from "./history.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import { expiredFiles } from "./retention.ts";
@@ -55,6 +55,8 @@ export class Pruner {
       for (const file of [...chain.snapshots, ...chain.segments]) expired.delete(file);
       for (const file of expiredFiles([chain], settings, nowMs)) expired.add(file);
     }
+    const needed = [chain, joinChains(chains)].flatMap(latestFilesOf);
+    assert(!needed.some((file) => expired.has(file)), "pruning must keep the latest state");
     const removed = await this.#remove([...expired]);
     if (settings.retentionMs === Infinity) this.#pause();
     else await this.#cleanFormerMembers(found);

@@ -5,7 +5,7 @@
  * Any other cannot be, without a download, a local copy or a key. Its rows are checked against
  * their checksums as they are read, and the ObjectStore checks that the bytes arrive.
  */
-import { closing } from "#base";
+import { assert, closing } from "#base";
 import type { SnapshotSource, Timer } from "#io";
 import type { PacedTask } from "#scheduler";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
@@ -164,10 +164,14 @@ export class SnapshotUploader {
     };
     async function* guard(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       proceed();
+      let bytes = 0;
       for await (const chunk of chunks) {
+        bytes += chunk.length;
         yield chunk;
         proceed();
       }
+      // The checksum is computed from the chunks, so it would vouch for a truncated file.
+      assert(bytes >= snapshot.sizeBytes, "a snapshot must be read to its end", bytes);
       end();
     }
     return { guard, progressed, end };
