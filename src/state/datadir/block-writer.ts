@@ -11,15 +11,16 @@ const BLOCK_BYTES = 1024 * 1024;
 type WriteBlock = (bytes: Uint8Array, offset: number) => Promise<void>;
 
 export class BlockWriter {
+  /** Where the next block goes. */
+  offset: number;
   readonly #writeBlock: WriteBlock;
-  #offset: number;
   #filling = alignedBuffer(BLOCK_BYTES);
   #writing = alignedBuffer(BLOCK_BYTES);
   #used = 0;
   #written: Promise<void> = Promise.resolve();
 
   constructor(offset: number, writeBlock: WriteBlock) {
-    this.#offset = offset;
+    this.offset = offset;
     this.#writeBlock = writeBlock;
   }
 
@@ -43,10 +44,10 @@ export class BlockWriter {
   async #flush(): Promise<void> {
     await this.#written;
     [this.#filling, this.#writing] = [this.#writing, this.#filling];
-    this.#written = this.#writeBlock(this.#writing.subarray(0, this.#used), this.#offset);
+    this.#written = this.#writeBlock(this.#writing.subarray(0, this.#used), this.offset);
     // The next flush, or `end`, reports a failure.
     this.#written.catch(() => undefined);
-    this.#offset += this.#used;
+    this.offset += this.#used;
     this.#used = 0;
   }
 }

@@ -15,6 +15,7 @@ test("bumpRevision: the store opens at the new revision, with earlier ones compa
   assert.equal(before.currentRevision, 2);
   bumpRevision(backend, 1_000_000_002);
   await backend.commit();
+  assert.throws(() => bumpRevision(backend, 1_000), /must only rise/);
   const store = await openStore(backend, { yieldToLoop });
   assert.equal(store.currentRevision, 1_000_000_002);
   assert.equal(store.compactRevision, 1_000_000_002);

@@ -7,7 +7,7 @@
  * They are ordinary removals, so a member that comes back is told that it was removed.
  */
 import { encodeMemberRecord } from "#apply";
-import { MalformedError } from "#base";
+import { assert, MalformedError } from "#base";
 import {
   type ConfChange,
   ConfChangeType,
@@ -52,6 +52,7 @@ export function forceSingle(options: ForceSingleOptions): ForcedLog {
   const members = new Configuration(options.confState, options.memberIds);
   for (const entry of kept) members.apply(entry);
   const last = kept.at(-1) ?? applied;
+  assert(last.index === applied.index + kept.length, "the kept entries must follow the store");
   const term = Math.max(hardState.term, last.term);
   let { index } = last;
   const appended: Entry[] = [];

@@ -8,7 +8,7 @@
  * Invariant: an import is finished once table `local` has a marker row. The last commit writes that
  * row together with the applied index and term, which are zero until then.
  */
-import { closing, parentOf } from "#base";
+import { assert, closing, parentOf } from "#base";
 import { type AppliedPoint, type Backend, type EtcdTable, SLICE_ROWS } from "#backend";
 import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "#backend";
 import { type Disk, type Timers, yieldToLoop } from "#io";
@@ -78,10 +78,12 @@ export function importedPoint(backend: Backend): AppliedPoint | undefined {
   return backend.applied;
 }
 
-/** Marks the import as complete at `point`. Takes effect with the caller's next commit. */
-export function markImported(backend: Backend, point: AppliedPoint): void {
+/** Commits all pending rows, and with them marks the import as complete at `point`. */
+export async function commitImport(backend: Backend, point: AppliedPoint): Promise<void> {
   backend.setApplied(point);
   backend.put("local", MARK, markOf(point));
+  await backend.commit();
+  assert(markOf(backend.durable).equals(markOf(point)), "a complete store must be durable");
 }
 
 function markOf({ index, term }: AppliedPoint): Buffer {
@@ -109,9 +111,9 @@ class Import {
     const point = this.#pointOf(checker.applied);
     await this.#committed;
     this.#checkCounts();
+    assert(backend.applied.index === 0, "an incomplete store must have no applied index");
     this.#options.finish?.(backend);
-    markImported(backend, point);
-    await backend.commit();
+    await commitImport(backend, point);
     return point;
   }
 

@@ -104,3 +104,9 @@ test("Replay: a long log with compactions → the compacted records do not pile 
   await replay.apply([...puts, normal(10_001, { kind: "compaction", compaction })]);
   assert.equal(backend.storedRows("key"), 1);
 });
+
+test("Replay: its caller skips an entry → an assertion fails before the next one is applied", async () => {
+  const replay = await Replay.open(new MemoryBackend(), yieldToLoop);
+  await assert.rejects(replay.apply([put(1, "a"), put(3, "b")]), /must not skip an entry/);
+  assert.equal(replay.revision, 2);
+});

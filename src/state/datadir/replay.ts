@@ -15,7 +15,7 @@ import {
 } from "#apply";
 import { migrateAuthMode } from "#auth";
 import { type Backend, shouldCommit } from "#backend";
-import { MalformedError } from "#base";
+import { assert, MalformedError } from "#base";
 import { openLessor } from "#lease";
 import { openStore, type Store } from "#mvcc";
 import {
@@ -105,6 +105,7 @@ export class Replay {
   #apply(entry: Entry): void {
     const { index, term } = entry;
     if (index <= this.backend.applied.index) return;
+    assert(index === this.backend.applied.index + 1, "a replay must not skip an entry", index);
     if (entry.type !== EntryType.NORMAL) changeMembers(entry, this.#machine);
     const request =
       entry.type === EntryType.NORMAL && entry.data.length > 0 ? decodeEntry(entry) : undefined;

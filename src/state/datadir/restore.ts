@@ -30,7 +30,7 @@ import {
 import { writeCompat } from "./etcd/compat-file.ts";
 import { finishCompaction } from "./finish-compaction.ts";
 import { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
-import { importStore, markImported, type RowFilter } from "./import-store.ts";
+import { importStore, commitImport, type RowFilter } from "./import-store.ts";
 import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
@@ -273,8 +273,7 @@ async function restoreStore(
       }
     }
     finish(backend);
-    markImported(backend, newPoint);
-    await backend.commit();
+    await commitImport(backend, newPoint);
   } finally {
     await backend.close();
   }

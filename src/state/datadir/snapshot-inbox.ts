@@ -8,7 +8,7 @@
  * it. So startup removes all leftovers. After a broken connection the partial file is kept, and the
  * sender can resume from `offset`.
  */
-import { closing, hex16, TransferChecksum } from "#base";
+import { assert, closing, hex16, TransferChecksum } from "#base";
 import type { Digests, Disk, OpenFile, SnapshotFormat } from "#io";
 import { BlockWriter } from "./block-writer.ts";
 
@@ -158,6 +158,7 @@ export class SnapshotInbox {
 
   async #writeChunks(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
     await catchUp(file, checksum, arrival.offset);
+    assert(checksum.offset === arrival.offset, "the checksum must cover the kept bytes");
     const writer = new BlockWriter(arrival.offset, (bytes, offset) => {
       if (arrival.format !== "store") return file.write(bytes, offset);
       // A file in the native format becomes the store as it is, so it must be written durably.
@@ -176,6 +177,7 @@ export class SnapshotInbox {
       await chunks.return?.();
       await writer.end();
     }
+    assert(writer.offset === checksum.offset, "every checksummed byte must be written");
     const wanted = arrival.checksum();
     const found = checksum.end();
     if (wanted !== undefined && !wanted.equals(found)) {

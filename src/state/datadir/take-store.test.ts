@@ -1,7 +1,7 @@
 /** Native-format snapshots: the receiver gets the same rows, except the sender's local ones. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -10,7 +10,7 @@ import { MemoryBackend } from "#fakes/memory-backend";
 import { openStore } from "#mvcc";
 import { SnapshotRefused } from "./errors.ts";
 import { disk, fill, pair, revisionKey, rowsOf } from "../../../test/fixtures/datadir.ts";
-import { importedPoint, markImported } from "./import-store.ts";
+import { importedPoint, commitImport } from "./import-store.ts";
 import { FOOTER_BYTES, openNativeSnapshot } from "./native-snapshot.ts";
 import { takeStore, type TakeStoreOptions } from "./take-store.ts";
 
@@ -36,8 +36,7 @@ async function stageOf(t: TestContext, hasCheckpoint = true): Promise<Stage> {
     rmSync(root, { recursive: true, force: true });
   });
   fill(source, ROWS, POINT);
-  markImported(source, POINT);
-  await source.commit();
+  await commitImport(source, POINT);
   if (hasCheckpoint) {
     const checkpoint = { disk, directory };
     const store = await openStore(source, { yieldToLoop, checkpoint });
@@ -220,4 +219,18 @@ test("takeStore: with a corrupt key index, the store opens by reading all record
 test("openNativeSnapshot: returns undefined for a backend without a file", async () => {
   const backend = new MemoryBackend();
   assert.equal(await openNativeSnapshot({ backend, disk, directory: "/none" }), undefined);
+});
+
+test("takeStore: the received file shrinks while it is copied → an error that names it", async (t) => {
+  const stage = await stageOf(t);
+  await writeFile(stage.snapshotPath, await snapshotOf(stage));
+  const open: typeof disk.open = async (path, mode) => {
+    if (mode === "create") await truncate(stage.snapshotPath, 1);
+    return disk.open(path, mode);
+  };
+  const shrinking = Object.assign(Object.create(disk) as typeof disk, { open });
+  await assert.rejects(
+    takeStore({ ...optionsOf(stage), disk: shrinking }),
+    /snapshot was truncated/,
+  );
 });

@@ -14,7 +14,7 @@ import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
 import type { Disk, OpenFile } from "#io";
 import { decodeStateDigest, type StateDigest } from "#wire";
 import { SnapshotRefused } from "./errors.ts";
-import { markImported } from "./import-store.ts";
+import { commitImport } from "./import-store.ts";
 import { checkRow, RowChecker } from "./row-checker.ts";
 import { decodeFooter, FOOTER_BYTES, type NativeSnapshotLayout } from "./native-snapshot.ts";
 
@@ -60,8 +60,7 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
     }
     checkDigest(backend, options);
     dropLocal(backend, layout);
-    markImported(backend, point);
-    await backend.commit();
+    await commitImport(backend, point);
   });
   await disk.syncDirectory(directory);
   await disk.syncDirectory(parentOf(directory));
@@ -123,7 +122,8 @@ async function copy(
   const bytes = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, count));
   for (let at = 0; at < count; at += bytes.length) {
     const chunk = bytes.subarray(0, Math.min(bytes.length, count - at));
-    await source.read(chunk, from + at);
+    const isWhole = (await source.read(chunk, from + at)) === chunk.length;
+    if (!isWhole) throw new Error(`${source.path} was truncated while it was copied`);
     await target.writeDurable(chunk, at);
   }
 }
