@@ -2,6 +2,7 @@
  * The leader's record of the state digests that other members report, compared with its own.
  * `verdictOf` decides from it which members have diverged.
  */
+import { assert } from "#base";
 import type { StateDigest } from "#wire";
 import type { DivergenceRange } from "./divergence.ts";
 import type { StateChain } from "./state-chain.ts";
@@ -115,7 +116,9 @@ export class Comparison {
 
   /** Newest index at which a member's digest matched the local one; 0 if there is none. */
   agreedAt(id: bigint): number {
-    return this.#members.get(id)?.agreedAt ?? 0;
+    const { agreedAt, differedAt = Infinity } = this.#members.get(id) ?? UNKNOWN;
+    assert(agreedAt < differedAt, "a member must not confirm a state that it differs from");
+    return agreedAt;
   }
 
   /** Drops a member's reports, because its store was replaced or it was removed. */

@@ -22,7 +22,7 @@ import {
   TABLES,
   type VerifiedSlice,
 } from "#backend";
-import { type Wait, xxh32 } from "#base";
+import { assert, type Wait, xxh32 } from "#base";
 import { decodeStateDigest, encodeStateDigest, optionalAlarmIn, RECORDS } from "#wire";
 import { EffectLog } from "./effect-log.ts";
 import { StateChain } from "./state-chain.ts";
@@ -135,6 +135,8 @@ export class DigestingBackend implements Backend {
   /** An unknown digest is not stored, because any stored digest is trusted when it is read. */
   #writeDigest(): void {
     const { chain } = this;
+    // A digest of another index is ignored at the next start, which would hide a divergence.
+    assert(chain.index === this.#inner.applied.index, "the digest must follow the applied index");
     if (!chain.isKnown || chain.index === this.#written) return;
     this.#written = chain.index;
     this.#inner.put("meta", META_DIGEST, encodeStateDigest(chain.current));

@@ -6,6 +6,7 @@
  * acknowledgement counts only within its term, since a later leader may overwrite the entries. A
  * committed one counts forever.
  */
+import { assert } from "#base";
 import type { BootRecord } from "#datadir";
 import type { Watermark, BootEpoch, MemberEpoch } from "#wire";
 
@@ -69,6 +70,7 @@ export class Watermarks {
   #set(row: Watermark): void {
     const before = this.#rows.get(row.id);
     if (before === undefined && this.#rows.size >= MEMBERS_MAX) return;
+    assert(before === undefined || !hasFallen(before, row), "a watermark must only rise");
     if (before?.epoch !== row.epoch || before.nonce !== row.nonce) this.epochsVersion += 1;
     if (row.base > (before?.base ?? 0)) this.acceptedLosses += 1;
     if (before !== undefined && row.epoch > before.epoch) {
@@ -161,16 +163,30 @@ export class Watermarks {
   }
 }
 
+/** A higher `base` starts the promises anew: an operator has accepted their loss. */
+function hasFallen(before: Watermark, after: Watermark): boolean {
+  if (after.epoch < before.epoch) return true;
+  if (after.base > before.base) return false;
+  const { term, votedTerm, stable } = before;
+  return (
+    after.term < term ||
+    after.votedTerm < votedTerm ||
+    after.stable < stable ||
+    acksMore(before, after)
+  );
+}
+
+function acksMore(one: Watermark, other: Watermark): boolean {
+  return one.ackTerm > other.ackTerm || (one.ackTerm === other.ackTerm && one.match > other.match);
+}
+
 function merge(one: Watermark, other: Watermark): Watermark {
   const later = other.epoch > one.epoch || (other.epoch === one.epoch && one.nonce === 0);
   const { epoch, nonce } = later ? other : one;
   const boot = { epoch, nonce };
   if (other.base < one.base) return { ...one, ...boot };
   if (other.base > one.base) return { ...other, ...boot };
-  const acked =
-    other.ackTerm > one.ackTerm || (other.ackTerm === one.ackTerm && other.match > one.match)
-      ? other
-      : one;
+  const acked = acksMore(other, one) ? other : one;
   return {
     ...one,
     ...boot,
