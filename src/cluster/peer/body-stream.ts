@@ -1,5 +1,5 @@
 /** Pull-based reading of an HTTP body, with bounded read-ahead. */
-import { freeBuffer } from "#base";
+import { assert, freeBuffer } from "#base";
 import type { HttpBody, HttpHeaders } from "#io";
 
 /** Read-ahead limit. Above it, the connection is paused until half has been consumed. */
@@ -53,6 +53,8 @@ export class BodyStream {
       if (chunk !== undefined) return this.#consume(chunk);
       if (this.#error !== undefined) throw this.#error;
       if (this.#trailers !== undefined) return undefined;
+      assert(this.#bytes === 0 && !this.#isPaused, "an empty queue must not pause the body");
+      assert(this.#wake === undefined, "a body must have one reader");
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });

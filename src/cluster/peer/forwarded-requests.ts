@@ -1,4 +1,5 @@
 /** Client side of the peer RPCs other than Raft messages (PE-06 to PE-12). */
+import { assert } from "#base";
 import { type EtcdError, errors } from "#errors";
 import {
   type LeaseAnswer,
@@ -198,6 +199,7 @@ export class ForwardedRequests {
   }
 
   #next(): void {
+    assert(this.#inFlight > 0, "a request must free its slot once");
     const next = this.#waiting.shift();
     if (next === undefined) this.#inFlight -= 1;
     else next.begin();

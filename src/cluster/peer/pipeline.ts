@@ -1,6 +1,6 @@
 /** Sends messages as single POSTs (PE-03) when there is no stream to the peer (PE-36). */
 import { formatId } from "#datadir";
-import type { Counter } from "#base";
+import { assert, type Counter } from "#base";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
 import { readAll, statusText } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
@@ -58,6 +58,7 @@ export class Pipeline {
       this.#bytes -= Math.min(this.#bytes, next.length);
     }
     this.#busy -= 1;
+    assert(this.#busy > 0 || this.#bytes === 0, "an idle pipeline must count no bytes");
   }
 
   async #post(body: Buffer): Promise<void> {

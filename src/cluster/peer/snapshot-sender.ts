@@ -5,7 +5,7 @@
  * Transfers to Holdfast peers resume after an interruption. A trailer carries the checksum of the
  * whole file; etcd ignores it. The file is compressed if the receiver offers that.
  */
-import { type Counter, storePassMsMax, TransferChecksum } from "#base";
+import { assert, type Counter, storePassMsMax, TransferChecksum } from "#base";
 import { formatId } from "#datadir";
 import {
   type HttpClientResponse,
@@ -233,6 +233,7 @@ async function* bodyOf(message: Message, file: AsyncIterable<Buffer>): AsyncGene
 
 /** The file from `offset` on. Earlier bytes are read only if not yet hashed. */
 async function* fileFrom({ source, checksum }: Transfer, offset: number): AsyncGenerator<Buffer> {
+  assert(checksum.offset <= offset, "a resumed transfer must not skip bytes");
   for await (const chunk of source.read(checksum.offset)) {
     const keptBytes = Math.max(0, offset - checksum.offset);
     checksum.update(chunk);

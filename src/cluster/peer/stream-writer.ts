@@ -5,7 +5,7 @@
  * the connection is blocked they wait in a queue that is bounded in messages and bytes, so a slow
  * peer uses bounded memory and does not delay other peers.
  */
-import { ByteWriter, type Counter } from "#base";
+import { assert, ByteWriter, type Counter } from "#base";
 import type { HttpStreamResponse } from "#io";
 import type { Message } from "#wire";
 import { type FrameEncoder, frameEncoder, type StreamKind } from "./frame-encoder.ts";
@@ -82,6 +82,7 @@ export class StreamWriter {
     const batch = { bytes: this.#takeBytes(), messages: this.#messages };
     this.#messages = 0;
     const isPart = batch.bytes.length <= WRITE_BYTES_MAX;
+    assert(this.#isBlocked || this.#queue.length === 0, "a batch must not overtake the queue");
     if (isPart && !this.#isBlocked) return this.#write(batch);
     this.#enqueue(batch);
     if (!this.#isBlocked) this.#writeQueued();
@@ -133,6 +134,8 @@ export class StreamWriter {
     }
     if (count > 0) this.#queue.splice(0, count);
     else this.#bytesSinceYield = 0;
+    const isCounted = this.#queueBytes !== 0 || this.#queueMessages !== 0;
+    assert(this.#queue.length > 0 || !isCounted, "an empty queue must count nothing");
   }
 
   /** Called a few times per timeout. Sends a link heartbeat, or closes a stalled stream. */
