@@ -333,7 +333,7 @@ export class BackupService {
 
   /* Snapshots */
 
-  /** Advances the state of snapshots, and sets the timer or starts the snapshot that it asks for. */
+  /** Advances the state of snapshots, and sets the timer or starts the snapshot as it asks. */
   #snapshotEvent(event: SnapshotEvent): void {
     const { settings, timers, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
