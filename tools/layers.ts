@@ -35,6 +35,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   wire: { uses: ["base", "errors"] },
   io: { uses: ["base", "errors", "wire"] },
   host: { uses: ["base", "errors", "io"], ...PROCESS },
+  native: PROCESS,
   prometheus: { uses: ["base"] },
   scheduler: { uses: ["base", "io"] },
   schema: { uses: ["base"] },

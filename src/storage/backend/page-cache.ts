@@ -1,7 +1,7 @@
 /** Reads a file with control over waiting for the disk, where Linux allows that. */
 import { readSync } from "node:fs";
 import { constants } from "node:os";
-import { bindNative, type NativeLibrary } from "./native.ts";
+import { bindNative, type NativeLibrary } from "#native";
 
 const SIGNATURES = {
   // As a system call, because older C libraries lack the function.

@@ -7,7 +7,7 @@
 import { createRequire } from "node:module";
 import type * as Zlib from "node:zlib";
 import { BackendFailed } from "./errors.ts";
-import { bindNative, type NativeLibrary } from "./native.ts";
+import { bindNative, type NativeLibrary } from "#native";
 
 const LEVEL = 3;
 
