@@ -19,7 +19,7 @@ const directory = resolve(process.argv[2]);
 const SERVER = "programs/server/run.js";
 /** The modules that run for each request or heartbeat. */
 const PER_REQUEST = new RegExp(
-  "^(foundation/(base|scheduler|wire|host(?!/pki))|protocol|storage|state(?!/auth)|" +
+  "^(foundation/(base|native|scheduler|wire|host(?!/pki))|protocol|storage|state(?!/auth)|" +
     "cluster/(member(?!/features/auth)|peer|integrity)|api/(rpc|load))/",
 );
 

@@ -34,7 +34,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   errors: { uses: ["base"] },
   wire: { uses: ["base", "errors"] },
   io: { uses: ["base", "errors", "wire"] },
-  host: { uses: ["base", "errors", "io"], ...PROCESS },
+  host: { uses: ["base", "errors", "io", "native"], ...PROCESS },
   native: PROCESS,
   prometheus: { uses: ["base"] },
   scheduler: { uses: ["base", "io"] },
@@ -137,7 +137,6 @@ export const HOST_USERS: readonly string[] = ["clients", "programs"];
 
 /** npm packages that more than one module may import. */
 export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
-  koffi: ["backend", "host"],
   yaml: ["console", "server"],
 };
 

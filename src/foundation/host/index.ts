@@ -35,7 +35,7 @@ export {
 export { isMountPoint } from "./files/mounts.ts";
 export { loadNativeCrc32c } from "./system/native-crc32c.ts";
 export { giveOwner } from "./files/owner.ts";
-export { IS_LINUX } from "./system/platform.ts";
+export { IS_LINUX } from "#native";
 export { openProcessMemory } from "./process/process-memory.ts";
 export { openDescriptors, virtualMemoryBytes } from "./process/process-stats.ts";
 export { withSocketPath } from "./files/socket-path.ts";

@@ -21,7 +21,7 @@ export {
   resetSignalActions,
   signalSet,
 } from "./process/signals.ts";
-export { IS_LINUX } from "./system/platform.ts";
+export { IS_LINUX } from "#native";
 export { SystemdNotifier } from "./process/systemd.ts";
 export {
   foregroundGroup,

@@ -1,8 +1,8 @@
-/** Binds C functions of this process: those of libc, and of the zstd library inside Node.js. */
+/** Binds C functions of this process: libc's, and those of libuv and zstd inside Node.js. */
 import { createRequire } from "node:module";
 import type Koffi from "koffi";
 
-export type NativeArgument = number | bigint | ArrayBufferView;
+export type NativeArgument = number | bigint | string | ArrayBufferView | null;
 type NativeFunction = (...args: NativeArgument[]) => number | bigint;
 
 export interface NativeLibrary<Name extends string> {
@@ -11,12 +11,22 @@ export interface NativeLibrary<Name extends string> {
   errno(): number;
 }
 
+/**
+ * Whether /proc, O_DIRECT and Linux's own system calls may be used. Elsewhere, and with
+ * HOLDFAST_PORTABLE=1, the portable fallbacks run. That variable is how they are tested.
+ */
+export const IS_LINUX: boolean =
+  process.platform === "linux" && process.env["HOLDFAST_PORTABLE"] !== "1";
+
+/** The addon is loaded on first use. */
+const loadKoffi = () => createRequire(import.meta.url)("koffi") as typeof Koffi;
+
 /** Undefined if this platform or this build of Node.js lacks one of the functions. */
 export function bindNative<Name extends string>(
   signatures: Readonly<Record<Name, string>>,
 ): NativeLibrary<Name> | undefined {
-  if (process.platform !== "linux" || process.env["HOLDFAST_PORTABLE"] === "1") return undefined;
-  const koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;
+  if (!IS_LINUX) return undefined;
+  const koffi = loadKoffi();
   const library = koffi.load(null);
   const functions: Partial<Record<Name, NativeFunction>> = {};
   for (const name of Object.keys(signatures) as Name[]) {
@@ -32,4 +42,11 @@ export function bindNative<Name extends string>(
     errno: () => koffi.errno(),
     addressOf: (buffer) => koffi.address(buffer),
   };
+}
+
+/** A `uv_signal_cb` that lasts as long as the process. */
+export function signalCallback(handle: (signal: number) => void): bigint {
+  const koffi = loadKoffi();
+  const type = koffi.pointer(koffi.proto("void", ["void *", "int"]));
+  return koffi.register((_handle: unknown, signal: number) => handle(signal), type) as bigint;
 }

@@ -10,7 +10,7 @@
 import * as fs from "node:fs";
 import { dirname } from "node:path";
 import type { Disk, OpenFile } from "#io";
-import { IS_LINUX } from "../system/platform.ts";
+import { IS_LINUX } from "#native";
 
 const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
 

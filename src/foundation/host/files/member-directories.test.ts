@@ -11,9 +11,9 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { IS_LINUX } from "#native";
 import { explainFileError } from "./file-error.ts";
 import { lockMemberDirectories, makeMemberDirectories } from "./member-directories.ts";
-import { IS_LINUX } from "../system/platform.ts";
 
 function temporary(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-directories-"));

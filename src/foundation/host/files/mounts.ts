@@ -1,7 +1,7 @@
 /** Finds mount points: on Linux in the mount table, elsewhere by device number (no bind mounts). */
 import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { IS_LINUX } from "../system/platform.ts";
+import { IS_LINUX } from "#native";
 
 const TABLE = "/proc/self/mountinfo";
 

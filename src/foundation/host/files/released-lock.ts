@@ -5,7 +5,7 @@
 import { constants, readdirSync, readFileSync, readlinkSync, realpathSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
-import { IS_LINUX } from "../system/platform.ts";
+import { IS_LINUX } from "#native";
 import { withSocketPath } from "./socket-path.ts";
 
 /** A lock holder that accepts a connection but is silent this long is suspended, not dead. */

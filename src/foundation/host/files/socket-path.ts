@@ -1,7 +1,7 @@
 /** Reaches unix sockets in directories whose paths are too long for a socket address. */
 import { closeSync, mkdtempSync, openSync, rmSync, symlinkSync } from "node:fs";
 import { resolve } from "node:path";
-import { IS_LINUX } from "../system/platform.ts";
+import { IS_LINUX } from "#native";
 
 /** Longest unix socket path that is used directly. Linux allows 107 bytes, macOS 103. */
 const PATH_BYTES_MAX = 100;

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { type Logger, waitAtMost } from "#io";
-import { IS_LINUX } from "../system/platform.ts";
+import { IS_LINUX } from "#native";
 import { holdingTimers } from "../system/timers.ts";
 
 /** File descriptors reserved for files, threads, listeners and connections to other members. */

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { posix } from "node:path";
-import { IS_LINUX } from "../system/platform.ts";
+import { IS_LINUX } from "#native";
 
 const MOUNT = "/sys/fs/cgroup";
 

@@ -4,8 +4,8 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { errorText } from "#base";
 import type { Logger, ProcessMemory } from "#io";
+import { IS_LINUX } from "#native";
 import { call } from "../system/libc.ts";
-import { IS_LINUX } from "../system/platform.ts";
 
 const STATUS = "/proc/self/status";
 /** Page tables count too: those of a mapped store take 2 MB for each GB that has been read. */

@@ -1,6 +1,6 @@
 /** Figures about this process that Node.js does not report. NaN where the system does not tell. */
 import { readdirSync, readFileSync } from "node:fs";
-import { IS_LINUX } from "../system/platform.ts";
+import { IS_LINUX } from "#native";
 
 function orNaN(read: () => number): number {
   try {

@@ -1,5 +1,6 @@
 /** Linux signals by number. Node has no names for real-time signals, and no access to the mask. */
-import { call, signalCallback } from "../system/libc.ts";
+import { signalCallback } from "#native";
+import { call } from "../system/libc.ts";
 
 const SIGNAL_MAX = 64;
 const SIGKILL = 9;

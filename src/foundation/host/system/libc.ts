@@ -1,8 +1,6 @@
-/** Calls into libc and Node's libuv, on Linux. The native binding is loaded on first use. */
-import { createRequire } from "node:module";
+/** Calls into libc and Node's libuv, on Linux. Each function is bound on first use. */
 import { constants } from "node:os";
-import type Koffi from "koffi";
-import { IS_LINUX } from "./platform.ts";
+import { bindNative, type NativeArgument, type NativeLibrary } from "#native";
 
 export const O_NONBLOCK = 0o4000;
 export const O_CLOEXEC = 0o2000000;
@@ -41,38 +39,20 @@ const SIGNATURES = {
 } as const;
 
 type Name = keyof typeof SIGNATURES;
-type Argument = number | bigint | string | ArrayBufferView | null;
 
-let binding: { koffi: typeof Koffi; libc: ReturnType<typeof Koffi.load> } | undefined;
-const functions = new Map<Name, (...args: Argument[]) => number>();
-
-function load(name: string): NonNullable<typeof binding> {
-  if (!IS_LINUX) throw new Error(`${name}: only supported on Linux`);
-  if (binding === undefined) {
-    const koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;
-    binding = { koffi, libc: koffi.load(null) };
-  }
-  return binding;
-}
+const bound = new Map<Name, NativeLibrary<"run">>();
 
 /** If the result is -1, throws an Error with the `code` of errno, as Node's own calls do. */
-export function call(name: Name, ...args: Argument[]): number {
-  const { koffi, libc } = load(name);
-  const native = functions.get(name) ?? libc.func(SIGNATURES[name]);
-  functions.set(name, native);
-  const result = native(...args) as number;
+export function call(name: Name, ...args: NativeArgument[]): number {
+  const library = bound.get(name) ?? bindNative({ run: SIGNATURES[name] });
+  if (library === undefined) throw new Error(`${name}: not available on this system`);
+  bound.set(name, library);
+  const result = library.functions.run(...args) as number;
   if (result !== -1) return result;
-  throw systemError(name, koffi.errno());
+  throw systemError(name, library.errno());
 }
 
 export function systemError(name: string, errno: number): NodeJS.ErrnoException {
   const code = Object.entries(constants.errno).find(([, value]) => value === errno)?.[0];
   return Object.assign(new Error(`${name}: ${code ?? errno}`), { code: code ?? String(errno) });
-}
-
-/** A `uv_signal_cb` that lasts as long as the process. */
-export function signalCallback(handle: (signal: number) => void): bigint {
-  const { koffi } = load("uv_signal_start");
-  const type = koffi.pointer(koffi.proto("void", ["void *", "int"]));
-  return koffi.register((_handle: unknown, signal: number) => handle(signal), type) as bigint;
 }

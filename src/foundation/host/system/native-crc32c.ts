@@ -1,7 +1,7 @@
 /** CRC-32C with the processor's own instruction, from a prebuilt addon (docs/design/runtime.md). */
 import { createRequire } from "node:module";
 import { errorText, type NativeCrc32c, useNativeCrc32c } from "#base";
-import { IS_LINUX } from "./platform.ts";
+import { IS_LINUX } from "#native";
 
 /**
  * Speeds up `crc32c` on this thread, on Linux. If the addon does not load, it returns the reason,

@@ -5,10 +5,10 @@ import { closeSync, mkdirSync, openSync, readFileSync, statSync } from "node:fs"
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { IS_LINUX } from "#native";
 import { temporaryDirectory } from "../../../../test/harness/process.ts";
 import { hostDisk } from "../files/disk.ts";
 import { isMountPoint, mountPointOf } from "../files/mounts.ts";
-import { IS_LINUX } from "./platform.ts";
 import { openDescriptors, virtualMemoryBytes } from "../process/process-stats.ts";
 import { withSocketPath } from "../files/socket-path.ts";
 
