@@ -1,6 +1,5 @@
 /** A guard's Prometheus metrics. */
-import { once } from "node:events";
-import { createServer, type Server } from "node:http";
+import { serveText, type TextServerOptions } from "#host/text-server";
 import type { Clock } from "#io";
 import { counter, exposition, gauge, type Metric } from "#prometheus";
 import type { StopReason, Supervisor, SupervisorOptions } from "./supervisor.ts";
@@ -46,17 +45,14 @@ export function metricsText(guard: Supervisor, options: SupervisorOptions, clock
   ]);
 }
 
-export async function serveMetrics(
-  address: { readonly host: string | undefined; readonly port: number },
+export function serveMetrics(
+  listener: Pick<TextServerOptions, "address" | "onError">,
   text: () => string,
-): Promise<Server> {
-  const server = createServer((request, response) => {
-    const isMetrics = request.url?.split("?")[0] === "/metrics";
-    const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
-    response.writeHead(isMetrics ? 200 : 404, headers).end(isMetrics ? text() : "not found\n");
+): ReturnType<typeof serveText> {
+  return serveText({
+    ...listener,
+    contentType: "text/plain; version=0.0.4; charset=utf-8",
+    connectionsMax: CONNECTIONS_MAX,
+    answer: (path) => (path === "/metrics" ? [200, text()] : [404, "not found\n"]),
   });
-  server.maxConnections = CONNECTIONS_MAX;
-  server.listen(address.port, address.host);
-  await once(server, "listening");
-  return server;
 }

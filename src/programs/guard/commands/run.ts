@@ -11,7 +11,6 @@ import {
   statSync,
 } from "node:fs";
 import { flushCompileCache } from "node:module";
-import type { AddressInfo } from "node:net";
 import { constants as osConstants, tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { CliError, type CliIo, type Command, type Flags, formatDuration } from "#cli";
@@ -100,12 +99,13 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
       const { metricsText, serveMetrics } = await import("../metrics.ts");
       const text = (): string =>
         supervisor ? metricsText(supervisor, options, runtime.clock) : "";
-      const server = await serveMetrics(options.metrics, text).catch((error: Error) => {
+      const onError = (error: Error): void => log(`--listen-metrics: ${error.message}`);
+      const listener = { address: options.metrics, onError };
+      const server = await serveMetrics(listener, text).catch((error: Error) => {
         throw new CliError(`--listen-metrics: ${error.message}`, GuardExit.FAILED);
       });
-      server.on("error", (error) => log(`--listen-metrics: ${error.message}`));
-      cleanups.push(() => server.close().closeAllConnections());
-      log(`serving /metrics on port ${(server.address() as AddressInfo).port}`);
+      cleanups.push(server[Symbol.dispose]);
+      log(`serving /metrics on port ${server.port}`);
     }
     let file = flags.text("config-file");
     if (file === "") {

@@ -1,9 +1,8 @@
 /** Tells the outside how the host is doing: health endpoints, Prometheus metrics and StatsD. */
 import { createSocket } from "node:dgram";
-import { once } from "node:events";
-import { createServer } from "node:http";
 import { isIPv6 } from "node:net";
 import { errorText } from "#base";
+import { serveText } from "#host/text-server";
 import type { Logger } from "#io";
 import { exposition, gauge, type Metric } from "#prometheus";
 import { type Problems, REASONS } from "../agent/problems.ts";
@@ -88,24 +87,21 @@ export const flanneldRoutes: Routes = (path, status) => {
 };
 
 /** Resolves once it listens. */
-export async function serve(
-  { host, port }: Address,
+export function serve(
+  address: Address,
   routes: Routes,
   status: () => Status,
   log: Logger,
 ): Promise<Disposable> {
-  const server = createServer((request, response) => {
-    const [code, body] = routes(request.url?.split("?")[0] ?? "", status());
-    response.writeHead(code, { "content-type": "text/plain; charset=utf-8" }).end(body);
-  });
-  server.maxConnections = CONNECTIONS_MAX;
-  try {
-    await once(server.listen(port, host), "listening");
-  } catch (error) {
+  return serveText({
+    address,
+    contentType: "text/plain; charset=utf-8",
+    connectionsMax: CONNECTIONS_MAX,
+    answer: (path) => routes(path, status()),
+    onError: (error) => log.warn("the health endpoint lost a connection", { error }),
+  }).catch((error: unknown) => {
     throw new Error(`cannot serve the health endpoint: ${errorText(error)}`, { cause: error });
-  }
-  server.on("error", (error) => log.warn("the health endpoint lost a connection", { error }));
-  return { [Symbol.dispose]: () => server.close().closeAllConnections() };
+  });
 }
 
 export interface Statsd extends Disposable {

@@ -1,0 +1,30 @@
+/** A small HTTP server for the probes and metrics of a side program. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+
+export interface TextServerOptions {
+  readonly address: { readonly host: string | undefined; readonly port: number };
+  readonly contentType: string;
+  /** More connections are dropped. */
+  readonly connectionsMax: number;
+  /** `path` has no query. */
+  readonly answer: (path: string) => readonly [status: number, body: string];
+  /** An error after it has begun to listen. */
+  readonly onError: (error: Error) => void;
+}
+
+/** Resolves once it listens. */
+export async function serveText(
+  options: TextServerOptions,
+): Promise<Disposable & { port: number }> {
+  const server = createServer((request, response) => {
+    const [status, body] = options.answer(request.url?.split("?")[0] ?? "");
+    response.writeHead(status, { "content-type": options.contentType }).end(body);
+  });
+  server.maxConnections = options.connectionsMax;
+  await once(server.listen(options.address.port, options.address.host), "listening");
+  server.on("error", options.onError);
+  const { port } = server.address() as AddressInfo;
+  return { port, [Symbol.dispose]: () => server.close().closeAllConnections() };
+}
