@@ -21,8 +21,7 @@ import {
 import { deny } from "./access.ts";
 import { afterReadIndex, attempt, coldHeader, type RpcContext } from "./context.ts";
 import { ROOT_ONLY } from "./policy.ts";
-import { asRoot } from "./root-method.ts";
-import type { Declaration, Service } from "./service.ts";
+import { asRoot, type Declaration, type Service } from "./service.ts";
 
 /** Limit on a user or role name, which is a store key. If exceeded: `invalid auth management`. */
 const NAME_BYTES_MAX = 1_024;

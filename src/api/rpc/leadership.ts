@@ -8,8 +8,7 @@ import {
 } from "#wire";
 import { coldHeader, type RpcContext } from "./context.ts";
 import { ROOT_ONLY } from "./policy.ts";
-import { asRoot } from "./root-method.ts";
-import type { Service } from "./service.ts";
+import { asRoot, type Service } from "./service.ts";
 
 export const LEADERSHIP: Service = {
   name: "holdfastpb.Leadership",

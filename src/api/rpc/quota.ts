@@ -12,8 +12,7 @@ import { deny } from "./access.ts";
 import { InternalCall } from "./caller-client.ts";
 import { coldHeader, type RpcContext } from "./context.ts";
 import { ROOT_ONLY } from "./policy.ts";
-import { asRoot } from "./root-method.ts";
-import type { Handler, Service } from "./service.ts";
+import { asRoot, type Handler, type Service } from "./service.ts";
 
 export const QUOTA: Service = {
   name: "holdfastpb.Quota",

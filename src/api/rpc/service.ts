@@ -1,6 +1,9 @@
 /** A gRPC service: for each method its kind, its handler and its whole policy. */
+import type { Caller } from "#auth";
 import type { ServerStream } from "#grpc";
-import type { RpcContext } from "./context.ts";
+import { promised } from "#member";
+import { deny } from "./access.ts";
+import { attempt, proposerOf, type RpcContext } from "./context.ts";
 import type { ENDLESS_STREAM, Policy } from "./policy.ts";
 
 export type Declaration = Policy &
@@ -19,4 +22,18 @@ export interface Service {
   /** As in proto/, with the package: "etcdserverpb.KV". */
   readonly name: string;
   readonly methods: Readonly<Record<string, Declaration>>;
+}
+
+/** A unary handler that runs `respond` on the current state, in which the caller must be root. */
+export function asRoot(
+  respond: (context: RpcContext, request: Buffer, caller: Caller) => Buffer | Promise<Buffer>,
+): Handler {
+  return (context, call, request) =>
+    attempt(context, call, async () => {
+      const { member } = context;
+      await promised<void>((waiter) => member.readIndex(waiter, call));
+      const caller = proposerOf(context, call);
+      deny(member.auth.authorizer.checkRoot(caller));
+      call.respond(await respond(context, request, caller));
+    });
 }
