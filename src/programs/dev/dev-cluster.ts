@@ -2,10 +2,11 @@
 import { rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { processIo } from "#cli";
+import type { StatusResponse } from "#client";
 import { ChildMember } from "./child-member.ts";
 import { startDevConsole } from "./dev-console.ts";
 import { KEYS_HELP, KeyReader, type Command, SITE_KEYS_HELP } from "./keys.ts";
-import { type MemberStatus, StatusClient } from "./member-status.ts";
+import { StatusClient } from "./member-status.ts";
 import { type DevOptions, readDevOptions } from "./options.ts";
 import { keepPlan, makePlan, type Plan, PlanError, siteName } from "./plan.ts";
 import { leaderOf, type Row, Screen } from "./screen.ts";
@@ -49,7 +50,7 @@ class DevCluster {
   readonly #keys = new KeyReader();
   readonly #members: ChildMember[];
   readonly #clients = new Map<string, StatusClient>();
-  readonly #statuses = new Map<string, MemberStatus | undefined>();
+  readonly #statuses = new Map<string, StatusResponse | undefined>();
   readonly #stopped = Promise.withResolvers<number>();
   readonly #hasKeys = process.stdin.isTTY === true && process.stdout.isTTY === true;
   #fleet: FleetStatus | undefined;

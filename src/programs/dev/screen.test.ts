@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { leaderOf, roleOf, type Row, Screen } from "./screen.ts";
 
 function row(name: string, id: bigint, leader: bigint, more: Partial<Row> = {}): Row {
-  const status = { id, leader, term: 2, revision: 10, applied: 20, isLearner: false };
+  const header = { memberId: id, revision: 10 };
+  const status = { header, leader, raftTerm: 2, raftAppliedIndex: 20, isLearner: false };
   return { name, pid: 100, clientPort: 2379, state: "running", status, ...more };
 }
 
@@ -23,7 +24,7 @@ test("roleOf: derives the role from the process state and the latest status", ()
 
 test("leaderOf: if two members claim to lead, the higher term wins", () => {
   const old = row("m1", 1n, 1n);
-  const status = { id: 2n, leader: 2n, term: 3, revision: 1, applied: 1, isLearner: false };
+  const status = { ...row("m2", 2n, 2n).status, raftTerm: 3 };
   assert.equal(leaderOf([old, row("m2", 2n, 2n, { status })])?.name, "m2");
   assert.equal(leaderOf([row("m1", 1n, 2n)]), undefined);
 });

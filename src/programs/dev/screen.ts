@@ -1,15 +1,15 @@
 /** What `holdfast dev` shows: a table that is redrawn on a terminal, lines of events elsewhere. */
 import { allowsColors, eraseLines, styled, type TextStyle } from "#base";
 import { columns } from "#cli";
+import type { StatusResponse } from "#client";
 import type { ChildState } from "./child-member.ts";
-import type { MemberStatus } from "./member-status.ts";
 
 export interface Row {
   readonly name: string;
   readonly pid: number | undefined;
   readonly clientPort: number;
   readonly state: ChildState;
-  readonly status: MemberStatus | undefined;
+  readonly status: StatusResponse | undefined;
   /** A host of a fleet that has no member. */
   readonly isStandby?: boolean;
   /** The member's site as it is shown; undefined in a cluster without sites. */
@@ -31,7 +31,7 @@ export function roleOf({ state, status, isStandby }: Row): string {
   if (status === undefined) return isStandby ? "standby" : "no response";
   if (status.isLearner) return "learner";
   if (status.leader === 0n) return "no leader";
-  return status.leader === status.id ? "leader" : "follower";
+  return status.leader === status.header.memberId ? "leader" : "follower";
 }
 
 /** The member that claims leadership in the highest term. */
@@ -39,7 +39,7 @@ export function leaderOf(rows: readonly Row[]): Row | undefined {
   let leader: Row | undefined;
   for (const row of rows) {
     if (roleOf(row) !== "leader") continue;
-    if ((row.status?.term ?? 0) >= (leader?.status?.term ?? 0)) leader = row;
+    if ((row.status?.raftTerm ?? 0) >= (leader?.status?.raftTerm ?? 0)) leader = row;
   }
   return leader;
 }
@@ -73,7 +73,7 @@ export class Screen {
   #draw(rows: readonly Row[], footer: string): void {
     const cells = rows.map((row) => {
       const { name, clientPort, pid, status } = row;
-      const numbers = [status?.term, status?.revision, status?.applied];
+      const numbers = [status?.raftTerm, status?.header.revision, status?.raftAppliedIndex];
       return [
         name,
         `127.0.0.1:${clientPort}`,
@@ -108,10 +108,10 @@ export class Screen {
 
   #printChanges(rows: readonly Row[]): void {
     const leader = leaderOf(rows);
-    const leading = leader === undefined ? "" : `${leader.name} ${leader.status?.term}`;
+    const leading = leader === undefined ? "" : `${leader.name} ${leader.status?.raftTerm}`;
     if (leading !== this.#lastLeader && leader?.status !== undefined) {
-      const { term, revision, applied } = leader.status;
-      this.say(`${leader.name} leads: term ${term}, revision ${revision}, applied ${applied}`);
+      const { raftTerm: term, header, raftAppliedIndex: index } = leader.status;
+      this.say(`${leader.name} leads: term ${term}, revision ${header.revision}, applied ${index}`);
     }
     if (leading !== "") this.#lastLeader = leading;
     for (const row of rows) {
