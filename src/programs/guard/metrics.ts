@@ -1,10 +1,7 @@
 /** A guard's Prometheus metrics. */
-import { serveText, type TextServerOptions } from "#host/text-server";
 import type { Clock } from "#io";
 import { counter, exposition, gauge, type Metric } from "#prometheus";
 import type { StopReason, Supervisor, SupervisorOptions } from "./supervisor.ts";
-
-const CONNECTIONS_MAX = 16;
 
 /** Every series exists from the start, so that Prometheus's `increase` sees the first stop. */
 const NO_STOPS: Readonly<Record<StopReason, 0>> = {
@@ -43,16 +40,4 @@ export function metricsText(guard: Supervisor, options: SupervisorOptions, clock
       samples: () => stops.map(([reason, value]) => ({ labels: { reason }, value })),
     },
   ]);
-}
-
-export function serveMetrics(
-  listener: Pick<TextServerOptions, "address" | "onError">,
-  text: () => string,
-): ReturnType<typeof serveText> {
-  return serveText({
-    ...listener,
-    contentType: "text/plain; version=0.0.4; charset=utf-8",
-    connectionsMax: CONNECTIONS_MAX,
-    answer: (path) => (path === "/metrics" ? [200, text()] : [404, "not found\n"]),
-  });
 }

@@ -96,12 +96,17 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
   let supervisor: Supervisor | undefined;
   try {
     if (options.metrics !== undefined) {
-      const { metricsText, serveMetrics } = await import("../metrics.ts");
+      const { metricsText } = await import("../metrics.ts");
+      const { serveText } = await import("#host/text-server");
       const text = (): string =>
         supervisor ? metricsText(supervisor, options, runtime.clock) : "";
-      const onError = (error: Error): void => log(`--listen-metrics: ${error.message}`);
-      const listener = { address: options.metrics, onError };
-      const server = await serveMetrics(listener, text).catch((error: Error) => {
+      const server = await serveText({
+        address: options.metrics,
+        contentType: "text/plain; version=0.0.4; charset=utf-8",
+        connectionsMax: 16,
+        answer: (path) => (path === "/metrics" ? [200, text()] : [404, "not found\n"]),
+        onError: (error) => log(`--listen-metrics: ${error.message}`),
+      }).catch((error: Error) => {
         throw new CliError(`--listen-metrics: ${error.message}`, GuardExit.FAILED);
       });
       cleanups.push(server[Symbol.dispose]);
