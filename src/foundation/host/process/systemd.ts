@@ -41,7 +41,7 @@ export class SystemdNotifier {
   }
 }
 
-/** Sends without blocking, which Node cannot. `address` is a path, or "@name" for an abstract socket. */
+/** Node has no Unix datagrams. Never blocks. `address` is a path, or an abstract "@name". */
 function sendUnixDatagram(address: string, message: string): void {
   const path = Buffer.from(address.replace(/^@/, "\0"));
   if (path.length >= SUN_PATH_BYTES) throw new Error("the socket address is too long");
