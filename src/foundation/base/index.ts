@@ -12,7 +12,7 @@ export {
 } from "./ansi.ts";
 export { ByteReader } from "./byte-reader.ts";
 export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byte-writer.ts";
-export { MalformedError } from "./malformed.ts";
+export { MalformedError, unlessMalformed } from "./malformed.ts";
 export { assert, AssertionError } from "./assert.ts";
 export { closing } from "./closing.ts";
 export { compareShort } from "./compare-short.ts";

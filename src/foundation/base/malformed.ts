@@ -17,3 +17,13 @@ export class MalformedError extends Error {
     this.offset = offset;
   }
 }
+
+/** The result of `read`, or undefined if it throws MalformedError. */
+export function unlessMalformed<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
+}

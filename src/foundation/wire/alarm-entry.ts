@@ -1,5 +1,5 @@
 /** The log entry of an alarm, in the forms that etcd and older releases apply or skip. */
-import { ByteReader, type ByteWriter, MalformedError } from "#base";
+import { ByteReader, type ByteWriter, unlessMalformed } from "#base";
 import {
   decodeAlarmRequest,
   encodeAlarmRequest,
@@ -51,7 +51,8 @@ export function hideFromEtcd(writer: ByteWriter): void {
 export function entryForEtcd(entry: Entry): Entry {
   const { type, data } = entry;
   if (type !== EntryType.NORMAL || data[0] !== ALARM_FIELD * 8 + 2) return entry;
-  const seen = firstAlarmIn(data);
+  // Applying the entry reports it if it is malformed.
+  const seen = unlessMalformed(() => decodeAlarmRequest(new ByteReader(data, 1).bytes()));
   if (seen === undefined || !raisesHiddenAlarm(seen)) return entry;
   const { memberId, alarm } = seen;
   const rewrite = (writer: ByteWriter): void => {
@@ -70,16 +71,4 @@ export function entryForEtcd(entry: Entry): Entry {
     writer.raw(data.subarray(1));
   };
   return { ...entry, data: marshal(rewrite, undefined) };
-}
-
-/** The alarm request in an entry's first field. Undefined if malformed; applying reports that. */
-function firstAlarmIn(data: Buffer): AlarmRequest | undefined {
-  try {
-    const reader = new ByteReader(data, 1, data.length);
-    reader.enter();
-    return decodeAlarmRequest(data, reader.pos, reader.end);
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
 }

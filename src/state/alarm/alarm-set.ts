@@ -11,7 +11,7 @@
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
 import { type Backend, type Row, scanAll } from "#backend";
-import { MalformedError } from "#base";
+import { unlessMalformed } from "#base";
 import { type EtcdError, errors } from "#errors";
 import {
   AlarmAction,
@@ -39,13 +39,9 @@ function compare(a: AlarmMember, b: AlarmMember): number {
 
 /** Undefined for a malformed row or an unknown alarm type. Such rows stay in the table. */
 function decodeRow(key: Buffer): AlarmMember | undefined {
-  try {
-    const { memberId, alarm, isScoped = false } = decodeAlarmMember(optionalAlarmIn(key) ?? key);
-    return isAlarm(alarm) ? alarmOf(memberId, alarm, isScoped) : undefined;
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
+  const row = unlessMalformed(() => decodeAlarmMember(optionalAlarmIn(key) ?? key));
+  if (row === undefined || !isAlarm(row.alarm)) return undefined;
+  return alarmOf(row.memberId, row.alarm, row.isScoped ?? false);
 }
 
 /** Whether a row is a single member's alarm, which etcd would mistake for a cluster-wide one. */

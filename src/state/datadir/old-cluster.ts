@@ -1,6 +1,6 @@
 /** What a snapshot says about the cluster that it came from, in rows that a restore drops. */
 import { type EtcdTable, META_CONSISTENT_INDEX, META_DIGEST } from "#backend";
-import { MalformedError } from "#base";
+import { unlessMalformed } from "#base";
 import { AlarmType, decodeAlarmMember, decodeStateDigest, optionalAlarmIn } from "#wire";
 
 export class OldCluster {
@@ -49,11 +49,7 @@ export class OldCluster {
 }
 
 function alarmName(row: Buffer): string {
-  try {
-    const { alarm } = decodeAlarmMember(optionalAlarmIn(row) ?? row);
-    return Object.entries(AlarmType).find(([, value]) => value === alarm)?.[0] ?? String(alarm);
-  } catch (error) {
-    if (error instanceof MalformedError) return "unreadable";
-    throw error;
-  }
+  const alarm = unlessMalformed(() => decodeAlarmMember(optionalAlarmIn(row) ?? row))?.alarm;
+  if (alarm === undefined) return "unreadable";
+  return Object.entries(AlarmType).find(([, value]) => value === alarm)?.[0] ?? String(alarm);
 }

@@ -15,7 +15,7 @@ import {
 } from "#apply";
 import { migrateAuthMode } from "#auth";
 import { type Backend, shouldCommit } from "#backend";
-import { assert, MalformedError } from "#base";
+import { assert, unlessMalformed } from "#base";
 import { openLessor } from "#lease";
 import { openStore, type Store } from "#mvcc";
 import {
@@ -154,13 +154,4 @@ export function changeMembers(entry: Entry, rows: MemberRows): void {
 function recordOf({ context, nodeId }: ConfChange): MemberRecord | undefined {
   const record = decodeMemberRecord(context.toString("utf8"));
   return record?.id === nodeId ? record : undefined;
-}
-
-function unlessMalformed<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
 }

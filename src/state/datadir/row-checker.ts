@@ -10,7 +10,7 @@ import {
   META_CONSISTENT_INDEX,
   META_TERM,
 } from "#backend";
-import { MalformedError } from "#base";
+import { unlessMalformed } from "#base";
 import type { BucketRow } from "#snapshot";
 import { decodeLeaseRecord, keyValueKey } from "#wire";
 import { SnapshotRefused } from "./errors.ts";
@@ -67,11 +67,7 @@ function checkRevision(checker: RowChecker, key: Buffer, value: Buffer): void {
   if (isTombstone && (key[REVISION_BYTES] !== TOMBSTONE || !isRevision(key.subarray(0, 17)))) {
     checker.refuse("key", key, "invalid revision");
   }
-  if (value.length === 0) return;
-  try {
-    keyValueKey(value);
-  } catch (error) {
-    if (!(error instanceof MalformedError)) throw error;
+  if (unlessMalformed(() => keyValueKey(value)) === undefined) {
     checker.refuse("key", key, "invalid key-value record");
   }
 }
@@ -83,10 +79,7 @@ function isRevision(key: Buffer): boolean {
 
 function checkLease(checker: RowChecker, key: Buffer, value: Buffer): void {
   if (key.length !== 8) checker.refuse("lease", key, `found ${key.length} bytes, 8 wanted`);
-  try {
-    decodeLeaseRecord(value);
-  } catch (error) {
-    if (!(error instanceof MalformedError)) throw error;
+  if (unlessMalformed(() => decodeLeaseRecord(value)) === undefined) {
     checker.refuse("lease", key, "invalid lease record");
   }
 }

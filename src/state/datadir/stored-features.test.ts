@@ -151,8 +151,8 @@ for (const row of FEATURE_ROWS) {
       afterEtcd: (_backend, source) => void sources.push(source),
     });
     await assert.rejects(exportEtcd(options), { message: "cannot export /data: in use" });
-    notice = { warning: "take care" };
-    assert.deepEqual((await exportEtcd(options)).warnings, ["take care"]);
+    notice = { warning: "check first" };
+    assert.deepEqual((await exportEtcd(options)).warnings, ["check first"]);
     await importEtcd(options, await inspectEtcd(options));
     assert.deepEqual(sources, ["import"]);
   });

@@ -5,7 +5,7 @@
  * Bucket `lease`: 8 bytes big-endian id -> leasepb.Lease.
  */
 import { type Backend, scanAll } from "#backend";
-import { assert, LEASE_TTL_SECONDS_MAX, MalformedError } from "#base";
+import { assert, LEASE_TTL_SECONDS_MAX, unlessMalformed } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { LeaseCheckpoint } from "#wire";
 import { LeaseDeadlines } from "./deadlines.ts";
@@ -31,13 +31,9 @@ class StoredLessor implements Lessor {
   }
 
   restore(row: Buffer): void {
-    try {
-      const lease = decodeLeaseRow(row);
-      this.#leases.set(lease.id, lease);
-    } catch (error) {
-      // Skip a malformed row: it passed its checksum, so another program wrote it that way.
-      if (!(error instanceof MalformedError)) throw error;
-    }
+    const lease = unlessMalformed(() => decodeLeaseRow(row));
+    // Skip a malformed row: it passed its checksum, so another program wrote it that way.
+    if (lease !== undefined) this.#leases.set(lease.id, lease);
   }
 
   has(id: bigint): boolean {

@@ -7,7 +7,7 @@
  */
 import { decodeMemberRecord, type MemberRecord } from "#apply";
 import type { Backend } from "#backend";
-import { ByteReader, type ByteWriter, crc32c, hex16, MalformedError } from "#base";
+import { ByteReader, type ByteWriter, crc32c, hex16, unlessMalformed } from "#base";
 import { v2StoreAsEtcdJson } from "#v2store";
 import { decodeSnapshot, encodeSnapshot, marshal, type Snapshot } from "#wire";
 import { formatId } from "../ids.ts";
@@ -107,7 +107,7 @@ export function decodeSnapFile(bytes: Buffer): Snapshot | undefined {
   const reader = new ByteReader(bytes, 0, bytes.length);
   let crc: number | undefined;
   let data: Buffer | undefined;
-  try {
+  return unlessMalformed(() => {
     while (reader.pos < reader.end) {
       const tag = reader.tag();
       if (tag === CRC_TAG) crc = reader.uint();
@@ -115,8 +115,5 @@ export function decodeSnapFile(bytes: Buffer): Snapshot | undefined {
       else reader.skip(tag);
     }
     return data !== undefined && crc32c(0, data) >>> 0 === crc ? decodeSnapshot(data) : undefined;
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
+  });
 }

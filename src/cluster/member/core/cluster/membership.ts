@@ -6,7 +6,7 @@
  * the proposer's table may be stale.
  */
 import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "#apply";
-import { MalformedError } from "#base";
+import { unlessMalformed } from "#base";
 import { deriveMemberId } from "#datadir";
 import { type EtcdError, errors } from "#errors";
 import { APPEND_THREAD, APPLY_THREAD, NONE } from "#raft";
@@ -230,7 +230,7 @@ export type ConfChangeOutcome =
  * past the entry and passes `change` to Raft. Never throws for an entry's content.
  */
 export function applyConfChangeEntry(data: Buffer, table: MembershipTable): ConfChangeOutcome {
-  const change = tryDecode(data);
+  const change = unlessMalformed(() => decodeConfChange(data));
   const error = change === undefined ? errors.NotCapable : validateConfChange(change, table);
   if (change === undefined || error !== undefined) {
     const { id = 0n } = change ?? {};
@@ -238,13 +238,4 @@ export function applyConfChangeEntry(data: Buffer, table: MembershipTable): Conf
     return { kind: "refused", change: noOp, error: error ?? errors.NotCapable };
   }
   return { kind: "applied", change, effect: applyConfChange(change, table) };
-}
-
-function tryDecode(data: Buffer): ConfChange | undefined {
-  try {
-    return decodeConfChange(data);
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
 }
