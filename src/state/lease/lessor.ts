@@ -7,10 +7,9 @@
 import { type Backend, scanAll } from "#backend";
 import { assert, LEASE_TTL_SECONDS_MAX, unlessMalformed } from "#base";
 import { type EtcdError, errors } from "#errors";
-import type { LeaseCheckpoint } from "#wire";
+import { decodeLeaseRecord, encodeLeaseRecord, type LeaseCheckpoint, marshal } from "#wire";
 import { LeaseDeadlines } from "./deadlines.ts";
 import { idOrder, type Lease, newLease } from "./lease.ts";
-import { decodeLeaseRow, encodeLeaseRow, leaseRowKey } from "./row.ts";
 import type { Lessor, LeaseTimeToLive } from "./types.ts";
 
 /** Reads the table of leases. */
@@ -31,9 +30,10 @@ class StoredLessor implements Lessor {
   }
 
   restore(row: Buffer): void {
-    const lease = unlessMalformed(() => decodeLeaseRow(row));
+    const stored = unlessMalformed(() => decodeLeaseRecord(row));
     // Skip a malformed row: it passed its checksum, so another program wrote it that way.
-    if (lease !== undefined) this.#leases.set(lease.id, lease);
+    if (stored === undefined) return;
+    this.#leases.set(stored.id, newLease(stored.id, stored.ttlSeconds, stored.remainingTtlSeconds));
   }
 
   has(id: bigint): boolean {
@@ -54,7 +54,7 @@ class StoredLessor implements Lessor {
     if (this.#leases.has(id)) return errors.LeaseExist;
     // Holdfast raises the TTL to the minimum before proposing (DV-06), but an etcd member may not.
     const lease = newLease(id, Math.max(1, ttlSeconds), 0);
-    this.#backend.put("lease", leaseRowKey(id), encodeLeaseRow(lease));
+    this.#backend.put("lease", leaseRowKey(id), marshal(encodeLeaseRecord, lease));
     this.#leases.set(id, lease);
     if (this.isPrimary) this.#deadlines.admit(lease);
     return undefined;
@@ -81,7 +81,7 @@ class StoredLessor implements Lessor {
       if (remaining > 0) lease.isCheckpointInFlight = false;
       if (remaining === lease.remainingTtlSeconds) continue;
       lease.remainingTtlSeconds = remaining;
-      this.#backend.put("lease", leaseRowKey(id), encodeLeaseRow(lease));
+      this.#backend.put("lease", leaseRowKey(id), marshal(encodeLeaseRecord, lease));
     }
   }
 
@@ -150,4 +150,10 @@ class StoredLessor implements Lessor {
       if (lease !== undefined) lease.isCheckpointInFlight = false;
     }
   }
+}
+
+function leaseRowKey(id: bigint): Buffer {
+  const key = Buffer.allocUnsafe(8);
+  key.writeBigInt64BE(BigInt.asIntN(64, id));
+  return key;
 }
