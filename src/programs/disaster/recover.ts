@@ -18,12 +18,7 @@ import { readFileSync } from "node:fs";
 import { dirname, relative } from "node:path";
 import { closing } from "#base";
 import { recordAfterDisaster } from "#fleet";
-import {
-  CLUSTER_INCARNATION,
-  encodeConfStateRow,
-  encodeMemberRecord,
-  META_CONF_STATE,
-} from "#apply";
+import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
 import { type Backend, META_DIGEST, openLmdbBackend, openStoreReadOnly } from "#backend";
 import {
   bumpRevision,
@@ -45,7 +40,7 @@ import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } fr
 import { CHECKPOINT_KEY } from "#mvcc";
 import type { Disk } from "#io";
 import { createWal, readWal, SEGMENT_BYTES } from "#wal";
-import { emptyConfState, encodeStateDigest, RECORDS } from "#wire";
+import { encodeStateDigest, RECORDS } from "#wire";
 import { copyStore } from "./copy-store.ts";
 import { putMark } from "./mark.ts";
 import { pause, type Place } from "./survivor.ts";
@@ -216,9 +211,7 @@ async function makeSingleMemberCluster(
     name: former?.name ?? "",
     clientUrls: former?.clientUrls ?? [],
   };
-  backend.put("members", Buffer.from(formatId(id)), Buffer.from(encodeMemberRecord(record)));
-  const confState = { ...emptyConfState(), voters: [id] };
-  backend.put("meta", META_CONF_STATE, encodeConfStateRow(confState));
+  writeMembership(backend, [record]);
   backend.delete("local", CHECKPOINT_KEY);
   const fleet = backend.get("cluster", RECORDS.fleet.key)?.toString();
   const lost = {
@@ -249,7 +242,7 @@ async function makeSingleMemberCluster(
   const bootstrap = {
     entries: [],
     hardState: { term: point.term, vote: id, commit: point.index },
-    snapshot: { ...point, confState },
+    snapshot: { ...point, confState: confStateOf({ members: [record] }) },
   };
   const wal = await createWal(
     disk,

@@ -1,6 +1,11 @@
 export { costOfOperation, deletesMany, mayChangeData } from "./cost.ts";
 export { ALREADY_APPLIED, CLUSTER_INCARNATION, createMachine } from "./machine.ts";
-export { decodeMemberRecord, encodeMemberRecord } from "./member-table.ts";
+export {
+  confStateOf,
+  decodeMemberRecord,
+  encodeMemberRecord,
+  writeMembership,
+} from "./member-table.ts";
 export { isShortRange, readShortRange } from "./range.ts";
 export {
   dropsValues,
@@ -24,6 +29,6 @@ export {
   STORED_FEATURES,
 } from "./stored-features.ts";
 export type * from "./types.ts";
-export { encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
+export { META_CONF_STATE } from "./conf-state.ts";
 export { decodeEntry } from "./decode-entry.ts";
 export { operationsOn } from "./txn.ts";

@@ -10,7 +10,7 @@
  */
 import type { AlarmSet } from "#alarm";
 import { Authorizer, type AuthStore, type Caller } from "#auth";
-import type { Backend } from "#backend";
+import { type Backend, CLUSTER_VERSION } from "#backend";
 import { assert, type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from "#base";
 import { Code, EtcdError, errors } from "#errors";
 import type { Applied } from "#feature";
@@ -73,7 +73,6 @@ export const ALREADY_APPLIED = new EtcdError(
   "holdfast: the entry was applied before",
 );
 
-const CLUSTER_VERSION = Buffer.from("clusterVersion");
 const DOWNGRADE = Buffer.from("downgrade");
 /** Key in table `cluster` of the incarnation: a random ID (16 hex digits), renewed by a restore. */
 export const CLUSTER_INCARNATION = Buffer.from("incarnation");

@@ -4,6 +4,8 @@
  */
 import { parseJsonObject, stringsOf } from "#base";
 import { type Backend, scanAll } from "#backend";
+import { type ConfState, emptyConfState } from "#wire";
+import { encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 import type { MemberRecord } from "./types.ts";
 
 const REMOVED = Buffer.from("removed");
@@ -33,6 +35,27 @@ export function decodeMemberRecord(text: string): MemberRecord | undefined {
     name: typeof row["name"] === "string" ? row["name"] : "",
     clientUrls: stringsOf(row["clientURLs"]),
   };
+}
+
+export function confStateOf({ members }: { members: readonly MemberRecord[] }): ConfState {
+  const ids = (isLearner: boolean): bigint[] =>
+    members
+      .filter((member) => member.isLearner === isLearner)
+      .map(({ id }) => id)
+      .sort((a, b) => (a < b ? -1 : 1));
+  return { ...emptyConfState(), voters: ids(false), learners: ids(true) };
+}
+
+/** Writes the members and their configuration into a store that is not in use and has none. */
+export function writeMembership(
+  backend: Backend,
+  members: readonly MemberRecord[],
+  removed: readonly bigint[] = [],
+): void {
+  const table = new MemberTable(backend);
+  for (const id of removed) table.remove(id);
+  for (const member of members) table.put(member);
+  backend.put("meta", META_CONF_STATE, encodeConfStateRow(confStateOf({ members })));
 }
 
 /** The only writer of the membership tables. Caches them: each peer message calls `isRemoved`. */

@@ -12,7 +12,7 @@
  * The WAL is created last and atomically: a data directory without one is not a member.
  */
 import { parentOf } from "#base";
-import { encodeConfStateRow, encodeMemberRecord, FEATURE_ROWS, META_CONF_STATE } from "#apply";
+import { FEATURE_ROWS, META_CONF_STATE, writeMembership } from "#apply";
 import { type Backend, META_DIGEST, TABLES } from "#backend";
 import { type Clock, type Digests, type Disk, type Timers, yieldToLoop } from "#io";
 import { openStore } from "#mvcc";
@@ -29,8 +29,8 @@ import {
 } from "./data-directory.ts";
 import { writeCompat } from "./etcd/compat-file.ts";
 import { finishCompaction } from "./finish-compaction.ts";
-import { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
-import { importStore, commitImport, type RowFilter } from "./import-store.ts";
+import { deriveClusterId, deriveMemberId } from "./ids.ts";
+import { commitImport, importStore, type RowFilter } from "./import-store.ts";
 import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
@@ -281,9 +281,10 @@ async function restoreStore(
 }
 
 function describeNewCluster(backend: Backend, members: readonly Identified[]): void {
-  for (const member of members) putMember(backend, member);
-  const voters = members.map(({ id }) => id);
-  backend.put("meta", META_CONF_STATE, encodeConfStateRow({ ...emptyConfState(), voters }));
+  const records = members.map(({ id, name, peerUrls }) => {
+    return { id, name, peerUrls: peerUrls.toSorted(), isLearner: false, clientUrls: [] };
+  });
+  writeMembership(backend, records);
   // Give all restored members the same state digest, so divergence checks work from the start.
   backend.put("meta", META_DIGEST, encodeStateDigest({ index: members.length, a: 0, b: 0 }));
 }
@@ -291,12 +292,6 @@ function describeNewCluster(backend: Backend, members: readonly Identified[]): v
 function isCompactRevision(key: Buffer): boolean {
   const name = key.latin1Slice();
   return name === "scheduledCompactRev" || name === "finishedCompactRev";
-}
-
-function putMember(backend: Backend, { id, name, peerUrls }: Identified): void {
-  const record = { id, name, peerUrls: sorted(peerUrls), isLearner: false, clientUrls: [] };
-  const value = Buffer.from(encodeMemberRecord(record));
-  backend.put("members", Buffer.from(formatId(id), "latin1"), value);
 }
 
 async function makeLog(
@@ -316,8 +311,4 @@ async function makeLog(
   const bootstrap = { entries: [], hardState, snapshot };
   const wal = await createWal(disk, directory, { nodeId, clusterId }, { clock, bootstrap });
   await wal.close();
-}
-
-function sorted(urls: readonly string[]): string[] {
-  return [...urls].sort();
 }

@@ -5,8 +5,8 @@
  * `snapshotOfView` works for any backend, on the main thread. lmdb-snapshot.ts uses a worker.
  */
 import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
-import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
-import { type ReadView, type BboltSnapshot, TABLES, type Table } from "./types.ts";
+import { withStorageVersion } from "./storage-version.ts";
+import { type BboltSnapshot, CLUSTER_VERSION, type ReadView, type Table, TABLES } from "./types.ts";
 import { scanAll, scanInSlices } from "./scan.ts";
 
 /** etcd's buckets in the byte order of their names. Excludes the `local` table. */
@@ -72,7 +72,7 @@ async function* fileOf(
 
 function slices(view: ReadView, table: Table, pause: () => Promise<void>) {
   if (table !== "meta") return scanInSlices(view, table, { pause });
-  return [withStorageVersion([...scanAll(view, table)], view.get("cluster", CLUSTER_VERSION_KEY))];
+  return [withStorageVersion([...scanAll(view, table)], view.get("cluster", CLUSTER_VERSION))];
 }
 
 /** Skips the first `offset` bytes, since the file can only be generated from its start. */

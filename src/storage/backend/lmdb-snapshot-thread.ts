@@ -18,8 +18,8 @@ import { type BinaryDatabase, type RawRow } from "./lmdb-env.ts";
 import { readApplied, readRecord } from "./lmdb-rows.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
-import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
-import type { AppliedPoint, Row, Table } from "./types.ts";
+import { withStorageVersion } from "./storage-version.ts";
+import { type AppliedPoint, CLUSTER_VERSION, type Row, type Table } from "./types.ts";
 
 export interface SnapshotThreadOptions {
   readonly path: string;
@@ -99,7 +99,7 @@ function metaRows(): Row[] {
     rows.push({ key: Buffer.from(key), value: Buffer.from(value.bytes.subarray(0, valueBytes)) });
   }
   checkRowCount(view.read, "meta", rows.length);
-  return withStorageVersion(rows, view.read("cluster", CLUSTER_VERSION_KEY));
+  return withStorageVersion(rows, view.read("cluster", CLUSTER_VERSION));
 }
 
 function planFile(): BboltPlan & { readonly revision: number } {

@@ -4,7 +4,6 @@
  */
 import type { Row } from "./types.ts";
 
-export const CLUSTER_VERSION_KEY = Buffer.from("clusterVersion");
 const STORAGE_VERSION_KEY = Buffer.from("storageVersion");
 const FIRST_MINOR = 6;
 

@@ -36,6 +36,8 @@ export const META_TERM = "term";
  */
 export const META_DIGEST = Buffer.from("holdfast_digest2");
 
+/** Key in `cluster` of the cluster version, such as "3.7.0". */
+export const CLUSTER_VERSION = Buffer.from("clusterVersion");
 /** Key in `cluster` of how the cluster began. Not in the state digest: older members lack it. */
 export const CLUSTER_ORIGIN = Buffer.from("origin");
 

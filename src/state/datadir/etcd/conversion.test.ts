@@ -1,7 +1,7 @@
 /** Import and export on the simulated disk: what a killed etcd leaves, and crashes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeMemberRecord, type MemberRecord } from "#apply";
+import { confStateOf, encodeMemberRecord, type MemberRecord } from "#apply";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { hex16, parentOf, Prng } from "#base";
 import type { Disk } from "#io";
@@ -20,7 +20,7 @@ import {
 import { settleCompat } from "./compat-file.ts";
 import { resumeConversion } from "./conversion.ts";
 import { exportEtcd } from "./export.ts";
-import { confStateOf, importEtcd } from "./import.ts";
+import { importEtcd } from "./import.ts";
 import { inspectEtcd } from "./inspect.ts";
 import { encodeSnapFile, encodeV2Store, snapFileName } from "./v2-store.ts";
 

@@ -1,6 +1,6 @@
 /** Converts a stopped member's data directory in place into one that etcd starts on. */
 import { openAlarms } from "#alarm";
-import { FEATURE_OF_KIND, FEATURE_ROWS } from "#apply";
+import { confStateOf, FEATURE_OF_KIND, FEATURE_ROWS } from "#apply";
 import type { Backend } from "#backend";
 import type { Clock, Timers } from "#io";
 import { encodeLog, type LogContent, readWal, walExists } from "#wal";
@@ -14,7 +14,7 @@ import { requestOf } from "../replay.ts";
 import { writeChunks } from "../write-chunks.ts";
 import { COMPAT_FILE } from "./compat-file.ts";
 import { commitConversion, type ConversionPlace, discardStaged, stagedPath } from "./conversion.ts";
-import { confStateOf, snapFiles, walFiles } from "./import.ts";
+import { snapFiles, walFiles } from "./import.ts";
 import { minorOf } from "./inspect.ts";
 import { replayMembership } from "./membership.ts";
 import { encodeSnapFile, encodeV2Store, membershipIn, snapFileName } from "./v2-store.ts";

@@ -7,25 +7,28 @@
  */
 import {
   CLUSTER_INCARNATION,
+  confStateOf,
   correctAfterEtcd,
-  encodeConfStateRow,
-  encodeMemberRecord,
   META_CONF_STATE,
+  writeMembership,
 } from "#apply";
-import { type Backend, type EtcdTable, CLUSTER_ORIGIN, META_DIGEST } from "#backend";
+import {
+  type Backend,
+  CLUSTER_ORIGIN,
+  CLUSTER_VERSION,
+  type EtcdTable,
+  META_DIGEST,
+} from "#backend";
 import type { Clock, Timers } from "#io";
 import { encodeLog } from "#wal";
-import { type ConfState, emptyConfState } from "#wire";
 import { writeBootEpoch } from "../boot-epoch.ts";
 import { FORMAT_LINE } from "../data-directory.ts";
-import { formatId } from "../ids.ts";
 import { importStore } from "../import-store.ts";
 import { sealed } from "../sealed-file.ts";
 import { writeChunks } from "../write-chunks.ts";
 import { COMPAT_FILE, encodeCompat } from "./compat-file.ts";
 import { commitConversion, type ConversionPlace, discardStaged, stagedPath } from "./conversion.ts";
 import type { EtcdState } from "./inspect.ts";
-import { CLUSTER_VERSION, type Membership } from "./v2-store.ts";
 
 export interface ImportEtcdOptions extends ConversionPlace {
   readonly clock: Clock;
@@ -76,15 +79,6 @@ export async function walFiles({ disk, paths }: ConversionPlace): Promise<string
   return (await disk.list(paths.wal)).filter((name) => /\.(wal|tmp|broken)$/.test(name));
 }
 
-export function confStateOf({ members }: Membership): ConfState {
-  const ids = (isLearner: boolean): bigint[] =>
-    members
-      .filter((member) => member.isLearner === isLearner)
-      .map(({ id }) => id)
-      .sort((a, b) => (a < b ? -1 : 1));
-  return { ...emptyConfState(), voters: ids(false), learners: ids(true) };
-}
-
 async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise<void> {
   const isEmpty = state.point.index === 0;
   await importStore({
@@ -108,18 +102,11 @@ function isRewritten(table: EtcdTable, key: Buffer): boolean {
 }
 
 function describeCluster(backend: Backend, { membership, incarnation }: EtcdState): void {
-  const keyOf = (id: bigint): Buffer => Buffer.from(formatId(id));
-  for (const member of membership.members) {
-    backend.put("members", keyOf(member.id), Buffer.from(encodeMemberRecord(member)));
-  }
-  for (const id of membership.removed) {
-    backend.put("members_removed", keyOf(id), Buffer.from("removed"));
-  }
+  writeMembership(backend, membership.members, membership.removed);
   const { version } = membership;
   if (version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
   if (incarnation !== undefined) {
     backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   }
-  backend.put("meta", META_CONF_STATE, encodeConfStateRow(confStateOf(membership)));
   correctAfterEtcd(backend, "import");
 }

@@ -1,7 +1,7 @@
 /** Finds, without changing anything, the state that etcd would recover from its data directory. */
 import { closing, hex16 } from "#base";
 import { CLUSTER_INCARNATION, decodeMemberRecord } from "#apply";
-import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM } from "#backend";
+import { type AppliedPoint, CLUSTER_VERSION, META_CONSISTENT_INDEX, META_TERM } from "#backend";
 import type { Disk } from "#io";
 import { BboltFile } from "#snapshot";
 import { type EtcdLog, readEtcdLog, type WalMetadata, walExists } from "#wal";
@@ -10,14 +10,7 @@ import { DataDirectoryError } from "../data-directory.ts";
 import { requestOf } from "../replay.ts";
 import type { ConversionPlace } from "./conversion.ts";
 import { replayMembership } from "./membership.ts";
-import {
-  CLUSTER_VERSION,
-  decodeSnapFile,
-  decodeV2Store,
-  idsOf,
-  type Membership,
-  snapFileName,
-} from "./v2-store.ts";
+import { decodeSnapFile, decodeV2Store, idsOf, type Membership, snapFileName } from "./v2-store.ts";
 
 export interface EtcdState {
   readonly metadata: WalMetadata;

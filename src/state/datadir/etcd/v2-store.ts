@@ -6,7 +6,7 @@
  * and the keys of the v2 API under `/1`.
  */
 import { decodeMemberRecord, type MemberRecord } from "#apply";
-import type { Backend } from "#backend";
+import { type Backend, CLUSTER_VERSION } from "#backend";
 import { ByteReader, type ByteWriter, crc32c, hex16, unlessMalformed } from "#base";
 import { v2StoreAsEtcdJson } from "#v2store";
 import { decodeSnapshot, encodeSnapshot, marshal, type Snapshot } from "#wire";
@@ -24,7 +24,6 @@ interface V2Node {
   readonly Children?: Readonly<Record<string, V2Node>> | null;
 }
 
-export const CLUSTER_VERSION = Buffer.from("clusterVersion");
 const CRC_TAG = 0x08;
 const DATA_TAG = 0x12;
 
