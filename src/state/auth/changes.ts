@@ -20,14 +20,14 @@ export function needsRoot({ type }: AuthRequest): boolean {
 
 /** An error means that nothing changed. The caller has checked `needsRoot`. */
 export function applyAuthRequest(store: AuthStore, request: AuthRequest): Outcome {
-  const { revision, writes } = store;
+  const { writes } = store;
   // An imported store may already lack root, so assert only that no request causes a lockout.
   const wasLockedOut = isLockedOut(store);
   const outcome = dispatch(store, request);
   if (store.writes !== writes) {
     assert(outcome === undefined, "auth: a refused request must not change a user or role");
     // Without a new auth revision, cached permissions and older tokens would stay valid.
-    assert(store.revision === revision + 1, "auth: a change must make exactly one revision");
+    store.bumpRevision();
   }
   assert(wasLockedOut || !isLockedOut(store), "auth: root must keep its role while auth is on");
   return outcome;
@@ -116,7 +116,6 @@ function addUser(store: AuthStore, request: AuthRequest<"userAdd">): Outcome {
   const passwordHash = passwordHashOf(store, request, options.noPassword);
   if (passwordHash === undefined) return errors.NoPasswordUser;
   store.putUser({ name, passwordHash, roles: [], options });
-  store.bumpRevision();
   return undefined;
 }
 
@@ -124,7 +123,6 @@ function deleteUser(store: AuthStore, name: string): Outcome {
   if (store.isEnabled && name === ROOT) return errors.InvalidAuthMgmt;
   if (store.user(name) === undefined) return errors.UserNotFound;
   store.deleteUser(name);
-  store.bumpRevision();
   return undefined;
 }
 
@@ -134,7 +132,6 @@ function changePassword(store: AuthStore, request: AuthRequest<"userChangePasswo
   const passwordHash = passwordHashOf(store, request, user.options?.noPassword === true);
   if (passwordHash === undefined) return errors.NoPasswordUser;
   store.putUser({ ...user, passwordHash });
-  store.bumpRevision();
   return undefined;
 }
 
@@ -144,7 +141,6 @@ function grantRole(store: AuthStore, { user: name, role }: AuthRequest<"userGran
   if (role !== ROOT && store.role(role) === undefined) return errors.RoleNotFound;
   if (user.roles.includes(role)) return undefined;
   store.putUser({ ...user, roles: sortedNames([...user.roles, role]) });
-  store.bumpRevision();
   return undefined;
 }
 
@@ -154,7 +150,6 @@ function revokeRole(store: AuthStore, { name, role }: AuthRequest<"userRevokeRol
   if (user === undefined) return errors.UserNotFound;
   if (!user.roles.includes(role)) return errors.RoleNotGranted;
   store.putUser({ ...user, roles: user.roles.filter((other) => other !== role) });
-  store.bumpRevision();
   return undefined;
 }
 
@@ -162,7 +157,6 @@ function addRole(store: AuthStore, name: string): Outcome {
   if (name === "") return errors.RoleEmpty;
   if (store.role(name) !== undefined) return errors.RoleAlreadyExist;
   store.putRole({ name, permissions: [] });
-  store.bumpRevision();
   return undefined;
 }
 
@@ -175,7 +169,6 @@ function deleteRole(store: AuthStore, role: string): Outcome {
     if (user?.roles.includes(role) !== true) continue;
     store.putUser({ ...user, roles: user.roles.filter((other) => other !== role) });
   }
-  store.bumpRevision();
   return undefined;
 }
 
@@ -197,7 +190,6 @@ function grantPermission(
   if (permissions[first]?.rangeEnd === rangeEnd) permissions[first] = granted;
   else permissions.splice(permissions.findLastIndex((other) => other.key <= key) + 1, 0, granted);
   store.putRole({ name, permissions });
-  store.bumpRevision();
   return undefined;
 }
 
@@ -211,6 +203,5 @@ function revokePermission(store: AuthStore, request: AuthRequest<"roleRevokePerm
   );
   if (permissions.length === role.permissions.length) return errors.PermissionNotGranted;
   store.putRole({ ...role, permissions });
-  store.bumpRevision();
   return undefined;
 }
