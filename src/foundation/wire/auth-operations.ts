@@ -1,24 +1,5 @@
 /** Codecs for the auth requests of InternalRaftRequest, and for stored users and roles. */
-import {
-  AuthDisableRequestSchema,
-  AuthEnableRequestSchema,
-  AuthRoleAddRequestSchema,
-  AuthRoleDeleteRequestSchema,
-  AuthRoleGetRequestSchema,
-  AuthRoleGrantPermissionRequestSchema,
-  AuthRoleListRequestSchema,
-  AuthRoleRevokePermissionRequestSchema,
-  AuthStatusRequestSchema,
-  AuthUserAddRequestSchema,
-  AuthUserChangePasswordRequestSchema,
-  AuthUserDeleteRequestSchema,
-  AuthUserGetRequestSchema,
-  AuthUserGrantRoleRequestSchema,
-  AuthUserListRequestSchema,
-  AuthUserRevokeRoleRequestSchema,
-  PermissionSchema,
-  UserAddOptionsSchema,
-} from "./auth-schemas.ts";
+import * as schemas from "./auth-schemas.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
 import type { EntryCodec } from "./entry-codec.ts";
 import { message, type MessageShape, type Schema } from "./schema.ts";
@@ -27,12 +8,12 @@ export const AuthUserRowSchema = message("authpb.User", {
   name: [1, "string"],
   password: [2, "bytes"],
   roles: [3, "string", "list"],
-  options: [4, UserAddOptionsSchema],
+  options: [4, schemas.UserAddOptionsSchema],
 });
 
 export const AuthRoleRowSchema = message("authpb.Role", {
   name: [1, "string"],
-  keyPermission: [2, PermissionSchema, "list"],
+  keyPermission: [2, schemas.PermissionSchema, "list"],
 });
 
 const InternalAuthenticateSchema = message("etcdserverpb.InternalAuthenticateRequest", {
@@ -42,23 +23,23 @@ const InternalAuthenticateSchema = message("etcdserverpb.InternalAuthenticateReq
 
 /** Each request's field number in InternalRaftRequest, and its schema. */
 const REQUESTS = {
-  enable: [1000, AuthEnableRequestSchema],
-  disable: [1011, AuthDisableRequestSchema],
+  enable: [1000, schemas.AuthEnableRequestSchema],
+  disable: [1011, schemas.AuthDisableRequestSchema],
   authenticate: [1012, InternalAuthenticateSchema],
-  status: [1013, AuthStatusRequestSchema],
-  userAdd: [1100, AuthUserAddRequestSchema],
-  userDelete: [1101, AuthUserDeleteRequestSchema],
-  userGet: [1102, AuthUserGetRequestSchema],
-  userChangePassword: [1103, AuthUserChangePasswordRequestSchema],
-  userGrantRole: [1104, AuthUserGrantRoleRequestSchema],
-  userRevokeRole: [1105, AuthUserRevokeRoleRequestSchema],
-  userList: [1106, AuthUserListRequestSchema],
-  roleList: [1107, AuthRoleListRequestSchema],
-  roleAdd: [1200, AuthRoleAddRequestSchema],
-  roleDelete: [1201, AuthRoleDeleteRequestSchema],
-  roleGet: [1202, AuthRoleGetRequestSchema],
-  roleGrantPermission: [1203, AuthRoleGrantPermissionRequestSchema],
-  roleRevokePermission: [1204, AuthRoleRevokePermissionRequestSchema],
+  status: [1013, schemas.AuthStatusRequestSchema],
+  userAdd: [1100, schemas.AuthUserAddRequestSchema],
+  userDelete: [1101, schemas.AuthUserDeleteRequestSchema],
+  userGet: [1102, schemas.AuthUserGetRequestSchema],
+  userChangePassword: [1103, schemas.AuthUserChangePasswordRequestSchema],
+  userGrantRole: [1104, schemas.AuthUserGrantRoleRequestSchema],
+  userRevokeRole: [1105, schemas.AuthUserRevokeRoleRequestSchema],
+  userList: [1106, schemas.AuthUserListRequestSchema],
+  roleList: [1107, schemas.AuthRoleListRequestSchema],
+  roleAdd: [1200, schemas.AuthRoleAddRequestSchema],
+  roleDelete: [1201, schemas.AuthRoleDeleteRequestSchema],
+  roleGet: [1202, schemas.AuthRoleGetRequestSchema],
+  roleGrantPermission: [1203, schemas.AuthRoleGrantPermissionRequestSchema],
+  roleRevokePermission: [1204, schemas.AuthRoleRevokePermissionRequestSchema],
 } as const;
 
 export type AuthRequestType = keyof typeof REQUESTS;

@@ -2,16 +2,16 @@
  * mvccpb.KeyValue, byte for byte as Go marshals it: fields in order of their numbers, zeros left
  * out. HashKV covers these bytes (MA-06), so no other encoding of the same pair is ever stored.
  */
+import { ByteReader, type ByteWriter, type Key, sizeOfBytes, sizeOfUint } from "#base";
 import {
-  ByteReader,
-  type ByteWriter,
-  type Key,
-  sizeOfBig,
-  sizeOfBytes,
-  sizeOfInt,
-  sizeOfUint,
-} from "#base";
-import { EMPTY, fieldBig, fieldBytes, fieldInt, fieldLatin1 } from "./fields.ts";
+  EMPTY,
+  fieldBig,
+  fieldBytes,
+  fieldInt,
+  fieldLatin1,
+  sizeFieldBig,
+  sizeFieldInt,
+} from "./fields.ts";
 import { marshal, marshalBorrowed } from "./marshal.ts";
 import type { EncodedKeyValue, KeyValue } from "./messages.ts";
 
@@ -36,9 +36,9 @@ export function borrowKeyValue(kv: KeyValue): EncodedKeyValue {
 
 /** The length of the value in an encoded pair of `recordBytes`, given the pair's other fields. */
 export function valueBytesOf(recordBytes: number, kv: Omit<KeyValue, "value">): number {
-  const sizeOf = (field: number): number => (field === 0 ? 0 : 1 + sizeOfInt(field));
-  const numbers = sizeOf(kv.createRevision) + sizeOf(kv.modRevision) + sizeOf(kv.version);
-  const lease = kv.lease === 0n ? 0 : 1 + sizeOfBig(kv.lease);
+  const numbers =
+    sizeFieldInt(kv.createRevision) + sizeFieldInt(kv.modRevision) + sizeFieldInt(kv.version);
+  const lease = sizeFieldBig(kv.lease);
   // What is left after the other fields and the value's tag: its length, as a varint, and itself.
   const rest = recordBytes - (1 + sizeOfBytes(kv.key.length)) - numbers - lease - 1;
   if (rest <= 0) return 0;

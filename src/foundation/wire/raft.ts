@@ -116,29 +116,13 @@ export function emptyConfState(): ConfState {
 export function readConfState(reader: ByteReader, state: ConfState): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    switch (tag) {
-      case 8: // Field 1, unpacked as etcd writes it; the next case is the packed form
-      case 10:
-        readIds(reader, tag, state.voters);
-        break;
-      case 16: // Field 2
-      case 18:
-        readIds(reader, tag, state.learners);
-        break;
-      case 24: // Field 3
-      case 26:
-        readIds(reader, tag, state.votersOutgoing);
-        break;
-      case 32: // Field 4
-      case 34:
-        readIds(reader, tag, state.learnersNext);
-        break;
-      case 40: // Field 5
-        state.autoLeave = reader.bool();
-        break;
-      default:
-        reader.skip(tag);
-    }
+    // etcd writes the IDs one by one, and the second tag of each list is the packed form.
+    if (tag === 8 || tag === 10) readIds(reader, tag, state.voters);
+    else if (tag === 16 || tag === 18) readIds(reader, tag, state.learners);
+    else if (tag === 24 || tag === 26) readIds(reader, tag, state.votersOutgoing);
+    else if (tag === 32 || tag === 34) readIds(reader, tag, state.learnersNext);
+    else if (tag === 40) state.autoLeave = reader.bool();
+    else reader.skip(tag);
   }
 }
 
