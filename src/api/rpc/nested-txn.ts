@@ -1,11 +1,8 @@
 /** Detects nested transactions that are valid but must not be proposed: empty or very deep ones. */
 import { TXN_OPS_MAX } from "#base";
-import { isOldRelease } from "#io";
+import { limitsTxnDepth, OLD_TXN_DEPTH_MAX } from "#io";
 import type { RequestOp, TxnRequest, TxnResponse } from "#wire";
 import type { RpcContext } from "./context.ts";
-
-/** Holdfast 0.1 and 0.2 refuse to apply a transaction that is nested deeper than this. */
-const OLD_DEPTH_MAX = 128;
 
 export function namesKey({ compare, success, failure }: TxnRequest): boolean {
   const hasKey = (op: RequestOp): boolean => op.kind !== "txn" || namesKey(op.txn);
@@ -28,11 +25,11 @@ export function isTooDeepForSomeMember(
   { member, txnOpsMax }: RpcContext,
   txn: TxnRequest,
 ): boolean {
-  if (txnOpsMax <= TXN_OPS_MAX || !isDeeperThan(txn, OLD_DEPTH_MAX)) return false;
+  if (txnOpsMax <= TXN_OPS_MAX || !isDeeperThan(txn, OLD_TXN_DEPTH_MAX)) return false;
   return member.members().some(({ id }) => {
     if (id === member.id) return false;
     const release = member.features.releaseOf(id);
-    return release === undefined || isOldRelease(release);
+    return release === undefined || limitsTxnDepth(release);
   });
 }
 

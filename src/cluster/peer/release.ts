@@ -1,5 +1,5 @@
 /** Which release a peer runs, and the limit on version skew between members. */
-import type { HttpHeaders, PeerRelease } from "#io";
+import { correctedVersion, type HttpHeaders, type PeerRelease } from "#io";
 import { HEADER, parseVersion } from "./versions.ts";
 
 /** Members of one cluster may be this many minor releases apart. */
@@ -10,9 +10,11 @@ export function releaseOf(headers: HttpHeaders): PeerRelease {
   const features = headers[HEADER.features]?.split(",") ?? [];
   const version = headers[HEADER.holdfastVersion] ?? "";
   const zone = Buffer.from(headers[HEADER.zone] ?? "", "base64url").toString();
-  // 0.2.0 reports its version as 0.1.0, but unlike 0.1.0 it announces features.
-  const isMislabeled = version === "0.1.0" && features.length > 0;
-  return { version: isMislabeled ? "0.2.0" : version, features, ...(zone !== "" && { zone }) };
+  return {
+    version: correctedVersion({ version, features }),
+    features,
+    ...(zone !== "" && { zone }),
+  };
 }
 
 /**

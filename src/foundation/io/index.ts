@@ -44,7 +44,6 @@ export type {
 } from "./peers.ts";
 export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
 export {
-  isOldRelease,
   parseOrigin,
   releaseText,
   RUNS_ELSEWHERE,
@@ -52,3 +51,4 @@ export {
 export type { CallMeter } from "./call-meter.ts";
 export type { CallStage, CallTrace, LogProgress } from "./call-trace.ts";
 export { backoffMs, sleep, waitAtMost, yieldToLoop } from "./waiting.ts";
+export * from "./old-releases.ts";

@@ -65,11 +65,6 @@ export function releaseText({ version }: PeerRelease): string {
   return version === "" ? "etcd" : `Holdfast ${version}`;
 }
 
-/** Whether the peer runs Holdfast 0.1 or 0.2. */
-export function isOldRelease({ version }: PeerRelease): boolean {
-  return /^0\.[12]\./.test(version);
-}
-
 /**
  * Whether a cluster started empty or from a snapshot. Equal flags give both the same IDs and log
  * positions, so only this tells them apart until each commits its random incarnation ID.

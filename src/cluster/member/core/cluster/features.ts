@@ -9,7 +9,7 @@
 import { type FeatureName, NEGOTIATED_FEATURES, PEER_FEATURES } from "#apply";
 import { assert, errorText } from "#base";
 import { formatId } from "#datadir";
-import { isOldRelease, type Logger, type PeerNetwork, type PeerRelease } from "#io";
+import { lacksOptionalAlarms, type Logger, type PeerNetwork, type PeerRelease } from "#io";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { StateRef } from "../store/state-ref.ts";
@@ -61,9 +61,9 @@ export class Features implements MemberFeatures {
     return decideRelease(this.#factsOf(id));
   }
 
-  /** Whether some member is known to run 0.1.0 or 0.2.0. */
+  /** Whether some member is known to lack optional alarms. */
   get hasOldRelease(): boolean {
-    return this.#releases().some(isOldRelease);
+    return this.#releases().some(lacksOptionalAlarms);
   }
 
   #releases(): PeerRelease[] {

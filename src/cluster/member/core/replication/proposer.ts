@@ -32,7 +32,7 @@ export interface ProposerOptions {
   readonly requestBytesMax: number;
   readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
   readonly hasClusterVersion: () => boolean;
-  /** Whether some member is known to run 0.1.0 or 0.2.0. */
+  /** Whether some member is known to lack optional alarms. */
   readonly hasOldRelease: () => boolean;
   readonly driver: Pick<Driver, "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
@@ -137,7 +137,7 @@ export class Proposer {
     driver.wake();
   }
 
-  /** Marks a single-member alarm as skippable, unless a 0.1 or 0.2 member needs it for repairs. */
+  /** Marks a single-member alarm as skippable, unless an older member needs it for repairs. */
   #alarmOperation(alarm: AlarmRequest): RaftOperation {
     const isScoped = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
     const isOptional = isScoped && !this.#options.hasOldRelease();

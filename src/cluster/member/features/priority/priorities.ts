@@ -8,7 +8,7 @@
 import { errorText } from "#base";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
-import { isOldRelease, type Logger, type PeerRelease, releaseText } from "#io";
+import { lacksPriorities, type Logger, releaseText } from "#io";
 import { revisionOfRecord } from "#wire";
 import type { Features } from "../../core/cluster/features.ts";
 import type { Driver } from "../../core/replication/driver.ts";
@@ -239,11 +239,6 @@ export class Priorities implements MemberPriorities {
     }
     throw errors.TooManyRequests;
   }
-}
-
-/** etcd, which has no Holdfast version, and Holdfast before 0.3.0. */
-function lacksPriorities(release: PeerRelease): boolean {
-  return release.version === "" || isOldRelease(release);
 }
 
 function named({ id, name }: ClusterMember): Named {
