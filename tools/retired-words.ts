@@ -40,6 +40,6 @@ export const RETIRED_NAMES: Readonly<Record<string, string>> = {
 /** Files that may still use these retired words, because a public or stored name contains them. */
 export const OLD_NAMES: Readonly<Record<string, readonly string[]>> = {
   "src/cluster/integrity/event-log.ts": ["room", "care"],
-  "src/programs/ctl/health/show.ts": ["troubles?"],
+  "src/foundation/base/former-names.ts": ["troubles?"],
   "src/programs/ctl/health/health.test.ts": ["troubles?"],
 };

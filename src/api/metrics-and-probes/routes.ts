@@ -2,6 +2,7 @@
  * Plain HTTP on the client port: health, checks, version, metrics, variables. List a new route in
  * docs/reference/permissions.md, with what it gives to a client without credentials.
  */
+import { FORMER_DETAILS_PATH } from "#base";
 import type { Finding } from "#runbook";
 import { EtcdError, errors } from "#errors";
 import type { ClientLoad } from "#load";
@@ -114,7 +115,7 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
     ["/version", () => Promise.resolve(version(options))],
     ["/debug/vars", byAudience(options, (audience) => json(debugVariables(options, audience)))],
     ["/health/details", details],
-    ["/care", details],
+    [FORMER_DETAILS_PATH, details],
   ]);
   const { load, profiles } = options;
   if (load !== undefined) {

@@ -1,5 +1,4 @@
 /** Assesses a cluster through its client URLs: what `holdfast health` prints, for any program. */
-export { eventKindName } from "#runbook";
 export { type Assessment, assess } from "./assess.ts";
 export {
   bytesText,

@@ -1,5 +1,5 @@
 /** The state that a member reports on /health/details, which it serves even without a leader. */
-import { parseJsonObject, stringsOf } from "#base";
+import { FORMER_DETAILS_PATH, parseJsonObject, stringsOf } from "#base";
 import type { ClusterMember } from "#client";
 import { type Finding, parseFindings } from "#runbook";
 
@@ -27,14 +27,12 @@ type Fields = Readonly<Record<string, unknown>>;
  * whereas older members return 404 for this one at once.
  */
 const DETAILS_PATH = "/health/details";
-/** Where Holdfast 0.2.0 and earlier serve the details page. */
-const OLD_DETAILS_PATH = "/care";
 export const LOAD_PATH = "/health/load";
 
 /** Whether the request should carry the user's credentials. */
 export function isDetailsUrl(url: string): boolean {
   return (
-    url.endsWith(DETAILS_PATH) || url.endsWith(OLD_DETAILS_PATH) || url.includes(`${LOAD_PATH}?`)
+    url.endsWith(DETAILS_PATH) || url.endsWith(FORMER_DETAILS_PATH) || url.includes(`${LOAD_PATH}?`)
   );
 }
 
@@ -44,7 +42,7 @@ export async function fetchDetails(
   clientUrl: string,
 ): Promise<string> {
   const page = await get(clientUrl + DETAILS_PATH);
-  return page.startsWith("{") ? page : await get(clientUrl + OLD_DETAILS_PATH);
+  return page.startsWith("{") ? page : await get(clientUrl + FORMER_DETAILS_PATH);
 }
 
 /** Parses /health/details. Undefined for etcd's and Holdfast 0.1's responses: no findings. */

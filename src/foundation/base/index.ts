@@ -18,6 +18,7 @@ export { closing } from "./closing.ts";
 export { compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
 export { crc32c, type NativeCrc32c, useNativeCrc32c } from "./crc32c.ts";
+export * from "./former-names.ts";
 export { freeBuffer } from "./free-buffer.ts";
 export { shellWord } from "./shell-word.ts";
 export { quote, runeLength } from "./go-quote.ts";

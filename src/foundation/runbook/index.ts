@@ -1,4 +1,3 @@
-export { eventKindName } from "./event-kinds.ts";
 export { type Finding, findingText, parseFindings } from "./finding.ts";
 export type { IncarnationSide } from "./member-states.ts";
 export { diagnose, type StateName } from "./states.ts";

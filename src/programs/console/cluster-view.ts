@@ -1,4 +1,5 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
+import { formerMetricName } from "#base";
 import {
   type Assessment,
   type ClusterPoll,
@@ -24,11 +25,8 @@ export function clusterStateOf(
   const { rows, findings, isHealthy, failureTolerance, leader } = assessment;
   const metric = (...names: string[]) =>
     largest(poll.members.flatMap((one) => names.map((name) => one.metrics?.value(name))));
-  const backupSeconds = metric(
-    "holdfast_backup_last_snapshot_timestamp_seconds",
-    // Members up to 0.2.0 export the metric only under this name.
-    "holdfast_backup_last_image_timestamp_seconds",
-  );
+  const lastBackup = "holdfast_backup_last_snapshot_timestamp_seconds";
+  const backupSeconds = metric(lastBackup, formerMetricName(lastBackup));
   const isDown = failureTolerance < 0 || leader === undefined;
   const hasError = findings.some(({ severity }) => severity === "error");
   const isHoldfast = poll.members.some(({ report }) => report !== undefined);

@@ -1,5 +1,6 @@
 /** Collects events: those that members and agents record, and changes between two observations. */
-import { eventKindName, type MemberRow, type RepairEventRow } from "#health-report";
+import { eventKindName } from "#base";
+import type { MemberRow, RepairEventRow } from "#health-report";
 import type { FleetView, TimelineEvent } from "./api.ts";
 import type { Observation } from "./cluster-view.ts";
 

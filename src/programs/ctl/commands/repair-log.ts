@@ -4,7 +4,6 @@ import { badArgs, CliError, CliExit, Exit, singleFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import {
   type ClusterReader,
-  eventKindName,
   fetchDetails,
   listByFirst,
   parseRepairEvents,
@@ -12,7 +11,7 @@ import {
   type RepairEventRow,
 } from "#health-report";
 import { clusterReaderOf } from "../health/cluster-reader.ts";
-import { quote } from "#base";
+import { eventKindName, quote } from "#base";
 
 const PAGE_MS_MAX = 5_000;
 

@@ -1,5 +1,5 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
-import { PRIORITY_DEFAULT, styled, type TextStyle } from "#base";
+import { formerHealthFields, PRIORITY_DEFAULT, styled, type TextStyle } from "#base";
 import { columnBlock, columns } from "#cli";
 import { type Assessment, bytesText, type MemberRow, secondsText } from "#health-report";
 import { zoneTable } from "../zone-table.ts";
@@ -104,9 +104,7 @@ export function healthJson(found: Assessment): string {
   };
   const members = found.rows.map((row) => ({ ...row, fsyncSeconds: finite(row.fsyncSeconds) }));
   const { rows: _, ...rest } = found;
-  // The names that `failureTolerance` and `problems` had up to 0.2.0.
-  const aliases = { spare: found.failureTolerance, troubles: found.problems };
-  return `${JSON.stringify({ ...rest, members, ...aliases })}\n`;
+  return `${JSON.stringify({ ...rest, members, ...formerHealthFields(found) })}\n`;
 }
 
 /** One line for each change between two assessments, prefixed with the time `at`. */

@@ -1,5 +1,6 @@
 /** Metrics of scheduled backups. Empty if backups are disabled. */
 import type { BackupMetrics } from "#backup";
+import { formerMetricName } from "#base";
 import { counter, gauge, type MetricSource, withAlias } from "#metrics-and-probes";
 
 export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[] {
@@ -72,7 +73,6 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
 }
 
 function withFormerName(source: ReturnType<typeof gauge>): MetricSource | readonly MetricSource[] {
-  // Up to 0.2.0, the names had "image" for a snapshot and "piece" for a segment.
-  const formerName = source.name.replace("snapshot", "image").replace("segment", "piece");
+  const formerName = formerMetricName(source.name);
   return formerName === source.name ? source : withAlias(formerName, source);
 }

@@ -1,7 +1,7 @@
 /** Integrity and repair metrics, which etcd does not have (docs/design/integrity.md). */
+import { eventKindName } from "#base";
 import { type Consistency, diskReserveOf } from "#integrity";
 import { counter, gauge, type MetricSource } from "#prometheus";
-import { eventKindName } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { MemberRepair } from "./member-repair.ts";
 
