@@ -15,6 +15,8 @@ export {
   settings,
   uint32,
 } from "./http2-frames.ts";
+export { httpRequest } from "./http-request.ts";
+export { fakeLogger } from "./logger.ts";
 export { ManualTime } from "./manual-time.ts";
 export type { LinkConditions } from "./network-fabric.ts";
 export {
