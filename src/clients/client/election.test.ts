@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { keyValue, stubClient } from "../../../test/fixtures/stub-client.ts";
 import type { RecipeClient } from "./contender.ts";
 import { Election } from "./election.ts";
-import type { GetOptions } from "./types.ts";
-import type { WatchOptions } from "./watch.ts";
+import type { Bytes, GetOptions } from "./types.ts";
+import type { WatchBatch, WatchOptions } from "./watch.ts";
 
 /** Each candidate key's [revision, value] changes, oldest key first. Undefined = deleted. */
 const HISTORY: Readonly<Record<string, readonly (readonly [number, string | undefined])[]>> = {
@@ -22,21 +23,29 @@ const HISTORY: Readonly<Record<string, readonly (readonly [number, string | unde
 /** A fake client that serves HISTORY, with `now()` as the current revision. */
 function store(now: () => number): RecipeClient {
   const header = () => ({ clusterId: 1n, memberId: 1n, revision: now(), raftTerm: 1 });
-  const get = async (_: Buffer, { revision = 0 }: GetOptions) => {
+  const get = async (_: Bytes, { revision = 0 }: GetOptions = {}) => {
     const kvs = Object.values(HISTORY)
       .map((said) => said.findLast(([at]) => at <= (revision || now()))?.[1])
-      .map((text, at) => ({ key: Buffer.from(`e/${"abc"[at]}`), value: text }))
-      .filter(({ value }) => value !== undefined);
-    return { header: header(), kvs: kvs.slice(0, 1) };
+      .flatMap((text, at) => (text === undefined ? [] : [keyValue(`e/${"abc"[at]}`, text)]));
+    return { header: header(), kvs: kvs.slice(0, 1), count: kvs.length, more: kvs.length > 1 };
   };
-  async function* watch(key: Buffer, { startRevision = 0 }: WatchOptions = {}) {
+  async function* batches(
+    key: Bytes,
+    { startRevision = 0 }: WatchOptions,
+  ): AsyncGenerator<WatchBatch> {
     for (const [modRevision, value] of HISTORY[key.toString()] ?? []) {
       const type = value === undefined ? "delete" : "put";
-      if (modRevision >= startRevision) yield { events: [{ type, kv: { value, modRevision } }] };
+      if (modRevision < startRevision) continue;
+      const kv = keyValue(key.toString(), value ?? "", modRevision);
+      yield { kind: "events", header: header(), events: [{ type, kv, prevKv: undefined }] };
     }
     await new Promise(() => undefined);
   }
-  return { kv: { get }, watch } as unknown as RecipeClient;
+  const state = { created: Promise.resolve(header()), nextRevision: 0, incarnation: undefined };
+  return {
+    kv: stubClient({ kv: { get } }).kv,
+    watch: (key, options = {}) => Object.assign(batches(key, options), state, { cancel() {} }),
+  };
 }
 
 test("Election.observe: reports every leader, even to a slow reader", async () => {

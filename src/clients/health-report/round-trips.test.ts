@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MetricsPage } from "./metrics-page.ts";
-import type { ClusterPoll, MemberPoll } from "./poll.ts";
+import type { MemberPoll } from "./poll.ts";
 import { roundTripsOf, timeoutFindings } from "./round-trips.ts";
 
 function member(id: number, lines: readonly string[], isLearner = false): MemberPoll {
@@ -19,7 +19,7 @@ function findings(farMs: number, electionMs: number, isFarLearner = false) {
     member(2, [timeout, to(1, 2)]),
     member(3, [timeout, to(1, farMs - 1)], isFarLearner),
   ];
-  return timeoutFindings({ members } as unknown as ClusterPoll);
+  return timeoutFindings({ members });
 }
 
 test("timeoutFindings: an election timeout under ten round trips → one warning with the values to set", () => {

@@ -43,7 +43,7 @@ function secondsBetween({ metrics }: MemberPoll, { member }: MemberPoll): number
 }
 
 /** Considers the voters that report their election timeout. Learners take no part in elections. */
-export function timeoutFindings({ members }: ClusterPoll): Finding[] {
+export function timeoutFindings({ members }: Pick<ClusterPoll, "members">): Finding[] {
   const voters = members.filter(
     ({ member, metrics }) => !member.isLearner && metrics?.value(ELECTION_TIMEOUT) !== undefined,
   );

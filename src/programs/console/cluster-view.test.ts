@@ -1,16 +1,33 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MetricsPage } from "#health-report";
+import { assess, type MemberPoll, MetricsPage } from "#health-report";
 import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 
 /** A fake cluster observation with one member for each /metrics text in `pages`. */
 function observation(atMs: number, ...pages: string[]): Observation {
-  const members = pages.map((page, id) => ({ member: { id }, metrics: new MetricsPage(page) }));
-  const rows = pages.map((_, id) => ({ id: String(id), name: `m${id}` }));
+  const members = pages.map((page, id): MemberPoll => {
+    const member = {
+      id: BigInt(id),
+      name: `m${id}`,
+      peerUrls: [],
+      clientUrls: [],
+      isLearner: false,
+    };
+    const health = { member, verdict: "healthy", lines: [] } as const;
+    const unknown = { status: undefined, tlsProblem: undefined, notReady: [] };
+    return { member, health, metrics: new MetricsPage(page), ...unknown };
+  });
+  const poll = { members, alarms: [] };
   const roundTrips = [{ from: "m0", to: "m1", seconds: 0.04 }];
   const voting = { failureTolerance: -1, voters: 3, answeringVoters: 1 };
-  const assessment = { rows, roundTrips, findings: [], ...voting };
-  return { atMs, poll: { members, alarms: [] }, assessment } as unknown as Observation;
+  const assessment = {
+    ...assess(poll, 7),
+    verdict: "unavailable",
+    roundTrips,
+    findings: [],
+    ...voting,
+  };
+  return { atMs, poll, assessment };
 }
 
 test("cluster view: sums reads, counts each write once, and shows no negative rate after a restart", () => {

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseRepairEvents } from "#health-report";
-import type { Observation } from "./cluster-view.ts";
+import { type MemberRow, parseRepairEvents } from "#health-report";
 import { Timeline } from "./timeline.ts";
 
-function observation(atMs: number, roles: Record<string, string>, alarms: string[] = []) {
+function observation(
+  atMs: number,
+  roles: Record<string, MemberRow["role"]>,
+  alarms: string[] = [],
+) {
   const rows = Object.entries(roles).map(([id, role]) => ({ id, name: id, role, term: 2, alarms }));
-  return { atMs, assessment: { rows } } as unknown as Observation;
+  return { atMs, assessment: { rows } };
 }
 
 test("timeline: membership changes and alarms are found between observations", () => {

@@ -2,9 +2,11 @@
 import { eventKindName } from "#base";
 import type { MemberRow, RepairEventRow } from "#health-report";
 import type { FleetView, TimelineEvent } from "./api.ts";
-import type { Observation } from "./cluster-view.ts";
 
 const EVENTS_MAX = 500;
+
+type Row = Pick<MemberRow, "id" | "name" | "role" | "term" | "alarms">;
+type Observed = { readonly atMs: number; readonly assessment: { readonly rows: readonly Row[] } };
 
 export class Timeline {
   /** Keyed by the event's JSON, because members report the same events repeatedly. */
@@ -35,7 +37,7 @@ export class Timeline {
     for (const { at, text } of events) this.#add({ at, kind: "fleet", text });
   }
 
-  observe(now: Observation, before: Observation | undefined): void {
+  observe(now: Observed, before: Observed | undefined): void {
     const at = new Date(now.atMs).toISOString();
     const { rows } = now.assessment;
     const earlier = before?.assessment.rows ?? rows;
@@ -65,8 +67,8 @@ export class Timeline {
 }
 
 function* changesOf(
-  { name, role, alarms }: MemberRow,
-  was: MemberRow | undefined,
+  { name, role, alarms }: Row,
+  was: Row | undefined,
 ): Generator<[TimelineEvent["kind"], string]> {
   if (was === undefined) return yield ["membership", `${name} was added to the cluster`];
   if (was.role === "learner" && (role === "follower" || role === "leader")) {

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readCompat } from "./compat.ts";
-import type { CliIo } from "#cli";
 
 function read(line: string, env: Record<string, string> = {}): string {
-  const io = { env, stderr: () => undefined } as unknown as CliIo;
+  const io = { env, stderr: () => undefined };
   const { minor, isV2, words } = readCompat(line.split(" "), io);
   return `3.${minor} v${isV2 ? 2 : 3} ${words.join(" ")}`;
 }

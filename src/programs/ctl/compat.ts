@@ -5,6 +5,8 @@
  */
 import { badArgs, CliExit, type CliIo, Exit } from "#cli";
 
+type Io = Pick<CliIo, "env" | "stderr">;
+
 /** The minor version of etcdctl that is emulated by default. */
 export const NEWEST_MINOR = 7;
 /** The last minor version of etcdctl that defaulted to the v2 API. */
@@ -20,7 +22,7 @@ export interface Compat {
 }
 
 /** Throws CliError for an unknown version, and CliExit for an unknown API. */
-export function readCompat(given: readonly string[], io: CliIo): Compat {
+export function readCompat(given: readonly string[], io: Io): Compat {
   const dash = given.indexOf("--");
   const before = dash === -1 ? given : given.slice(0, dash);
   const words: string[] = [];
@@ -48,7 +50,7 @@ function minorOf(text: string): number {
   throw badArgs(`invalid --compat ${text}: expected 3.0 to 3.${NEWEST_MINOR}`);
 }
 
-function apiOf(minor: number, io: CliIo): string {
+function apiOf(minor: number, io: Io): string {
   const api = io.env["ETCDCTL_API"] ?? "";
   if (api === "") return minor <= LAST_MINOR_OF_V2 ? "2" : "3";
   if (api === "2" || api === "3") return api;

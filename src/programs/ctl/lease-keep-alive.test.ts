@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, ClientError, type KeepAliveOptions } from "#client";
 import { errors } from "#errors";
+import { stubClient } from "../../../test/fixtures/stub-client.ts";
 import { Context } from "./context.ts";
 import { type CliIo, Flags, parseFlags } from "#cli";
 import { GLOBAL_FLAGS } from "./globals.ts";
@@ -12,7 +13,7 @@ import { CTL } from "./registry.ts";
 function run(words: string[], keepAlive: Client["lease"]["keepAlive"], printed: string[] = []) {
   class Here extends Context {
     override client(): Promise<Client> {
-      return Promise.resolve({ lease: { keepAlive } } as unknown as Client);
+      return Promise.resolve(stubClient({ lease: { keepAlive } }));
     }
   }
   const flags = new Flags([...leaseKeepAlive.flags, ...GLOBAL_FLAGS]);

@@ -5,6 +5,8 @@
 import { CLEAR_TO_LINE_END, humanBytes } from "#base";
 import type { CliIo } from "#cli";
 
+export type ProgressIo = Pick<CliIo, "isTerminal" | "columns" | "stdout">;
+
 /** The minimum interval between redraws. */
 const DRAW_MS = 100;
 const BAR_COLUMNS = 24;
@@ -20,12 +22,12 @@ export interface ProgressOptions {
 }
 
 export class Progress {
-  readonly #io: CliIo;
+  readonly #io: ProgressIo;
   readonly #options: ProgressOptions;
   readonly #beganMs: number;
   #drawnMs = Number.NEGATIVE_INFINITY;
 
-  constructor(io: CliIo, options: ProgressOptions) {
+  constructor(io: ProgressIo, options: ProgressOptions) {
     this.#io = io;
     this.#options = options;
     this.#beganMs = options.now();

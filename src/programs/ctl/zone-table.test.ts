@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { zoneTolerance } from "#base";
-import type { FleetStatus } from "#fleet";
 import { statusText } from "./fleet/print.ts";
 import { zoneTable } from "./zone-table.ts";
 
@@ -21,8 +20,14 @@ test("zoneTable: says for each zone what its loss would leave, and nothing witho
 test("fleet status: warns of a zone that holds the quorum, unless it is the only one", () => {
   const textOf = (...names: string[]): string => {
     const zones = zoneTolerance(names.map((zone) => ({ name: "m", zone, isAvailable: true })));
-    const status = { hosts: [], voters: 3, zones, plan: { state: "converged", text: "" } };
-    return statusText(status as unknown as FleetStatus);
+    const counts = { size: 3, voters: 3, healthyVoters: 3, standbys: 0, failureTolerance: 1 };
+    return statusText({
+      ...counts,
+      hosts: [],
+      events: [],
+      zones,
+      plan: { state: "converged", text: "" },
+    });
   };
   assert.match(textOf("east", "west", "east"), /^Warning: .* the loss of zone east\.\nConverged/m);
   assert.doesNotMatch(textOf("east", "west", "north") + textOf("a", "a", "a"), /Warning/);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type CliIo, Flags, parseFlags } from "#cli";
 import type { Client, GetOptions } from "#client";
+import { HEADER, keyValue, stubClient } from "../../../../test/fixtures/stub-client.ts";
 import { Context } from "../context.ts";
 import { GLOBAL_FLAGS } from "../globals.ts";
 import { CTL } from "../registry.ts";
@@ -10,13 +11,13 @@ import { tree } from "./tree.ts";
 test("tree --sizes: reads keys and sizes at one revision, while the store changes", async () => {
   let current = 10;
   /** A fake store with one key, whose value at revision N is N bytes long. */
-  const get = async (_key: Buffer, { revision }: GetOptions) => {
-    const kvs = [{ key: Buffer.from("k"), value: Buffer.alloc(revision || current) }];
-    return { header: { revision: current++ }, kvs, count: 1, more: false };
+  const get = async (_key: unknown, { revision }: GetOptions = {}) => {
+    const kvs = [keyValue("k", Buffer.alloc(revision || current))];
+    return { header: { ...HEADER, revision: current++ }, kvs, count: 1, more: false };
   };
   class Here extends Context {
     override client(): Promise<Client> {
-      return Promise.resolve({ kv: { get } } as unknown as Client);
+      return Promise.resolve(stubClient({ kv: { get } }));
     }
   }
   const flags = new Flags([...tree.flags, ...GLOBAL_FLAGS]);

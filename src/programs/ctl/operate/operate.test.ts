@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Client, ClusterMember, MemberAlarm } from "#client";
 import { array } from "#schema";
+import { HEADER, stubClient } from "../../../../test/fixtures/stub-client.ts";
 import { memberReplace } from "../commands/member-replace.ts";
 import { rollingRestart } from "../commands/rolling-restart.ts";
 import { type ClusterReader, listByMajority } from "#health-report";
@@ -455,17 +456,22 @@ test("Replacement: explains a missing quorum, an unknown ID and a member that ne
 // Regression: a partitioned member responded first, and still listed itself after its removal.
 // `member replace` removed it again and failed with "member not found".
 test("listByMajority: prefers the quorum's member list to that of a partitioned member", async () => {
+  const old = { header: HEADER, members: [] };
+  const recent = { ...old };
+  const cutOff = "http://127.0.0.1:1";
   const clientOf = (hasMajority: boolean) => {
-    const memberList = async ({ endpoint = "", linearizable = true }) => {
-      if (endpoint === "cut-off" && !linearizable) return "old";
-      if (endpoint === "cut-off" || !hasMajority) throw new Error("request timed out");
-      return await new Promise((resolve) => setImmediate(resolve, "new"));
+    const memberList: Client["cluster"]["memberList"] = async ({
+      endpoint,
+      linearizable = true,
+    }) => {
+      if (endpoint === cutOff && !linearizable) return old;
+      if (endpoint === cutOff || !hasMajority) throw new Error("request timed out");
+      return await new Promise<typeof old>((resolve) => setImmediate(resolve, recent));
     };
-    const endpoints = ["cut-off", "other"];
-    return { endpoints, cluster: { memberList } } as unknown as Client;
+    return stubClient({ cluster: { memberList } }, [cutOff, "http://127.0.0.1:2"]);
   };
-  assert.equal(await listByMajority(clientOf(true), 1_000), "new");
-  assert.equal(await listByMajority(clientOf(false), 1_000), "old");
+  assert.equal(await listByMajority(clientOf(true), 1_000), recent);
+  assert.equal(await listByMajority(clientOf(false), 1_000), old);
 });
 
 test("hostCommand: expands all placeholders and IPv6 hosts, and rejects unsafe values", () => {

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { CliIo } from "#cli";
 import { waitFor } from "./wait.ts";
 
 test("waitFor: the timeout counts from the last progress", async () => {
-  const io = { isTerminal: false, stderr: () => {} } as unknown as CliIo;
+  const io = { isTerminal: false, columns: 80, stdout: () => {} };
   let polls = 0;
   const waiting = waitFor(io, { what: "waiting", timeoutMs: 1, hint: "look" }, async () => {
     polls += 1;

@@ -1,8 +1,8 @@
 /** Polls the cluster until a condition holds or a timeout expires. */
-import { CliError, type CliIo } from "#cli";
+import { CliError } from "#cli";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
-import { Progress } from "../progress.ts";
+import { Progress, type ProgressIo } from "../progress.ts";
 
 const PAUSE_MS = 200;
 
@@ -32,7 +32,7 @@ export interface WaitOptions {
  * still waiting. Throws CliError on timeout.
  */
 export async function waitFor<T>(
-  io: CliIo,
+  io: ProgressIo,
   options: WaitOptions,
   check: () => Promise<Found<T>>,
 ): Promise<T> {

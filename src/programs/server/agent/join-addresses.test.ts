@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "#io";
+import { fakeLogger } from "#fakes";
 import { type Dns, JoinAddresses, parseJoinEntry } from "./join-addresses.ts";
 
 const OWN = { scheme: "https", port: 2380 };
@@ -16,7 +16,7 @@ test("--join: URLs, addresses, names with several addresses and SRV records; DNS
     services: known({ "_peer._tcp.test": [{ name: "a.test.", port: 7 }] }),
   };
   const warnings: string[] = [];
-  const logger = { warn: (text: string) => void warnings.push(text) } as unknown as Logger;
+  const logger = fakeLogger({ warn: (text: string) => void warnings.push(text) });
   const texts = [
     "http://10.0.0.9:80/",
     "::1",
@@ -76,7 +76,7 @@ test("--join: counts hosts, not URLs", async () => {
         ? Promise.reject(new Error("no answer"))
         : ["a.", "b."].map((name) => ({ name, port: 2380 })),
   };
-  const logger = { warn: () => undefined } as unknown as Logger;
+  const logger = fakeLogger();
   for (const [list, hosts] of [
     ["dual", 1],
     ["pool", 3],

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openLog } from "#host";
-import type { RaftMember } from "#member";
+import { FakeMember } from "../../../../test/fixtures/rpc.ts";
 import { temporaryDirectory } from "../../../../test/harness/process.ts";
 import { readCommandLine } from "../config/command-line.ts";
 import { resolveConfig } from "../config/server-config.ts";
@@ -14,7 +14,7 @@ test("audit log: a file that ends with half a line → the next line is whole, a
   writeFileSync(path, '{"time":"20');
   const { config } = resolveConfig(readCommandLine([`--audit-log=${path}`]).settings);
   const logger = openLog({ level: "fatal", format: "json", outputs: [] });
-  const member = { id: 1n, name: "m1", observeChanges() {} } as unknown as RaftMember;
+  const member = Object.assign(new FakeMember(), { observeChanges() {} });
   for (let run = 0; run < 2; run += 1) {
     await (await openAuditOutput(config, logger))?.attach(member).log.close();
   }

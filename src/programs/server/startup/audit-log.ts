@@ -2,7 +2,7 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { text } from "node:stream/consumers";
-import type { Audit } from "#audit";
+import type { Audit, AuditedMember } from "#audit";
 import { errorText } from "#base";
 import { LineWriter, LogFile, systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
@@ -18,7 +18,7 @@ const STDOUT = 1;
 
 export interface AuditOutput {
   /** Starts recording. Call it in the event-loop iteration in which the member was opened. */
-  attach(member: RaftMember): Audit;
+  attach(member: AuditedMember & Pick<RaftMember, "observeChanges">): Audit;
   /** Closes an output that was not attached. */
   abandon(): Promise<void>;
 }

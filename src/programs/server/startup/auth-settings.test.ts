@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "#io";
+import { fakeLogger } from "#fakes";
 import { resolveConfig } from "../config/server-config.ts";
 import { openAuthSettings } from "./auth-settings.ts";
 
 test("auth settings: --bcrypt-cost is used, or replaced by the default with a warning (AR-08)", async () => {
   const warnings: string[] = [];
-  const logger = { warn: (text: string) => void warnings.push(text) } as unknown as Logger;
+  const logger = fakeLogger({ warn: (text: string) => void warnings.push(text) });
   const prefixAt = async (cost: string): Promise<string> => {
     const { config } = resolveConfig(new Map([["bcrypt-cost", cost]]));
     const { hasher } = await openAuthSettings(config, logger);

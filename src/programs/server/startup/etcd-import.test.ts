@@ -4,12 +4,13 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import type { HttpClient, Logger } from "#io";
+import { fakeLogger } from "#fakes";
+import type { HttpClient } from "#io";
 import { readCommandLine } from "../config/command-line.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { adoptEtcdData } from "./etcd-import.ts";
 
-const logger = { info: () => undefined } as unknown as Logger;
+const logger = fakeLogger();
 
 function directoryWith(t: TestContext, name: string) {
   const root = mkdtempSync(join(tmpdir(), "holdfast-adopt-"));

@@ -3,12 +3,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { fakeLogger } from "#fakes";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { deriveMemberId, openDataDirectory, openBboltSnapshot } from "#datadir";
 import { hostDisk, systemDigests, systemTimers } from "#host";
-import type { Logger } from "#io";
 import { readWal } from "#wal";
-import type { ServerConfig } from "../config/config.ts";
+import { resolveConfig } from "../config/server-config.ts";
 import { restoreInitially } from "./initial-restore.ts";
 
 const PEER_URL = "http://10.0.0.1:2380";
@@ -40,24 +40,16 @@ async function backUp(location: string): Promise<string> {
 async function start(dataDirectory: string, location: string): Promise<string[]> {
   const lines: string[] = [];
   const say = (message: string): void => void lines.push(message);
-  const logger: Logger = {
-    debug: say,
-    info: say,
-    warn: say,
-    error: say,
-    isEnabled: () => true,
-    child: () => logger,
-  };
-  const config = {
+  const flags = {
     name: "m1",
-    dataDirectory,
-    walDirectory: undefined,
-    flags: { "initial-restore-from": location, "initial-restore-identity": "" },
-    initialCluster: [{ name: "m1", peerUrls: [PEER_URL] }],
-    initialClusterState: "new",
-    clusterToken: TOKEN,
+    "data-dir": dataDirectory,
+    "initial-restore-from": location,
+    "initial-advertise-peer-urls": PEER_URL,
+    "initial-cluster": `m1=${PEER_URL}`,
+    "initial-cluster-token": TOKEN,
   };
-  await restoreInitially(config as unknown as ServerConfig, logger);
+  const { config } = resolveConfig(new Map(Object.entries(flags)));
+  await restoreInitially(config, fakeLogger({ debug: say, info: say, warn: say, error: say }));
   return lines;
 }
 
