@@ -6,10 +6,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Audit } from "#audit";
 import { Code, type EtcdError, errors } from "#errors";
-import { ManualTime } from "#fakes";
+import { fakeLogger, httpRequest, ManualTime } from "#fakes";
 import { JsonGateway } from "#gateway";
 import { LocalCall, wholeMessages } from "#grpc";
-import type { HttpRequest, Logger } from "#io";
 import { ClientLoad, meteredMethods } from "#load";
 import { openRpc } from "#rpc";
 import { fleetService } from "../../src/programs/server/agent/fleet-service.ts";
@@ -110,7 +109,7 @@ class Probe {
     Object.assign(member.auth, { login: never });
     Object.assign(member.leases, { effectiveTtlSeconds: Number, newId: () => 1n });
     const warn = (text: string) => this.warnings.push(text);
-    const logger = { info() {}, error() {}, warn } as unknown as Logger;
+    const logger = fakeLogger({ warn });
     const sink = { write: (line: string) => this.audited.push(JSON.parse(line)) > 0 };
     const world = { clock: time, timers: time, logger };
     const options = {
@@ -229,14 +228,16 @@ async function throughGateway(name: string, route: string): Promise<string> {
     hasCertificateUsers: () => false,
   });
   let isWatched = false;
-  await gateway.handle({
-    method: "POST",
-    path: `/v3/${route}`,
-    headers: {},
-    body: Buffer.from("{}"),
-    peer: PEER,
-    onGone: () => void (isWatched = true),
-  } as unknown as HttpRequest);
+  await gateway.handle(
+    httpRequest({
+      method: "POST",
+      path: `/v3/${route}`,
+      headers: {},
+      body: Buffer.from("{}"),
+      peer: PEER,
+      onGone: () => void (isWatched = true),
+    }),
+  );
   assert.deepEqual(reached, [`/${name.replace(/\(.*/, "")}`], route);
   return isWatched ? `${route}*` : route;
 }

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
-import { ManualTime } from "#fakes";
+import { fakeLogger, httpRequest, ManualTime } from "#fakes";
 import { LocalCall, wholeMessages } from "#grpc";
-import type { HttpRequest, LineSink, Logger } from "#io";
-import type { AppliedEntry, Member } from "#member";
+import type { LineSink } from "#io";
+import type { AppliedEntry } from "#member";
 import type { Change } from "#mvcc";
 import { V2Code, V2Failure } from "#v2store";
 import {
@@ -45,8 +45,8 @@ function setUp() {
     userOf: (token: string) => (token === "valid" ? "alice" : undefined),
     store: { user: (name: string) => ({ name }) },
   };
-  const member = { id: SELF, name: "m1", currentRevision: 9, members, auth } as unknown as Member;
-  const output = { sink: sink as LineSink, logger: logger as unknown as Logger };
+  const member = { id: SELF, name: "m1", currentRevision: 9, members, auth };
+  const output = { sink: sink as LineSink, logger: fakeLogger(logger) };
   const audit = new Audit(member, { ...output, clock: time, timers: time });
   sink.text = "";
   const take = (): Line[] => {
@@ -65,7 +65,8 @@ function setUp() {
     const origin = { peer: { ...PEER, address }, metadata: [], deadlineMs: 0 };
     const ignored = wholeMessages(Boolean, () => undefined);
     const call = new LocalCall({ path, method }, origin, ignored);
-    audit.observeCall(call, METHODS.get(path)?.policy.audit, request, () => user);
+    const { policy } = METHODS.get(path) ?? assert.fail(`${path} is not served`);
+    audit.observeCall(call, policy.audit, request, () => user);
     return call;
   };
   const deny = (address: string, request: Buffer, user?: string): void => {
@@ -153,7 +154,7 @@ test("audit: HTTP denials → recorded with the user of a valid token, and witho
   ] as const) {
     const handler = audit.observeHttp(() => Promise.resolve({ status, headers: {}, body: "" }));
     const headers = { authorization: `Bearer ${token}` };
-    await handler({ method: "GET", path, peer: PEER, headers } as unknown as HttpRequest);
+    await handler(httpRequest({ path, peer: PEER, headers }));
   }
   assert.doesNotMatch(sink.text, /valid|hush/);
   assert.deepEqual(

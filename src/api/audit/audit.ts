@@ -11,7 +11,7 @@ import { type HttpHandler, type HttpRequest, identityOfPeer, type PeerInfo } fro
 import type { ChangeObserver, Member } from "#member";
 import { AuditLog, type AuditLogOptions } from "./audit-log.ts";
 import { deniedKey, type MethodAudit } from "./call-fields.ts";
-import { ChangeRecorder } from "./change-recorder.ts";
+import { ChangeRecorder, type RecordedMember } from "./change-recorder.ts";
 import { isDenial } from "./denials.ts";
 import { clientFields } from "./fields.ts";
 
@@ -33,12 +33,19 @@ interface Ended {
   readonly error: string;
 }
 
+export interface AuditedMember extends RecordedMember {
+  readonly name: string;
+  readonly auth: Pick<Member["auth"], "userOf"> & {
+    readonly store: { user(name: string): { readonly name: string } | undefined };
+  };
+}
+
 export class Audit {
   readonly log: AuditLog;
   readonly changes: ChangeObserver;
-  readonly #member: Member;
+  readonly #member: AuditedMember;
 
-  constructor(member: Member, options: Omit<AuditLogOptions, "memberName">) {
+  constructor(member: AuditedMember, options: Omit<AuditLogOptions, "memberName">) {
     this.log = new AuditLog({ ...options, memberName: member.name });
     this.changes = new ChangeRecorder(this.log, member);
     this.#member = member;

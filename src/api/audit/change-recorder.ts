@@ -6,7 +6,13 @@ import { ROOT } from "#auth";
 import { IdTable } from "#base";
 import { clip, type Fields, idText } from "#feature";
 import type { PeerInfo } from "#io";
-import type { AppliedEntry, ChangeObserver, Member, MembershipEffect } from "#member";
+import type {
+  AppliedEntry,
+  ChangeObserver,
+  ClusterMember,
+  Member,
+  MembershipEffect,
+} from "#member";
 import type { RaftRequest } from "#wire";
 import type { AuditLog } from "./audit-log.ts";
 import { isDenial } from "./denials.ts";
@@ -29,7 +35,9 @@ interface Proposed {
   readonly peer: PeerInfo | undefined;
 }
 
-export type RecordedMember = Pick<Member, "id" | "currentRevision" | "members">;
+export type RecordedMember = Pick<Member, "id" | "currentRevision"> & {
+  members(): readonly Pick<ClusterMember, "id" | "name">[];
+};
 
 export class ChangeRecorder implements ChangeObserver {
   readonly #log: Pick<AuditLog, "write">;

@@ -1,2 +1,2 @@
 /** The audit log: a JSON line for each change and each denial (docs/operating/audit-log.md). */
-export { Audit } from "./audit.ts";
+export { Audit, type AuditedMember } from "./audit.ts";

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter } from "#base";
 import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import {
@@ -11,10 +10,7 @@ import {
   LeaseTimeToLiveResponseSchema,
   marshal,
 } from "#wire";
-import type { RpcContext } from "./context.ts";
-import { RpcFixture, FakeMember, seen } from "../../../test/fixtures/rpc.ts";
-import { LEASE } from "./lease.ts";
-import { Access } from "./access.ts";
+import { idleStream, RpcFixture, seen } from "../../../test/fixtures/rpc.ts";
 
 const renewal = (id: bigint) => marshal(encodeLeaseKeepAliveRequest, { id });
 
@@ -56,17 +52,16 @@ test("LeaseKeepAlive: an unknown lease yields TTL 0, and the stream stays open (
 /** Regression: the paused stream resumed at once, so responses piled up until memory ran out. */
 test("LeaseKeepAlive: requests are paused while the client reads no responses (LE-04)", () => {
   const state = { isPaused: false };
-  const call = {
+  const path = "/etcdserverpb.Lease/LeaseKeepAlive";
+  const call: ServerStream = {
+    ...idleStream(path),
     send: () => false,
     pauseMessages: () => void (state.isPaused = true),
     resumeMessages: () => void (state.isPaused = false),
-  } as unknown as ServerStream;
-  const member = new FakeMember();
-  const access = new Access(member.auth, false);
-  const context = { member, access, writer: new ByteWriter() } as unknown as RpcContext;
-  const method = LEASE.methods["LeaseKeepAlive"];
+  };
+  const method = new RpcFixture().services.methods.get(path);
   assert.ok(method?.kind === "stream");
-  method.handle(context, call);
+  method.handle(call);
   call.onMessage?.(renewal(5n));
   assert.equal(state.isPaused, true);
   call.onDrain?.();

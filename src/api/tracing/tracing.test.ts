@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { ManualTime } from "#fakes";
-import type { LogFields, Logger } from "#io";
+import { fakeLogger, ManualTime } from "#fakes";
+import type { LogFields } from "#io";
 import { hrTimeToMilliseconds } from "@opentelemetry/core";
 import {
   CallQueue,
@@ -137,7 +137,7 @@ function sendTo(send: CallQueueOptions["send"]) {
   const timers = new ManualTime(0);
   const warnings: unknown[] = [];
   const logger = { warn: (_: string, fields: LogFields) => warnings.push(fields["dropped-total"]) };
-  const queue = new CallQueue({ clock, timers, logger: logger as unknown as Logger, send });
+  const queue = new CallQueue({ clock, timers, logger: fakeLogger(logger), send });
   const emit = (): boolean => {
     const { lost } = queue;
     queue.add("/S/M", {}, { code: 0, startMs: 5, endMs: 7, stages: [] });

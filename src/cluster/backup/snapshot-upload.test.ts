@@ -1,15 +1,13 @@
 import assert from "node:assert/strict";
+import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { systemDigests } from "#host";
 import type { ObjectStore } from "#io";
-import type { MaintenancePacer } from "#scheduler";
 import { Fixture } from "../../../test/fixtures/backup.ts";
 import { inlineCodec } from "./codec.ts";
 import { STALLED_MS } from "./limits.ts";
 import { BackupLocation } from "./location.ts";
-import type { OwnDirectory } from "./own-directory.ts";
 import { SnapshotUploader } from "./snapshot-upload.ts";
-import type { BackupParts } from "./types.ts";
 
 /** Uploads to a store that takes no chunk for three times the limit. */
 async function uploadSlowly(isProgressReported: boolean): Promise<unknown> {
@@ -20,9 +18,9 @@ async function uploadSlowly(isProgressReported: boolean): Promise<unknown> {
       time.advance(STALLED_MS / 2);
       if (isProgressReported) onProgress?.();
     }
-    await Array.fromAsync(chunks);
+    await buffer(chunks);
   };
-  const pacer = { begin: () => ({ rest: () => Promise.resolve() }) } as unknown as MaintenancePacer;
+  const pacer = { begin: () => ({ rest: () => Promise.resolve() }) };
   const location = new BackupLocation({ write } as ObjectStore, { codec: inlineCodec });
   const parts = {
     source: member,
@@ -31,12 +29,13 @@ async function uploadSlowly(isProgressReported: boolean): Promise<unknown> {
     digests: systemDigests,
     clock: time,
     timers: time,
+    openReader: () => Promise.reject(new Error("a bucket's files are not read back")),
   };
   const own = {
     require: () => undefined,
     claim: () => Promise.resolve(),
-  } as unknown as OwnDirectory;
-  return new SnapshotUploader(parts as unknown as BackupParts).upload(own, "d");
+  };
+  return new SnapshotUploader(parts).upload(own, "d");
 }
 
 test("SnapshotUploader: the store takes no chunk for minutes → a stall only if no byte leaves", async () => {

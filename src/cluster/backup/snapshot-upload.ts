@@ -27,11 +27,13 @@ export interface Uploaded {
   readonly isVerified: boolean;
 }
 
+type Parts = Omit<BackupParts, "settings" | "logger">;
+
 export class SnapshotUploader {
-  readonly #parts: BackupParts;
+  readonly #parts: Parts;
   #isStopped = false;
 
-  constructor(parts: BackupParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
   }
 
@@ -41,7 +43,7 @@ export class SnapshotUploader {
   }
 
   /** If it rejects, no file has appeared. */
-  async upload(own: OwnDirectory, directory: string): Promise<Uploaded> {
+  async upload(own: Pick<OwnDirectory, "require" | "claim">, directory: string): Promise<Uploaded> {
     const { source, location, digests, clock } = this.#parts;
     const { local, store, encoding } = location;
     this.#refuseQuarantined();
@@ -119,7 +121,7 @@ export class SnapshotUploader {
     }
   }
 
-  async #rest(task: PacedTask, bytes: number, blockedMs = 0): Promise<void> {
+  async #rest(task: Pick<PacedTask, "rest">, bytes: number, blockedMs = 0): Promise<void> {
     if (!this.#isStopped) await task.rest({ bytes, blockedMs });
     if (this.#isStopped) throw new BackupStopped();
   }

@@ -3,7 +3,7 @@ import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
 import type { HashOutcome } from "#mvcc";
 import type { Clock, Digests, Logger, SnapshotSource, Timers } from "#io";
-import type { MaintenancePacer } from "#scheduler";
+import type { PacedTask } from "#scheduler";
 import type { Entry } from "#wire";
 import type { BackupLocation } from "./location.ts";
 import type { RetentionPolicy } from "./retention.ts";
@@ -61,7 +61,7 @@ export interface BackupParts {
   /** The opened `settings.location`. The service closes it. */
   readonly location: BackupLocation;
   /** Paces snapshots. Archiving the WAL must keep up with the writes, so it is not paced. */
-  readonly pacer: MaintenancePacer;
+  readonly pacer: { begin(): Pick<PacedTask, "rest"> };
   readonly digests: Digests;
   readonly clock: Clock;
   readonly timers: Timers;

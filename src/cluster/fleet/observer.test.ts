@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
-import type { LocalMember } from "./local-member.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
 import { readRecord } from "./record.ts";
 import type { HostReport } from "./report.ts";
@@ -29,7 +28,9 @@ function countedAfter(seconds: number, storeBytes: number, isOpening: boolean): 
   const local = {
     ...{ leaderTerm: 1, committed: 1, storeBytes, match: () => 1, leaderPriority: () => 1 },
     silentMs: (id: string) => (id === "1" ? 0 : Infinity),
-  } as unknown as LocalMember;
+    isConnected: () => true,
+    repairing: [],
+  };
   const input: ObserverInput = {
     local,
     hosts: [

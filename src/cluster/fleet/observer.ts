@@ -26,8 +26,11 @@ export interface ObserverOptions {
 }
 
 /** This host's member, if it runs, and the reports of all responding hosts with this one first. */
+type Observed = Pick<LocalMember, "leaderTerm" | "committed" | "storeBytes" | "repairing"> &
+  Pick<LocalMember, "match" | "silentMs" | "isConnected" | "leaderPriority">;
+
 export interface ObserverInput {
-  readonly local: LocalMember | undefined;
+  readonly local: Observed | undefined;
   readonly hosts: readonly [HostReport, ...HostReport[]];
 }
 
@@ -126,7 +129,7 @@ export class Observer {
     id: string,
     agent: HostReport | undefined,
     source: MemberReport,
-    local: LocalMember | undefined,
+    local: Observed | undefined,
   ): Progress {
     const { clock, electionTimeoutMs, askedMs } = this.#options;
     const nowMs = clock.monotonicMs();

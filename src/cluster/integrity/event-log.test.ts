@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "#io";
-import { ManualTime, SimulatedDisk } from "#fakes";
+import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { type RepairEventKind, EventLog, EVENT_LOG_ROWS_MAX } from "./event-log.ts";
 
 const PATH = "/data/care.jsonl";
@@ -11,7 +10,7 @@ async function setUp() {
   await disk.makeDirectory("/data");
   const lines: string[] = [];
   const note = (message: string) => void lines.push(message);
-  const logger = { error: note, info: note, warn: note } as unknown as Logger;
+  const logger = fakeLogger({ error: note, info: note, warn: note });
   const clock = new ManualTime();
   const open = () => EventLog.open({ disk, path: PATH, clock, logger });
   return { disk, lines, clock, open };

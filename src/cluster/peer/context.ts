@@ -1,7 +1,7 @@
 /** State shared across the peer transport: options with their defaults, and common headers. */
 import { PEER_FEATURES } from "#apply";
 import { formatId } from "#datadir";
-import type { HttpHeaders } from "#io";
+import type { HttpHeaders, PeerHandler } from "#io";
 import {
   DIAL_TIMEOUT_MS,
   REQUEST_TIMEOUT_BASE_MS,
@@ -19,6 +19,12 @@ export interface Context extends PeerOptions {
   readonly forwardTimeoutMs: number;
 }
 
+/** What a member says of itself in its headers. */
+export type Identity = Pick<
+  Context,
+  "serverVersion" | "holdfastVersion" | "zone" | "peerUrls" | "processId" | "compressesValues"
+> & { readonly handler: Pick<PeerHandler, "id" | "clusterId"> & Partial<PeerHandler> };
+
 export function makeContext(options: PeerOptions): Context {
   return {
     ...options,
@@ -32,7 +38,7 @@ export function makeContext(options: PeerOptions): Context {
 }
 
 /** Headers sent with every request to a peer. */
-export function requestHeaders(context: Context): Record<string, string> {
+export function requestHeaders(context: Identity): Record<string, string> {
   return {
     [HEADER.from]: formatId(context.handler.id),
     [HEADER.peerUrls]: context.peerUrls.join(","),
@@ -45,7 +51,7 @@ export function answerHeaders(context: Context): HttpHeaders {
   return { [HEADER.memberId]: formatId(context.handler.id), ...commonHeaders(context) };
 }
 
-function commonHeaders(context: Context): Record<string, string> {
+function commonHeaders(context: Identity): Record<string, string> {
   const { handler, zone } = context;
   return {
     [HEADER.serverVersion]: context.serverVersion,

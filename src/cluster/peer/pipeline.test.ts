@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
+import { fakeLogger } from "#fakes";
 import { Counter } from "#base";
 import { openHttpClient } from "#host";
 import { decodeRaftMessage, emptyRaftMessage, EntryType, MessageType } from "#wire";
-import type { Context } from "./context.ts";
 import { Pipeline } from "./pipeline.ts";
 import { UrlPicker } from "./url-picker.ts";
 
@@ -41,8 +41,8 @@ test("Pipeline: does not resend a proposal when the connection breaks before the
     processId: "1",
     peerUrls: [],
     handler: { id: 1n, clusterId: 2n },
-    logger: { warn: () => undefined },
-  } as unknown as Context;
+    logger: fakeLogger(),
+  };
   let settle = (): void => undefined;
   const sentBytes = new Counter();
   const add = sentBytes.add.bind(sentBytes);

@@ -3,7 +3,7 @@ import { formatId } from "#datadir";
 import { assert, type Counter } from "#base";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
 import { readAll, statusText } from "./body.ts";
-import { type Context, reasonOf, requestHeaders } from "./context.ts";
+import { type Context, type Identity, reasonOf, requestHeaders } from "./context.ts";
 import {
   PIPELINE_BYTES_MAX,
   PIPELINE_QUEUE_MAX,
@@ -21,8 +21,11 @@ export interface PipelineOptions {
   readonly onRemoved: () => void;
 }
 
+type PipelineContext = Identity &
+  Pick<Context, "http" | "logger" | "dialTimeoutMs" | "readTimeoutMs">;
+
 export class Pipeline {
-  readonly #context: Context;
+  readonly #context: PipelineContext;
   readonly #options: PipelineOptions;
   readonly #stop = new AbortController();
   #queue: Buffer[] = [];
@@ -30,7 +33,7 @@ export class Pipeline {
   #busy = 0;
   #lastWarning = "";
 
-  constructor(context: Context, options: PipelineOptions) {
+  constructor(context: PipelineContext, options: PipelineOptions) {
     this.#context = context;
     this.#options = options;
   }

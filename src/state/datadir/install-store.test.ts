@@ -151,8 +151,8 @@ async function crashedIn(
   prng: Prng,
   bytes: Buffer,
 ): Promise<{ inner: SimulatedDisk; onDelay: () => void }> {
-  const hook = { onDelay: () => {}, inner: undefined as unknown as SimulatedDisk };
-  hook.inner = new SimulatedDisk({ delay: async () => hook.onDelay() });
+  const inner = new SimulatedDisk({ delay: async (): Promise<void> => hook.onDelay() });
+  const hook = { onDelay: () => {}, inner };
   hook.inner.place(SNAPSHOT, bytes);
   await prepare(hook.inner);
   let count = 0;

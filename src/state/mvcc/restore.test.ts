@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
-import type { LogFields, Logger } from "#io";
-import { SimulatedDisk } from "#fakes";
+import type { LogFields } from "#io";
+import { fakeLogger, SimulatedDisk } from "#fakes";
 import { recordsUntilCheckpoint } from "./checkpoint.ts";
 import { CHECKPOINT_RECORDS } from "./limits.ts";
 import { LostRecord } from "./records.ts";
@@ -134,7 +134,7 @@ test("openStore: discards a checkpoint that lists a missing record", async () =>
   const opened = await openStore(new MemoryBackend({ storage: backend.storage }), {
     yieldToLoop,
     checkpoint,
-    logger: logger as unknown as Logger,
+    logger: fakeLogger(logger),
   });
   assert.equal(opened.keyCount, 1);
   assert.equal(lines[0]?.["checkpoint-revision"], -1);

@@ -13,6 +13,8 @@ import { decodeKeyValue, type WatchCreateRequest, type WatchId } from "#wire";
 import { createWatchHub } from "./hub.ts";
 import type { WatchHub, WatchStream } from "./types.ts";
 
+type TestedStore = Store | ModelStore;
+
 const RUNS = Number(process.env["PROP_RUNS"] ?? 60);
 const STEPS = 600;
 const KEYS = ["a", "b", "ba", "bb", "c", "d"];
@@ -62,7 +64,7 @@ class Client {
   readonly recorder = new WatchRecorder();
   readonly stream: WatchStream;
   readonly watching = new Map<WatchId, Watching>();
-  readonly #store: Store;
+  readonly #store: TestedStore;
   readonly #model: Model;
   #created: WatchCreateRequest | undefined;
   isFull = false;
@@ -71,7 +73,7 @@ class Client {
   asked = 0;
   #sentRevision = 0;
 
-  constructor(hub: WatchHub, store: Store, model: Model, jitterMs: number) {
+  constructor(hub: WatchHub, store: TestedStore, model: Model, jitterMs: number) {
     this.#store = store;
     this.#model = model;
     this.recorder.onResponse = (response) => this.#check(response);
@@ -215,13 +217,13 @@ class Client {
 
 class Run {
   readonly prng: Prng;
-  readonly store: Store;
+  readonly store: TestedStore;
   readonly hub: WatchHub;
   readonly model = new Model();
   readonly clients: Client[] = [];
   #nowMs = 0;
 
-  constructor(seed: number, store: Store) {
+  constructor(seed: number, store: TestedStore) {
     this.prng = new Prng(seed);
     this.store = store;
     this.hub = createWatchHub(store, { progressIntervalMs: 50, fragmentBytesMax: 400 });
@@ -326,7 +328,7 @@ test("WatchHub: events are ordered, unique, reliable, atomic, resumable and book
   for (let run = 0; run < RUNS; run += 1) {
     const seed = 4_000 + run;
     try {
-      new Run(seed, new ModelStore() as unknown as Store).play();
+      new Run(seed, new ModelStore()).play();
     } catch (error) {
       throw new Error(`seed ${seed}`, { cause: error });
     }

@@ -10,6 +10,8 @@
 import { alignedBuffer } from "#base";
 import type { OpenFile } from "#io";
 
+export type PageFile = Pick<OpenFile, "writeDurable" | "writeUncached">;
+
 /** At least the sector size of common disks and the block size of common file systems. */
 const PAGE_BYTES = 4096;
 /** Size of the write buffer; a larger batch takes several writes. Unused parts use no memory. */
@@ -24,7 +26,7 @@ export function pageEnd(offset: number): number {
 }
 
 /** Resolves when durable. `pages` must be aligned, and is borrowed until then. */
-export function writePages(file: OpenFile, pages: Uint8Array, offset: number): Promise<void> {
+export function writePages(file: PageFile, pages: Uint8Array, offset: number): Promise<void> {
   return file.writeUncached?.(pages, offset) ?? file.writeDurable(pages, offset);
 }
 

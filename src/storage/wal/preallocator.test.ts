@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { OpenFile } from "#io";
 import { Preallocator } from "./preallocator.ts";
 
 /** A file that finishes writes when told to. */
@@ -8,7 +7,6 @@ class SlowFile {
   readonly writes: { lo: number; hi: number; finish: (error?: Error) => void }[] = [];
 
   readonly file = {
-    path: "/slow",
     writeDurable: (bytes: Uint8Array, offset: number): Promise<void> => {
       assert.ok(bytes.every((byte) => byte === 0));
       return new Promise((resolve, reject) => {
@@ -19,7 +17,7 @@ class SlowFile {
         });
       });
     },
-  } as unknown as OpenFile;
+  };
 }
 
 const RUN = 512 * 1024;

@@ -7,15 +7,14 @@
  * evicted for each record.
  */
 import { alignedBuffer } from "#base";
-import type { OpenFile } from "#io";
-import { writePages } from "./page-writer.ts";
+import { type PageFile, writePages } from "./page-writer.ts";
 
 const RUN_BYTES = 512 * 1024;
 /** Allocated lazily, because tools that only read a WAL also load this module. */
 let zeros: Buffer | undefined;
 
 export class Preallocator {
-  readonly #file: OpenFile;
+  readonly #file: PageFile;
   readonly #limit: number;
   readonly #aheadBytes: number;
   readonly #onFailure: (error: unknown) => void;
@@ -26,7 +25,7 @@ export class Preallocator {
   #isStopped = false;
 
   constructor(
-    file: OpenFile,
+    file: PageFile,
     options: { at: number; limit: number; aheadBytes: number },
     onFailure: (error: unknown) => void,
   ) {
