@@ -11,9 +11,10 @@ import { UrlPicker } from "./url-picker.ts";
 
 /**
  * Regression: the connection broke after the leader had accepted a put. The HTTP client resent it,
- * which overwrote another client's write in between.
+ * which overwrote another client's write in between. A connection per message avoids that, but its
+ * TLS handshakes made a follower without outbound streams too slow to serve.
  */
-test("Pipeline: does not resend a proposal when the connection breaks before the response (PE-03)", async (t) => {
+test("Pipeline: reuses a connection, and does not resend a proposal when it breaks (PE-03)", async (t) => {
   const taken: string[] = [];
   const server = createServer((request, response) => {
     const parts: Buffer[] = [];
@@ -25,6 +26,8 @@ test("Pipeline: does not resend a proposal when the connection breaks before the
       response.writeHead(204).end();
     });
   });
+  let connections = 0;
+  server.on("connection", () => (connections += 1));
   await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
   const http = openHttpClient();
   t.after(() => {
@@ -58,7 +61,7 @@ test("Pipeline: does not resend a proposal when the connection breaks before the
     onUnreachable: () => settle(),
     onRemoved: () => undefined,
   });
-  for (const put of ["a=1", "a=2", "a=3"]) {
+  for (const put of ["a=1", "a=2", "a=3", "a=4"]) {
     const settled = new Promise<void>((resolve) => {
       settle = resolve;
     });
@@ -66,6 +69,7 @@ test("Pipeline: does not resend a proposal when the connection breaks before the
     pipeline.send({ ...emptyRaftMessage(), type: MessageType.PROP, from: 1n, to: 3n, entries });
     await settled;
   }
-  assert.deepEqual(taken, ["a=1", "a=2", "a=3"]);
+  assert.deepEqual(taken, ["a=1", "a=2", "a=3", "a=4"]);
+  assert.equal(connections, 2);
   pipeline.stop();
 });

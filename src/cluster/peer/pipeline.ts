@@ -79,9 +79,8 @@ export class Pipeline {
         connectTimeoutMs: dialTimeoutMs,
         answerTimeoutMs: readTimeoutMs,
         signal: this.#stop.signal,
-        // Use a new connection. A request on a reused connection that breaks would be retried, and
-        // a proposal that had already arrived would be applied twice.
-        isAlone: true,
+        // A proposal that arrived before the connection broke would be applied twice.
+        isSentOnce: true,
       });
       const text = await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs);
       if (answer.status === 204 || answer.status === 200) {

@@ -88,6 +88,8 @@ export interface HttpClientRequest {
    * streamed body always do so.
    */
   readonly isAlone?: boolean;
+  /** Fails if a pooled connection breaks before the response, instead of sending it again. */
+  readonly isSentOnce?: boolean;
   readonly signal?: AbortSignal;
 }
 

@@ -252,7 +252,8 @@ function exchange(agent: PeerAgent, request: HttpClientRequest): Promise<HttpCli
     outgoing.on("error", (error: NodeJS.ErrnoException) => {
       clearTimeout(limit);
       const isStale = outgoing.reusedSocket && !hasAnswer && error.code !== "ETIMEDOUT";
-      const isAgain = isStale && isWhole(body) && signal?.aborted !== true;
+      const mayResend = isWhole(body) && request.isSentOnce !== true;
+      const isAgain = isStale && mayResend && signal?.aborted !== true;
       reject(isAgain ? new StaleConnection() : error);
     });
     outgoing.on("close", () => clearTimeout(limit));
