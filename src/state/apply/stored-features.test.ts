@@ -6,11 +6,8 @@ import { FEATURE_OF_KIND, FEATURE_ROWS, PEER_FEATURES } from "./stored-features.
 test("STORED_FEATURES: each kind of entry belongs to one feature", () => {
   const kinds = FEATURE_ROWS.flatMap(({ entries }) => (entries === "none" ? [] : entries.kinds));
   assert.deepEqual(kinds, [...FEATURE_OF_KIND.keys()]);
-  for (const kind of Object.keys(CODECS))
-    assert.ok(
-      kinds.some((listed) => listed === kind),
-      kind,
-    );
+  const core = ["compaction", "clusterVersionSet", "memberAttributesSet", "downgradeInfoSet"];
+  assert.deepEqual([...core, ...kinds].sort(), [...Object.keys(CODECS), "v2"].sort());
 });
 
 test("PEER_FEATURES: keeps the names that earlier releases announce and look for", () => {

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openAlarms } from "#alarm";
+import { createMachine } from "#apply";
+import { MemoryBackend } from "#fakes/memory-backend";
 import type { PeerRelease } from "#io";
+import { openLessor } from "#lease";
+import { openStore } from "#mvcc";
 import type { RaftOperation } from "#wire";
 import type { Waiter } from "../common/types.ts";
 import { encodeFeatureRecord } from "./feature-record.ts";
@@ -8,18 +13,16 @@ import { Features, type FeaturesOptions } from "./features.ts";
 
 const OLD: PeerRelease = { version: "0.1.0", features: [] };
 const NEW: PeerRelease = { version: "0.3.0", features: ["v2"] };
+const EMPTY_STORE = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
 
 /** Member 1 is the leader. Member 2 has announced the release `NEW`, and is disconnected. */
 function setUp() {
-  const machine = {
-    members: () => [1n, 2n].map((id) => ({ id, name: `m${id}` })),
-    stored: {
-      features: { text: undefined as string | undefined },
-      auth: { isUsed: false },
-      quota: { isUsed: false },
-      v2: { isActive: false },
-    },
-  };
+  const backend = new MemoryBackend();
+  const parts = { backend, lessor: openLessor(backend), alarms: openAlarms(backend) };
+  const machine = createMachine({ ...parts, store: EMPTY_STORE });
+  for (const id of [1n, 2n]) {
+    machine.putMember({ id, name: `m${id}`, peerUrls: [], clientUrls: [], isLearner: false });
+  }
   const announced = new Map([1n, 2n].map((id) => [id, { ...NEW }]));
   const proposed: (string | undefined)[] = [];
   const failures: string[] = [];
