@@ -28,7 +28,7 @@ import type { Discovery } from "./cluster/discovery.ts";
 export interface MemberEnvironment {
   readonly id: bigint;
   readonly clusterId: bigint;
-  /** Reported to peers, for example "3.7.1". */
+  /** Such as "3.7.1". Reported to peers, and used to decide the cluster version. */
   readonly serverVersion: string;
   readonly settings: MemberSettings;
   readonly disk: Disk;
@@ -77,13 +77,17 @@ export interface RecoveredMember {
 /** What the member's owner provides, and is notified of. */
 export interface MemberOwner {
   readonly name: string;
+  /** Asks peers about their cluster before this member is part of it. If unset, none is asked. */
   readonly discovery?: Discovery;
+  /** A hash of --initial-cluster-token, by which empty members recognize their cluster. */
   readonly tokenId?: string | undefined;
+  /** The minor version of the etcd whose data was converted. It is kept when the member rejoins. */
   readonly keptMinorVersion?: number | undefined;
   readonly auth: AuthSettings;
   readonly progressIntervalMs: number;
   /** Needed to keep to the limit in `settings.memory`. */
   readonly processMemory?: ProcessMemory | undefined;
+  /** Opens the store in a directory, with the storage engine that the owner chose. */
   readonly openBackend: SnapshotsOptions["openBackend"];
   readonly openStore: (backend: Backend) => Promise<LocalStore>;
   readonly openNetwork: (handler: PeerHandler) => PeerNetwork;

@@ -31,18 +31,7 @@ import {
   writeRejoin,
   DataDirectoryError,
 } from "#datadir";
-import type {
-  Clock,
-  Digests,
-  Disk,
-  Entropy,
-  Logger,
-  PeerHandler,
-  PeerMember,
-  PeerNetwork,
-  ProcessMemory,
-  Timers,
-} from "#io";
+import type { PeerMember } from "#io";
 import { MaintenancePacer } from "#scheduler";
 import { type WalOptions, walExists } from "#wal";
 import { type ConfState, emptyConfState, type MemberAttributes } from "#wire";
@@ -55,56 +44,30 @@ import { LocalStore } from "../core/store/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { assembleMember, type RaftMember } from "../raft-member.ts";
-import type { BootState, RecoveredMember } from "../core/inputs.ts";
-import type { AuthSettings, MemberSettings } from "../core/common/settings.ts";
-import type { SnapshotsOptions } from "../core/snapshot/snapshots.ts";
-import { type Discovery, rejoinNote } from "../core/cluster/discovery.ts";
+import type { BootState, MemberEnvironment, MemberOwner, RecoveredMember } from "../core/inputs.ts";
+import { rejoinNote } from "../core/cluster/discovery.ts";
 import { checkForce } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
 
-export interface OpenMemberOptions {
+export interface OpenMemberOptions
+  extends Omit<MemberEnvironment, "id" | "clusterId">,
+    Omit<MemberOwner, "openStore"> {
   readonly dataDirectory: string;
   readonly walDirectory: string | undefined;
-  readonly name: string;
   readonly clientUrls: readonly string[];
   /** Called only if there is no WAL yet. */
   readonly startMode: () => Promise<StartMode>;
   readonly clusterToken: string;
-  /** A hash of `clusterToken`, by which empty members recognize their cluster. Optional. */
-  readonly tokenId?: string | undefined;
-  /** The minor version of the etcd whose data was converted. It is kept when the member rejoins. */
-  readonly keptMinorVersion?: number | undefined;
-  /** Asks peers about their cluster before this member is part of it. If unset, none is asked. */
-  readonly discovery?: Discovery;
   /** The cluster incarnation to join. Data of any other incarnation is moved aside. */
   readonly joinIncarnation?: string | undefined;
   /** Removes all other members from the cluster, keeping everything that was committed. */
   readonly forceNewCluster: boolean;
-  /** Such as "3.7.1". Reported to peers, and used to decide the cluster version. */
-  readonly serverVersion: string;
-  readonly progressIntervalMs: number;
-  readonly settings: MemberSettings;
-  /** Needed to keep to the limit in `settings.memory`. */
-  readonly processMemory?: ProcessMemory | undefined;
-  readonly auth: AuthSettings;
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly entropy: Entropy;
-  readonly digests: Digests;
-  readonly logger: Logger;
-  /** Opens the store in a directory, with the storage engine that the caller chose. */
-  readonly openBackend: SnapshotsOptions["openBackend"];
   /** Opens a store for inspection, even on a full disk. Defaults to `openBackend`. */
   readonly openReadOnly?: (directory: string) => Promise<Backend>;
-  readonly openNetwork: (handler: PeerHandler) => PeerNetwork;
   /** A directory on another volume, where this member's boot epoch is also recorded. */
   readonly witnessDirectory: string | undefined;
   /** Start even after a disk rollback, accepting the loss of the rolled-back writes. */
   readonly acceptsRollback: boolean;
-  readonly onFatal: (error: Error) => void;
-  readonly onReplaced: () => void;
-  readonly onRemoved: () => void;
 }
 
 /** Settles when the member runs: it accepts peer messages, and Raft has started. */

@@ -1,7 +1,7 @@
 /**
  * Prefix and user quotas on a running member: changes them, limits request rates, drives the
  * initial count of a prefix, and reports requests that go over a limit. Prefix limits are enforced
- * by the state machine. For --quota-backend-bytes, see alarms/backend-quota.ts.
+ * by the state machine. For --quota-backend-bytes, see core/store/backend-quota.ts.
  */
 import type { ApplyResponse } from "#apply";
 import type { Caller } from "#auth";
