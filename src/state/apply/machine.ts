@@ -102,9 +102,9 @@ class StateMachine implements Machine {
   readonly #members: MemberTable;
   readonly #settings: ApplySettings;
   readonly #budget: WorkBudget;
-  #clusterVersion: string | undefined;
-  #downgrade: DowngradeInfo;
-  #incarnation: string | undefined;
+  clusterVersion: string | undefined;
+  downgrade: DowngradeInfo;
+  incarnation: string | undefined;
   lastTxnPath: readonly boolean[] = [];
   /** Counts the writes of the open transaction, if any prefix has a quota. */
   #tally: Tally | undefined;
@@ -124,9 +124,9 @@ class StateMachine implements Machine {
     this.authorizer = new Authorizer(this.auth, (id) => parts.store.leasedKeys(id) ?? []);
     this.#members = new MemberTable(parts.backend);
     this.bootstrap = new BootstrapRecord(parts.backend, () => this.holdsData);
-    this.#clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
-    this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
-    this.#downgrade = decodeDowngrade(parts.backend.get("cluster", DOWNGRADE)?.toString() ?? "");
+    this.clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
+    this.incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
+    this.downgrade = decodeDowngrade(parts.backend.get("cluster", DOWNGRADE)?.toString() ?? "");
   }
 
   apply(index: number, term: number, request: RaftRequest, isWaited: boolean): ApplyOutcome {
@@ -182,18 +182,6 @@ class StateMachine implements Machine {
 
   get appliedIndex(): number {
     return this.#backend.applied.index;
-  }
-
-  get clusterVersion(): string | undefined {
-    return this.#clusterVersion;
-  }
-
-  get incarnation(): string | undefined {
-    return this.#incarnation;
-  }
-
-  get downgrade(): DowngradeInfo {
-    return this.#downgrade;
   }
 
   members(): readonly MemberRecord[] {
@@ -400,10 +388,10 @@ class StateMachine implements Machine {
   #setClusterVersion(version: string, incarnation: string | undefined): ApplyOutcome {
     if (!VERSION_PATTERN.test(version)) return errors.NotCapable;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
-    this.#clusterVersion = version;
+    this.clusterVersion = version;
     // Keep the cluster's first incarnation ID. A leader that has not applied it may propose more.
-    if (this.#incarnation === undefined && INCARNATION_PATTERN.test(incarnation ?? "")) {
-      this.#incarnation = incarnation;
+    if (this.incarnation === undefined && INCARNATION_PATTERN.test(incarnation ?? "")) {
+      this.incarnation = incarnation;
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));
     }
     return { kind: "clusterVersionSet" };
@@ -411,8 +399,8 @@ class StateMachine implements Machine {
 
   #setDowngrade(enabled: boolean, version: string): ApplyOutcome {
     if (enabled && !VERSION_PATTERN.test(version)) return errors.WrongDowngradeVersionFormat;
-    this.#downgrade = enabled ? { enabled, targetVersion: version } : NO_DOWNGRADE;
-    this.#backend.put("cluster", DOWNGRADE, Buffer.from(encodeDowngrade(this.#downgrade)));
+    this.downgrade = enabled ? { enabled, targetVersion: version } : NO_DOWNGRADE;
+    this.#backend.put("cluster", DOWNGRADE, Buffer.from(encodeDowngrade(this.downgrade)));
     return { kind: "downgradeInfoSet" };
   }
 
