@@ -3,9 +3,11 @@ import { test } from "node:test";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import type { Timer, Timers } from "#io";
-import { plainHasher, ManualTime, SimulatedDisk } from "#fakes";
+import { fakeLogger, ManualTime, plainHasher, SimulatedDisk } from "#fakes";
+import { MEMBER_SETTINGS } from "../../../../test/fixtures/member-settings.ts";
+import { unreached } from "../../../../test/fixtures/local-store.ts";
 import { LogLost } from "./abandon-log.ts";
-import { openMember, type OpenMemberOptions } from "./open-member.ts";
+import { openMember } from "./open-member.ts";
 
 /** Real timers, and the set of periodic ones that have not been cancelled. */
 function countedTimers() {
@@ -38,7 +40,6 @@ test("openMember: a failure after the store was opened leaves none of its timers
   const { timers, periodic } = countedTimers();
   const backend = new MemoryBackend();
   backend.setApplied({ index: 5, term: 1 });
-  const nothing = (): void => undefined;
   const opened = openMember({
     auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
     dataDirectory: "/data",
@@ -48,10 +49,15 @@ test("openMember: a failure after the store was opened leaves none of its timers
     timers,
     entropy: { bytes: (count: number) => Buffer.alloc(count, 1) },
     digests: systemDigests,
-    logger: { info: nothing, warn: nothing, error: nothing },
+    logger: fakeLogger(),
     openBackend: () => Promise.resolve(backend),
-    settings: { commitInterval: { intervalMs: 0, operations: 0 }, quotaBytes: 0 },
-  } as unknown as OpenMemberOptions);
+    settings: MEMBER_SETTINGS,
+    ...{ name: "m1", clientUrls: [], clusterToken: "", serverVersion: "3.7.1" },
+    ...{ forceNewCluster: false, acceptsRollback: false, witnessDirectory: undefined },
+    progressIntervalMs: 600_000,
+    ...{ startMode: unreached, openNetwork: unreached },
+    ...{ onFatal: unreached, onReplaced: unreached, onRemoved: unreached },
+  });
   await assert.rejects(opened, LogLost);
   const left = periodic.size;
   for (const timer of periodic) timer.cancel();

@@ -4,11 +4,10 @@ import { DamagedTable } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { EventLog } from "#integrity";
 import { openDataDirectory, writePeers } from "#datadir";
-import type { Logger } from "#io";
-import { ManualTime, SimulatedDisk } from "#fakes";
+import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { createWal, type Wal } from "#wal";
 import { emptyConfState, EntryType } from "#wire";
-import type { LocalStore } from "../core/store/local-store.ts";
+import { openLocalStore } from "../../../../test/fixtures/local-store.ts";
 import { openStore } from "./open-store.ts";
 
 const VOTERS = { ...emptyConfState(), voters: [1n, 2n, 3n] };
@@ -27,8 +26,7 @@ async function setUp(write: (wal: Wal) => Promise<void>) {
   }
   await write(wal);
   await wal.close();
-  const nothing = (): void => undefined;
-  const logger = { info: nothing, warn: nothing, error: nothing } as unknown as Logger;
+  const logger = fakeLogger();
   const eventLog = await EventLog.open({ disk, path: paths.eventLog, clock, logger });
   let opened = 0;
   const open = (forceNewCluster = false) =>
@@ -41,7 +39,7 @@ async function setUp(write: (wal: Wal) => Promise<void>) {
         opened += 1;
         return opened === 1 ? Promise.reject(DAMAGE) : Promise.resolve(new MemoryBackend());
       },
-      openStore: (backend) => Promise.resolve({ backend } as unknown as LocalStore),
+      openStore: openLocalStore,
     });
   return { open, eventLog, disk, paths };
 }

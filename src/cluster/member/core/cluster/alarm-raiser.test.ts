@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AlarmSet } from "#alarm";
+import { fakeLogger } from "#fakes";
 import type { ApplyResponse } from "#apply";
 import { errors } from "#errors";
-import type { Logger } from "#io";
 import { AlarmAction, type AlarmMember, AlarmType, type RaftOperation } from "#wire";
 import { AlarmRaiser } from "./alarm-raiser.ts";
 import type { Waiter } from "../common/types.ts";
@@ -13,13 +12,13 @@ function setUp() {
   const lines: string[] = [];
   const alarms = { isCapped: false, rows: [] as AlarmMember[] };
   const note = (message: string) => void lines.push(message);
-  const logger = { warn: note, error: note } as unknown as Logger;
+  const logger = fakeLogger({ warn: note, error: note });
   const alarmSet = {
     get isCapped() {
       return alarms.isCapped;
     },
     list: () => alarms.rows,
-  } as unknown as AlarmSet;
+  };
   const raiser = new AlarmRaiser({
     id: 1n,
     state: { current: { alarmSet } },

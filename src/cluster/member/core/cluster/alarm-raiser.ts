@@ -1,12 +1,12 @@
 /** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
+import type { AlarmSet } from "#alarm";
 import type { LogFields, Logger } from "#io";
 import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
-import type { CurrentState } from "../store/state-ref.ts";
 
 export interface AlarmRaiserOptions {
   readonly id: bigint;
-  readonly state: CurrentState<"alarmSet">;
+  readonly state: { readonly current: { readonly alarmSet: Pick<AlarmSet, "isCapped" | "list"> } };
   readonly proposer: Pick<Proposer, "propose">;
   readonly logger: Logger;
 }

@@ -7,7 +7,6 @@ import { type EtcdError, errors } from "#errors";
 import { systemDigests } from "#host";
 import { openLessor } from "#lease";
 import { openStore } from "#mvcc";
-import type { PeerNetwork } from "#io";
 import { ManualTime } from "#fakes";
 import {
   type ConfChange,
@@ -21,8 +20,6 @@ import {
   marshal,
 } from "#wire";
 import { ClusterChanges } from "./cluster-changes.ts";
-import type { Driver } from "../replication/driver.ts";
-import type { Leadership } from "./leadership.ts";
 import { CHANGES_WAITING_MAX } from "../common/limits.ts";
 import type { MembershipChange } from "../common/types.ts";
 
@@ -75,14 +72,14 @@ async function setUp(options: { isStrict?: boolean } = {}) {
     },
     proposeConfChange: (change: ConfChange) => void proposed.push(change),
     dropConfChange: (change: ConfChange) => void proposed.splice(proposed.indexOf(change), 1),
-  } as unknown as Driver;
+  };
   let requests = 0n;
   const changes = new ClusterChanges({
     id: 1n,
     state: { current: { machine } },
     driver,
-    network: { connectedSinceMs: () => world.connectedSinceMs } as unknown as PeerNetwork,
-    leadership: { timeoutError: () => errors.Timeout } as unknown as Leadership,
+    network: { connectedSinceMs: () => world.connectedSinceMs },
+    leadership: { timeoutError: () => errors.Timeout },
     clock: time,
     digests: systemDigests,
     isStrict: options.isStrict ?? true,

@@ -42,12 +42,15 @@ import {
 import type { ClusterMember, MembershipChange, Waiter } from "../common/types.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 
+export type MatchIndexes = { readonly progress: ReadonlyMap<bigint, { readonly match: number }> };
+
 export interface ClusterChangesOptions {
   readonly id: bigint;
   readonly state: CurrentState<"machine">;
-  readonly driver: Driver;
-  readonly network: PeerNetwork;
-  readonly leadership: Leadership;
+  readonly driver: MatchIndexes &
+    Pick<Driver, "applyConfChange" | "dropConfChange" | "proposeConfChange" | "hasSnapshot">;
+  readonly network: Pick<PeerNetwork, "connectedSinceMs">;
+  readonly leadership: Pick<Leadership, "timeoutError">;
   readonly clock: Clock;
   readonly digests: Digests;
   readonly isStrict: boolean;

@@ -17,10 +17,10 @@ import type {
 } from "#io";
 import type { ConfState } from "#wire";
 import type { ChangeObserver, MembershipEffect } from "../common/change-observer.ts";
-import { ClusterChanges } from "./cluster-changes.ts";
+import { ClusterChanges, type ClusterChangesOptions } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";
-import { Elections } from "./elections.ts";
+import { Elections, type ElectionsOptions } from "./elections.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -37,7 +37,9 @@ export interface ClusterServiceOptions {
   /** This member's version, such as "3.7.1". */
   readonly serverVersion: string;
   readonly state: CurrentState<"alarmSet" | "checkpointer" | "machine">;
-  readonly driver: Driver;
+  readonly driver: Pick<Driver, "isChangeWaiting" | "isLeader" | "term" | "transferLeader"> &
+    Pick<Driver, "progress" | "progressOf"> &
+    (ClusterChangesOptions & ElectionsOptions)["driver"];
   readonly network: PeerNetwork;
   readonly forwarder: LeaderForwarder;
   /** The configuration at the applied index. */

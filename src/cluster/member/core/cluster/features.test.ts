@@ -1,25 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openAlarms } from "#alarm";
-import { createMachine } from "#apply";
-import { MemoryBackend } from "#fakes/memory-backend";
+import { fakeLogger } from "#fakes";
 import type { PeerRelease } from "#io";
-import { openLessor } from "#lease";
-import { openStore } from "#mvcc";
-import type { RaftOperation } from "#wire";
-import type { Waiter } from "../common/types.ts";
+import { openLocalStore } from "../../../../../test/fixtures/local-store.ts";
 import { encodeFeatureRecord } from "./feature-record.ts";
-import { Features, type FeaturesOptions } from "./features.ts";
+import { Features } from "./features.ts";
 
 const OLD: PeerRelease = { version: "0.1.0", features: [] };
 const NEW: PeerRelease = { version: "0.3.0", features: ["v2"] };
-const EMPTY_STORE = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
 
 /** Member 1 is the leader. Member 2 has announced the release `NEW`, and is disconnected. */
-function setUp() {
-  const backend = new MemoryBackend();
-  const parts = { backend, lessor: openLessor(backend), alarms: openAlarms(backend) };
-  const machine = createMachine({ ...parts, store: EMPTY_STORE });
+async function setUp() {
+  const { machine } = await openLocalStore();
   for (const id of [1n, 2n]) {
     machine.putMember({ id, name: `m${id}`, peerUrls: [], clientUrls: [], isLearner: false });
   }
@@ -32,16 +24,16 @@ function setUp() {
     driver: { isLeader: true },
     network: { releaseOf: (id: bigint) => announced.get(id), connectedSinceMs: () => undefined },
     proposer: {
-      propose: (operation: RaftOperation, waiter: Waiter<undefined>) => {
+      propose: (operation, waiter) => {
         if (operation.kind === "memberAttributesSet") proposed.push(operation.features);
-        waiter.done(undefined);
+        waiter.done({ kind: "memberAttributesSet" });
       },
     },
-    logger: { info: () => undefined, warn: () => undefined },
+    logger: fakeLogger(),
     onUnsupported: (error: Error) => failures.push(error.message),
-  } as unknown as FeaturesOptions);
+  });
   const store = (text: string): void => {
-    machine.stored.features.text = text;
+    Object.defineProperty(machine.stored.features, "text", { value: text, configurable: true });
     features.reloadRecord();
   };
   let nowMs = 0;
@@ -60,8 +52,8 @@ function recordOf(releases: readonly PeerRelease[], inUse: readonly string[] = [
   );
 }
 
-test("Features.reloadRecord: a member's newly recorded release overrides the one that it announced, until it announces again", () => {
-  const { features, announced, store } = setUp();
+test("Features.reloadRecord: a member's newly recorded release overrides the one that it announced, until it announces again", async () => {
+  const { features, announced, store } = await setUp();
   store(recordOf([NEW, OLD]));
   assert.deepEqual(features.releaseOf(2n), OLD);
   assert.deepEqual(features.obstacles("v2"), [{ id: 2n, name: "m2", release: OLD }]);
@@ -71,8 +63,8 @@ test("Features.reloadRecord: a member's newly recorded release overrides the one
   assert.deepEqual(features.obstacles("v2"), [], "only other parts of the record have changed");
 });
 
-test("Features: a member's zone is recorded when it changes, and known while the member is down", () => {
-  const { features, announced, store, tick } = setUp();
+test("Features: a member's zone is recorded when it changes, and known while the member is down", async () => {
+  const { features, announced, store, tick } = await setUp();
   store(recordOf([NEW, NEW]));
   announced.set(2n, { ...NEW, zone: "east" });
   const [record = ""] = tick();
@@ -82,16 +74,16 @@ test("Features: a member's zone is recorded when it changes, and known while the
   assert.deepEqual(tick(), []);
 });
 
-test("Features.reloadRecord: stops the member if the cluster uses a feature that it does not know", () => {
-  const { failures, store } = setUp();
+test("Features.reloadRecord: stops the member if the cluster uses a feature that it does not know", async () => {
+  const { failures, store } = await setUp();
   store(recordOf([NEW, NEW], ["v2"]));
   assert.equal(failures.length, 0);
   store(recordOf([NEW, NEW], ["v2", "later"]));
   assert.match(failures.join(), /lacks \(later\)/);
 });
 
-test("Features.tick: the leader proposes a feature record only if the stored one differs", () => {
-  const { machine, announced, store, tick } = setUp();
+test("Features.tick: the leader proposes a feature record only if the stored one differs", async () => {
+  const { machine, announced, store, tick } = await setUp();
   const current = recordOf([NEW, NEW]);
   assert.deepEqual(tick(), [current]);
   const others = ["{", recordOf([NEW]), recordOf([NEW, NEW, NEW]), recordOf([NEW, NEW], ["v2"])];
@@ -102,6 +94,6 @@ test("Features.tick: the leader proposes a feature record only if the stored one
     assert.deepEqual(tick(), []);
   }
   announced.set(2n, { ...NEW, features: ["auth"] });
-  machine.stored.v2.isActive = true;
+  Object.defineProperty(machine.stored.v2, "isActive", { value: true });
   assert.deepEqual(tick(), [recordOf([NEW, { ...NEW, features: ["auth"] }], ["v2"])]);
 });

@@ -12,7 +12,7 @@ import { formatId } from "#datadir";
 import { lacksOptionalAlarms, type Logger, type PeerNetwork, type PeerRelease } from "#io";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
-import type { StateRef } from "../store/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { FeatureObstacle, MemberFeatures } from "../common/types.ts";
 import {
   decideRelease,
@@ -31,7 +31,7 @@ const EMPTY: FeatureRecord = { members: {}, inUse: [] };
 
 export interface FeaturesOptions {
   readonly id: bigint;
-  readonly state: Pick<StateRef, "current">;
+  readonly state: CurrentState<"machine">;
   readonly driver: { readonly isLeader: boolean };
   readonly network: Pick<PeerNetwork, "releaseOf" | "connectedSinceMs">;
   readonly proposer: Pick<Proposer, "propose">;

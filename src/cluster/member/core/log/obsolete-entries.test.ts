@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "#io";
+import { fakeLogger } from "#fakes";
 import { OBSOLETE_GRACE_MS, ObsoleteEntries } from "./obsolete-entries.ts";
 
 function setUp() {
@@ -21,7 +21,7 @@ function setUp() {
     releaser,
     features,
     durable: () => (world.durable === undefined ? undefined : { index: world.durable, term: 1 }),
-    logger: { warn: () => void (world.warnings += 1) } as unknown as Logger,
+    logger: fakeLogger({ warn: () => void (world.warnings += 1) }),
   });
   const firsts = () => wal.segments.map(({ firstIndex }) => firstIndex);
   const after = (nowMs: number) => {

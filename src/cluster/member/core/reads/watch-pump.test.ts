@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { CheckpointingStore } from "#mvcc";
 import { ManualTime, ModelStore, WatchRecorder } from "#fakes";
 import { Scheduler } from "#scheduler";
 import { WatchPump } from "./watch-pump.ts";
@@ -13,7 +12,7 @@ test("WatchPump: progress notifications are jittered by up to a tenth of the int
   const store = new ModelStore();
   const time = new ManualTime();
   const pump = new WatchPump({
-    state: { current: { store: store as unknown as CheckpointingStore } },
+    state: { current: { store } },
     isPaused: () => false,
     progressIntervalMs: INTERVAL_MS,
     fragmentBytesMax: 1_000_000,

@@ -10,10 +10,9 @@ import {
   type WatchStream,
 } from "#watch";
 import { WATCH_STEP_WORK, WATCH_STEPS_MAX } from "../common/limits.ts";
-import type { CurrentState } from "../store/state-ref.ts";
 
 export interface WatchPumpOptions {
-  readonly state: CurrentState<"store">;
+  readonly state: { readonly current: { readonly store: WatchedStore } };
   /** The member is quarantined: no event is delivered. */
   readonly isPaused: () => boolean;
   readonly progressIntervalMs: number;

@@ -13,7 +13,8 @@ import {
   MessageType,
 } from "#wire";
 import { TermRuns } from "#wal";
-import { Driver, type DriverHost, type DriverOptions } from "./driver.ts";
+import { unreached } from "../../../../../test/fixtures/local-store.ts";
+import { Driver } from "./driver.ts";
 import { LOG_WAITING_BYTES_MAX } from "../common/limits.ts";
 import { RaftStorage } from "../log/raft-storage.ts";
 
@@ -61,14 +62,15 @@ function setUp(isStateVoid = false) {
     network: { send: () => undefined, flush: () => undefined },
     timers: {
       after: (delayMs: number, run: () => void) => time.after(delayMs, run),
+      every: unreached,
       soon: (run: () => void) => void time.after(TURN_MS, run),
     },
     entropy: { bytes: (count: number) => Buffer.alloc(count, 3) },
-    clock: { monotonicMs: () => 0 },
+    clock: new ManualTime(),
     scheduler: new Scheduler(time, time),
     electionTicks: 10,
     preVote: true,
-  } as unknown as DriverOptions);
+  });
   driver.attach({
     applier: {
       applyRequest: () => ({ kind: "leaseCheckpoint" }),
@@ -85,6 +87,8 @@ function setUp(isStateVoid = false) {
     filter: filter,
     events: {
       leadershipChanged: () => undefined,
+      ...{ evidence: unreached, followerAnswered: unreached, sendSnapshot: unreached },
+      damaged: unreached,
       installSnapshot: async ({ metadata }: { metadata: { index: number; term: number } }) => {
         await driver.allApplied(() => isStateVoid);
         storage.installSnapshot(metadata);
@@ -92,7 +96,7 @@ function setUp(isStateVoid = false) {
       },
       broken: (error: Error) => assert.fail(error),
     },
-  } as unknown as DriverHost);
+  });
   const receive = (message: Partial<Message>): void => {
     driver.receive({ ...emptyRaftMessage(), from: 2n, to: 1n, term: 1, ...message });
   };

@@ -93,7 +93,7 @@ export interface DriverOptions {
   readonly log: DurableLog;
   readonly storage: RaftStorage;
   readonly hardState: HardState;
-  readonly network: PeerNetwork;
+  readonly network: Pick<PeerNetwork, "flush" | "roundTripMs" | "send">;
   readonly timers: Timers;
   readonly entropy: Entropy;
   readonly clock: Clock;

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test } from "node:test";
+import { MaintenancePacer } from "#scheduler";
 import type { StoreFile } from "#backend";
 import { MemoryBackend } from "#fakes/memory-backend";
-import { openDataDirectory, openBboltSnapshot } from "#datadir";
+import { openBboltSnapshot, openDataDirectory, pathsOf } from "#datadir";
 import { systemClock as clock, systemTimers as timers } from "#host";
-import type { SnapshotArrival, SnapshotSource } from "#io";
-import { SimulatedDisk } from "#fakes";
+import type { SnapshotSource } from "#io";
+import { fakeLogger, SimulatedDisk } from "#fakes";
 import { emptyConfState, emptyRaftMessage, type Message, MessageType } from "#wire";
+import type { LocalStore } from "../store/local-store.ts";
+import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
 import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
 
 const APPLIED = { index: 5, term: 2 };
@@ -23,25 +27,43 @@ class FileBackend extends MemoryBackend {
   }
 }
 
-/** Fakes only the parts of a member that sending needs. */
-function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true) {
+const GATE = { isQuarantined: false, wantsStore: false, attested: unreached, reaches: unreached };
+
+/** A member whose parts must not be called, except those that a test replaces. */
+const IDLE: Omit<SnapshotsOptions, "state"> = {
+  id: 1n,
+  driver: {
+    ...{ committed: 0, term: 2, isInstalling: () => false },
+    ...{ allApplied: unreached, receive: unreached, snapshotSent: unreached },
+  },
+  network: { isHoldfast: () => true, sendSnapshot: unreached },
+  changes: { confState: emptyConfState(), confStateAt: () => emptyConfState() },
+  logHold: { hold: () => {}, unhold: () => {} },
+  pacer: new MaintenancePacer(clock, timers),
+  integrity: () => GATE,
+  inbox: { offset: unreached, receive: unreached, remove: () => Promise.resolve() },
+  disk: new SimulatedDisk(),
+  paths: pathsOf("/data"),
+  wal: { installSnapshot: () => Promise.resolve() },
+  storage: { installSnapshot: () => undefined, isFull: false },
+  openBackend: () => Promise.resolve(new MemoryBackend()),
+  openStore: unreached,
+  onDamage: unreached,
+  clock,
+  timers,
+  logger: fakeLogger(),
+};
+
+async function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true) {
   const told = Promise.withResolvers<boolean>();
   const waiters: ((source: SnapshotSource) => void)[] = [];
   const messages: Message[] = [];
-  const member = {
-    state: {
-      current: {
-        backend,
-        checkpointer: { refresh: () => Promise.resolve() },
-        chain: { at: () => undefined },
-      },
-    },
-    integrity: () => ({
-      attested: async () => assert.ok(isAttested, "the others have another state"),
-    }),
-    logHold: { hold: () => {}, unhold: () => {} },
-    changes: { confStateAt: () => emptyConfState() },
-    driver: { snapshotSent: (_to: bigint, isFailure: boolean) => told.resolve(isFailure) },
+  const attested = async () => assert.ok(isAttested, "the others have another state");
+  const snapshots = new Snapshots({
+    ...IDLE,
+    state: { current: await openLocalStore(backend), replace: unreached },
+    integrity: () => ({ ...GATE, attested }),
+    driver: { ...IDLE.driver, snapshotSent: (_to, isFailure) => told.resolve(isFailure) },
     network: {
       isHoldfast: () => takesStores,
       takesStores: () => takesStores,
@@ -50,17 +72,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
         waiters.shift()?.(source);
       },
     },
-  };
-  const logger = { error: () => undefined };
-  const options = {
-    ...member,
-    clock,
-    timers,
-    logger,
-    disk: new SimulatedDisk(),
-    paths: { store: "/none" },
-  } as unknown as SnapshotsOptions;
-  const snapshots = new Snapshots(options);
+  });
   const next = async (): Promise<string> => {
     const sent = new Promise<SnapshotSource>((resolve) => waiters.push(resolve));
     snapshots.send({ ...emptyRaftMessage(), to: 7n });
@@ -78,13 +90,13 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
 }
 
 test("Snapshots: a state that the peers contradict is not sent", async () => {
-  const { snapshots, isFailure } = sending(new FileBackend(), true, false);
+  const { snapshots, isFailure } = await sending(new FileBackend(), true, false);
   snapshots.send({ ...emptyRaftMessage(), to: 7n });
   assert.equal(await isFailure, true);
 });
 
 test("Snapshots: sends Holdfast's own store format if the peer accepts it, and bbolt format on the attempt after a failure (PE-04)", async () => {
-  const { snapshots, next } = sending(new FileBackend(), true);
+  const { snapshots, next } = await sending(new FileBackend(), true);
   const formats: string[] = [];
   for (const isFailure of [false, true, true, true, false]) {
     formats.push(await next());
@@ -98,7 +110,7 @@ test("Snapshots: sends Holdfast's own store format if the peer accepts it, and b
  * heartbeat. Each was opened and had its key index rewritten, only for the network to refuse it.
  */
 test("Snapshots: opens no second snapshot for a member while one is in flight (RA-05)", async () => {
-  const { next, second } = sending(new FileBackend(), true);
+  const { next, second } = await sending(new FileBackend(), true);
   await next();
   assert.equal(await second(), "refused");
 });
@@ -106,7 +118,7 @@ test("Snapshots: opens no second snapshot for a member while one is in flight (R
 test("Snapshots: the message of a bbolt snapshot carries the membership as an etcd v2 store", async () => {
   const backend = new MemoryBackend();
   backend.put("members", Buffer.from("a"), Buffer.from('{"id":10,"peerURLs":["http://a:1"]}'));
-  const { next, messages } = sending(backend, false);
+  const { next, messages } = await sending(backend, false);
   await next();
   assert.match(
     String(messages[0]?.snapshot?.data),
@@ -116,15 +128,15 @@ test("Snapshots: the message of a bbolt snapshot carries the membership as an et
 
 test("Snapshots: sending fails if the membership changes while the snapshot is created", async () => {
   const backend = new MemoryBackend();
-  const { snapshots, isFailure } = sending(backend, false);
+  const { snapshots, isFailure } = await sending(backend, false);
   snapshots.send({ ...emptyRaftMessage(), to: 7n });
   backend.put("members_removed", Buffer.from("b"), Buffer.from("removed"));
   assert.equal(await isFailure, true);
 });
 
 test("Snapshots: sends bbolt format if the peer does not accept Holdfast's store format, or the store is in memory (PE-04)", async () => {
-  assert.equal(await sending(new FileBackend(), false).next(), "bbolt");
-  assert.equal(await sending(new MemoryBackend(), true).next(), "bbolt");
+  assert.equal(await (await sending(new FileBackend(), false)).next(), "bbolt");
+  assert.equal(await (await sending(new MemoryBackend(), true)).next(), "bbolt");
 });
 
 /**
@@ -137,41 +149,30 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
   await disk.makeDirectory(paths.incoming);
   const steps: string[] = [];
   const opened = Promise.withResolvers<void>();
-  const storeOf = (name: string) => ({
-    store: {},
-    retire: () => Promise.resolve(),
-    drop: () => Promise.resolve(),
-    machine: { confState: () => emptyConfState() },
-    defragment: async () => void steps.push(`defragmented ${name}`),
-  });
-  const state = {
-    current: storeOf("old"),
-    replace: (local: ReturnType<typeof storeOf>) => {
+  const storeOf = async (name: string) =>
+    Object.assign(await openLocalStore(), {
+      defragment: async () => void steps.push(`defragmented ${name}`),
+    });
+  const state: { current: LocalStore; replace: (local: LocalStore) => void } = {
+    current: await storeOf("old"),
+    replace: (local) => {
       steps.push("replaced");
       state.current = local;
     },
   };
-  const member = {
-    state,
-    driver: { allApplied: () => Promise.resolve() },
-    integrity: () => ({ isQuarantined: false }),
-  };
   const opening = Promise.withResolvers<void>();
   const snapshots = new Snapshots({
-    ...member,
+    ...IDLE,
+    state,
+    driver: { ...IDLE.driver, allApplied: () => Promise.resolve() },
     disk,
     paths,
-    timers,
-    logger: { info: () => undefined },
-    wal: { installSnapshot: () => Promise.resolve() },
-    storage: { installSnapshot: () => undefined },
-    openBackend: () => Promise.resolve(undefined),
     openStore: async () => {
       opening.resolve();
       await opened.promise;
       return storeOf("new");
     },
-  } as unknown as SnapshotsOptions);
+  });
   const metadata = { ...APPLIED, confState: emptyConfState() };
   const installed = snapshots.install({ data: Buffer.alloc(0), metadata });
   await opening.promise;
@@ -196,39 +197,38 @@ async function healing(context = Buffer.from("resync")) {
   const reached = Promise.withResolvers<void>();
   const opening = Promise.withResolvers<void>();
   const opened = Promise.withResolvers<void>();
-  const member = {
+  const retire = async () => void steps.push("retired");
+  const snapshots = new Snapshots({
+    ...IDLE,
     state: {
-      current: {
-        store: {},
-        backend: new MemoryBackend(),
-        retire: async () => void steps.push("retired"),
-        drop() {},
-      },
+      current: Object.assign(await openLocalStore(), { retire }),
       replace: () => void steps.push("replaced"),
     },
-    driver: { term: 2, isInstalling: () => false, receive: () => void steps.push("offered") },
-    integrity: () => ({ wantsStore: true, reaches: () => reached.promise }),
-    changes: { confState: emptyConfState() },
-  };
-  const snapshots = new Snapshots({
-    ...member,
+    driver: {
+      ...IDLE.driver,
+      receive: () => {
+        steps.push("offered");
+        return "taken";
+      },
+    },
+    integrity: () => ({ ...GATE, wantsStore: true, reaches: () => reached.promise }),
     disk,
     paths,
-    timers,
-    clock: { monotonicMs: () => 0 },
-    logger: { info: () => undefined, warn: () => undefined },
-    storage: { isFull: false },
-    network: { isHoldfast: () => true },
-    inbox: { receive: async () => "/data/snapshot", remove: () => Promise.resolve() },
-    openBackend: () => Promise.resolve(new MemoryBackend()),
-    openStore: async () => {
+    inbox: { ...IDLE.inbox, receive: async () => "/data/snapshot" },
+    openStore: async (backend) => {
       opening.resolve();
       await opened.promise;
+      return openLocalStore(backend);
     },
-  } as unknown as SnapshotsOptions);
+  });
   const snapshot = { data: Buffer.alloc(0), metadata: { ...APPLIED, confState: emptyConfState() } };
   const message = { ...emptyRaftMessage(), type: MessageType.SNAP, term: 2, context, snapshot };
-  const received = snapshots.receive({ message } as unknown as SnapshotArrival);
+  const received = snapshots.receive({
+    message,
+    offset: 0,
+    chunks: Readable.from([]),
+    checksum: unreached,
+  });
   return { snapshots, received, steps, reached, opening, opened, disk, paths };
 }
 

@@ -86,11 +86,11 @@ export interface SnapshotsOptions extends DamageReporter {
   readonly logHold: Pick<LogReleaser, "hold" | "unhold">;
   readonly pacer: MaintenancePacer;
   readonly integrity: () => IntegrityGate;
-  readonly inbox: SnapshotInbox;
+  readonly inbox: Pick<SnapshotInbox, "offset" | "receive" | "remove">;
   readonly disk: Disk;
   readonly paths: DataDirectory;
-  readonly wal: Wal;
-  readonly storage: RaftStorage;
+  readonly wal: Pick<Wal, "installSnapshot">;
+  readonly storage: Pick<RaftStorage, "installSnapshot" | "isFull">;
   /** `isChecked` skips verifying the pages, for a store that was just open under another path. */
   readonly openBackend: (
     directory: string,

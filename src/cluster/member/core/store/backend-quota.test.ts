@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Backend } from "#backend";
 import { QUOTA_BYTES_DEFAULT } from "#base";
 import { BackendQuota } from "./backend-quota.ts";
 
-function backendWith(sizes: { inUse: number; overlayBytes: number }): Backend {
+function backendWith(sizes: { inUse: number; overlayBytes: number }) {
   return {
     sizeBytes: () => ({ total: 1e12, inUse: sizes.inUse }),
     get overlayBytes() {
       return sizes.overlayBytes;
     },
-  } as unknown as Backend;
+  };
 }
 
 test("BackendQuota: 0 means the default, and a negative value means no limit (QU-01)", () => {
@@ -45,7 +44,7 @@ test("BackendQuota: sees space freed by compaction without a defragmentation (QU
 
 test("BackendQuota: the store's fixed overhead does not count, so usage can fall below a small quota again (QU-05)", () => {
   const sizes = { total: 106_496, inUse: 147_456, fixed: 81_920 };
-  const backend = { sizeBytes: () => sizes, overlayBytes: 0 } as unknown as Backend;
+  const backend = { sizeBytes: () => sizes, overlayBytes: 0 };
   const quota = new BackendQuota(backend, 53_248);
   assert.equal(quota.admits(300, 0), false);
   sizes.inUse = 90_112;

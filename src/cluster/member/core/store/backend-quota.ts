@@ -9,8 +9,10 @@ import { QUOTA_BYTES_DEFAULT } from "#base";
 /** While requests fit within the quota, the store's size is read at most this often. */
 const REFRESH_MS = 100;
 
+type Sized = Pick<Backend, "overlayBytes" | "sizeBytes">;
+
 export class BackendQuota {
-  readonly #backend: Backend;
+  readonly #backend: Sized;
   /** 0 = no limit. */
   readonly limitBytes: number;
   readonly #keptKeyBytes: () => number;
@@ -21,7 +23,7 @@ export class BackendQuota {
    * `quotaBytes`: 0 = the default, negative = no limit (QU-01). `keptKeyBytes`: the deleted keys
    * that no compaction can remove yet, which do not count (KeptTombstones).
    */
-  constructor(backend: Backend, quotaBytes: number, keptKeyBytes: () => number = () => 0) {
+  constructor(backend: Sized, quotaBytes: number, keptKeyBytes: () => number = () => 0) {
     this.#keptKeyBytes = keptKeyBytes;
     this.#backend = backend;
     this.limitBytes = quotaBytes === 0 ? QUOTA_BYTES_DEFAULT : Math.max(0, quotaBytes);

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Store } from "#mvcc";
 import { MaintenancePacer } from "#scheduler";
 import { ManualTime } from "../../../../../test/fakes/manual-time.ts";
 import { CompactionWorker } from "./compaction-worker.ts";
@@ -17,7 +16,7 @@ function setUp(steps: number, restMs = 10) {
     isWaiting: false,
     get stats() {
       return {
-        indexSteps: 0,
+        ...{ putBytes: 0, pinnedReads: 0, indexBytes: 0, indexSteps: 0 },
         droppedRecords: 0,
         waitSteps: this.isWaiting ? seen.asked.length : 0,
       };
@@ -32,7 +31,7 @@ function setUp(steps: number, restMs = 10) {
   const backend = { pendingOperations: 0, sizeBytes: () => ({ total: 640 * 1024 ** 2, inUse: 0 }) };
   const commits: (() => void)[] = [];
   const compactionWorker = new CompactionWorker({
-    store: store as unknown as Store,
+    store,
     backend,
     flush: () => new Promise((resolve) => commits.push(resolve)),
     clock: time,

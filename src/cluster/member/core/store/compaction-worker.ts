@@ -21,7 +21,7 @@ const STEP_BYTES = 256 * 1024;
 const WAIT_MS = 10;
 
 export interface CompactionWorkerOptions {
-  readonly store: Store;
+  readonly store: Pick<Store, "compactStep" | "isCompacting" | "prefetchCompactStep" | "stats">;
   readonly backend: Pick<Backend, "pendingOperations" | "sizeBytes">;
   /** Commits the backend. Never rejects. */
   readonly flush: () => Promise<void>;

@@ -1,26 +1,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MemoryBackend } from "#fakes/memory-backend";
+import { fakeLogger } from "#fakes";
 import { type Backend, PARTLY_COMPRESSED_KEY } from "#backend";
-import type { Logger } from "#io";
 import { compressImported } from "./compress-imported.ts";
 
 const IMPORTED_AT = { index: 3, term: 1 };
 
 /** Returns what happens to a store that was just imported, changed by `given`. */
-async function outcomeOf(given: object, isPartlyCompressed = true): Promise<string[]> {
+async function outcomeOf(given: Partial<Backend>, isPartlyCompressed = true): Promise<string[]> {
   const calls: string[] = [];
-  const backend = {
+  const backend = Object.assign(new MemoryBackend(), {
     compression: "active",
     applied: IMPORTED_AT,
     get: (_table: string, key: Buffer) => {
       if (!key.equals(PARTLY_COMPRESSED_KEY)) return Buffer.from(JSON.stringify(IMPORTED_AT));
       return isPartlyCompressed ? Buffer.of(1) : undefined;
     },
-    sizeBytes: () => ({ inUse: 1 }),
+    sizeBytes: () => ({ total: 1, inUse: 1 }),
     defragment: () => Promise.resolve(void calls.push("defragment")),
     ...given,
-  } as unknown as Backend;
-  const logger = { info() {}, warn: () => void calls.push("warn") } as unknown as Logger;
+  });
+  const logger = fakeLogger({ warn: () => void calls.push("warn") });
   await compressImported(backend, logger);
   return calls;
 }

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { CheckpointingStore } from "#mvcc";
-import type { Logger } from "#io";
-import { ManualTime } from "#fakes";
+import { fakeLogger, ManualTime } from "#fakes";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
 import { CHECKPOINT_CHECK_MS } from "../common/limits.ts";
 
@@ -20,8 +19,8 @@ function setUp() {
       return state.isDue || (isLast && state.isWorthIt);
     },
     checkpoint: (rest?: () => Promise<void>) => write(rest),
-  } as unknown as CheckpointingStore;
-  const logger = { warn: (message: string) => state.warnings.push(message) } as unknown as Logger;
+  };
+  const logger = fakeLogger({ warn: (message: string) => state.warnings.push(message) });
   const checkpointer = new IndexCheckpointer({ store, clock: time, timers: time, logger });
   const setWrite = (next: typeof write) => {
     write = next;

@@ -8,7 +8,7 @@ import { type Clock, type Logger, sleep, type Timer, type Timers, yieldToLoop } 
 import { CHECKPOINT_CHECK_MS } from "../common/limits.ts";
 
 export interface IndexCheckpointerOptions {
-  readonly store: CheckpointingStore;
+  readonly store: Pick<CheckpointingStore, "checkpoint" | "isCheckpointDue">;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;

@@ -3,8 +3,7 @@ import { test } from "node:test";
 import { MaintenancePacer } from "#scheduler";
 import { setImmediate } from "node:timers/promises";
 import { MemoryBackend } from "#fakes/memory-backend";
-import type { Logger } from "#io";
-import { ManualTime, SimulatedDisk } from "#fakes";
+import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { LocalStore } from "./local-store.ts";
 
 const nothing = (): void => undefined;
@@ -41,7 +40,7 @@ test("LocalStore: continuous hash requests do not starve a compaction (CP-04)", 
     disk,
     clock: time,
     timers: time,
-    logger: { info: nothing, warn: nothing, error: nothing } as unknown as Logger,
+    logger: fakeLogger(),
   });
   const local = await during(time, 0, opening);
   local.listen({ durable: nothing, failed: assert.fail });
