@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ANONYMOUS, applyAuthRequest, AuthStore } from "#auth";
+import { ANONYMOUS, applyAuthRequest, Authorizer, AuthStore } from "#auth";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { errors } from "#errors";
 import { systemDigests, systemEntropy } from "#host";
-import { ManualTime, plainHasher } from "#fakes";
+import { fakeLogger, ManualTime, plainHasher } from "#fakes";
 import type { AuthRequest } from "#wire";
 import type { FeatureObstacle } from "../../core/common/types.ts";
-import { AuthService, type AuthServiceOptions } from "./auth-service.ts";
+import { AuthService } from "./auth-service.ts";
 import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
 
 const never = (): boolean => false;
@@ -15,8 +15,8 @@ const never = (): boolean => false;
 /** Sets up member 1 of two. Each proposal runs `world.beforeApply` and is then applied at once. */
 function setUp() {
   const world = { obstacles: [] as FeatureObstacle[], nowMs: 0, beforeApply: () => {} };
-  const members = () => [1n, 2n].map((id) => ({ id, name: `m${id}` }));
-  const machine = { auth: new AuthStore(new MemoryBackend()), appliedIndex: 0, members };
+  const store = new AuthStore(new MemoryBackend());
+  const machine = { auth: store, authorizer: new Authorizer(store, () => []), appliedIndex: 0 };
   const apply = (request: AuthRequest) => {
     machine.appliedIndex += 1;
     const error = applyAuthRequest(machine.auth, request);
@@ -29,12 +29,10 @@ function setUp() {
     state: { current: { machine } },
     driver: world,
     proposer: {
-      propose: (
-        { auth }: { auth: AuthRequest },
-        waiter: { done(r: unknown): void; refused(e: unknown): void },
-      ) => {
+      propose: (operation, waiter) => {
+        assert.ok(operation.kind === "auth");
         world.beforeApply();
-        const error = apply(auth);
+        const error = apply(operation.auth);
         if (error === undefined) waiter.done({ kind: "auth", index: machine.appliedIndex });
         else waiter.refused(error);
       },
@@ -44,8 +42,8 @@ function setUp() {
     clock: new ManualTime(),
     digests: systemDigests,
     entropy: systemEntropy,
-    logger: { info() {}, warn() {} },
-  } as unknown as AuthServiceOptions);
+    logger: fakeLogger(),
+  });
   const password = async (text: string) => ({
     name: "root",
     password: "",

@@ -2,7 +2,7 @@
  * The part of authentication that is not replicated state: passwords are checked and tokens are
  * issued and resolved here. Users, roles and permissions are in auth/, inside the state machine.
  */
-import type { ApplyResponse } from "#apply";
+import type { ApplyResponse, Machine } from "#apply";
 import { ANONYMOUS, type Authorizer, type AuthReader, type Caller } from "#auth";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
@@ -12,7 +12,6 @@ import type { AuthRequest } from "#wire";
 import type { AuthSettings } from "../../core/common/settings.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
 import type { MemberFeatures } from "../../core/common/types.ts";
 import { promised } from "../../core/common/waiter.ts";
 import { Passwords } from "./passwords.ts";
@@ -59,7 +58,9 @@ export interface MemberAuth {
 export interface AuthServiceOptions {
   readonly id: bigint;
   readonly auth: AuthSettings;
-  readonly state: CurrentState<"machine">;
+  readonly state: {
+    readonly current: { readonly machine: Pick<Machine, "appliedIndex" | "auth" | "authorizer"> };
+  };
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
   readonly barrier: Pick<ReadBarrier, "readIndex">;

@@ -2,6 +2,7 @@
  * The leader's duties for leases: revoke what expired, replicate remaining times, answer renewals.
  * Everything that changes a lease goes through the log; this only proposes.
  */
+import type { Machine } from "#apply";
 import { ANONYMOUS, type AuthReader, type Caller, ROOT } from "#auth";
 import type { Lessor } from "#lease";
 import { type EtcdError, errors } from "#errors";
@@ -23,7 +24,9 @@ export function systemCaller({ isEnabled, revision }: AuthReader): Caller {
 }
 
 export interface LeaderLeasesOptions {
-  readonly state: CurrentState<"lessor" | "machine">;
+  readonly state: CurrentState<"lessor"> & {
+    readonly current: { readonly machine: Pick<Machine, "auth"> };
+  };
   readonly clock: Clock;
   readonly timers: Timers;
   readonly proposer: Pick<Proposer, "proposeAsLeader">;

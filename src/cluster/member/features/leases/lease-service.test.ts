@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ApplyResponse, Machine } from "#apply";
+import { AuthStore } from "#auth";
+import type { ApplyResponse } from "#apply";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { type EtcdError, errors } from "#errors";
 import { openLessor } from "#lease";
@@ -11,7 +12,6 @@ import { LeaderForwarder } from "../../core/replication/leader-forwarder.ts";
 import { LeaseService } from "./lease-service.ts";
 import { FORWARD_RETRY_MS } from "../../core/common/limits.ts";
 import type { Waiter } from "../../core/common/types.ts";
-import { AuthStore } from "#auth";
 
 const TTL_SECONDS = 60;
 const LEASE = 7n;
@@ -31,7 +31,7 @@ function setUp() {
   const service = new LeaseService({
     state: {
       current: {
-        machine: { auth: new AuthStore(new MemoryBackend()) } as unknown as Machine,
+        machine: { auth: new AuthStore(new MemoryBackend()) },
         lessor,
         leasedKeys: (id) => (id === LEASE ? ["a", "b"] : []),
       },

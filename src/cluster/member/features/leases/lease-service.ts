@@ -3,7 +3,7 @@ import { Code, EtcdError, errors } from "#errors";
 import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "#io";
 import type { Requester } from "#scheduler";
 import type { LeaderForwarder } from "../../core/replication/leader-forwarder.ts";
-import { LeaderLeases } from "./leader-leases.ts";
+import { LeaderLeases, type LeaderLeasesOptions } from "./leader-leases.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
@@ -38,7 +38,7 @@ export interface MemberLeases {
 }
 
 export interface LeaseServiceOptions {
-  readonly state: CurrentState<"lessor" | "leasedKeys" | "machine">;
+  readonly state: CurrentState<"leasedKeys"> & LeaderLeasesOptions["state"];
   readonly barrier: Pick<ReadBarrier, "isPrimary" | "readIndex">;
   /** After a stall another member may lead, and may have expired the lease (LE-04). */
   readonly stalls: { readonly isLeadershipUnconfirmed: boolean };

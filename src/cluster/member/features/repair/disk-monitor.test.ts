@@ -1,15 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RepairEvent, EventLog } from "#integrity";
-import type { Disk } from "#io";
+import type { RepairEvent } from "#integrity";
 import { ManualTime } from "#fakes";
-import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
-import type { Driver } from "../../core/replication/driver.ts";
 
 const GIB = 1024 ** 3;
 
-function setUp(before: { kind: string }[] = []) {
+function setUp(before: Pick<RepairEvent, "kind">[] = []) {
   const time = new ManualTime();
   const space = { freeBytes: 100 * GIB, totalBytes: 200 * GIB };
   const driver = {
@@ -28,10 +25,10 @@ function setUp(before: { kind: string }[] = []) {
     done: [] as string[],
   };
   const monitor = new DiskMonitor({
-    disk: { space: () => Promise.resolve({ ...space }) } as unknown as Disk,
+    disk: { space: () => Promise.resolve({ ...space }) },
     paths: ["/data"],
     timers: time,
-    driver: driver as unknown as Driver,
+    driver,
     alarms: {
       get hasNoSpace() {
         return state.hasAlarm;
@@ -41,7 +38,8 @@ function setUp(before: { kind: string }[] = []) {
         state.done.push("clear");
         return state.isCleared;
       },
-    } as unknown as AlarmRaiser,
+      needsOperator: false,
+    },
     hasQuota: () => state.hasQuota,
     isDispensable: () => state.isDispensable,
     tryTransferLeadership: () => Promise.resolve(void state.done.push("transfer leadership")),
@@ -50,7 +48,7 @@ function setUp(before: { kind: string }[] = []) {
     eventLog: {
       rows: before,
       note: ({ kind }: RepairEvent) => void state.done.push(kind),
-    } as unknown as EventLog,
+    },
   });
   const check = async (): Promise<string[]> => {
     time.advance(1_000);

@@ -2,7 +2,7 @@
  * Responds to a nearly full disk with the NOSPACE alarm, and to a leader's slow disk with a
  * leadership transfer.
  */
-import { DiskSpace, type EventLog } from "#integrity";
+import { DiskSpace, type EventLog, type RepairEvent } from "#integrity";
 import { NONE } from "#raft";
 import type { Disk, DiskSpaceFound, Timers } from "#io";
 import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
@@ -17,7 +17,7 @@ const LATE_ALARM_MS = 10_000;
 const WITHIN_LIMITS = ", and the store is within its quota and the memory limit";
 
 export interface DiskMonitorOptions {
-  readonly disk: Disk;
+  readonly disk: Pick<Disk, "space">;
   readonly paths: readonly string[];
   readonly timers: Timers;
   readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
@@ -30,7 +30,9 @@ export interface DiskMonitorOptions {
   /** Whether there is no other voter to transfer leadership to. */
   readonly isAlone: () => boolean;
   readonly electionTimeoutMs: number;
-  readonly eventLog: EventLog;
+  readonly eventLog: Pick<EventLog, "note"> & {
+    readonly rows: readonly Pick<RepairEvent, "kind">[];
+  };
 }
 
 export class DiskMonitor {

@@ -11,14 +11,13 @@ import type { GrowingLog } from "#wal";
 import { AlarmType } from "#wire";
 import type { ClusterService } from "../../core/cluster/cluster-service.ts";
 import type { LogReleaser } from "../../core/log/log-releaser.ts";
-import type { Driver } from "../../core/replication/driver.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
 import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
 import type { ClusterMember } from "../../core/common/types.ts";
 import { IGNORE_RESULT } from "../../core/common/waiter.ts";
-import { DiskMonitor } from "./disk-monitor.ts";
+import { DiskMonitor, type DiskMonitorOptions } from "./disk-monitor.ts";
 import type { StateRepair } from "./state-repair.ts";
 
 /** Delay before a failed write of the member list is retried. */
@@ -27,7 +26,7 @@ const SAVE_PEERS_RETRY_MS = 10_000;
 export interface MemberRepairOptions {
   readonly id: bigint;
   readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota">;
-  readonly driver: Driver;
+  readonly driver: DiskMonitorOptions["driver"];
   readonly cluster: Pick<ClusterService, "tryTransferLeadership" | "voters">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs" | "isHoldfast">;
   readonly proposer: Pick<Proposer, "propose">;

@@ -8,7 +8,7 @@ import { EtcdError } from "#errors";
 import type { EventLog } from "#integrity";
 import type { Disk } from "#io";
 import { NONE } from "#raft";
-import { AlarmAction, AlarmType } from "#wire";
+import { AlarmAction, AlarmType, type ConfState } from "#wire";
 import type { ClusterService } from "../../core/cluster/cluster-service.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
@@ -19,11 +19,14 @@ export interface RejoinCompletionOptions {
   readonly id: bigint;
   readonly rejoin: Rejoin | undefined;
   readonly dataDirectory: string;
-  readonly cluster: Pick<ClusterService, "changes" | "leadership" | "promote">;
+  readonly cluster: Pick<ClusterService, "promote"> & {
+    readonly changes: { readonly confState: ConfState };
+    readonly leadership: { readonly leader: bigint };
+  };
   readonly state: CurrentState<"alarmSet">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly disk: Disk;
-  readonly eventLog: EventLog;
+  readonly eventLog: Pick<EventLog, "note">;
 }
 
 export class RejoinCompletion {

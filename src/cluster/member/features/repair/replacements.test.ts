@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { fakeLogger } from "#fakes";
 import { errors } from "#errors";
 import { RUNS_ELSEWHERE } from "#io";
 import { AlarmType, type AlarmMember } from "#wire";
+import { unreached } from "../../../../../test/fixtures/local-store.ts";
 import { Replacements, type ReplacementsOptions } from "./replacements.ts";
 import type { ClusterMember, MembershipChange, Waiter } from "../../core/common/types.ts";
 
@@ -10,6 +12,25 @@ const URL = "http://lost:2380";
 
 function memberOf(id: bigint, url: string, isLearner = false): ClusterMember {
   return { id, name: isLearner ? "" : `m${id}`, peerUrls: [url], clientUrls: [], isLearner };
+}
+
+/** Member 1, which is the leader. */
+function replacementsOf(
+  given: Pick<ReplacementsOptions, "state" | "barrier"> & Partial<ReplacementsOptions>,
+): Replacements {
+  return new Replacements({
+    id: 1n,
+    driver: { isLeader: true, leader: 1n },
+    network: { connectedSinceMs: () => 0, replace: unreached },
+    changes: { add: unreached, removeLost: unreached },
+    detector: { silentMs: unreached },
+    filter: { of: unreached },
+    incarnation: unreached,
+    proposer: { propose: unreached },
+    settings: { electionTimeoutMs: 1_000 },
+    logger: fakeLogger(),
+    ...given,
+  });
 }
 
 /**
@@ -21,20 +42,15 @@ test("Replacements: the learner is still added if the previous leader's removal 
   let members = [memberOf(1n, "http://a:2380"), memberOf(2n, "http://b:2380"), memberOf(3n, URL)];
   const alarms: AlarmMember[] = [];
   const done = { member: undefined, members: [] };
-  const replacements = new Replacements({
-    id: 1n,
-    driver: { isLeader: true },
+  const replacements = replacementsOf({
     state: { current: { alarmSet: { list: () => alarms }, machine: { members: () => members } } },
-    network: { connectedSinceMs: () => 0 },
-    settings: { electionTimeoutMs: 1_000 },
-    logger: { warn: () => undefined },
     detector: { silentMs: () => Number.POSITIVE_INFINITY },
     barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
     proposer: {
-      propose: (_operation: unknown, waiter: Waiter<unknown>) => {
+      propose: (_operation, waiter) => {
         alarms.push({ memberId: 3n, alarm: AlarmType.TIME_TRAVEL, isScoped: true });
         members = members.filter(({ id }) => id !== 3n);
-        waiter.done(undefined);
+        waiter.done({ kind: "leaseCheckpoint" });
       },
     },
     changes: {
@@ -45,7 +61,7 @@ test("Replacements: the learner is still added if the previous leader's removal 
         waiter.done(done);
       },
     },
-  } as unknown as ReplacementsOptions);
+  });
   const answer = await replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
   assert.deepEqual(
     answer.map(({ id }) => id),
@@ -55,29 +71,26 @@ test("Replacements: the learner is still added if the previous leader's removal 
 
 /** Regression: a leader that had been paused reported a newer member as removed, which exited. */
 test("Replacements: a deposed leader does not report an unknown member as removed", async () => {
-  const replacements = new Replacements({
-    driver: { isLeader: true },
+  const replacements = replacementsOf({
     state: { current: { alarmSet: { list: () => [] }, machine: { members: () => [] } } },
     barrier: { readIndex: (waiter: Waiter<void>) => waiter.refused(errors.Timeout) },
-  } as unknown as ReplacementsOptions);
+  });
   const answer = replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
   await assert.rejects(answer, (error) => error === errors.Timeout);
 });
 
 /** Regression: the old machine of a moved member was switched on, and the member was removed. */
 test("Replacements: a request from a duplicate process does not remove a member that is still active", async () => {
-  const replacements = new Replacements({
-    driver: { isLeader: true },
+  const replacements = replacementsOf({
     state: {
       current: {
         alarmSet: { list: () => [] },
         machine: { members: () => [memberOf(3n, URL, false)] },
       },
     },
-    settings: { electionTimeoutMs: 1_000 },
     detector: { silentMs: () => 999 },
     barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
-  } as unknown as ReplacementsOptions);
+  });
   const answer = replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
   await assert.rejects(answer, (error) => error === RUNS_ELSEWHERE);
 });

@@ -5,6 +5,7 @@
  * The old id's TIME_TRAVEL alarm is set from before the removal until the new member has the old
  * one's role, so that the next leader can continue an interrupted replacement.
  */
+import type { AlarmSet } from "#alarm";
 import { errors } from "#errors";
 import type { IncarnationFilter } from "#integrity";
 import {
@@ -15,11 +16,10 @@ import {
   RUNS_ELSEWHERE,
 } from "#io";
 import { AlarmAction, AlarmType } from "#wire";
-import type { ApplyResponse } from "#apply";
+import type { ApplyResponse, Machine } from "#apply";
 import { formatId } from "#datadir";
 import type { ClusterChanges } from "../../core/cluster/cluster-changes.ts";
 import type { Driver } from "../../core/replication/driver.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
@@ -30,7 +30,12 @@ import type { ClusterMember, MembershipChange } from "../../core/common/types.ts
 
 export interface ReplacementsOptions {
   readonly id: bigint;
-  readonly state: CurrentState<"alarmSet" | "machine">;
+  readonly state: {
+    readonly current: {
+      readonly alarmSet: Pick<AlarmSet, "list">;
+      readonly machine: Pick<Machine, "members">;
+    };
+  };
   readonly driver: Pick<Driver, "isLeader" | "leader">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs" | "replace">;
   readonly changes: Pick<ClusterChanges, "add" | "removeLost">;

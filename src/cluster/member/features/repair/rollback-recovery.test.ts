@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { PeerMember, PeerRelease } from "#io";
 import { openDataDirectory } from "#datadir";
 import { errors } from "#errors";
-import { ManualTime, SimulatedDisk } from "#fakes";
+import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { emptyConfState, emptyRaftMessage, encodePeerNote, type Message, MessageType } from "#wire";
-import { RollbackRecovery, type RollbackRecoveryOptions } from "./rollback-recovery.ts";
+import { MEMBER_SETTINGS } from "../../../../../test/fixtures/member-settings.ts";
+import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
+import { RollbackRecovery } from "./rollback-recovery.ts";
 import { REPLACE_RETRY_MS } from "../../core/common/limits.ts";
 
 const SUCCESSOR = { id: 4n, name: "", peerUrls: ["http://c"], clientUrls: [], isLearner: true };
@@ -12,10 +15,10 @@ const SUCCESSOR = { id: 4n, name: "", peerUrls: ["http://c"], clientUrls: [], is
 /** Member 3 of three, with a rolled-back disk. Member 1 grants its replacement requests. */
 async function setUp({
   voters = [1n, 2n, 3n],
-  knownPeers = [] as object[],
+  knownPeers = [] as PeerMember[],
   disk = new SimulatedDisk(),
   mayRespond = false,
-  releases = new Map<bigint, object>(),
+  releases = new Map<bigint, PeerRelease>(),
 } = {}) {
   const clock = new ManualTime();
   const paths = await openDataDirectory(disk, "/data");
@@ -26,16 +29,38 @@ async function setUp({
   const recovery = new RollbackRecovery({
     id: 3n,
     clusterId: 9n,
-    boot: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, watermarks: [], rejoin: undefined },
+    boot: {
+      paths,
+      stored: { epoch: 2, nonce: 7, base: 0 },
+      watermarks: [],
+      rejoin: undefined,
+      witness: undefined,
+    },
     knownPeers,
-    settings: { rollbackProtection: "detect", heartbeatMs: 100, electionTimeoutMs: 1_000 },
+    settings: {
+      ...MEMBER_SETTINGS,
+      rollbackProtection: "detect",
+      heartbeatMs: 100,
+      electionTimeoutMs: 1_000,
+    },
     disk,
     clock,
-    logger: { warn: nothing, error: nothing },
+    logger: fakeLogger(),
     eventLog: { note: nothing },
-    driver: { ...raft, forgetPromises: nothing },
-    cluster: { changes: { confState: { ...emptyConfState(), voters } } },
-    state: { current: { machine: { members: () => [], isRemovedMember: () => false } } },
+    driver: {
+      ...raft,
+      isLeader: false,
+      isLeaderOnDisk: false,
+      isDurable: true,
+      forgetPromises: nothing,
+    },
+    cluster: {
+      changes: { confState: { ...emptyConfState(), voters } },
+      leadership: { leader: 0n },
+      promote: unreached,
+    },
+    state: { current: await openLocalStore() },
+    proposer: { propose: unreached },
     network: {
       mayRespond: () => mayRespond,
       releaseOf: (id: bigint) => releases.get(id),
@@ -47,7 +72,8 @@ async function setUp({
       },
     },
     onReplaced: () => void told.push("replaced"),
-  } as unknown as RollbackRecoveryOptions);
+    onRemoved: unreached,
+  });
   const tick = async (): Promise<string[]> => {
     clock.advance(REPLACE_RETRY_MS);
     recovery.tick(clock.monotonicMs());
@@ -80,7 +106,12 @@ test("RollbackRecovery: if the new ID cannot be written to disk, the replacement
 
 // Regression: a disk rolled back to its first start listed no members, so no peer was asked.
 test("RollbackRecovery: a member whose log lists no members asks the peers in peers.json", async () => {
-  const knownPeers = [1n, 3n].map((id) => ({ id, peerUrls: [`http://${id}`] }));
+  const knownPeers = [1n, 3n].map((id) => ({
+    ...SUCCESSOR,
+    isLearner: false,
+    id,
+    peerUrls: [`http://${id}`],
+  }));
   const { recovery, tick } = await setUp({ voters: [], knownPeers });
   recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
   assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
@@ -145,7 +176,7 @@ test("RollbackRecovery: a starting member waits longer for a peer that may be di
 test("RollbackRecovery: a starting member does not wait for peers known to be etcd, but does for any other", async () => {
   const etcd = { version: "", features: [] };
   const transfer = { ...emptyRaftMessage(), type: MessageType.TIMEOUT_NOW, from: 1n, to: 3n };
-  const releases = new Map<bigint, object>([[1n, etcd]]);
+  const releases = new Map<bigint, PeerRelease>([[1n, etcd]]);
   const { detector } = (await setUp({ releases })).recovery;
   assert.equal(detector.takes(transfer), false);
   releases.set(2n, { version: "0.1.0", features: [] });

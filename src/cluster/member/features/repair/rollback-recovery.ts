@@ -15,11 +15,10 @@ import {
   writeBootEpoch,
   writeRejoin,
 } from "#datadir";
-import { type EventLog, RollbackDetector, type RollbackDetectorView } from "#integrity";
-import type { Clock, Disk, Logger, PeerMember, PeerNetwork } from "#io";
+import { RollbackDetector, type RollbackDetectorView } from "#integrity";
+import type { Clock, Logger, PeerMember, PeerNetwork } from "#io";
 import { type Evidence, NONE } from "#raft";
 import type { Message } from "#wire";
-import type { ClusterService } from "../../core/cluster/cluster-service.ts";
 import {
   BLOCKED_REPEAT_MS,
   CONTACT_HEARTBEATS,
@@ -27,7 +26,6 @@ import {
 } from "../../core/common/limits.ts";
 import type { BootState } from "../../core/inputs.ts";
 import type { Driver } from "../../core/replication/driver.ts";
-import type { Proposer } from "../../core/replication/proposer.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
 import {
@@ -37,29 +35,26 @@ import {
   type RecoveryState,
   transition,
 } from "./recovery-state.ts";
-import { RejoinCompletion } from "./rejoin-completion.ts";
+import { RejoinCompletion, type RejoinCompletionOptions } from "./rejoin-completion.ts";
 import { type ReplacementOutcome, requestReplacement } from "./replacement-request.ts";
 import { PeerWatermarkFile, WitnessFile } from "./watermark-files.ts";
 
 /** A replacement that takes longer than this many election timeouts is reported as blocked. */
 const BLOCKED_TIMEOUTS = 4;
 
-export interface RollbackRecoveryOptions {
-  readonly id: bigint;
+export interface RollbackRecoveryOptions
+  extends Omit<RejoinCompletionOptions, "rejoin" | "dataDirectory"> {
   readonly clusterId: bigint;
   readonly boot: BootState;
   /** The members in peers.json, including this one. */
   readonly knownPeers: readonly PeerMember[];
   readonly settings: MemberSettings;
-  readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly eventLog: EventLog;
-  readonly driver: Driver;
-  readonly cluster: Pick<ClusterService, "changes" | "leadership" | "promote">;
+  readonly driver: Omit<RollbackDetectorView, "votedTerm"> &
+    Pick<Driver, "forgetPromises" | "isDurable" | "vote">;
   readonly state: CurrentState<"alarmSet" | "machine">;
   readonly network: Pick<PeerNetwork, "mayRespond" | "releaseOf" | "replace" | "send">;
-  readonly proposer: Pick<Proposer, "propose">;
   /** Asks the owner to close and reopen the member. Called once. */
   readonly onReplaced: () => void;
   readonly onRemoved: () => void;

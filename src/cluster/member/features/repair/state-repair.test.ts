@@ -1,27 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { emptyConfState } from "#wire";
+import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { MemoryBackend } from "#fakes/memory-backend";
-import { UnresolvedMismatches, type EventLog } from "#integrity";
-import type { Disk, Logger, Timers } from "#io";
-import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
-import type { AppliedLog } from "../../core/log/applied-log.ts";
-import type { ClusterService } from "../../core/cluster/cluster-service.ts";
-import type { Driver } from "../../core/replication/driver.ts";
-import type { LocalStore } from "../../core/store/local-store.ts";
+import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
 import { StateRepair } from "./state-repair.ts";
 
 const ID = 2n;
 
 /** A follower. `state.scoped` lists the members with a member-scoped CORRUPT alarm. */
-function setUp() {
+async function setUp() {
   const state = { scoped: [] as bigint[], done: [] as string[], term: 0, targets: [] as bigint[] };
-  const local = {
-    alarmSet: state,
-    backend: { applied: { index: 7, term: 1 } },
-    unresolvedMismatches: new UnresolvedMismatches(new MemoryBackend(), () => undefined),
-    isReplacementStore: false,
-    chain: { isKnown: false, adopt: () => false },
-  };
+  const backend = new MemoryBackend();
+  backend.setApplied({ index: 7, term: 1 });
+  const local = await openLocalStore(backend);
+  Object.defineProperty(local.alarmSet, "scoped", { value: state.scoped });
   const driver = {
     get isLeader() {
       return state.term > 0;
@@ -29,8 +22,8 @@ function setUp() {
     get term() {
       return state.term;
     },
-    applied: 7,
-    roundTrips: { farthestMs: 0 },
+    ...{ applied: 7, committed: 7, durableIndex: 7, progressOf: unreached },
+    roundTrips: { farthestMs: 0, quorumMs: 0, requestMs: 0, distant: [] },
     storeCaughtUp: () => undefined,
     // The last peer lags.
     progress: new Map([1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }])),
@@ -46,31 +39,31 @@ function setUp() {
   };
   const repair = new StateRepair({
     id: ID,
-    state: { current: local as unknown as LocalStore },
-    driver: driver as unknown as Driver,
+    state: { current: local },
+    driver,
     cluster: {
       voters: [1n, ID, 3n, 4n],
-      changes: { confState: { voters: [], learners: [] } },
-    } as unknown as ClusterService,
-    alarms: alarms as unknown as AlarmRaiser,
+      changes: { confState: emptyConfState() },
+    },
+    alarms: { ...alarms, allAgree: unreached, corrupt: unreached },
     settings: { heartbeatMs: 100 },
     isInstalling: () => false,
     resync: () => undefined,
     damage: undefined,
-    timers: {} as Timers,
-    eventLog: eventLog as unknown as EventLog,
-    disk: {} as Disk,
+    timers: new ManualTime(),
+    eventLog,
+    disk: new SimulatedDisk(),
     directory: "/data",
-    appliedLog: {} as AppliedLog,
-    logger: {} as Logger,
+    appliedLog: { read: unreached },
+    logger: fakeLogger(),
   });
   return { repair, state, local };
 }
 
 // Regression: a divergent member that had once received a snapshot cleared its CORRUPT alarm at
 // once, served wrong data, and refused a new store until its next start.
-test("StateRepair: an earlier catch-up snapshot does not count as the repair of a later divergence", () => {
-  const { repair, state } = setUp();
+test("StateRepair: an earlier catch-up snapshot does not count as the repair of a later divergence", async () => {
+  const { repair, state } = await setUp();
   repair.tick(0);
   repair.storeReplaced();
   repair.tick(50);
@@ -86,8 +79,8 @@ test("StateRepair: an earlier catch-up snapshot does not count as the repair of 
   assert.deepEqual(state.done, ["note quarantined", "note replaced", "healed"]);
 });
 
-test("StateRepair: a CORRUPT alarm applied just after the replacement store arrived is cleared without a second replacement", () => {
-  const { repair, state } = setUp();
+test("StateRepair: a CORRUPT alarm applied just after the replacement store arrived is cleared without a second replacement", async () => {
+  const { repair, state } = await setUp();
   repair.tick(0);
   repair.storeReplaced();
   state.scoped.push(ID);
@@ -96,8 +89,8 @@ test("StateRepair: a CORRUPT alarm applied just after the replacement store arri
   assert.deepEqual(state.done, ["note quarantined", "healed"]);
 });
 
-test("StateRepair: a member that starts with a replacement store clears its alarm, then resets isReplacementStore", () => {
-  const { repair, state, local } = setUp();
+test("StateRepair: a member that starts with a replacement store clears its alarm, then resets isReplacementStore", async () => {
+  const { repair, state, local } = await setUp();
   local.isReplacementStore = true;
   state.scoped.push(ID);
   assert.equal(repair.isApplyHeld, false);
@@ -108,8 +101,8 @@ test("StateRepair: a member that starts with a replacement store clears its alar
   assert.equal(local.isReplacementStore, false);
 });
 
-test("StateRepair: if a replacement store is corrupt too, isReplacementStore is reset and another store is requested", () => {
-  const { repair, local } = setUp();
+test("StateRepair: if a replacement store is corrupt too, isReplacementStore is reset and another store is requested", async () => {
+  const { repair, local } = await setUp();
   local.isReplacementStore = true;
   repair.damaged(new Error("a record is gone"));
   assert.equal(repair.wantsStore, true);
@@ -118,8 +111,8 @@ test("StateRepair: if a replacement store is corrupt too, isReplacementStore is 
 
 // Regression: two members had each lost their store without knowing of the other, and passed
 // leadership back and forth twenty times a second although three healthy members were available.
-test("StateRepair: a quarantined leader rotates its transfer target by term among the most up-to-date peers", () => {
-  const { repair, state } = setUp();
+test("StateRepair: a quarantined leader rotates its transfer target by term among the most up-to-date peers", async () => {
+  const { repair, state } = await setUp();
   state.scoped.push(ID);
   const targets = [5, 6, 7].map((term) => {
     state.term = term;

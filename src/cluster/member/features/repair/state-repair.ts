@@ -19,7 +19,8 @@ import {
 import type { AppliedPoint } from "#backend";
 import { formatId } from "#datadir";
 import type { Disk, Logger, Timers } from "#io";
-import { AlarmType } from "#wire";
+import { AlarmType, type ConfState } from "#wire";
+import type { MatchIndexes } from "../../core/cluster/cluster-changes.ts";
 import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
 import type { AppliedLog } from "../../core/log/applied-log.ts";
 import type { ClusterService } from "../../core/cluster/cluster-service.ts";
@@ -44,9 +45,11 @@ const DIVERGENCE_BYTES_MAX = 4 * 1024 * 1024;
 export interface StateRepairOptions {
   readonly id: bigint;
   readonly state: CurrentState;
-  readonly driver: Driver;
+  readonly driver: MatchIndexes &
+    Pick<Driver, "applied" | "committed" | "durableIndex" | "isLeader" | "term"> &
+    Pick<Driver, "progressOf" | "roundTrips" | "storeCaughtUp" | "transferLeader">;
   readonly settings: Pick<MemberSettings, "heartbeatMs">;
-  readonly cluster: Pick<ClusterService, "changes" | "voters">;
+  readonly cluster: Pick<ClusterService, "voters"> & { readonly changes: { confState: ConfState } };
   readonly alarms: Pick<AlarmRaiser, "allAgree" | "corrupt" | "healed" | "repeat">;
   /** Whether a received store is being installed. */
   readonly isInstalling: () => boolean;
@@ -55,11 +58,11 @@ export interface StateRepairOptions {
   /** Corruption that was found in the store at startup. */
   readonly damage: Error | undefined;
   readonly timers: Timers;
-  readonly eventLog: EventLog;
+  readonly eventLog: Pick<EventLog, "note" | "recent">;
   readonly disk: Disk;
   /** Where divergence reports are written. */
   readonly directory: string;
-  readonly appliedLog: AppliedLog;
+  readonly appliedLog: Pick<AppliedLog, "read">;
   readonly logger: Logger;
 }
 
