@@ -37,6 +37,7 @@ interface Suite extends Demands {
   readonly without?: string;
 }
 
+/** Its faults are random, so `startsMin` counts each member's first start only. */
 const ROBUSTNESS = {
   module: "robustness",
   goPackage: "go.etcd.io/etcd/tests/v3/robustness",
@@ -53,14 +54,14 @@ const SUITES: readonly Suite[] = [
     startsMin: 26,
   },
   { name: "failpoints", ...ROBUSTNESS, hasFailpoints: true, passedMin: 18, startsMin: 32 },
-  { name: "kubernetes-store", ...storage("etcd3"), passedMin: 460, startsMin: 95 },
+  { name: "kubernetes-store", ...storage("etcd3"), passedMin: 468, startsMin: 101 },
   {
     name: "kubernetes-cache",
     ...storage("cacher"),
     // Kubernetes skips a few cases of this test whenever its watch cache is on.
     maySkip: /^TestLists\/[^/]+\/List\//,
-    passedMin: 330,
-    startsMin: 50,
+    passedMin: 592,
+    startsMin: 63,
   },
   { name: "kubernetes-client", ...storage("storagebackend/factory"), passedMin: 14, startsMin: 5 },
 ];
