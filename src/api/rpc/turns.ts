@@ -6,11 +6,12 @@
  * quarantined. However it stops, its `finally` blocks run, and an exception fails only its call.
  */
 import type { Wait } from "#base";
-import { errors } from "#errors";
+import { type EtcdError, errors } from "#errors";
 import type { ServerCall, ServerStream } from "#grpc";
+import type { Waiter } from "#member";
 import type { Job } from "#scheduler";
-import type { RangeRequest, TxnRequest } from "#wire";
-import { answering, failCall, failThrown, quarantineErrorOf, type RpcContext } from "./context.ts";
+import type { RangeRequest, RequestOp, TxnRequest } from "#wire";
+import { failCall, failThrown, quarantineErrorOf, refuseCall, type RpcContext } from "./context.ts";
 
 /** About what one slice of a read allocates, unless it says otherwise. */
 export const READ_SLICE_BYTES = 256 * 1024;
@@ -48,16 +49,17 @@ export function serveRead<Request extends RangeRequest | TxnRequest>(
     const read = reader(context, call, request);
     if (read !== undefined) drive(context, call, read);
   };
-  if (isSerializable(request)) return start();
-  // A round confirms many reads at once, so each takes another turn.
-  const confirmed = answering<void>(context, call, () => runInTurn(context, call, 0, start));
-  context.member.readIndex(confirmed, call);
+  if (isSerializable(request)) start();
+  else context.member.readIndex(new CallJob(context, call, start), call);
 }
 
 function isSerializable(request: RangeRequest | TxnRequest): boolean {
   if (!("compare" in request)) return request.serializable;
-  const operations = [...request.success, ...request.failure];
-  return operations.every((one) => one.kind === "range" && one.range.serializable);
+  return request.success.every(isSerializableRange) && request.failure.every(isSerializableRange);
+}
+
+function isSerializableRange(operation: RequestOp): boolean {
+  return operation.kind === "range" && operation.range.serializable;
 }
 
 function drive(context: RpcContext, call: ServerStream, read: Read): void {
@@ -105,11 +107,11 @@ export function runInTurn(
   requestBytes: number,
   step: () => void,
 ): void {
-  call.trace?.enter("queue");
-  context.member.scheduler.submit(call, requestBytes, new CallJob(context, call, step));
+  new CallJob(context, call, step).submit(requestBytes);
 }
 
-class CallJob implements Job {
+/** A step that waits for its turn, and may wait for a ReadIndex round before that. */
+class CallJob implements Job, Waiter<void> {
   readonly #context: RpcContext;
   readonly #call: ServerCall;
   readonly #step: () => void;
@@ -118,6 +120,20 @@ class CallJob implements Job {
     this.#context = context;
     this.#call = call;
     this.#step = step;
+  }
+
+  /** A round confirms many reads at once, so each takes a turn. */
+  done(): void {
+    this.submit(0);
+  }
+
+  refused(error: EtcdError): void {
+    refuseCall(this.#context, this.#call, error);
+  }
+
+  submit(requestBytes: number): void {
+    this.#call.trace?.enter("queue");
+    this.#context.member.scheduler.submit(this.#call, requestBytes, this);
   }
 
   run(): void {
