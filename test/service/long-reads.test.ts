@@ -12,6 +12,7 @@ import {
   SortOrder,
   SortTarget,
 } from "#wire";
+import { metricOf } from "../cluster/metric.ts";
 import { authRequest } from "../harness/auth.ts";
 import { GuardedStore } from "./guarded-store.ts";
 import { put, range, Service, type ServiceOptions } from "./harness.ts";
@@ -75,7 +76,10 @@ function startSlow(service: Service, name: string, request: Buffer) {
   return { call, seen, stalled, finished };
 }
 
-const pinnedReads = (service: Service): number => service.member.metrics.store.pinnedReads;
+const pinnedReads = ({ member }: Service) =>
+  metricOf(member, "etcd_mvcc_db_open_read_transactions");
+const compactedKeys = ({ member }: Service) =>
+  metricOf(member, "etcd_debugging_mvcc_db_compaction_keys_total");
 
 test("long reads: a client that stops reading → is sent no more until it goes on (RS-03)", async () => {
   const service = await open();
@@ -112,7 +116,7 @@ test("long reads: compaction stops waiting for a slow client → Compacted, unle
   await service.put({ key: "k0" });
   const compaction = { revision: service.member.currentRevision, physical: false };
   await service.ok("/etcdserverpb.KV/Compact", marshal(encodeCompactionRequest, compaction));
-  for (let step = 0; service.member.metrics.store.droppedRecords === 0; step += 1) {
+  for (let step = 0; compactedKeys(service) === 0; step += 1) {
     assert.ok(step < 10_000, "compaction waits without end");
     await service.pass(50);
   }
