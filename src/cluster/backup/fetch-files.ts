@@ -1,6 +1,6 @@
 /** Makes backup files readable at any offset: in place, in memory or in a scratch directory. */
 import { writeChunks } from "#datadir";
-import type { Disk, OpenFile } from "#io";
+import type { Disk, OpenFile, ReadableFile } from "#io";
 import type { SegmentFile } from "./chain.ts";
 import type { BackupLocation } from "./location.ts";
 import { MemoryFile } from "./memory-file.ts";
@@ -24,7 +24,7 @@ export interface FetchOptions {
 export async function* fetchSegments(
   options: FetchOptions,
   segments: readonly SegmentFile[],
-): AsyncGenerator<{ readonly segment: SegmentFile; readonly file: OpenFile }> {
+): AsyncGenerator<{ readonly segment: SegmentFile; readonly file: ReadableFile }> {
   const stop = new AbortController();
   const fetches: Promise<Fetched>[] = [];
   let started = 0;

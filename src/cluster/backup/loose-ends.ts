@@ -1,6 +1,6 @@
 /** Finds and reads the places in a history's files at which two diverging logs would show. */
 import { buffer } from "node:stream/consumers";
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import { ArchiveReader, WalCorrupt } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, lastFileOf, type RestorePlan, type SegmentFile } from "./chain.ts";
@@ -35,7 +35,7 @@ export async function archivedEntry(
   { path }: SegmentFile,
   index: number,
 ): Promise<Entry | undefined> {
-  let file: OpenFile | undefined;
+  let file: ReadableFile | undefined;
   try {
     file = await openPlain(location, path);
     for await (const entries of (await ArchiveReader.open(file)).batches()) {
@@ -92,7 +92,7 @@ export async function refuseMixedLogs(
   }
 }
 
-async function openPlain(location: BackupLocation, path: string): Promise<OpenFile> {
+async function openPlain(location: BackupLocation, path: string): Promise<ReadableFile> {
   const inPlace = location.plainPathOf(path);
   if (location.local && inPlace !== undefined) return location.local.disk.open(inPlace, "read");
   return new MemoryFile(path, await buffer(location.read(path)));

@@ -14,7 +14,7 @@ import { CLUSTER_INCARNATION } from "#apply";
 import type { Backend } from "#backend";
 import { DigestingBackend } from "#integrity";
 import { importStore, openBboltSnapshot, Replay, requestOf, writeChunks } from "#datadir";
-import { type Digests, type Disk, type OpenFile, type Timers, yieldToLoop } from "#io";
+import { type Digests, type Disk, type ReadableFile, type Timers, yieldToLoop } from "#io";
 import { type LogPoint, ArchiveReader } from "#wal";
 import { type Entry, EntryType, readEntryDigest } from "#wire";
 import type { RestorePlan, RestoreTarget, SegmentFile } from "./chain.ts";
@@ -180,7 +180,7 @@ class Rebuild {
   async #apply(
     replay: Replay,
     segment: SegmentFile,
-    file: OpenFile,
+    file: ReadableFile,
     revisionBefore: number,
   ): Promise<void> {
     const { target } = this.#options;
@@ -206,7 +206,7 @@ class Rebuild {
   }
 
   #checkHead(
-    file: OpenFile,
+    file: ReadableFile,
     { head }: ArchiveReader,
     segment: SegmentFileName,
     revisionBefore: number,
@@ -241,7 +241,7 @@ class Rebuild {
   }
 
   /** Checks the state digest that `entry` carries, if any. It refers to an earlier index. */
-  #checkDigest(file: OpenFile, entry: Entry): void {
+  #checkDigest(file: ReadableFile, entry: Entry): void {
     const { chain, applied } = this.#backend;
     const { index, data } = entry;
     if (index > applied.index || this.#options.skipDigests === true) return;
@@ -276,7 +276,7 @@ class Rebuild {
   }
 
   /** If two logs have the same term at an index, they are identical up to that index. */
-  #checkSameTerm(file: OpenFile, { index, term }: LogPoint): void {
+  #checkSameTerm(file: ReadableFile, { index, term }: LogPoint): void {
     const { applied } = this.#backend;
     if (index !== applied.index || term === applied.term) return;
     throw new BackupRefused(

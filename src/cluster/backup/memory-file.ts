@@ -1,7 +1,7 @@
 /** Bytes in memory as a read-only file. */
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 
-export class MemoryFile implements OpenFile {
+export class MemoryFile implements ReadableFile {
   readonly path: string;
   readonly #bytes: Buffer;
 
@@ -21,21 +21,5 @@ export class MemoryFile implements OpenFile {
 
   close(): Promise<void> {
     return Promise.resolve();
-  }
-
-  write(): Promise<void> {
-    return Promise.reject(new Error(`${this.path} is opened read-only`));
-  }
-
-  writeDurable(): Promise<void> {
-    return this.write();
-  }
-
-  truncate(): Promise<void> {
-    return this.write();
-  }
-
-  sync(): Promise<void> {
-    return this.write();
   }
 }

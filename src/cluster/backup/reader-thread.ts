@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { errorText } from "#base";
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import { FileSnapshotReader, type SnapshotSummary } from "./snapshot-reader.ts";
 
 /** The thread asks for a rest after reading this much. */
@@ -27,7 +27,7 @@ const { path } = workerData as { readonly path: string };
 /** Reads that wait for "resume", oldest first. */
 const resting: (() => void)[] = [];
 
-class PacedFile implements OpenFile {
+class PacedFile implements ReadableFile {
   readonly path = path;
   readonly #descriptor = openSync(path, "r");
   #unpacedBytes = 0;
@@ -56,22 +56,6 @@ class PacedFile implements OpenFile {
   close(): Promise<void> {
     closeSync(this.#descriptor);
     return Promise.resolve();
-  }
-
-  write(): Promise<void> {
-    return Promise.reject(new Error("the snapshot is opened read-only"));
-  }
-
-  writeDurable(): Promise<void> {
-    return this.write();
-  }
-
-  truncate(): Promise<void> {
-    return this.write();
-  }
-
-  sync(): Promise<void> {
-    return this.write();
   }
 }
 

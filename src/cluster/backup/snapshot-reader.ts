@@ -6,7 +6,7 @@
  */
 import type { AppliedPoint } from "#backend";
 import { hashRows } from "#mvcc";
-import type { Digest, OpenFile } from "#io";
+import type { Digest, ReadableFile } from "#io";
 import { BboltFile, type BucketRow, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
 
 export interface SnapshotSummary {
@@ -25,11 +25,11 @@ export interface SnapshotReader {
 
 /** Throws SnapshotCorrupt, or MalformedError for a record that is not a valid KeyValue. */
 export class FileSnapshotReader implements SnapshotReader {
-  readonly #file: OpenFile;
+  readonly #file: ReadableFile;
   readonly #sha256: Digest;
 
   /** Takes ownership of `file`. */
-  constructor(file: OpenFile, sha256: Digest) {
+  constructor(file: ReadableFile, sha256: Digest) {
     this.#file = file;
     this.#sha256 = sha256;
   }

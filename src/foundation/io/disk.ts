@@ -2,8 +2,15 @@
  * The file system interface of the storage modules. Errors are rejections that carry Node's `code`
  * (ENOENT, ENOSPC, EIO ...). Paths are absolute or relative to the working directory.
  */
-export interface OpenFile {
+export interface ReadableFile {
   readonly path: string;
+  /** Fills `into` from `offset`; resolves to the bytes read, fewer only at the end of the file. */
+  read(into: Uint8Array, offset: number): Promise<number>;
+  size(): Promise<number>;
+  close(): Promise<void>;
+}
+
+export interface OpenFile extends ReadableFile {
   /** Writes all of `bytes` at `offset`. `bytes` is borrowed until the promise settles. */
   write(bytes: Uint8Array, offset: number): Promise<void>;
   /** Writes all of `bytes` at `offset` and makes them durable, data and size, in one step. */
@@ -13,13 +20,9 @@ export interface OpenFile {
    * `alignedBuffer`. Absent if the implementation has no page cache.
    */
   writeUncached?(bytes: Uint8Array, offset: number): Promise<void>;
-  /** Fills `into` from `offset`; resolves to the bytes read, fewer only at the end of the file. */
-  read(into: Uint8Array, offset: number): Promise<number>;
-  size(): Promise<number>;
   truncate(sizeBytes: number): Promise<void>;
   /** Makes data and size durable (fdatasync). */
   sync(): Promise<void>;
-  close(): Promise<void>;
 }
 
 export interface Disk {

@@ -5,7 +5,7 @@
  * whole bucket, and each page is visited once, so a walk takes at most as many steps as the file
  * has pages. Nested buckets, which etcd never writes, are rejected.
  */
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import { BUCKET_HEADER_BYTES, getU64 } from "./bbolt-format.ts";
 import { childOf, type LeafRow, leafRows } from "./page-rows.ts";
 import { type Page, PageSource } from "./page-source.ts";
@@ -32,7 +32,7 @@ export class BboltFile {
    * Opens the file and reads its bucket list. With `reusesBuffers`, rows are valid only until the
    * next ones are requested. Throws SnapshotCorrupt.
    */
-  static async open(file: OpenFile, options?: { reusesBuffers: boolean }): Promise<BboltFile> {
+  static async open(file: ReadableFile, options?: { reusesBuffers: boolean }): Promise<BboltFile> {
     const opened = new BboltFile(await PageSource.open(file, options?.reusesBuffers));
     const { rootPage } = opened.#pages.meta;
     for await (const { rows, page } of opened.#walk(await opened.#pages.read(rootPage, 0))) {

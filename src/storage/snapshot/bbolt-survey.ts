@@ -2,7 +2,7 @@
  * Page-level inspection of a possibly corrupt bbolt file: which pages belong to buckets, which are
  * free, and which are neither or both. Faults are reported per page.
  */
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import {
   BUCKET_HEADER_BYTES,
   ELEMENT_BYTES,
@@ -52,7 +52,7 @@ export class BboltPages {
   }
 
   /** Throws SnapshotCorrupt for a file without a valid meta page. The file stays the caller's. */
-  static async open(file: OpenFile): Promise<BboltPages> {
+  static async open(file: ReadableFile): Promise<BboltPages> {
     return new BboltPages(await PageSource.open(file));
   }
 

@@ -1,5 +1,5 @@
 /** Recognizes files that are mistaken for a snapshot, so that they are not called corrupt. */
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import { SnapshotCorrupt } from "./errors.ts";
 
 export interface OtherFormat {
@@ -58,7 +58,7 @@ const WAL_SEGMENT: OtherFormat = {
 };
 
 /** Undefined for a snapshot, whether intact or not, and for a format that is not known. */
-export async function otherFormatOf(file: OpenFile): Promise<OtherFormat | undefined> {
+export async function otherFormatOf(file: ReadableFile): Promise<OtherFormat | undefined> {
   const head = Buffer.alloc(HEAD_BYTES);
   await file.read(head, 0);
   for (const [offset, signature, format] of SIGNATURES) {
@@ -69,7 +69,7 @@ export async function otherFormatOf(file: OpenFile): Promise<OtherFormat | undef
 }
 
 /** Throws a SnapshotCorrupt whose message says what the file is, if that is known. */
-export async function refuseOtherFormat(file: OpenFile): Promise<void> {
+export async function refuseOtherFormat(file: ReadableFile): Promise<void> {
   const format = await otherFormatOf(file);
   if (format === undefined) return;
   const { description, advice } = format;

@@ -3,7 +3,7 @@
  *
  * The file is untrusted: every ID, length and count is checked against the file's bounds.
  */
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import {
   ELEMENT_BYTES,
   fnv1a64,
@@ -44,7 +44,7 @@ const CHUNK_BYTES = 256 * 1024;
 const CHUNKS_MAX = 16;
 
 export class PageSource {
-  readonly #file: OpenFile;
+  readonly #file: ReadableFile;
   readonly #chunks = new Map<number, Buffer>();
   /** Reuses evicted chunks, so a page is valid only until further pages are read. */
   readonly #reusesBuffers: boolean;
@@ -52,7 +52,7 @@ export class PageSource {
   readonly meta: Meta;
   readonly path: string;
 
-  private constructor(file: OpenFile, meta: Meta, reusesBuffers: boolean) {
+  private constructor(file: ReadableFile, meta: Meta, reusesBuffers: boolean) {
     this.#file = file;
     this.#reusesBuffers = reusesBuffers;
     this.meta = meta;
@@ -60,7 +60,7 @@ export class PageSource {
   }
 
   /** Opens the file at its newest valid meta page. Throws SnapshotCorrupt if there is none. */
-  static async open(file: OpenFile, reusesBuffers = false): Promise<PageSource> {
+  static async open(file: ReadableFile, reusesBuffers = false): Promise<PageSource> {
     const sizeBytes = await file.size();
     const head = Buffer.alloc(Math.min(sizeBytes, PAGE_BYTES_MAX + PAGE_BYTES_MIN));
     const read = await file.read(head, 0);

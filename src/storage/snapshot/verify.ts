@@ -1,5 +1,5 @@
 /** Verifies a snapshot file's checksum and summarizes its content (UT-02). */
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import { keyValueKey } from "#wire";
 import { BboltFile } from "./bbolt-reader.ts";
 import { DbHash } from "./db-hash.ts";
@@ -20,7 +20,7 @@ export interface SnapshotFile {
 }
 
 /** Returns the file's trailing SHA-256 without verifying it, or undefined if there is none. */
-export async function checksumIn(file: OpenFile): Promise<Buffer | undefined> {
+export async function checksumIn(file: ReadableFile): Promise<Buffer | undefined> {
   const dbBytes = (await file.size()) - CHECKSUM_BYTES;
   if (dbBytes <= 0 || dbBytes % SECTOR_BYTES !== 0) return undefined;
   const checksum = Buffer.alloc(CHECKSUM_BYTES);
@@ -29,7 +29,10 @@ export async function checksumIn(file: OpenFile): Promise<Buffer | undefined> {
 }
 
 /** Throws SnapshotCorrupt if the checksum is wrong or the size is impossible for a snapshot. */
-export async function verifySnapshotFile(file: OpenFile, hash: StreamHash): Promise<SnapshotFile> {
+export async function verifySnapshotFile(
+  file: ReadableFile,
+  hash: StreamHash,
+): Promise<SnapshotFile> {
   await refuseOtherFormat(file);
   const sizeBytes = await file.size();
   if (sizeBytes > 0 && sizeBytes % SECTOR_BYTES === 0) {
@@ -76,7 +79,7 @@ export interface SnapshotStatus {
   readonly version: string;
 }
 
-export async function snapshotStatus(file: OpenFile): Promise<SnapshotStatus> {
+export async function snapshotStatus(file: ReadableFile): Promise<SnapshotStatus> {
   const db = await BboltFile.open(file);
   const hash = new DbHash({ leavesLocalOut: false });
   const liveKeys = new Set<string>();

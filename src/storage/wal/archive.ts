@@ -8,7 +8,7 @@
  *   final name only after it is complete.
  */
 import { ByteReader, ByteWriter, MalformedError } from "#base";
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import type { Entry } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";
@@ -90,16 +90,16 @@ function marshalHead({ note, ...metadata }: ArchiveHead): Buffer {
 export class ArchiveReader {
   readonly head: ArchiveHead;
   readonly #segment: SegmentReader;
-  readonly #file: OpenFile;
+  readonly #file: ReadableFile;
 
-  private constructor(file: OpenFile, segment: SegmentReader, head: ArchiveHead) {
+  private constructor(file: ReadableFile, segment: SegmentReader, head: ArchiveHead) {
     this.#file = file;
     this.#segment = segment;
     this.head = head;
   }
 
   /** Reads the header. Throws WalCorrupt or a disk error. */
-  static async open(file: OpenFile): Promise<ArchiveReader> {
+  static async open(file: ReadableFile): Promise<ArchiveReader> {
     const segment = new SegmentReader(file, { isLast: false, crc: undefined });
     await segment.open();
     await expect(segment, file, RecordType.CRC, "a crc record");
@@ -173,7 +173,7 @@ export class ArchiveReader {
 /** Steps to the next record, which must have this type. */
 async function expect(
   segment: SegmentReader,
-  file: OpenFile,
+  file: ReadableFile,
   type: number,
   wanted: string,
 ): Promise<void> {

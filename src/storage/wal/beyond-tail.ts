@@ -10,7 +10,7 @@
  * there are only zeros, and the only cost is reading them.
  */
 import { crc32c } from "#base";
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import { FRAME_BYTES, RecordType } from "./record.ts";
 import { Frame, parseFrame } from "./frame.ts";
 
@@ -20,7 +20,10 @@ const ZEROS = Buffer.alloc(WINDOW_BYTES);
 const SEARCH_BYTES_MAX = 256 * 1024 * 1024;
 
 /** Returns the offset of a record, at or after `offset`, that follows the end of a batch. */
-export async function findLaterBatch(file: OpenFile, offset: number): Promise<number | undefined> {
+export async function findLaterBatch(
+  file: ReadableFile,
+  offset: number,
+): Promise<number | undefined> {
   const { lo, hi } = await nonZeroRange(file, offset);
   if (lo >= hi) return undefined;
   const bytes = Buffer.allocUnsafeSlow(Math.min(hi - lo, SEARCH_BYTES_MAX));
@@ -42,7 +45,10 @@ function search(bytes: Buffer): number | undefined {
 }
 
 /** The range from the first to the last non-zero byte, widened to multiples of 8. */
-async function nonZeroRange(file: OpenFile, offset: number): Promise<{ lo: number; hi: number }> {
+async function nonZeroRange(
+  file: ReadableFile,
+  offset: number,
+): Promise<{ lo: number; hi: number }> {
   const window = Buffer.allocUnsafeSlow(WINDOW_BYTES);
   let lo = Number.MAX_SAFE_INTEGER;
   let hi = 0;

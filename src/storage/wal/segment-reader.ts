@@ -8,7 +8,7 @@
  * word ends the WAL only if the rest of its sector is zero too. Anything else is corruption.
  */
 import { crc32c } from "#base";
-import type { OpenFile } from "#io";
+import type { ReadableFile } from "#io";
 import { findLaterBatch } from "./beyond-tail.ts";
 import { WalCorrupt } from "./errors.ts";
 import { Frame, parseFrame } from "./frame.ts";
@@ -43,7 +43,7 @@ export interface SegmentReaderOptions {
 }
 
 export class SegmentReader {
-  readonly #file: OpenFile;
+  readonly #file: ReadableFile;
   readonly #isLast: boolean;
   readonly #limit: number;
   readonly #windowBytes: number;
@@ -65,7 +65,7 @@ export class SegmentReader {
   isAtEnd = false;
   torn: TornTail | undefined;
 
-  constructor(file: OpenFile, options: SegmentReaderOptions) {
+  constructor(file: ReadableFile, options: SegmentReaderOptions) {
     this.#file = file;
     this.#isLast = options.isLast;
     this.#limit = options.limit ?? Number.MAX_SAFE_INTEGER;
