@@ -26,6 +26,7 @@ interface Stored {
 }
 export type SnapshotFile = SnapshotFileName & Stored;
 export type SegmentFile = SegmentFileName & Stored;
+export type BackupFile = SnapshotFile | SegmentFile;
 
 export interface Chain {
   /** The full path or URL of the member's directory. It ends in `-*` if several are combined. */
@@ -145,18 +146,15 @@ export function newestRevisionOf({ snapshots, segments }: Chain): number {
 }
 
 /** The file that covers the highest index, whether or not a restore can reach it. */
-export function newestFileOf({
-  snapshots,
-  segments,
-}: Chain): SnapshotFile | SegmentFile | undefined {
-  let newest: SnapshotFile | SegmentFile | undefined = snapshots.at(-1);
+export function newestFileOf({ snapshots, segments }: Chain): BackupFile | undefined {
+  let newest: BackupFile | undefined = snapshots.at(-1);
   for (const segment of segments) {
     if (newest === undefined || segment.last > endOf(newest)) newest = segment;
   }
   return newest;
 }
 
-export function lastFileOf({ snapshot, segments }: RestorePlan): SnapshotFile | SegmentFile {
+export function lastFileOf({ snapshot, segments }: RestorePlan): BackupFile {
   return segments.at(-1) ?? snapshot;
 }
 
@@ -184,7 +182,7 @@ export function reachOf(chain: Chain): SnapshotFileName | SegmentFileName | unde
 }
 
 /** The newest snapshot, and the WAL files that follow it without a gap. */
-export function latestFilesOf(chain: Chain): (SnapshotFile | SegmentFile)[] {
+export function latestFilesOf(chain: Chain): BackupFile[] {
   const snapshot = chain.snapshots.at(-1);
   return snapshot === undefined ? [] : [snapshot, ...segmentsAfter(chain, snapshot.index)];
 }

@@ -1,10 +1,16 @@
 /** What a chain of backups can restore. Pure, and based on names alone. */
-import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
+import {
+  type BackupFile,
+  type Chain,
+  endOf,
+  type SegmentFile,
+  type SnapshotFile,
+} from "./chain.ts";
 
 /** Every revision from `first` to `last` can be restored. */
 export interface RestorableRange {
   readonly first: SnapshotFile;
-  readonly last: SnapshotFile | SegmentFile;
+  readonly last: BackupFile;
   readonly snapshots: number;
 }
 

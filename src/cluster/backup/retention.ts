@@ -1,5 +1,5 @@
 /** The retention rule: which backup files can be removed. Pure, and based on names alone. */
-import { type Chain, compareSnapshots, type SegmentFile, type SnapshotFile } from "./chain.ts";
+import { type BackupFile, type Chain, compareSnapshots, type SnapshotFile } from "./chain.ts";
 import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "./limits.ts";
 
 const HOUR_MS = 3_600_000;
@@ -41,8 +41,8 @@ export function expiredFiles(
   chains: readonly Files[],
   policy: RetentionPolicy,
   nowMs: number,
-): Set<SnapshotFile | SegmentFile> {
-  const expired = new Set<SnapshotFile | SegmentFile>();
+): Set<BackupFile> {
+  const expired = new Set<BackupFile>();
   if (policy.retentionMs === Infinity) return expired;
   const snapshots = chains.flatMap((chain) => chain.snapshots).sort(compareSnapshots);
   const first = Math.max(

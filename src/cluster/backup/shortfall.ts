@@ -1,10 +1,8 @@
 /** Tells when a restore to a time stops well before that time. Pure. */
-import { type Chain, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
+import { type BackupFile, type Chain, endOf } from "./chain.ts";
 
 /** A restore may always stop one log period early. This allows for the default one. */
 const EXPECTED_MS = 15_000;
-
-type BackupFile = SnapshotFile | SegmentFile;
 
 /** What the state at the end of `reached`, a file of `chain`, may lack of the one at `timeMs`. */
 export function shortfallOf(reached: BackupFile, chain: Chain, timeMs: number): string | undefined {

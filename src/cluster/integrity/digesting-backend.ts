@@ -56,9 +56,8 @@ export class DigestingBackend implements Backend {
     const { index } = inner.applied;
     const stored = decodeStateDigest(inner.get("meta", META_DIGEST));
     this.chain = new StateChain(index, stored?.index === index ? stored : undefined);
-    if (inner.openBboltSnapshot !== undefined)
-      this.openBboltSnapshot = () => (inner.openBboltSnapshot as OpenBboltSnapshot)();
-    if (inner.openFile !== undefined) this.openFile = () => (inner.openFile as OpenFile)();
+    if (inner.openBboltSnapshot) this.openBboltSnapshot = inner.openBboltSnapshot.bind(inner);
+    if (inner.openFile) this.openFile = inner.openFile.bind(inner);
   }
 
   get(table: Table, key: Buffer, isBorrowed?: boolean): Buffer | undefined {
@@ -186,6 +185,3 @@ export class DigestingBackend implements Backend {
     return this.#inner.defragment();
   }
 }
-
-type OpenBboltSnapshot = () => Promise<BboltSnapshot>;
-type OpenFile = () => Promise<StoreFile>;
