@@ -2,8 +2,9 @@
  * Checks age recipients and reads identity files. No error quotes its input, or passes on the
  * library's message, since either may hold a secret key.
  */
+import { codeOf } from "#base";
 import type { Disk } from "#io";
-import { BackupRefused, codeOf } from "./errors.ts";
+import { BackupRefused } from "./errors.ts";
 
 /** Whether a key was given in place of a path, which must then not be logged. */
 export function holdsSecretKey(text: string): boolean {

@@ -8,13 +8,13 @@
  * Backups only read from the member, which never waits for them. A failed backup is logged, counted
  * in the metrics and retried; it does not affect the member.
  */
-import { errorText } from "#base";
+import { codeOf, errorText } from "#base";
 import type { Timer } from "#io";
 import { ARCHIVE_START, type ArchiveEvent, nextArchiveState, stallOf } from "./archive-state.ts";
 import type { Chain } from "./chain.ts";
 import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
-import { BackupStopped, codeOf, MemberQuarantined } from "./errors.ts";
+import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
 import { CLOSE_MS, collectMsFor } from "./limits.ts";
 import { pathIn } from "./location.ts";

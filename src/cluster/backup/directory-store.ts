@@ -3,10 +3,9 @@
  * is renamed once it has been synced and read back.
  */
 import { crc32 } from "node:zlib";
-import { closing, parentOf } from "#base";
+import { closing, codeOf, ignoring, parentOf } from "#base";
 import { LOST_AND_FOUND, writeChunks } from "#datadir";
 import type { Disk, ObjectListing, ObjectStore } from "#io";
-import { codeOf } from "./errors.ts";
 import { PART_SUFFIX, readCompressedName, readName } from "./names.ts";
 
 const READ_BYTES = 1024 * 1024;
@@ -30,12 +29,8 @@ export class DirectoryStore implements ObjectStore {
 
   /** Undefined if the file is missing, or belongs to a member that runs as another user. */
   async sizeOf(name: string): Promise<number | undefined> {
-    try {
-      return await closing(this.disk.open(this.describe(name), "read"), (file) => file.size());
-    } catch (error) {
-      if (codeOf(error) === "ENOENT" || codeOf(error) === "EACCES") return undefined;
-      throw error;
-    }
+    const opening = this.disk.open(this.describe(name), "read");
+    return closing(opening, (file) => file.size()).catch(ignoring("ENOENT", "EACCES"));
   }
 
   /** Creates `directory` durably. Files can only be written to a directory that exists. */
@@ -127,9 +122,7 @@ export class DirectoryStore implements ObjectStore {
   }
 
   async remove(name: string): Promise<void> {
-    await this.disk.remove(this.describe(name)).catch((error: unknown) => {
-      if (codeOf(error) !== "ENOENT") throw error;
-    });
+    await this.disk.remove(this.describe(name)).catch(ignoring("ENOENT"));
   }
 
   async removeUnfinished(directory: string, onRemoved?: (path: string) => void): Promise<void> {

@@ -29,8 +29,3 @@ export class BackupStopped extends Error {
 export class DirectoryLeft extends BackupStopped {
   override readonly message = "backup canceled: the member continues in another directory";
 }
-
-/** The `code` of a disk or bucket error, such as "ENOENT". */
-export function codeOf(error: unknown): string | undefined {
-  return (error as { readonly code?: string } | undefined)?.code;
-}

@@ -2,6 +2,7 @@
  * The backups of one history: the directories `<history>-<member>` of members that share a Raft
  * log. Their files combine into one chain, so one member can continue where another stopped.
  */
+import { codeOf } from "#base";
 import type { ObjectStore } from "#io";
 import {
   type Chain,
@@ -18,7 +19,7 @@ import {
 } from "./chain.ts";
 import { historyOf, memberIdOf } from "./directory-names.ts";
 import { DirectoryStore } from "./directory-store.ts";
-import { BackupRefused, codeOf } from "./errors.ts";
+import { BackupRefused } from "./errors.ts";
 
 export interface MemberChain {
   readonly memberId: bigint;

@@ -6,7 +6,6 @@
  * continues another one if it began later and with such a jump; any other pair is unrelated.
  */
 import { closing } from "#base";
-import type { Disk } from "#io";
 import { snapshotStatus } from "#snapshot";
 import { type Chain, newestRevisionOf } from "./chain.ts";
 import { type HistoryId, historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
@@ -154,7 +153,7 @@ async function describeKeys(location: BackupLocation, chain: Chain): Promise<str
     return `newest snapshot${size} at revision ${snapshot.revision}`;
   }
   try {
-    const totalKey = await countKeys(location.local.disk, path);
+    const { totalKey } = await closing(location.local.disk.open(path, "read"), snapshotStatus);
     const later = newestRevisionOf(chain) - snapshot.revision;
     const keys = `${totalKey} ${totalKey === 1 ? "key" : "keys"}`;
     return later === 0
@@ -163,8 +162,4 @@ async function describeKeys(location: BackupLocation, chain: Chain): Promise<str
   } catch (error) {
     return `unknown number of keys (${(error as Error).message})`;
   }
-}
-
-async function countKeys(disk: Disk, path: string): Promise<number> {
-  return (await closing(disk.open(path, "read"), snapshotStatus)).totalKey;
 }

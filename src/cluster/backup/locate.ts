@@ -3,6 +3,7 @@
  * cluster incarnation. If incarnations are unrelated, or one has diverging
  * histories, the operator must choose.
  */
+import { codeOf } from "#base";
 import type { ObjectStore } from "#io";
 import {
   type Chain,
@@ -16,7 +17,7 @@ import {
 } from "./chain.ts";
 import { historyNameOf, readHistoryName, selectorOf } from "./directory-names.ts";
 import { DirectoryStore } from "./directory-store.ts";
-import { BackupGap, BackupRefused, codeOf } from "./errors.ts";
+import { BackupGap, BackupRefused } from "./errors.ts";
 import { joinChains, planHistory } from "./history.ts";
 import {
   ambiguityOf,

@@ -1,10 +1,11 @@
 /** Finds and reads the places in a history's files at which two diverging logs would show. */
 import { buffer } from "node:stream/consumers";
+import { codeOf } from "#base";
 import type { ReadableFile } from "#io";
 import { ArchiveReader, WalCorrupt } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, lastFileOf, type RestorePlan, type SegmentFile } from "./chain.ts";
-import { BackupRefused, codeOf } from "./errors.ts";
+import { BackupRefused } from "./errors.ts";
 import type { BackupLocation } from "./location.ts";
 import { MemoryFile } from "./memory-file.ts";
 

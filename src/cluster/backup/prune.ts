@@ -2,17 +2,14 @@
  * Removes expired backups. It only ever touches the member's own history: the backups of other
  * clusters and of earlier incarnations are for an operator to remove.
  */
-import { assert, errorText } from "#base";
+import { assert, codeOf, errorText } from "#base";
 import type { ObjectStore } from "#io";
-import { type Chain, endOf, latestFilesOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
-import { codeOf } from "./errors.ts";
+import { type BackupFile, type Chain, endOf, latestFilesOf } from "./chain.ts";
 import { joinChains, type MemberChain } from "./history.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import { expiredFiles } from "./retention.ts";
 import type { BackupParts, BackupSettings, BackupSource } from "./types.ts";
-
-type BackupFile = SnapshotFile | SegmentFile;
 
 interface Parts extends Pick<BackupParts, "clock" | "logger"> {
   readonly source: Pick<BackupSource, "isRemovedMember">;

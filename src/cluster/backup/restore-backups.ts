@@ -6,12 +6,11 @@
  * gets a compaction error instead of silently missing changes.
  */
 import type { Backend } from "#backend";
-import { assert } from "#base";
+import { assert, codeOf } from "#base";
 import type { RestoredMember, RestoreOptions } from "#datadir";
 import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
 import type { Logger } from "#io";
 import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
-import { codeOf } from "./errors.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";

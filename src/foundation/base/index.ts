@@ -51,7 +51,7 @@ export {
 } from "./uint64.ts";
 export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
-export { errorText, toError } from "./error-text.ts";
+export { codeOf, errorText, ignoring, toError, unlessCode } from "./error-text.ts";
 export { chooseSuccessor, othersNeeded, restartRank } from "./member-rules.ts";
 export { quorumSize } from "./quorum-size.ts";
 export {

@@ -1,4 +1,5 @@
 /** `holdfast ctl`, also called etcdctl: finds the command, reads its flags, runs it. */
+import { closing } from "#base";
 import {
   argumentsOf,
   CliError,
@@ -58,11 +59,7 @@ async function run(given: readonly string[], io: CliIo): Promise<void> {
   });
   if (resolved === undefined) return;
   const context = new Context({ ...resolved.invocation, minor });
-  try {
-    await resolved.command.run(context, resolved.args, context.flags);
-  } finally {
-    await context.close();
-  }
+  await closing(context, () => resolved.command.run(context, resolved.args, context.flags));
 }
 
 /** Commands that exist only in the v2 API, and so select it. */

@@ -1,4 +1,5 @@
 /** Opens the store of a stopped member, holding its directory lock. */
+import { closing } from "#base";
 import { type Backend, openLmdbBackend, openStoreReadOnly } from "#backend";
 import { type DataDirectory, findDataDirectory, recordFormat } from "#datadir";
 import {
@@ -47,11 +48,7 @@ export async function withStore<T>(
     const backend = isReadOnly
       ? await openStoreReadOnly(paths.store)
       : await openLmdbBackend({ directory: paths.store, compresses });
-    try {
-      return await work(backend, paths);
-    } finally {
-      await backend.close();
-    }
+    return await closing(backend, () => work(backend, paths));
   } finally {
     // Even a read-only open creates files that the member must be able to write.
     giveOwner(member, `${member}/store`);

@@ -8,7 +8,7 @@
  *
  * Invariant: after a crash at any step, `finishInstall` leaves one complete store and says which.
  */
-import { closing, parentOf } from "#base";
+import { closing, codeOf, parentOf } from "#base";
 import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
 import type { Disk } from "#io";
 import { readSnapshots, walExists } from "#wal";
@@ -112,8 +112,7 @@ async function pointOf(
   try {
     backend = await open(directory);
   } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
-    if (!isMissing && !isStoreDamage(error)) throw error;
+    if (codeOf(error) !== "ENOENT" && !isStoreDamage(error)) throw error;
     return undefined;
   }
   return closing(backend, read);

@@ -8,7 +8,7 @@
  * it. So startup removes all leftovers. After a broken connection the partial file is kept, and the
  * sender can resume from `offset`.
  */
-import { assert, closing, hex16, TransferChecksum } from "#base";
+import { assert, closing, codeOf, hex16, TransferChecksum } from "#base";
 import type { Digests, Disk, OpenFile, SnapshotFormat } from "#io";
 import { BlockWriter } from "./block-writer.ts";
 
@@ -119,7 +119,7 @@ export class SnapshotInbox {
       if (error instanceof TransferInterrupted) await this.#keep(path, checksum);
       else await disk.remove(path);
       // Free space for the next attempt: the senders of kept partial files may never return.
-      if ((error as { code?: unknown }).code === "ENOSPC") await this.#keepAtMost(0);
+      if (codeOf(error) === "ENOSPC") await this.#keepAtMost(0);
       throw error instanceof TransferInterrupted ? error.cause : error;
     }
     await file.close();

@@ -9,7 +9,7 @@
  */
 import { type AppliedPoint, type Backend, scanAll, scanInSlices } from "#backend";
 import { isDictionaryKey, META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
-import { closing, errorText, parentOf } from "#base";
+import { closing, codeOf, errorText, parentOf } from "#base";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
 import type { Disk, OpenFile } from "#io";
 import { decodeStateDigest, type StateDigest } from "#wire";
@@ -101,7 +101,7 @@ async function move(disk: Disk, source: string, target: string): Promise<void> {
   try {
     return await disk.rename(source, target);
   } catch (error) {
-    if ((error as { code?: unknown }).code !== "EXDEV") throw error;
+    if (codeOf(error) !== "EXDEV") throw error;
   }
   await closing(disk.open(source, "read"), async (from) => {
     await closing(disk.open(target, "create"), async (to) =>

@@ -2,6 +2,7 @@
  * Which directories count as empty. A data or WAL directory is often a mount point, so it cannot be
  * removed or renamed, and it may hold the file system's `lost+found`.
  */
+import { ignoring } from "#base";
 import type { Disk } from "#io";
 import { LOST_AND_FOUND } from "./data-directory.ts";
 
@@ -38,18 +39,9 @@ export async function removeAroundMounts(disk: Disk, path: string): Promise<void
     if (!isPermanentEntry(name)) await removeAroundMounts(disk, `${path}/${name}`);
   }
   if (((await listIfDirectory(disk, path)) ?? []).length > 0) return;
-  await disk.remove(path).catch((error: unknown) => {
-    if (codeOf(error) !== "EBUSY") throw error;
-  });
+  await disk.remove(path).catch(ignoring("EBUSY"));
 }
 
 function listIfDirectory(disk: Disk, path: string): Promise<string[] | undefined> {
-  return disk.list(path).catch((error: unknown) => {
-    if (codeOf(error) !== "ENOTDIR") throw error;
-    return undefined;
-  });
-}
-
-function codeOf(error: unknown): string | undefined {
-  return (error as { readonly code?: string }).code;
+  return disk.list(path).catch(ignoring("ENOTDIR"));
 }

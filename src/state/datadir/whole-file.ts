@@ -1,5 +1,5 @@
 /** Small files that are replaced atomically: a crash leaves either the old or the new content. */
-import { closing, parentOf } from "#base";
+import { closing, ignoring, parentOf } from "#base";
 import type { Disk } from "#io";
 
 /** Resolves when the file is durable. */
@@ -17,14 +17,6 @@ export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promi
  */
 export async function readWhole(disk: Disk, path: string): Promise<Buffer | undefined> {
   if (!(await disk.exists(path))) return undefined;
-  return (await readUnlessEio(disk, path)) ?? (await readUnlessEio(disk, path)) ?? Buffer.alloc(0);
-}
-
-async function readUnlessEio(disk: Disk, path: string): Promise<Buffer | undefined> {
-  try {
-    return await disk.readFile(path);
-  } catch (error) {
-    if ((error as { code?: string }).code === "EIO") return undefined;
-    throw error;
-  }
+  const read = () => disk.readFile(path).catch(ignoring("EIO"));
+  return (await read()) ?? (await read()) ?? Buffer.alloc(0);
 }

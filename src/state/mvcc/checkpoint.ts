@@ -146,15 +146,8 @@ export class CheckpointFile {
     const { freeBytes } = await disk.space(directory);
     const file = await disk.open(`${directory}/${name}`, "create");
     const encoder = new IndexEncoder(index);
-    let sizeBytes = 0;
-    try {
-      sizeBytes = await this.#writeBlocks(file, encoder, {
-        bytesMax: freeBytes * CHECKPOINT_SPACE_SHARE,
-        pacing,
-      });
-    } finally {
-      await file.close();
-    }
+    const limits = { bytesMax: freeBytes * CHECKPOINT_SPACE_SHARE, pacing };
+    const sizeBytes = await closing(file, () => this.#writeBlocks(file, encoder, limits));
     await disk.syncDirectory(directory);
     return { sizeBytes, keys: encoder.keys };
   }

@@ -5,6 +5,7 @@
  * Source: MDB_page_header and MDB_meta in lmdb-js's liblmdb/mdb.c.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { unlessCode } from "#base";
 import { DamagedFile } from "./errors.ts";
 
 const META_BYTES = 160;
@@ -36,13 +37,8 @@ export class DamagedHeader extends DamagedFile {
  * Throws DamagedHeader.
  */
 export function checkHeader(path: string): number | undefined {
-  let descriptor: number;
-  try {
-    descriptor = openSync(path, "r");
-  } catch (error) {
-    if ((error as { code?: string }).code === "ENOENT") return undefined;
-    throw error;
-  }
+  const descriptor = unlessCode(["ENOENT"], () => openSync(path, "r"));
+  if (descriptor === undefined) return undefined;
   try {
     const { size } = fstatSync(descriptor);
     if (size === 0) return undefined;

@@ -7,6 +7,7 @@
  * therefore yield the same store, but not necessarily the same bytes.
  */
 import { close, closeSync, constants, fstatSync, openSync, read } from "node:fs";
+import { unlessCode } from "#base";
 import { BackendFailed } from "./errors.ts";
 import { readHead } from "./lmdb-header.ts";
 import type { ReadView, StoreFile, Table } from "./types.ts";
@@ -114,11 +115,6 @@ class LmdbStoreFile implements StoreFile {
 
 /** Reopens via /proc, as defragmentation may have removed the path. Undefined if unsupported. */
 function openUncached(descriptor: number): number | undefined {
-  try {
-    return openSync(`/proc/self/fd/${descriptor}`, constants.O_RDONLY | constants.O_DIRECT);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "EINVAL" || code === "ENOENT") return undefined;
-    throw error;
-  }
+  const flags = constants.O_RDONLY | constants.O_DIRECT;
+  return unlessCode(["EINVAL", "ENOENT"], () => openSync(`/proc/self/fd/${descriptor}`, flags));
 }

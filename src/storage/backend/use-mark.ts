@@ -8,6 +8,7 @@
  */
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { unlessCode } from "#base";
 import type { PageCheck } from "./page-check.ts";
 
 const NAME = "in-use";
@@ -45,13 +46,8 @@ export function checkAfter({ ends }: Pick<UseMark, "ends">, file: string): PageC
 }
 
 function countUncleanExits(path: string): number {
-  let text: string;
-  try {
-    text = readFileSync(path, "latin1");
-  } catch (error) {
-    if ((error as { code?: string }).code === "ENOENT") return 0;
-    throw error;
-  }
+  const text = unlessCode(["ENOENT"], () => readFileSync(path, "latin1"));
+  if (text === undefined) return 0;
   if (Date.now() - statSync(path).mtimeMs > CRASH_LOOP_MS) return 1;
   const counted = Number(text);
   // A corrupt marker still indicates an unclean exit.

@@ -20,6 +20,7 @@ import { join } from "node:path";
 // Pinned to 1.5: from 1.6 on, loading it crashes Node.js 20, which the library supports.
 // @ts-expect-error That version has no type declarations.
 import { tryLock } from "fs-native-extensions";
+import { unlessCode } from "#base";
 import { explainFileError } from "./file-error.ts";
 import { HostError } from "../system/host-error.ts";
 import { giveOwner } from "./owner.ts";
@@ -98,19 +99,13 @@ async function acquire(
 }
 
 function recordHolder(descriptor: number): void {
-  try {
-    ftruncateSync(descriptor, writeSync(descriptor, `${process.pid} ${hostname()}\n`, 0));
-  } catch (error) {
-    // The lock works without the holder's PID in the file, and a full disk must not block a start.
-    const { code } = error as NodeJS.ErrnoException;
-    if (code !== "ENOSPC" && code !== "EDQUOT") throw error;
-  }
+  const holder = `${process.pid} ${hostname()}\n`;
+  // The lock works without the holder's PID in the file, and a full disk must not block a start.
+  unlessCode(["ENOSPC", "EDQUOT"], () =>
+    ftruncateSync(descriptor, writeSync(descriptor, holder, 0)),
+  );
 }
 
 function makeIfMissing(path: string): void {
-  try {
-    mkdirSync(path, 0o700);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
-  }
+  unlessCode(["EEXIST"], () => mkdirSync(path, 0o700));
 }

@@ -9,6 +9,7 @@
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";
+import { ignoring } from "#base";
 import type { Disk, OpenFile } from "#io";
 import { IS_LINUX } from "#native";
 
@@ -206,13 +207,7 @@ export const hostDisk: Disk = {
     return (await fs.promises.readdir(directory)).sort();
   },
   async exists(path) {
-    try {
-      await fs.promises.stat(path);
-      return true;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
-      throw error;
-    }
+    return (await fs.promises.stat(path).catch(ignoring("ENOENT"))) !== undefined;
   },
   makeDirectory: (path, mode = 0o700) => makeDirectories(path, mode),
   rename: (source, target) => fs.promises.rename(source, target),

@@ -5,6 +5,7 @@
 import { constants, readdirSync, readFileSync, readlinkSync, realpathSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname, join } from "node:path";
+import { unlessCode } from "#base";
 import { IS_LINUX } from "#native";
 import { withSocketPath } from "./socket-path.ts";
 
@@ -66,11 +67,5 @@ export function findWalWriter(directory: string): string | undefined {
 
 /** Reads from /proc. Undefined if the process has exited or belongs to another user. */
 function ifVisible<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    const { code = "" } = error as NodeJS.ErrnoException;
-    if (["ENOENT", "ESRCH", "EACCES", "EPERM"].includes(code)) return undefined;
-    throw error;
-  }
+  return unlessCode(["ENOENT", "ESRCH", "EACCES", "EPERM"], read);
 }

@@ -7,6 +7,7 @@ import { open, readdir, realpath, rename, rm, stat, truncate } from "node:fs/pro
 import { join, parse } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { ignoring } from "#base";
 import { failureOf } from "../system/host-error.ts";
 import { isChownRefusal } from "../files/replace-file.ts";
 
@@ -116,11 +117,6 @@ export async function tidyBackups(target: string, rotation: LogRotation): Promis
 }
 
 /** Undefined if there is no such file. */
-export async function statOf(path: string): Promise<Stats | undefined> {
-  try {
-    return await stat(path);
-  } catch (error) {
-    if (failureOf(error) === "ENOENT") return undefined;
-    throw error;
-  }
+export function statOf(path: string): Promise<Stats | undefined> {
+  return stat(path).catch(ignoring("ENOENT"));
 }

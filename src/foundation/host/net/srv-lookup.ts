@@ -1,6 +1,7 @@
 /** SRV lookups with resolv.conf's search list, which Node.js applies to address lookups only. */
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { unlessCode } from "#base";
 
 export interface SrvTarget {
   /** The target's host name, without a trailing dot. */
@@ -44,15 +45,9 @@ function wordsOf(text: string): string[] {
 
 /** Read for each lookup: DHCP may write the file after the program has started. */
 function systemConfig(): ResolverConfig {
-  const rest = { env: process.env, hostname: hostname() };
-  try {
-    return { file: readFileSync("/etc/resolv.conf", "latin1"), ...rest };
-  } catch (error) {
-    // If resolv.conf is missing or unreadable, use the defaults, as the C library does.
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT" || code === "EACCES") return { file: "", ...rest };
-    throw error;
-  }
+  // If resolv.conf is missing or unreadable, use the defaults, as the C library does.
+  const file = unlessCode(["ENOENT", "EACCES"], () => readFileSync("/etc/resolv.conf", "latin1"));
+  return { file: file ?? "", env: process.env, hostname: hostname() };
 }
 
 /** The default resolver's name servers and the text of resolv.conf at the first lookup. */

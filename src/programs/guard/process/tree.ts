@@ -1,5 +1,6 @@
 /** Finds and signals processes through /proc. A subreaper keeps its orphaned descendants. */
 import { readdirSync, readFileSync } from "node:fs";
+import { unlessCode } from "#base";
 import { killCgroup } from "./cgroup.ts";
 
 export interface Tree {
@@ -22,11 +23,7 @@ export function signalTree({ cgroup, exceptPid, unrelated }: Tree, signal: NodeJ
 
 /** A negative `pid` is a process group. One that is gone, or is another user's, is skipped. */
 export function send(pid: number, signal: NodeJS.Signals | number): void {
-  try {
-    process.kill(pid, signal);
-  } catch (error) {
-    if (!hasCode(error, "ESRCH", "EPERM")) throw error;
-  }
+  unlessCode(["ESRCH", "EPERM"], () => process.kill(pid, signal));
 }
 
 /** Lists parents first, so that when signalled in order, none can respawn a killed child. */
@@ -56,17 +53,10 @@ function allPids(): number[] {
 }
 
 function statOf(pid: number): { state: string; parent: number; group: number } | undefined {
-  try {
+  return unlessCode(["ENOENT", "ESRCH", "EACCES", "EPERM"], () => {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
     // The name in parentheses may contain anything; the other fields follow it.
     const [, state = "", parent, group] = stat.slice(stat.lastIndexOf(")")).split(" ");
     return { state, parent: Number(parent), group: Number(group) };
-  } catch (error) {
-    if (hasCode(error, "ENOENT", "ESRCH", "EACCES", "EPERM")) return undefined;
-    throw error;
-  }
-}
-
-function hasCode(error: unknown, ...codes: readonly string[]): boolean {
-  return codes.includes((error as NodeJS.ErrnoException).code ?? "");
+  });
 }
