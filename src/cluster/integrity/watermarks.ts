@@ -163,7 +163,7 @@ export class Watermarks {
   }
 }
 
-/** A higher `base` starts the promises anew: an operator has accepted their loss. */
+/** A higher `base` resets the promises: an operator has accepted their loss. */
 function hasFallen(before: Watermark, after: Watermark): boolean {
   if (after.epoch < before.epoch) return true;
   if (after.base > before.base) return false;
