@@ -11,7 +11,7 @@
  *
  * The WAL is created last and atomically: a data directory without one is not a member.
  */
-import { parentOf } from "#base";
+import { closing, parentOf } from "#base";
 import { FEATURE_ROWS, META_CONF_STATE, writeMembership } from "#apply";
 import { type Backend, META_DIGEST, TABLES } from "#backend";
 import { type Clock, type Digests, type Disk, type Timers, yieldToLoop } from "#io";
@@ -264,8 +264,7 @@ async function restoreStore(
   }
   // The log entries need the old cluster's rows, so those are dropped only afterwards.
   await importStore({ ...options, directory });
-  const backend = await options.openBackend(directory);
-  try {
+  await closing(options.openBackend(directory), async (backend) => {
     revision = await replay(backend);
     for (const table of TABLES.filter((name) => name !== "key")) {
       for (const row of backend.scan(table, Buffer.alloc(0), undefined, Infinity)) {
@@ -274,9 +273,7 @@ async function restoreStore(
     }
     finish(backend);
     await commitImport(backend, newPoint);
-  } finally {
-    await backend.close();
-  }
+  });
   return revision;
 }
 

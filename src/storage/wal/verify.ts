@@ -1,4 +1,5 @@
 /** Rereads the WAL and checks its CRCs, to find corruption before the entries are needed. */
+import { closing } from "#base";
 import type { Disk } from "#io";
 import type { GrowingLog } from "./range-reader.ts";
 import { SegmentReader } from "./segment-reader.ts";
@@ -41,7 +42,7 @@ async function verifySegment(
       windowBytes,
       ...(limit === undefined ? {} : { limit }),
     });
-    try {
+    return await closing(reader, async () => {
       await reader.open();
       while (!reader.isAtEnd && !isGone()) {
         while (reader.next() !== 0);
@@ -49,9 +50,7 @@ async function verifySegment(
         await rest(windowBytes);
       }
       return reader.offset;
-    } finally {
-      await reader.close();
-    }
+    });
   } catch (error) {
     if (isGone()) return 0;
     throw error;
