@@ -202,3 +202,18 @@ test("KeyIndex: a count just before a large, half-applied revision is correct an
   assert.ok(visits < 1_000, `${visits} keys were visited`);
   assert.equal(index.count("", undefined, 3), 30_200);
 });
+
+test("KeyIndex: keys with kept tombstones are written again, also during the pass → only the others count as kept", () => {
+  const index = new KeyIndex();
+  const keys = ["a", "bb", "cccc", "dddddddd"];
+  for (const [sub, key] of keys.entries()) index.put(key, 2, sub, 0n);
+  for (const [sub, key] of keys.entries()) index.tombstone(key, 3, sub);
+  const after = index.compact(undefined, 3, 2);
+  index.put("bb", 4, 0, 0n);
+  index.put("cccc", 5, 0, 0n);
+  assert.equal(index.compact(after, 3, 100), undefined);
+  assert.equal(index.kept.keyBytes, 1 + 8);
+  index.put("a", 6, 0, 0n);
+  index.put("dddddddd", 7, 0, 0n);
+  assert.deepEqual(index.kept, { indexBytes: 0, keyBytes: 0 });
+});

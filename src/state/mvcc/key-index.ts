@@ -30,6 +30,9 @@ export class KeyIndex {
   readonly dropped = new DroppedRevisions(this.history);
   /** Counted by the latest pass of `compact`. */
   kept: KeptTombstones = { indexBytes: 0, keyBytes: 0 };
+  #keptRevision = -1;
+  /** The last key that this pass has visited; undefined once it has visited all. */
+  #countedTo: Key | undefined;
   /** Results of the last `locate`, `isNewest` or `put`. */
   main = 0;
   sub = 0;
@@ -64,6 +67,7 @@ export class KeyIndex {
   put(key: Key, main: number, sub: number, lease: bigint): void {
     const slot = this.#slotFor(key);
     const version = this.slots.version(slot);
+    if (version === 0 && this.slots.main(slot) === this.#keptRevision) this.#revive(slot, key);
     this.create = version === 0 ? main : this.slots.create(slot);
     this.version = version + 1;
     this.#supersede(slot, main);
@@ -228,7 +232,10 @@ export class KeyIndex {
   compact(after: Key | undefined, revision: number, keysMax: number): Key | undefined {
     const { slots } = this;
     const removed: number[] = [];
-    if (after === undefined) this.kept = { indexBytes: 0, keyBytes: 0 };
+    if (after === undefined) {
+      this.kept = { indexBytes: 0, keyBytes: 0 };
+      this.#keptRevision = -1;
+    }
     const next = this.visitAfter(after, keysMax, (slot) => {
       if (this.#compactSlot(slot, revision)) removed.push(slot);
       return true;
@@ -237,15 +244,26 @@ export class KeyIndex {
       this.#tree.remove(slots.key(slot));
       slots.release(slot);
     }
+    this.#countedTo = next;
     return next;
   }
 
   /** Adds the key to `kept` if it was deleted exactly at the compacted `revision`. */
   countIfKept(slot: number, revision: number): void {
+    if (this.slots.main(slot) !== revision || this.slots.version(slot) !== 0) return;
+    this.#keptRevision = revision;
+    this.#addToKept(slot, 1);
+  }
+
+  /** A key that is written again counts as any other. */
+  #revive(slot: number, key: Key): void {
+    if (this.#countedTo === undefined || key <= this.#countedTo) this.#addToKept(slot, -1);
+  }
+
+  #addToKept(slot: number, sign: 1 | -1): void {
     const { slots, kept } = this;
-    if (slots.main(slot) !== revision || slots.version(slot) !== 0) return;
-    kept.indexBytes += slots.bytesOf(slot) + TREE_BYTES_PER_KEY;
-    kept.keyBytes += slots.keyBytes(slot);
+    kept.indexBytes += sign * (slots.bytesOf(slot) + TREE_BYTES_PER_KEY);
+    kept.keyBytes += sign * slots.keyBytes(slot);
   }
 
   /**
