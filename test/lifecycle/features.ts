@@ -22,7 +22,7 @@ interface Feature {
   /** It is never dormant, and only a procedure of its own changes it. */
   readonly isBasic?: boolean;
   /** Server flags, with paths relative to the host's directory. */
-  readonly flags?: (host: number) => string;
+  readonly flags?: (host: number, setup: Setup) => string;
   /** Commands to run once all members have the flags. */
   readonly on?: readonly string[];
   /** Commands to run once no member has the flags. */
@@ -87,7 +87,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     flags: () => "--value-compression",
     off: ["holdfast ctl defrag"],
   },
-  "memory-limit": { since: "0.3.0", flags: () => "--memory-limit=320MiB" },
+  "memory-limit": {
+    since: "0.3.0",
+    // The manual's sizing adds 130 MB for backups.
+    flags: (_, setup) => `--memory-limit=${has(setup, "directory", "bucket") ? 448 : 320}MiB`,
+  },
   priorities: { since: "0.3.0", flags: (host) => `--leader-priority=${100 - host}` },
   "audit-file": {
     since: "0.3.0",

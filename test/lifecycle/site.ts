@@ -211,7 +211,7 @@ export class Site implements Setup {
       `--data-dir=disk/data --listen-client-urls=${client} --advertise-client-urls=${client}`,
       `--listen-peer-urls=${peer} --listen-metrics-urls=http://10.0.0.${host}:2381`,
       "--heartbeat-interval=200 --election-timeout=2000 --bcrypt-cost=4",
-      ...active(this).map((name) => FEATURES[name]!.flags?.(host)),
+      ...active(this).map((name) => FEATURES[name]!.flags?.(host, this)),
       more,
     ];
     await this.sh(

@@ -157,13 +157,14 @@ const PROCEDURES: Readonly<Record<string, Step>> = {
   },
 };
 
-/** Sends requests as root until one is refused. */
+/** Sends requests as root until the store is full. A member that is short of memory asks to retry. */
 async function flood(site: Site, what: string, send: (to: Connection, at: number) => unknown) {
   site.record(`# A client ${what}, until it is refused.`);
   using connection = site.connect(site.hosts[0]!);
-  for (let at = 0; at < 200; at += 1) {
+  for (let at = 0; at < 400; at += 1) {
     const error = await Promise.try(send, connection, at).then(() => "", String);
-    if (/space exceeded|memory limit/.test(error)) return;
+    if (/space exceeded/.test(error)) return;
+    if (error !== "") await sleep(500);
   }
 }
 
