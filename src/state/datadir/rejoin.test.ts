@@ -67,6 +67,18 @@ test("resumeRejoin: keeps the three newest copies of old data", async () => {
   assert.deepEqual(kept, labels);
 });
 
+test("resumeRejoin: the clock was set back → keeps the data that it has just moved aside", async () => {
+  const disk = await newDisk();
+  for (const day of [3, 4, 5, 1]) {
+    await disk.makeDirectory("/d/member");
+    await writeRejoin(disk, "/d", rejoin(`2026112${day}T162200Z-time-travel`));
+    await resumeRejoin(disk, "/d", undefined);
+  }
+  const kept = (await disk.list("/d")).filter((name) => name.startsWith("member"));
+  const labels = [1, 4, 5].map((day) => `member.quarantine-2026112${day}T162200Z-time-travel`);
+  assert.deepEqual(kept.toSorted(), labels);
+});
+
 test("resumeRejoin: refuses an unreadable rejoin.json and says what to do", async () => {
   const disk = await newDisk();
   disk.place("/d/rejoin.json", Buffer.from("{"));

@@ -76,9 +76,9 @@ export async function resumeRejoin(
       if (name.includes(MARK) || isOutsideWal(name)) continue;
       await moveAside(disk, walDirectory, { name, label: found.label });
     }
-    await removeOldest(disk, walDirectory, isQuarantined);
+    await removeOldest(disk, walDirectory, found.label, isQuarantined);
   }
-  await removeOldest(disk, root, (name) => name.startsWith(`member${MARK}`));
+  await removeOldest(disk, root, found.label, (name) => name.startsWith(`member${MARK}`));
   const joining: Rejoin = { ...found, stage: "joining" };
   await writeRejoin(disk, root, joining);
   return joining;
@@ -105,12 +105,16 @@ async function moveAside(
 async function removeOldest(
   disk: Disk,
   directory: string,
+  newest: string,
   isAside: (name: string) => boolean,
 ): Promise<void> {
   const all = (await disk.list(directory)).filter(isAside);
   const names = all.filter((name) => !name.includes("-incarnation-"));
   const labels = new Set(names.map((name) => name.slice(name.indexOf(MARK) + MARK.length)));
-  const kept = [...labels].sort().slice(-KEPT_MAX);
+  // Labels begin with the time, which may have been set back since the other copies were made.
+  const isNewest = (label: string): number => Number(label.startsWith(newest));
+  const byTime = [...labels].sort();
+  const kept = byTime.sort((a, b) => isNewest(a) - isNewest(b)).slice(-KEPT_MAX);
   for (const name of names) {
     if (!kept.some((label) => name.endsWith(label))) await disk.remove(`${directory}/${name}`);
   }
