@@ -5,7 +5,7 @@ import { decodeAlarmResponse, encodeAlarmResponse } from "./alarm.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
 import * as schemas from "./cold-schemas.ts";
 import { fieldUint } from "./fields.ts";
-import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveResponse } from "./lease.ts";
+import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveResponse } from "./index.ts";
 import { marshal } from "./marshal.ts";
 
 const header = { clusterId: 1n, memberId: 2n, revision: 3, raftTerm: 4 };

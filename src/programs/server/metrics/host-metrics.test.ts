@@ -9,6 +9,7 @@ import type { Member } from "#member";
 import { Counter, Histogram } from "#base";
 import { ManualTime } from "#fakes";
 import type { BackupMetrics } from "#backup";
+import { Service } from "../../../../test/service/harness.ts";
 import { backupMetrics } from "./backup-metrics.ts";
 import {
   clientCertificateMetrics,
@@ -28,69 +29,21 @@ const stats = new ServerStats(
   new Map([["/etcdserverpb.KV/Put", new MethodStats("/etcdserverpb.KV/Put", "unary")]]),
 );
 
-/** A stub member that has a value for every metric. */
-function memberAtRest(): Member {
-  const histogram = new Histogram([1]);
-  return {
-    id: 1n,
-    clusterId: 2n,
-    clusterVersion: "3.7.0",
-    currentRevision: 1,
-    alarms: () => [{ memberId: 1n, alarm: 1 }],
-    status: () => ({
-      leader: 1n,
-      raftTerm: 2,
-      raftIndex: 3,
-      raftAppliedIndex: 3,
-      raftVote: 1n,
-      isLearner: false,
-      dbSizeBytes: 4,
-      dbSizeInUseBytes: 4,
-      quotaBytes: 5,
-    }),
-    metrics: {
-      fsyncSeconds: histogram,
-      commitSeconds: histogram,
-      walWriteBytes: { value: 0 },
-      watch: { streams: 0, watchers: 0, slowWatchers: 0, eventsSent: 0, pendingChanges: 0 },
-      leases: { count: 0, expired: 0, renewed: 0 },
-      operations: { puts: 0, deletes: 0, txns: 0, ranges: 0, leasesGranted: 0, leasesRevoked: 0 },
-      proposalsPending: 0,
-      proposalsFailed: 0,
-      batching: { waiting: 0, shed: 0, window: 0 },
-      keys: 0,
-      stateBytes: 0,
-      diskSpace: { freeBytes: 1, totalBytes: 2 },
-      compactRevision: -1,
-      store: { putBytes: 0, pinnedReads: 0, indexSteps: 0, droppedRecords: 0, waitSteps: 0 },
-      compactionPauseMs: { index: histogram, delete: histogram },
-      isDefragmenting: false,
-      leaseTtlSeconds: histogram,
-      snapshotSaveSeconds: histogram,
-      authRevision: 1,
-      repair: {
-        events: new Map([
-          ["damage", 1],
-          ["room", 2],
-        ]),
-        mismatches: 0,
-        verifiedBytes: 0,
-        verifyPasses: 0,
-      },
-      cluster: {
-        leaderChanges: 3,
-        heartbeatSendFailures: 0,
-        slowReadIndexes: 0,
-        readIndexesFailed: 0,
-        learnerPromotions: 0,
-        learnerPromotionFailures: new Map([["MemberLearnerNotReady", 2]]),
-        snapshotsBeingApplied: 0,
-      },
-    },
-    scheduler: { waiting: 0, refused: 0, isContended: false, waitSeconds: histogram },
-    quotas: { list: () => [], exceeded: { refused: { keys: 0 } } },
-  } as unknown as Member;
+/** A member that has a value for every metric. */
+async function memberAtRest(): Promise<Member> {
+  const service = await Service.open();
+  const { member } = service;
+  const { recovered, cluster, alarms } = member.core;
+  recovered.eventLog.counts.set("damage", 1).set("room", 2);
+  cluster.changes.promotionFailures.set("MemberLearnerNotReady", 2);
+  cluster.leadership.changes = 3;
+  alarms.noSpace(1, 1);
+  // Free disk space is checked every few seconds.
+  await service.pass(10_000);
+  return member;
 }
+
+const member = await memberAtRest();
 
 function peerAtRest() {
   const counter = new Counter();
@@ -174,9 +127,9 @@ async function metricsPage(): Promise<string> {
   const time = new ManualTime();
   const sink = new LineWriter(-1, 0);
   const logger = openLog({ level: "fatal", format: "json", outputs: [] });
-  const audit = new Audit(memberAtRest(), { sink, clock: time, timers: time, logger });
+  const audit = new Audit(member, { sink, clock: time, timers: time, logger });
   const monitoring = openMonitoring({
-    member: memberAtRest(),
+    member,
     timers: new ManualTime(),
     serverVersion: "3.7.1",
     minorVersion: 7,
