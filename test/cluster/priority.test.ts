@@ -238,9 +238,9 @@ test("priority: a member's release changes → the record is written again for i
 
 test("priority: an etcd member, whose snapshots lack the record, ceases to lead → the record is written again", async (t) => {
   const { cluster, m1, m2, m3 } = await start(t, [2, 1, 1]);
-  const { features } = m2.running.core;
-  const releaseOf = features.releaseOf.bind(features);
-  features.releaseOf = (id) => (id === m1.id ? { version: "", features: [] } : releaseOf(id));
+  const { negotiation } = m2.running.core;
+  const releaseOf = negotiation.releaseOf.bind(negotiation);
+  negotiation.releaseOf = (id) => (id === m1.id ? { version: "", features: [] } : releaseOf(id));
   await cluster.run(2_000);
   const before = recordOf(m2);
   await move(cluster, m1, m3);

@@ -67,7 +67,7 @@ test("txn: a write nested deeper than 128 levels → applied, but refused while 
   const put = request(METHODS.txn, { success: [{ put: { key } }] }).bytes;
   const [self] = member.members();
   t.mock.method(member, "members", () => [self, { ...self, id: 2n }]);
-  const releaseOf = t.mock.method(member.features, "releaseOf");
+  const releaseOf = t.mock.method(member.negotiation, "releaseOf");
   const writes = async (levels: number, version: string): Promise<boolean> => {
     releaseOf.mock.mockImplementation(() => ({ version, features: [] }));
     const before = member.currentRevision;

@@ -27,7 +27,7 @@ export function detailsOf(
   // `parseFindings` strips the peer addresses, which an unauthenticated caller must not see.
   if (audience === "stranger") return { ...open, findings: parseFindings(findings), needs: "user" };
   const members = member.members().map((row) => {
-    return { ...row, id: row.id.toString(16), zone: member.features.releaseOf(row.id)?.zone };
+    return { ...row, id: row.id.toString(16), zone: member.negotiation.releaseOf(row.id)?.zone };
   });
   const forUsers = {
     ...open,

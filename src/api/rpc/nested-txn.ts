@@ -28,7 +28,7 @@ export function isTooDeepForSomeMember(
   if (txnOpsMax <= TXN_OPS_MAX || !isDeeperThan(txn, OLD_TXN_DEPTH_MAX)) return false;
   return member.members().some(({ id }) => {
     if (id === member.id) return false;
-    const release = member.features.releaseOf(id);
+    const release = member.negotiation.releaseOf(id);
     return release === undefined || limitsTxnDepth(release);
   });
 }

@@ -66,7 +66,7 @@ export class V2Writer {
   }
 
   #checkMembers(): EtcdError | undefined {
-    const [obstacle] = this.#options.member.features.obstacles("v2");
+    const [obstacle] = this.#options.member.negotiation.obstacles("v2");
     if (obstacle === undefined) return undefined;
     const problem =
       obstacle.release === undefined

@@ -14,7 +14,7 @@ import type { AlarmMember, RaftOperation, StateDigest } from "#wire";
 import type {
   ClusterMember,
   MemberCluster,
-  MemberFeatures,
+  MemberNegotiation,
   MemberFinding,
   MemberKv,
   MemberMaintenance,
@@ -83,7 +83,7 @@ export interface MemberDiagnostics {
 
 export interface CoreMember extends MemberInfo, MemberDiagnostics {
   readonly scheduler: Scheduler;
-  readonly features: MemberFeatures;
+  readonly negotiation: MemberNegotiation;
   /** The v2 API's keys. A snapshot replaces this object. */
   readonly v2: V2Reader;
   readonly kv: MemberKv;

@@ -14,7 +14,7 @@ import type { ChangeObserver } from "./core/common/change-observer.ts";
 import type {
   ClusterMember,
   MemberCluster,
-  MemberFeatures,
+  MemberNegotiation,
   MemberFinding,
   MemberKv,
   Waiter,
@@ -53,7 +53,7 @@ class RunningMember implements CoreMember {
   readonly clusterId: bigint;
   readonly name: string;
   readonly scheduler: Scheduler;
-  readonly features: MemberFeatures;
+  readonly negotiation: MemberNegotiation;
   readonly kv: MemberKv;
   readonly cluster: MemberCluster;
   readonly maintenance: Maintenance;
@@ -75,7 +75,7 @@ class RunningMember implements CoreMember {
     this.clusterId = core.clusterId;
     this.name = attributes.name;
     this.scheduler = core.scheduler;
-    this.features = core.features;
+    this.negotiation = core.negotiation;
     this.kv = core.reads;
     this.cluster = core.cluster;
     this.maintenance = core.maintenance;

@@ -75,7 +75,7 @@ export interface EtcdFacts {
 export type ExportNotice = { readonly refusal: string } | { readonly warning: string };
 
 /**
- * A feature that some releases lack. Propose its entries only while `features.obstacles` finds no
+ * A feature that some releases lack. Propose its entries only while `negotiation.obstacles` finds no
  * such member. While it is in use, such a member stops before it serves.
  */
 export interface Negotiation<State = unknown> {

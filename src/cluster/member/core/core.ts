@@ -9,7 +9,7 @@ import { RangeReader } from "#wal";
 import type { ConfState } from "#wire";
 import { AlarmRaiser } from "./cluster/alarm-raiser.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
-import { Features } from "./cluster/features.ts";
+import { Negotiation } from "./cluster/negotiation.ts";
 import { Lifecycle } from "./common/lifecycle.ts";
 import { electionTicksOf, requestTimeoutMsOf } from "./common/settings.ts";
 import type { Ports } from "./feature.ts";
@@ -48,7 +48,7 @@ interface Replication extends Base {
   readonly driver: Driver;
   readonly proposer: Proposer;
   readonly forwarder: LeaderForwarder;
-  readonly features: Features;
+  readonly negotiation: Negotiation;
   readonly alarms: AlarmRaiser;
 }
 
@@ -219,7 +219,7 @@ function openReplication(base: Base, ports: () => Ports): Replication {
     requestBytesMax: settings.requestBytesMax,
     memoryRefusalOf: (bytes) => ports().memory?.refusalOf(bytes),
     hasClusterVersion: () => state.current.machine.clusterVersion !== undefined,
-    hasOldRelease: () => features.hasOldRelease,
+    hasOldRelease: () => negotiation.hasOldRelease,
     onQuotaExceeded: (quotaBytes, inUseBytes) => alarms.noSpace(quotaBytes, inUseBytes),
   });
   const forwarder = new LeaderForwarder({
@@ -230,9 +230,12 @@ function openReplication(base: Base, ports: () => Ports): Replication {
     isStopped: () => lifecycle.isStopped,
   });
   const parts = { ...base, peerSide, network, driver, proposer, forwarder };
-  const features = new Features({ ...parts, onUnsupported: (error) => lifecycle.fail(error) });
+  const negotiation = new Negotiation({
+    ...parts,
+    onUnsupported: (error) => lifecycle.fail(error),
+  });
   const alarms = new AlarmRaiser(parts);
-  return { ...parts, features, alarms };
+  return { ...parts, negotiation, alarms };
 }
 
 function openCluster(parts: Replication, ports: () => Ports): ClusterService {

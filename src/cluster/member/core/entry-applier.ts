@@ -8,7 +8,7 @@ import type { RevisionChanges } from "#mvcc";
 import { NONE } from "#raft";
 import type { Entry, RaftRequest } from "#wire";
 import type { ChangeObserver } from "./common/change-observer.ts";
-import type { Features } from "./cluster/features.ts";
+import type { Negotiation } from "./cluster/negotiation.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
 import type { Applier } from "./replication/apply-queue.ts";
@@ -29,7 +29,7 @@ export interface EntryApplierOptions {
   readonly consistency: Pick<Consistency, "entry">;
   /** By kind of entry: what to tell of one that succeeds. */
   readonly listeners: ReadonlyMap<string, ((request: RaftRequest) => void) | undefined>;
-  readonly features: Pick<Features, "reloadRecord">;
+  readonly negotiation: Pick<Negotiation, "reloadRecord">;
   readonly watch: Pick<WatchPump, "hub" | "step">;
   readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
   readonly clock: Clock;
@@ -135,7 +135,7 @@ export class EntryApplier implements Applier {
   #applied(request: RaftRequest, outcome: ApplyOutcome): void {
     const { header, operation } = request;
     // An attributes entry updates the feature record even if it fails for a removed member.
-    if (operation.kind === "memberAttributesSet") this.#options.features.reloadRecord();
+    if (operation.kind === "memberAttributesSet") this.#options.negotiation.reloadRecord();
     if (outcome instanceof EtcdError) return;
     if (operation.kind === "put") return;
     if (operation.kind === "txn") return void (this.operations.txns += 1);

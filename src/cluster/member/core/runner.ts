@@ -53,7 +53,7 @@ export class Runner {
       timers.every(settings.heartbeatMs, () => this.#onHeartbeat()),
       timers.every(tickMs, () => this.#onTick()),
     ];
-    core.features.reloadRecord();
+    core.negotiation.reloadRecord();
     for (const feature of features) feature.start?.();
     driver.wake();
     cluster.elections.campaignIfAlone();
@@ -117,10 +117,10 @@ export class Runner {
 
   /** Membership comes first. Waiting reads come last, when revoked tokens have been dropped. */
   #storeReplaced({ previous, confState }: StateReplacement): void {
-    const { cluster, driver, features, watch, proposer, timers, settings } = this.#core;
+    const { cluster, driver, negotiation, watch, proposer, timers, settings } = this.#core;
     this.applier.followStore();
     cluster.restored(confState, previous.machine.members());
-    features.reloadRecord();
+    negotiation.reloadRecord();
     for (const feature of this.#features) feature.storeReplaced?.(previous);
     watch.hub.storeReplaced();
     driver.reads.appliedTo(driver.applied);
@@ -152,7 +152,7 @@ export class Runner {
     core.reads.tick(nowMs);
     core.scheduler.tick(nowMs);
     core.obsoleteEntries.tick(nowMs);
-    if (core.lifecycle.isPublished) core.features.tick(nowMs, this.#attributes);
+    if (core.lifecycle.isPublished) core.negotiation.tick(nowMs, this.#attributes);
     if (driver.reads.isBusy) driver.wake();
   }
 

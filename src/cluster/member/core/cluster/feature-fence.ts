@@ -9,7 +9,7 @@ import { NEGOTIATED_FEATURES } from "#apply";
 import { formatId } from "#datadir";
 import type { Clock, Logger, Timers } from "#io";
 import { type Message, MessageType } from "#wire";
-import type { Features } from "./features.ts";
+import type { Negotiation } from "./negotiation.ts";
 import { BLOCKED_REPEAT_MS } from "../common/limits.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 import type { Driver } from "../replication/driver.ts";
@@ -17,7 +17,7 @@ import type { CurrentState } from "../store/state-ref.ts";
 
 export interface FeatureFenceOptions {
   readonly state: CurrentState<"machine">;
-  readonly features: Pick<Features, "supports">;
+  readonly negotiation: Pick<Negotiation, "supports">;
   readonly storage: Pick<RaftStorage, "release">;
   readonly driver: Pick<Driver, "snapshotSent">;
   readonly clock: Clock;
@@ -36,14 +36,14 @@ export class FeatureFence {
   /** Whether an append or a snapshot may be sent. Raft retries those that are held back. */
   allows({ type, to, index }: Message): boolean {
     if (type !== MessageType.APP && type !== MessageType.SNAP) return true;
-    const { state, features, storage, driver, timers } = this.#options;
+    const { state, negotiation, storage, driver, timers } = this.#options;
     const { stored } = state.current.machine;
     for (const { name, isInUse, fence } of NEGOTIATED_FEATURES) {
       if (fence === "permanent") continue;
       const isUsed = isInUse(stored[name]);
       const lastIndex = fence.lastIndex(stored[name]);
       if (!isUsed && (type === MessageType.SNAP || index >= lastIndex)) continue;
-      const isSupported = features.supports(to, name);
+      const isSupported = negotiation.supports(to, name);
       if (isSupported === true) continue;
       if (type === MessageType.SNAP) timers.soon(() => driver.snapshotSent(to, true));
       // A member that has not connected yet may turn out to have the feature.

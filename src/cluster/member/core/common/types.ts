@@ -91,7 +91,7 @@ export interface FeatureObstacle {
   readonly release: PeerRelease | undefined;
 }
 
-export interface MemberFeatures {
+export interface MemberNegotiation {
   /** What a member runs, also while it is down; undefined if that is not known. */
   releaseOf(id: bigint): PeerRelease | undefined;
   /** The members that may not support `feature`. Propose its entries only if there are none. */

@@ -6,7 +6,7 @@ import { OBSOLETE_GRACE_MS, ObsoleteEntries } from "./obsolete-entries.ts";
 function setUp() {
   const segmentAt = (firstIndex: number) => ({ path: "", sequence: 0, firstIndex });
   const wal = { lastIndex: 12, segments: [segmentAt(0)] };
-  const features = { lastObsoleteIndex: 10 };
+  const negotiation = { lastObsoleteIndex: 10 };
   const world = { durable: 12 as number | undefined, warnings: 0 };
   const releaser = {
     isHeld: false,
@@ -19,7 +19,7 @@ function setUp() {
   const entries = new ObsoleteEntries({
     wal,
     releaser,
-    features,
+    negotiation,
     durable: () => (world.durable === undefined ? undefined : { index: world.durable, term: 1 }),
     logger: fakeLogger({ warn: () => void (world.warnings += 1) }),
   });
@@ -28,12 +28,12 @@ function setUp() {
     entries.tick(nowMs);
     return firsts();
   };
-  return { entries, features, releaser, world, firsts, after };
+  return { entries, negotiation, releaser, world, firsts, after };
 }
 
 test("ObsoleteEntries: none is obsolete → the WAL stays as it is", async () => {
-  const { entries, features, firsts, after } = setUp();
-  features.lastObsoleteIndex = 0;
+  const { entries, negotiation, firsts, after } = setUp();
+  negotiation.lastObsoleteIndex = 0;
   after(0);
   await entries.finish();
   assert.deepEqual(firsts(), [0]);

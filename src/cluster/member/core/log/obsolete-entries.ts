@@ -17,7 +17,7 @@ export const OBSOLETE_GRACE_MS = 60_000;
 export interface ObsoleteEntriesOptions {
   readonly wal: Pick<Wal, "lastIndex" | "segments">;
   readonly releaser: Pick<LogReleaser, "cut" | "discardBefore" | "idle" | "isHeld">;
-  readonly features: { readonly lastObsoleteIndex: number };
+  readonly negotiation: { readonly lastObsoleteIndex: number };
   /** What the store holds durably. Undefined while it is damaged or being replaced. */
   readonly durable: () => AppliedPoint | undefined;
   readonly logger: Logger;
@@ -58,8 +58,8 @@ export class ObsoleteEntries {
 
   /** The index of the last obsolete entry; undefined if the WAL begins after it. */
   #lastIndex(): number | undefined {
-    const { wal, features } = this.#options;
-    const index = features.lastObsoleteIndex;
+    const { wal, negotiation } = this.#options;
+    const index = negotiation.lastObsoleteIndex;
     return index > 0 && index >= (wal.segments[0]?.firstIndex ?? 0) ? index : undefined;
   }
 

@@ -38,7 +38,7 @@ function setUp() {
       },
     },
     barrier: { readIndex: (waiter: { done(): void }) => waiter.done() },
-    features: { obstacles: () => world.obstacles },
+    negotiation: { obstacles: () => world.obstacles },
     clock: new ManualTime(),
     digests: systemDigests,
     entropy: systemEntropy,

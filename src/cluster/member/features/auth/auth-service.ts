@@ -12,7 +12,7 @@ import type { AuthRequest } from "#wire";
 import type { AuthSettings } from "../../core/common/settings.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
-import type { MemberFeatures } from "../../core/common/types.ts";
+import type { MemberNegotiation } from "../../core/common/types.ts";
 import { promised } from "../../core/common/waiter.ts";
 import { Passwords } from "./passwords.ts";
 import { RejectionLog } from "./rejection-log.ts";
@@ -64,7 +64,7 @@ export interface AuthServiceOptions {
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
   readonly barrier: Pick<ReadBarrier, "readIndex">;
-  readonly features: Pick<MemberFeatures, "obstacles">;
+  readonly negotiation: Pick<MemberNegotiation, "obstacles">;
   readonly clock: Clock;
   readonly digests: Digests;
   readonly entropy: Entropy;
@@ -228,7 +228,7 @@ export class AuthService implements MemberAuth {
 
   /** Throws if a member lacks authentication: Holdfast 0.1.0 would skip auth entries. */
   #requireSupport(): void {
-    for (const { id, name, release } of this.#options.features.obstacles("auth")) {
+    for (const { id, name, release } of this.#options.negotiation.obstacles("auth")) {
       // etcd members announce no features, but do support authentication.
       if (name === "" || release?.version === "") continue;
       const problem =

@@ -10,7 +10,7 @@ import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
 import { lacksPriorities, type Logger, releaseText } from "#io";
 import { revisionOfRecord } from "#wire";
-import type { Features } from "../../core/cluster/features.ts";
+import type { Negotiation } from "../../core/cluster/negotiation.ts";
 import type { Driver } from "../../core/replication/driver.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
@@ -71,7 +71,7 @@ export interface PrioritiesOptions {
   readonly state: CurrentState<"machine">;
   readonly driver: Pick<Driver, "leader" | "term">;
   readonly proposer: Pick<Proposer, "propose">;
-  readonly features: Pick<Features, "releaseOf">;
+  readonly negotiation: Pick<Negotiation, "releaseOf">;
   readonly logger: Logger;
 }
 
@@ -146,7 +146,7 @@ export class Priorities implements MemberPriorities {
   }
 
   #requireSupport({ id, name }: ClusterMember): void {
-    const release = this.#options.features.releaseOf(id);
+    const release = this.#options.negotiation.releaseOf(id);
     if (release === undefined || !lacksPriorities(release)) return;
     const runs = releaseText(release);
     throw new EtcdError(
@@ -211,8 +211,8 @@ export class Priorities implements MemberPriorities {
    * member that skips them begins or ceases to lead, since its snapshots lack the record.
    */
   #releasesNow(): string {
-    const { state, driver, features } = this.#options;
-    const leader = features.releaseOf(driver.leader);
+    const { state, driver, negotiation } = this.#options;
+    const leader = negotiation.releaseOf(driver.leader);
     const oldLeaderTerm = leader !== undefined && lacksPriorities(leader) ? driver.term : 0;
     return `${oldLeaderTerm} ${state.current.machine.stored.features.text}`;
   }

@@ -18,7 +18,7 @@ import {
   type Usage,
 } from "#quotas";
 import { EMPTY_QUOTA, type QuotaAction, type QuotaSpec } from "#wire";
-import type { Features } from "../../core/cluster/features.ts";
+import type { Negotiation } from "../../core/cluster/negotiation.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
 import { promised } from "../../core/common/waiter.ts";
@@ -56,7 +56,7 @@ export interface QuotaServiceOptions {
   readonly state: CurrentState<"machine">;
   readonly driver: { readonly isLeader: boolean };
   readonly proposer: Pick<Proposer, "propose" | "proposeAsLeader">;
-  readonly features: Pick<Features, "obstacles">;
+  readonly negotiation: Pick<Negotiation, "obstacles">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -114,7 +114,7 @@ export class QuotaService implements MemberQuotas {
   }
 
   #checkMembers(): EtcdError | undefined {
-    const [obstacle] = this.#options.features.obstacles("quota");
+    const [obstacle] = this.#options.negotiation.obstacles("quota");
     if (obstacle === undefined) return undefined;
     const { id, name, release } = obstacle;
     const problem =

@@ -13,7 +13,7 @@ import { lacksOptionalAlarms, type Logger, type PeerNetwork, type PeerRelease } 
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../store/state-ref.ts";
-import type { FeatureObstacle, MemberFeatures } from "../common/types.ts";
+import type { FeatureObstacle, MemberNegotiation } from "../common/types.ts";
 import {
   decideRelease,
   decideSupport,
@@ -29,7 +29,7 @@ import {
 const UPDATE_PERIOD_MS = 500;
 const EMPTY: FeatureRecord = { members: {}, inUse: [] };
 
-export interface FeaturesOptions {
+export interface NegotiationOptions {
   readonly id: bigint;
   readonly state: CurrentState<"machine">;
   readonly driver: { readonly isLeader: boolean };
@@ -40,8 +40,8 @@ export interface FeaturesOptions {
   readonly onUnsupported: (error: Error) => void;
 }
 
-export class Features implements MemberFeatures {
-  readonly #options: FeaturesOptions;
+export class Negotiation implements MemberNegotiation {
+  readonly #options: NegotiationOptions;
   /** The stored text that `#record` was decoded from. */
   #text: string | undefined;
   #record = EMPTY;
@@ -53,7 +53,7 @@ export class Features implements MemberFeatures {
   #isProposing = false;
   #wasUnsafeMix = false;
 
-  constructor(options: FeaturesOptions) {
+  constructor(options: NegotiationOptions) {
     this.#options = options;
   }
 

@@ -4,7 +4,7 @@ import { fakeLogger } from "#fakes";
 import type { PeerRelease } from "#io";
 import { openLocalStore } from "../../../../../test/fixtures/local-store.ts";
 import { encodeFeatureRecord } from "./feature-record.ts";
-import { Features } from "./features.ts";
+import { Negotiation } from "./negotiation.ts";
 
 const OLD: PeerRelease = { version: "0.1.0", features: [] };
 const NEW: PeerRelease = { version: "0.3.0", features: ["v2"] };
@@ -18,7 +18,7 @@ async function setUp() {
   const announced = new Map([1n, 2n].map((id) => [id, { ...NEW }]));
   const proposed: (string | undefined)[] = [];
   const failures: string[] = [];
-  const features = new Features({
+  const negotiation = new Negotiation({
     id: 1n,
     state: { current: { machine } },
     driver: { isLeader: true },
@@ -34,14 +34,14 @@ async function setUp() {
   });
   const store = (text: string): void => {
     Object.defineProperty(machine.stored.features, "text", { value: text, configurable: true });
-    features.reloadRecord();
+    negotiation.reloadRecord();
   };
   let nowMs = 0;
   const tick = (): (string | undefined)[] => {
-    features.tick((nowMs += 1_000), { name: "m1", clientUrls: [] });
+    negotiation.tick((nowMs += 1_000), { name: "m1", clientUrls: [] });
     return proposed.splice(0);
   };
-  return { features, machine, announced, failures, store, tick };
+  return { negotiation, machine, announced, failures, store, tick };
 }
 
 /** An encoded feature record in which members 1, 2 and so on run `releases`. */
@@ -52,29 +52,29 @@ function recordOf(releases: readonly PeerRelease[], inUse: readonly string[] = [
   );
 }
 
-test("Features.reloadRecord: a member's newly recorded release overrides the one that it announced, until it announces again", async () => {
-  const { features, announced, store } = await setUp();
+test("Negotiation.reloadRecord: a member's newly recorded release overrides the one that it announced, until it announces again", async () => {
+  const { negotiation, announced, store } = await setUp();
   store(recordOf([NEW, OLD]));
-  assert.deepEqual(features.releaseOf(2n), OLD);
-  assert.deepEqual(features.obstacles("v2"), [{ id: 2n, name: "m2", release: OLD }]);
+  assert.deepEqual(negotiation.releaseOf(2n), OLD);
+  assert.deepEqual(negotiation.obstacles("v2"), [{ id: 2n, name: "m2", release: OLD }]);
   announced.set(2n, { ...NEW });
-  assert.deepEqual(features.releaseOf(2n), NEW);
+  assert.deepEqual(negotiation.releaseOf(2n), NEW);
   store(recordOf([OLD, OLD], ["v2"]));
-  assert.deepEqual(features.obstacles("v2"), [], "only other parts of the record have changed");
+  assert.deepEqual(negotiation.obstacles("v2"), [], "only other parts of the record have changed");
 });
 
-test("Features: a member's zone is recorded when it changes, and known while the member is down", async () => {
-  const { features, announced, store, tick } = await setUp();
+test("Negotiation: a member's zone is recorded when it changes, and known while the member is down", async () => {
+  const { negotiation, announced, store, tick } = await setUp();
   store(recordOf([NEW, NEW]));
   announced.set(2n, { ...NEW, zone: "east" });
   const [record = ""] = tick();
   announced.delete(2n);
   store(record);
-  assert.equal(features.releaseOf(2n)?.zone, "east");
+  assert.equal(negotiation.releaseOf(2n)?.zone, "east");
   assert.deepEqual(tick(), []);
 });
 
-test("Features.reloadRecord: stops the member if the cluster uses a feature that it does not know", async () => {
+test("Negotiation.reloadRecord: stops the member if the cluster uses a feature that it does not know", async () => {
   const { failures, store } = await setUp();
   store(recordOf([NEW, NEW], ["v2"]));
   assert.equal(failures.length, 0);
@@ -82,7 +82,7 @@ test("Features.reloadRecord: stops the member if the cluster uses a feature that
   assert.match(failures.join(), /lacks \(later\)/);
 });
 
-test("Features.tick: the leader proposes a feature record only if the stored one differs", async () => {
+test("Negotiation.tick: the leader proposes a feature record only if the stored one differs", async () => {
   const { machine, announced, store, tick } = await setUp();
   const current = recordOf([NEW, NEW]);
   assert.deepEqual(tick(), [current]);
