@@ -63,11 +63,22 @@ export function emptyHeader(): ResponseHeader {
 export function readHeader(reader: ByteReader, header: ResponseHeader): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    if (tag === 8) header.clusterId = reader.bigUint();
-    else if (tag === 16) header.memberId = reader.bigUint();
-    else if (tag === 24) header.revision = reader.int();
-    else if (tag === 32) header.raftTerm = reader.uint();
-    else reader.skip(tag);
+    switch (tag) {
+      case 8: // Field 1: cluster_id
+        header.clusterId = reader.bigUint();
+        break;
+      case 16: // Field 2: member_id
+        header.memberId = reader.bigUint();
+        break;
+      case 24: // Field 3: revision
+        header.revision = reader.int();
+        break;
+      case 32: // Field 4: raft_term
+        header.raftTerm = reader.uint();
+        break;
+      default:
+        reader.skip(tag);
+    }
   }
 }
 

@@ -58,13 +58,28 @@ export function decodeKeyValue(bytes: Buffer, lo = 0, hi = bytes.length): KeyVal
   };
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    if (tag === 10) kv.key = reader.latin1();
-    else if (tag === 16) kv.createRevision = reader.int();
-    else if (tag === 24) kv.modRevision = reader.int();
-    else if (tag === 32) kv.version = reader.int();
-    else if (tag === 42) kv.value = reader.bytes();
-    else if (tag === 48) kv.lease = reader.bigInt();
-    else reader.skip(tag);
+    switch (tag) {
+      case 10: // Field 1: key
+        kv.key = reader.latin1();
+        break;
+      case 16: // Field 2: create_revision
+        kv.createRevision = reader.int();
+        break;
+      case 24: // Field 3: mod_revision
+        kv.modRevision = reader.int();
+        break;
+      case 32: // Field 4: version
+        kv.version = reader.int();
+        break;
+      case 42: // Field 5: value
+        kv.value = reader.bytes();
+        break;
+      case 48: // Field 6: lease
+        kv.lease = reader.bigInt();
+        break;
+      default:
+        reader.skip(tag);
+    }
   }
   return kv;
 }

@@ -65,19 +65,41 @@ function emptyCreate(): WatchCreateRequest {
 function readCreate(reader: ByteReader, create: WatchCreateRequest): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    if (tag === 10) create.key = reader.latin1();
-    else if (tag === 18) create.rangeEnd = reader.latin1();
-    else if (tag === 24) create.startRevision = reader.int();
-    else if (tag === 32) create.progressNotify = reader.bool();
-    else if (tag === 40) addFilter(create.filters, reader.int32());
-    else if (tag === 42) {
-      const outer = reader.enter();
-      while (reader.pos < reader.end) addFilter(create.filters, reader.int32());
-      reader.leave(outer);
-    } else if (tag === 48) create.prevKv = reader.bool();
-    else if (tag === 56) create.watchId = readWatchId(reader);
-    else if (tag === 64) create.fragment = reader.bool();
-    else reader.skip(tag);
+    switch (tag) {
+      case 10: // Field 1: key
+        create.key = reader.latin1();
+        break;
+      case 18: // Field 2: range_end
+        create.rangeEnd = reader.latin1();
+        break;
+      case 24: // Field 3: start_revision
+        create.startRevision = reader.int();
+        break;
+      case 32: // Field 4: progress_notify
+        create.progressNotify = reader.bool();
+        break;
+      case 40: // Field 5: filters
+        addFilter(create.filters, reader.int32());
+        break;
+      case 42: {
+        // Field 5: filters, packed
+        const outer = reader.enter();
+        while (reader.pos < reader.end) addFilter(create.filters, reader.int32());
+        reader.leave(outer);
+        break;
+      }
+      case 48: // Field 6: prev_kv
+        create.prevKv = reader.bool();
+        break;
+      case 56: // Field 7: watch_id
+        create.watchId = readWatchId(reader);
+        break;
+      case 64: // Field 8: fragment
+        create.fragment = reader.bool();
+        break;
+      default:
+        reader.skip(tag);
+    }
   }
 }
 
@@ -201,21 +223,42 @@ export function decodeWatchResponse(bytes: Buffer, lo = 0, hi = bytes.length): W
   };
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    if (tag === 10) {
-      const outer = reader.enter();
-      readHeader(reader, response.header);
-      reader.leave(outer);
-    } else if (tag === 16) response.watchId = readWatchId(reader);
-    else if (tag === 24) response.created = reader.bool();
-    else if (tag === 32) response.canceled = reader.bool();
-    else if (tag === 40) response.compactRevision = reader.int();
-    else if (tag === 50) response.cancelReason = reader.utf8();
-    else if (tag === 56) response.fragment = reader.bool();
-    else if (tag === 90) {
-      const outer = reader.enter();
-      response.events.push(readEvent(reader));
-      reader.leave(outer);
-    } else reader.skip(tag);
+    switch (tag) {
+      case 10: {
+        // Field 1: header
+        const outer = reader.enter();
+        readHeader(reader, response.header);
+        reader.leave(outer);
+        break;
+      }
+      case 16: // Field 2: watch_id
+        response.watchId = readWatchId(reader);
+        break;
+      case 24: // Field 3: created
+        response.created = reader.bool();
+        break;
+      case 32: // Field 4: canceled
+        response.canceled = reader.bool();
+        break;
+      case 40: // Field 5: compact_revision
+        response.compactRevision = reader.int();
+        break;
+      case 50: // Field 6: cancel_reason
+        response.cancelReason = reader.utf8();
+        break;
+      case 56: // Field 7: fragment
+        response.fragment = reader.bool();
+        break;
+      case 90: {
+        // Field 11: events
+        const outer = reader.enter();
+        response.events.push(readEvent(reader));
+        reader.leave(outer);
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
   }
   return response;
 }
