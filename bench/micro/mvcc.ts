@@ -127,7 +127,7 @@ for (const round of ["cold", "warm"]) {
 
 start = cpuMs();
 for (let at = 0; at < 200; at += 1) {
-  store.range({
+  const cursor = store.openRange({
     key: prng.pick(keys),
     rangeEnd: "\0",
     revision: 0,
@@ -135,6 +135,10 @@ for (let at = 0; at < 200; at += 1) {
     countOnly: false,
     keysOnly: false,
   });
+  if (typeof cursor === "string") throw new Error(`the current revision is ${cursor}`);
+  cursor.count();
+  while (!cursor.isAtEnd) cursor.next(1000, Number.POSITIVE_INFINITY);
+  cursor.close();
 }
 report("range of 1000, count included", `${((cpuMs() - start) / 200).toFixed(2)} ms`);
 start = cpuMs();

@@ -1,5 +1,5 @@
 /** The ranges that are short enough to be read in one step: one key, or a count. */
-import { assert, type Key } from "#base";
+import type { Key } from "#base";
 import { type EtcdError, errors } from "#errors";
 import type { RangeQuery, Store } from "#mvcc";
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "#wire";
@@ -12,7 +12,6 @@ export function isShortRange(request: RangeRequest): boolean {
 
 /** Fails with Compacted or FutureRev. Covers KV-06, KV-07 and KV-09. */
 export function readShortRange(store: Store, request: RangeRequest): RangeResponse | EtcdError {
-  assert(isShortRange(request), "a range of many records must be read in slices");
   const outcome = store.range(request);
   if (outcome.kind === "compacted") return errors.Compacted;
   if (outcome.kind === "future") return errors.FutureRev;

@@ -127,7 +127,7 @@ function writeRandomly(prng: Prng, store: MvccStore, model: Model): RevisionChan
     }
     assert.equal(tx.revision, sub > 0 ? main : main - 1);
     const [key, rangeEnd] = randomSpan(prng);
-    compare(model, tx.range(query(key, rangeEnd, 0)), key, rangeEnd, main);
+    compare(model, read(tx, query(key, rangeEnd, 0)), key, rangeEnd, main);
   }
   if (sub > 0) model.revision = main;
   return tx.end();
@@ -151,15 +151,20 @@ function pairs(kvs: readonly Buffer[]): Pair[] {
   });
 }
 
+/** Reads as a transaction does. `range` must find the same for a single key. */
+function read(view: Pick<MvccStore, "count" | "locate" | "range">, query: RangeQuery) {
+  const found = { kvs: view.locate(query).map((ref) => ref.read()), count: view.count(query) };
+  if (query.rangeEnd === "") assert.deepEqual(view.range(query), { kind: "ok", ...found });
+  return found;
+}
+
 function compare(
   model: Model,
-  outcome: ReturnType<MvccStore["range"]>,
+  outcome: ReturnType<typeof read>,
   key: string,
   rangeEnd: string,
   revision: number,
 ): void {
-  assert.equal(outcome.kind, "ok");
-  if (outcome.kind !== "ok") return;
   const wanted = model.range(key, rangeEnd, revision);
   assert.deepEqual(pairs(outcome.kvs), wanted);
   assert.equal(outcome.count, wanted.length);
@@ -168,34 +173,23 @@ function compare(
 function readRandomly(prng: Prng, store: MvccStore, model: Model): void {
   const [key, rangeEnd] = randomSpan(prng);
   const revision = prng.below(model.revision + 3);
-  const outcome = store.range(query(key, rangeEnd, revision));
-  if (revision > model.revision) return assert.equal(outcome.kind, "future");
-  if (revision > 0 && revision < model.compacted) return assert.equal(outcome.kind, "compacted");
+  const counted = store.range({ ...query(key, rangeEnd, revision), countOnly: true });
+  if (revision > model.revision) return assert.equal(counted.kind, "future");
+  if (revision > 0 && revision < model.compacted) return assert.equal(counted.kind, "compacted");
   const at = revision === 0 ? model.revision : revision;
-  compare(model, outcome, key, rangeEnd, at);
+  const whole = read(store, query(key, rangeEnd, revision));
+  compare(model, whole, key, rangeEnd, at);
   const wanted = model.range(key, rangeEnd, at);
 
   const limit = 1 + prng.below(4);
-  const limited = store.range(query(key, rangeEnd, revision, limit));
-  assert.equal(limited.kind, "ok");
-  if (limited.kind === "ok") {
-    assert.deepEqual(pairs(limited.kvs), wanted.slice(0, limit));
-    assert.equal(limited.count, wanted.length);
-  }
-  const counted = store.range({ ...query(key, rangeEnd, revision), countOnly: true });
+  const limited = read(store, query(key, rangeEnd, revision, limit));
+  assert.deepEqual(pairs(limited.kvs), wanted.slice(0, limit));
+  assert.equal(limited.count, wanted.length);
   assert.deepEqual(counted, { kind: "ok", kvs: [], count: wanted.length });
 
-  const keysOnly = store.range({
-    ...query(key, rangeEnd, revision),
-    keysOnly: true,
-  });
-  if (keysOnly.kind === "ok") {
-    const stripped = wanted.map((pair) => ({
-      ...pair,
-      value: "",
-    }));
-    assert.deepEqual(pairs(keysOnly.kvs), stripped);
-  }
+  const keysOnly = read(store, { ...query(key, rangeEnd, revision), keysOnly: true });
+  const stripped = wanted.map((pair) => ({ ...pair, value: "" }));
+  assert.deepEqual(pairs(keysOnly.kvs), stripped);
   const single = store.get(key, revision);
   const wantedSingle = model.at(at).get(key);
   assert.deepEqual(single === undefined ? undefined : pairs([single])[0], wantedSingle);
@@ -220,8 +214,6 @@ function readRandomly(prng: Prng, store: MvccStore, model: Model): void {
     if (slice.length === 0) break;
     sizes.push(...slice);
   }
-  const whole = store.range(query(key, rangeEnd, revision));
-  assert.ok(whole.kind === "ok");
   assert.deepEqual(
     sizes,
     whole.kvs.map((record) => record.length),

@@ -17,7 +17,7 @@ import {
   NEXT_CHANGE_KEYS,
   SORTED_LEASE_KEYS_MAX,
 } from "./limits.ts";
-import { isEmptySpan, refusalOf, spanOf, type Span } from "./range.ts";
+import { isEmptySpan, refusalOf, spanOf } from "./range.ts";
 import {
   keyOnlyRecord,
   LoadedRecord,
@@ -124,13 +124,9 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const refusal = refusalOf(query, currentRevision, this.compactRevision);
     if (refusal !== undefined) return { kind: refusal };
     const revision = query.revision <= 0 ? currentRevision : query.revision;
-    const span = spanOf(query.key, query.rangeEnd);
-    if (span.isPoint) return this.#point(query, revision);
-    if (isEmptySpan(span)) return { kind: "ok", kvs: [], count: 0 };
-    const kvs = query.countOnly ? [] : this.#collect(query, span, revision);
-    const isWhole = !query.countOnly && (query.limit <= 0 || kvs.length < query.limit);
-    const count = isWhole ? kvs.length : this.counts.count(span.lo, span.hi, revision);
-    return { kind: "ok", kvs, count };
+    if (query.rangeEnd === "") return this.#point(query, revision);
+    assert(query.countOnly, "the records of many keys must be read in slices");
+    return { kind: "ok", kvs: [], count: this.countAt(query, currentRevision) };
   }
 
   locate(query: RangeQuery): RecordRef[] {
@@ -380,16 +376,6 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     if (slot === -1 || !index.locateSlot(slot, revision)) return { kind: "ok", kvs: [], count: 0 };
     if (query.countOnly) return { kind: "ok", kvs: [], count: 1 };
     return { kind: "ok", kvs: [this.record(query, query.key, slot)], count: 1 };
-  }
-
-  #collect(query: RangeQuery, span: Span, revision: number): EncodedKeyValue[] {
-    const kvs: EncodedKeyValue[] = [];
-    const limit = query.limit <= 0 ? Number.POSITIVE_INFINITY : query.limit;
-    this.index.walk(span.lo, span.hi, revision, (key, slot) => {
-      kvs.push(this.record(query, key, slot));
-      return kvs.length < limit;
-    });
-    return kvs;
   }
 
   /** Bytes of the record that the index has just located. */

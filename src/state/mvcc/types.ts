@@ -30,9 +30,9 @@ export interface RangeQuery {
 export type RangeOutcome =
   | {
       readonly kind: "ok";
-      /** In key order, at most `limit`. */
+      /** At most one. */
       readonly kvs: EncodedKeyValue[];
-      /** Keys in the range at that revision, whatever the limit. */
+      /** Keys in the range at that revision. */
       readonly count: number;
     }
   | { readonly kind: "compacted" }
@@ -108,8 +108,8 @@ export interface WriteTransaction {
   /** The revision that reads inside see as current: the new one once something changed. */
   readonly revision: number;
   readonly prefetching: Prefetching;
+  /** These three are as in `Store`, with this transaction's writes. */
   range(query: RangeQuery): RangeOutcome;
-  /** As `Store.locate` and `Store.count`, with this transaction's writes. */
   locate(query: RangeQuery): RecordRef[];
   count(query: RangeQuery): number;
   put(key: Key, value: Buffer, lease: bigint): void;
@@ -198,6 +198,7 @@ export interface Store extends Prefetching {
   readonly compactRevision: number;
   /** Keys that are not deleted at the current revision. */
   readonly keyCount: number;
+  /** One key or a count. For the records of many keys, use `openRange` or `locate`. */
   range(query: RangeQuery): RangeOutcome;
   /**
    * The first `query.limit` records of a range, unread and uncounted. The caller makes sure that
