@@ -157,7 +157,7 @@ const PROCEDURES: Readonly<Record<string, Step>> = {
   },
 };
 
-/** Sends requests as root until the store is full. A member that is short of memory asks to retry. */
+/** Sends requests as root until the store is full. A member short of memory asks to retry. */
 async function flood(site: Site, what: string, send: (to: Connection, at: number) => unknown) {
   site.record(`# A client ${what}, until it is refused.`);
   using connection = site.connect(site.hosts[0]!);

@@ -75,8 +75,8 @@ export interface EtcdFacts {
 export type ExportNotice = { readonly refusal: string } | { readonly warning: string };
 
 /**
- * A feature that some releases lack. Propose its entries only while `negotiation.obstacles` finds no
- * such member. While it is in use, such a member stops before it serves.
+ * A feature that some releases lack. Propose its entries only while `negotiation.obstacles` finds
+ * no such member. While it is in use, such a member stops before it serves.
  */
 export interface Negotiation<State = unknown> {
   isInUse(this: void, state: State): boolean;
