@@ -22,6 +22,8 @@ async function setUp(t: TestContext, compresses = false) {
   const values: Buffer[] = [];
   const write = (): Promise<void> => {
     const value = randomBytes(values.length % 2 === 0 ? 300_000 : 100);
+    // Like a real record, it must not begin with 0, which marks a compressed row.
+    value[0] = 0x0a;
     backend.put("key", keyOf(values.length), value);
     values.push(value);
     return backend.commit();
