@@ -10,6 +10,16 @@ test("STORED_FEATURES: each kind of entry belongs to one feature", () => {
   assert.deepEqual([...core, ...kinds].sort(), [...Object.keys(CODECS), "v2"].sort());
 });
 
+test("STORED_FEATURES: every kind of entry that the first release lacks is negotiated", () => {
+  const unnegotiated = FEATURE_ROWS.filter(
+    ({ entries, downgrade }) => entries !== "none" && downgrade === "compatible",
+  );
+  assert.deepEqual(
+    unnegotiated.map(({ name }) => name),
+    ["alarms", "leases"],
+  );
+});
+
 test("PEER_FEATURES: keeps the names that earlier releases announce and look for", () => {
   assert.deepEqual(PEER_FEATURES.slice(0, 3), ["auth", "quota", "v2"]);
 });
