@@ -57,7 +57,10 @@ test("quotas: a member that lacks them → prevents the first, cannot join, and 
   const joiner = await cluster.join("m4", { isLearner: true });
   await cluster.run(3_000);
   assert.equal(joiner.running.status().raftAppliedIndex, 0);
+  const states = () => leader.running.warnings(true).map(({ state }) => state);
+  assert.deepEqual(states(), ["member-lacks-quotas"]);
   await cluster.settled(quotas.delete(QUOTA, ANONYMOUS));
   await cluster.untilApplied();
+  assert.deepEqual(states(), []);
   assert.equal(cluster.snapshotsDelivered, 1);
 });

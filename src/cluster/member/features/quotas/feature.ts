@@ -1,5 +1,8 @@
 /** Quotas for prefixes and users. Their definitions and usage are replicated, in state/quotas. */
 import { STORED_FEATURES } from "#apply";
+import { formatId } from "#datadir";
+import { releaseText } from "#io";
+import { diagnose, type Finding } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { quotaFindings, quotaMetrics } from "./quota-report.ts";
@@ -13,7 +16,19 @@ export function openQuotas(core: Core): Feature<MemberQuotas> {
     tick: () => quotas.tick(),
     storeReplaced: () => quotas.followStore(),
     close: undefined,
-    findings: { shownTo: "root", list: () => quotaFindings(quotas.list(), core.owner.name) },
+    findings: {
+      shownTo: "root",
+      list: () => [...fencedMembers(core), ...quotaFindings(quotas.list(), core.owner.name)],
+    },
     metrics: () => quotaMetrics(quotas),
   };
+}
+
+/** On the leader: the members that its fence keeps entries from. They seem to have no leader. */
+function fencedMembers({ state, driver, negotiation }: Core): Finding[] {
+  if (!driver.isLeader || !state.current.machine.stored.quota.isUsed) return [];
+  return negotiation.obstacles("quota").flatMap(({ id, name, release }) => {
+    const facts = release && { name: name || formatId(id), release: releaseText(release) };
+    return facts === undefined ? [] : [diagnose("member-lacks-quotas", facts)];
+  });
 }
