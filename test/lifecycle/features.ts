@@ -52,7 +52,8 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     isBasic: true,
     flags: () => "--cluster-secret-file=../secret",
   },
-  "server-certificate": { since: "0.3.0", needs: ["secret"], flags: () => SERVER_CERTIFICATE },
+  // It opens the client port of 0.3.0, so the manual says to remove it before a downgrade.
+  "server-certificate": { since: "current", needs: ["secret"], flags: () => SERVER_CERTIFICATE },
   auth: {
     since: "etcd",
     on: [
