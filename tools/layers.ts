@@ -193,6 +193,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/guard/process/exec.ts": "test/guard/transparency.test.ts runs it",
   "src/programs/guard/process/watchdog.ts": "test/guard/run.test.ts runs it",
   "src/programs/utl/stored-state.ts": "the tests in src/programs/ctl/undo/ run it",
+  "src/programs/ctl/arguments-encoding.ts": "test/e2e/programs.test.ts gives it such an argument",
   "src/programs/dev/fleet-status.ts": "test/e2e/dev.test.ts runs it",
   "src/programs/dev/member-status.ts": "test/e2e/dev.test.ts runs it",
   "src/programs/dev/dev-console.ts": "test/e2e/dev.test.ts runs it",

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { IS_LINUX } from "#host";
 import { Cluster } from "../harness/cluster.ts";
 import { freePort } from "../harness/ports.ts";
 import {
@@ -133,4 +134,25 @@ test("subnet: a network is configured and a subnet reserved → the list shows i
   await holdfast("subnet", "init", endpoints, "--network=10.1.0.0/16");
   await holdfast("subnet", "reserve", endpoints, "10.1.7.0/24", "192.168.0.7");
   assert.match(await holdfast("subnet", "list", endpoints), /10\.1\.7\.0\/24 +192\.168\.0\.7/);
+});
+
+test("ctl: an argument that is not UTF-8 → refused, instead of naming another key", async (t) => {
+  if (!IS_LINUX) return t.skip("only Linux shows the bytes of an argument");
+  const endpoints = await member(t);
+  const put = (octal: string) =>
+    run("sh", [
+      "-c",
+      `"$@" "$(printf '${octal}')" v`,
+      "sh",
+      program,
+      ...args,
+      "ctl",
+      endpoints,
+      "put",
+    ]);
+  const refused = await put("\\377");
+  assert.match(refused.stderr, /an argument is not valid UTF-8/);
+  assert.notEqual(refused.code, 0);
+  assert.equal(await holdfast("ctl", endpoints, "get", "\ufffd"), "");
+  assert.equal((await put("\\357\\277\\275")).code, 0, "U+FFFD itself is a valid key");
 });

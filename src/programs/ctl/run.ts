@@ -49,6 +49,9 @@ async function noteConnection(error: unknown, io: CliIo): Promise<void> {
 }
 
 async function run(given: readonly string[], io: CliIo): Promise<void> {
+  if (given.some((word) => word.includes("\ufffd"))) {
+    (await import("./arguments-encoding.ts")).checkEncoding();
+  }
   const { minor, isV2: isV2Wanted, words } = readCompat(given, io);
   const isV2 = isV2Wanted || V2_ONLY.has(argumentsOf(CTL, words)[0] ?? "");
   const program = isV2 ? { ...CTL, commands: COMMANDS_V2 } : CTL;
