@@ -178,7 +178,7 @@ function unexplainedReadFailure({ notReady }: MemberPoll, { role, alarms }: Memb
 function presenceFindings(poll: MemberPoll, { id, name, role }: MemberRow): Finding[] {
   const { health, member, tlsProblem, foreignMember, report } = poll;
   if (health.verdict === "unpublished") {
-    return [diagnose("never-started", { name, peerUrls: member.peerUrls })];
+    return [diagnose("never-started", { ...member, name })];
   }
   if (tlsProblem !== undefined) return [diagnose("tls-rejected", { name, remedy: tlsProblem })];
   if (foreignMember !== undefined) return [diagnose("address-taken", { name, foreignMember })];

@@ -42,8 +42,15 @@ export const CLUSTER_STATES = {
       "it is not known whether the cluster survives the loss of a zone",
       "restart them with --zone, on Holdfast 0.3.0 or later",
     ),
-  "never-started": ({ peerUrls }: Facts<{ peerUrls: readonly string[] }>) =>
-    error("it was added but has never started", REDUNDANCY, `start it at ${list(peerUrls)}`),
+  "never-started": ({
+    peerUrls,
+    isLearner,
+  }: Facts<{ peerUrls: readonly string[]; isLearner: boolean }>) =>
+    error(
+      "it was added but has never started",
+      isLearner ? "this learner cannot be promoted" : REDUNDANCY,
+      `start it at ${list(peerUrls)}`,
+    ),
   unreachable: ({ id }: Facts<{ id: string }>) =>
     error(
       "it does not respond",

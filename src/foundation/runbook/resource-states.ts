@@ -51,7 +51,7 @@ export const RESOURCE_STATES = {
     warning(
       `slow disk: the 99th percentile of WAL fsync latency is ${p99}`,
       "slow writes and leader elections",
-      "move the WAL to a faster or dedicated disk (--wal-dir)",
+      "stop it, move its member/wal to a faster or dedicated disk, and start it with --wal-dir",
     ),
   "clock-skew": ({ peer, skew }: Facts<{ peer: string; skew: string }>) =>
     warning(
@@ -96,7 +96,7 @@ export const RESOURCE_STATES = {
       "a restore cannot tell which backups are right, so an unattended one stops or takes the copy's",
       "if this is the cluster in use, stop the copy (a cloned machine, a copied data directory or " +
         `a test restore) and move ${others.join(", ")} out of the location; keep those files if ` +
-        "you may need a state from before the copy was made",
+        "you may need a state from before the copy was made; this finding ends within 30 s",
     ),
   "tracing-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(

@@ -56,6 +56,8 @@ async function convert(place: ConversionPlace, io: CliOutput): Promise<void> {
   });
   for (const warning of warnings) io.stderr(`Warning: ${warning}\n`);
   const etcd = minorVersion === undefined ? "etcd" : `etcd 3.${minorVersion}`;
-  io.stdout(`${root} is in etcd's format. Start ${etcd} on it with the same flags.\n`);
+  io.stdout(
+    `${root} is in etcd's format. Start ${etcd} on it with the same flags, less Holdfast's own.\n`,
+  );
   io.stdout(`Holdfast's files are kept as *${suffix}.\n`);
 }

@@ -21,6 +21,10 @@ test("quotaFindings: a limit is reached → the command raises that limit and ke
   assert.deepEqual(found({ prefix: "-", bytesMax: 10, isWarnOnly: true }, { bytes: 50 }), [
     ["prefix-quota-full", "holdfast ctl quota set --bytes=100 --warn-only -- prefix -"],
   ]);
+  const accented = Buffer.from("é/").toString("latin1");
+  assert.deepEqual(found({ prefix: accented, keysMax: 1 }, { keys: 1 }), [
+    ["prefix-quota-full", "holdfast ctl quota set --keys=2 prefix 'é/'"],
+  ]);
   assert.deepEqual(found({ user: "ann", requestsPerSecondMax: 5 }, { requestsPerSecond: 7 }), [
     ["rate-quota-exceeded", "holdfast ctl quota set --rate=14 user ann"],
   ]);

@@ -88,8 +88,9 @@ export function quotaFindings(all: readonly QuotaStatus[], name: string): Findin
 /** Raises each limit that is nearly reached to twice its use, and keeps the others. */
 function raiseCommands({ spec, bytes, keys, requestsPerSecond }: QuotaStatus): string[] {
   const { user, prefix, isWarnOnly } = spec;
-  const name = user === "" ? prefix : user;
-  if (!/^[ -~]*$/.test(name)) return [];
+  const name = user === "" ? Buffer.from(prefix, "latin1").toString() : user;
+  // Control characters and bytes that are not UTF-8 cannot be typed.
+  if (/[\p{C}\ufffd]/u.test(name)) return [];
   const limits = [
     ["bytes", bytes, spec.bytesMax],
     ["keys", keys, spec.keysMax],
