@@ -66,7 +66,7 @@ class Promises {
       const { name, graceSeconds = GRACE_SECONDS } = promise;
       const since = this.#brokenSince.get(name) ?? performance.now();
       this.#brokenSince.set(name, since);
-      site.note(`green, and not yet true: ${name}: ${errorText(error).split("\n")[0]}`);
+      site.note(`health is green; waiting until ${name}: ${errorText(error).split("\n")[0]}`);
       if (performance.now() - since <= graceSeconds * 1_000) return false;
       throw new Violation(`green: ${name}`, errorText(error));
     }

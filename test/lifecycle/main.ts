@@ -29,6 +29,10 @@ In place of the seed's choice:
   --members N      1 to 5
   --features a,b   ${Object.keys(FEATURES).join(" ")}
   --steps a,b=c    random ${Object.keys(STEPS).join(" ")}
+                   After = comes a step's choice, as in downgrade=0.3.0 or turn-on=quotas.
+
+test/lifecycle/features.ts and steps.ts say what each does, and bin/ there has the commands
+host and ca. A seed takes 2 to 10 minutes.
 
   npm run lifecycle -- --seed 100 --minutes 60`;
 
@@ -120,6 +124,7 @@ do {
     console.log(`\n${reportOf(reduced)}\n`);
     failures.push(`${outcome.failure.check}: ${commandOf(reduced.plan)}`);
   } else if (skipped !== undefined) console.log(`The step ${skipped} was not possible.`);
+  else console.log(`Seed ${seed} passed all checks after ${outcome.plan.steps.length} steps.`);
   seed += 1;
 } while (untilMs && Date.now() < untilMs);
 
