@@ -70,7 +70,8 @@ export const MEMBER: readonly Mutant[] = [
         replace: `for (const proposal of this.#open.select(isAbandoned)) {
       if (error === undefined) continue;
       proposal.term = 0;
-      this.#waiting.push(proposal);
+      this.#submitted -= 1;
+      this.#queue.push(proposal);
     }`,
       },
     ],

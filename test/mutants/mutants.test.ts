@@ -42,7 +42,15 @@ for (const name of HUNTED) {
     const options = { firstSeed: 1, seeds: SEEDS, minutesMax: 5 };
     const { found } = await hunt(copy, mutantNamed(name), options);
     t.diagnostic(`${found.check} after ${found.tried}`);
-    assert.ok(found.isCaught, `${name} lives after ${found.tried}`);
-    assert.notEqual(found.check, "crashed", found.text);
+    assert.ok(found.isCaught, `${name} lives after ${found.tried}\n${found.text}`);
   });
 }
+
+test("mutants: a patch that does not compile → not caught", async () => {
+  copy ??= new Copy();
+  const mutant = mutantNamed("proposed-again");
+  const patches = mutant.patches.map((patch) => ({ ...patch, replace: "this.#missing = 1;" }));
+  const options = { firstSeed: 1, seeds: 1, minutesMax: 5 };
+  const { found } = await hunt(copy, { ...mutant, patches }, options);
+  assert.deepEqual([found.isCaught, found.tried], [false, "a patch that does not run"]);
+});

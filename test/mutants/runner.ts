@@ -4,6 +4,10 @@ import type { Copy } from "../harness/patched-copy.ts";
 import type { Mutant } from "./mutant.ts";
 import type { Found } from "./trial.ts";
 
+/** A patch that names what the sources no longer have fails any trial, without planting its bug. */
+const BROKEN_PATCH =
+  /\b(Syntax|Reference|Type)Error\b|is not a function|is not defined|Cannot read properties/;
+
 export interface Hunt {
   readonly mutant: Mutant;
   readonly found: Found;
@@ -45,11 +49,13 @@ function runTrial(copy: Copy, { name }: Mutant, options: HuntOptions): Promise<F
     child.on("close", (code, signal) => {
       clearTimeout(timer);
       const line = stdout.trim().split("\n").at(-1) ?? "";
-      if (code === 0 && line.startsWith("{")) return resolve(JSON.parse(line) as Found);
-      const isCaught = signal === null;
-      const check = isCaught ? "crashed" : "";
-      const tried = isCaught ? "1 process" : `${minutesMax} minutes`;
-      resolve({ isCaught, check, text: stderr.slice(-1_000), tried });
+      const tried = signal === null ? "1 process, which crashed" : `${minutesMax} minutes`;
+      const found: Found =
+        code === 0 && line.startsWith("{")
+          ? (JSON.parse(line) as Found)
+          : { isCaught: false, check: "", text: stderr.slice(-1_000), tried };
+      const isBroken = BROKEN_PATCH.test(found.text);
+      resolve(isBroken ? { ...found, isCaught: false, tried: "a patch that does not run" } : found);
     });
   });
 }

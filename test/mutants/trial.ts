@@ -71,7 +71,9 @@ function tested({ file, name }: Extract<Trial, { kind: "test" }>): Found {
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const only = name === undefined ? [] : [`--test-name-pattern=${name}`];
   const result = spawnSync(process.execPath, ["--test", ...only, file], { encoding: "utf8", env });
-  const text = /^✖ .*$/m.exec(result.stdout)?.[0] ?? "";
+  const text = [/^✖ .*$/m, /^ *\w*Error\b.*$/m]
+    .map((line) => line.exec(result.stdout)?.[0])
+    .join("\n");
   return { isCaught: result.status !== 0, check: file, text, tried: "1 test file" };
 }
 
