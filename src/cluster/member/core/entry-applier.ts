@@ -137,7 +137,6 @@ export class EntryApplier implements Applier {
     // An attributes entry updates the feature record even if it fails for a removed member.
     if (operation.kind === "memberAttributesSet") this.#options.negotiation.reloadRecord();
     if (outcome instanceof EtcdError) return;
-    if (operation.kind === "put") return;
     if (operation.kind === "txn") return void (this.operations.txns += 1);
     const { state, cluster, proposer, alarms, listeners } = this.#options;
     if (operation.kind === "compaction") state.current.compactionWorker.wake();

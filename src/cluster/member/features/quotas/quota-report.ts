@@ -2,7 +2,7 @@
  * Prefix and user quotas as metrics and as findings. Anyone may read the metrics, so they name no
  * prefix or user. The findings do, and are for root only.
  */
-import { humanBytes, shellWord } from "#base";
+import { bytesFromLatin1, humanBytes, shellWord } from "#base";
 import type { MetricSource } from "#prometheus";
 import { describeQuota } from "#quotas";
 import { diagnose, type Finding } from "#runbook";
@@ -88,7 +88,7 @@ export function quotaFindings(all: readonly QuotaStatus[], name: string): Findin
 /** Raises each limit that is nearly reached to twice its use, and keeps the others. */
 function raiseCommands({ spec, bytes, keys, requestsPerSecond }: QuotaStatus): string[] {
   const { user, prefix, isWarnOnly } = spec;
-  const name = user === "" ? Buffer.from(prefix, "latin1").toString() : user;
+  const name = user === "" ? bytesFromLatin1(prefix).toString() : user;
   // Control characters and bytes that are not UTF-8 cannot be typed.
   if (/[\p{C}\ufffd]/u.test(name)) return [];
   const limits = [

@@ -83,7 +83,7 @@ export class QuotaService implements MemberQuotas {
   }
 
   get #table(): QuotaReader {
-    return this.#options.state.current.machine.quotas;
+    return this.#options.state.current.machine.stored.quota;
   }
 
   list(): QuotaStatus[] {
