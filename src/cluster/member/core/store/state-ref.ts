@@ -37,7 +37,7 @@ export class StateRef {
   }
 
   /** The caller closes the previous store once its reads have ended. */
-  replace(next: LocalStore, confState: ConfState, isRepair = false): void {
+  replace(next: LocalStore, confState: ConfState, isRepair: boolean): void {
     const previous = this.#current;
     this.#current = next;
     next.listen(this.#storeListener);
