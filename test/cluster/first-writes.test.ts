@@ -36,3 +36,19 @@ test("NOSPACE: raised manually before the first disk space check → it stays ra
   }
   await cluster.close();
 });
+
+test("readiness probe: sent as soon as a starting member knows a leader → passes only once the member is published", async () => {
+  for (let seed = 1; seed <= 10; seed += 1) {
+    const cluster = new Cluster({ seed, size: 3 });
+    await cluster.settled(Promise.all(cluster.nodes.map((node) => node.start())));
+    const names = cluster.nodes.map(async ({ id, running }) => {
+      await new Promise((known) => running.onLeaderChange(known));
+      return await new Promise((resolve, refused) => {
+        const done = () => resolve(running.members().find((member) => member.id === id)?.name);
+        running.probe({ done, refused });
+      });
+    });
+    assert.deepEqual(await cluster.settled(Promise.all(names)), ["m1", "m2", "m3"], `seed ${seed}`);
+    await cluster.close();
+  }
+});

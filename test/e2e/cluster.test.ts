@@ -73,8 +73,6 @@ describe("cluster of processes", () => {
   test("start: three processes with the same list → one cluster, with etcd's ids (RA-06 ID-01 ID-02 ID-05)", async () => {
     const all = await places("a", "b", "c");
     const servers = await Promise.all(all.map((one) => begin(one, { flags: flagsOf(one, all) })));
-    // /health may pass before a member has published its name.
-    for (const server of servers) await server.says("ready to serve client requests");
     const ids = all.map((one) => deriveMemberId([urlOf(one)], "etcd-cluster", systemDigests));
     const [first] = servers;
     assert.ok(first !== undefined);

@@ -227,9 +227,15 @@ class RunningMember implements CoreMember {
   }
 
   probe(waiter: Waiter<void>): void {
-    // Until its attributes are published, the member is replaying its log or catching up, so a
-    // probe waits like a normal read.
-    this.core.barrier.readIndex(waiter, this.core.lifecycle.isPublished);
+    const { barrier, lifecycle } = this.core;
+    if (lifecycle.isPublished) return barrier.readIndex(waiter, true);
+    // The member serves no client until its attributes are published, so the probe waits too.
+    const published = (isPublished: boolean): void =>
+      isPublished ? waiter.done() : waiter.refused(errors.Stopped);
+    barrier.readIndex({
+      done: () => void this.published.then(published),
+      refused: (error) => waiter.refused(error),
+    });
   }
 
   reportCorruption(error: Error): void {
