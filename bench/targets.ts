@@ -82,12 +82,12 @@ export interface RunningServer {
 }
 
 /** Running servers and their directories, to clean up if the benchmark is interrupted. */
-const livePids = new Set<number>();
+const liveServers = new Set<ChildProcess>();
 export const liveDirectories = new Set<string>();
 
 /** Kills all running servers and removes their directories, before exiting on a signal. */
 function abandonAll(): void {
-  for (const pid of livePids) process.kill(pid, "SIGKILL");
+  for (const server of liveServers) server.kill("SIGKILL");
   for (const directory of liveDirectories) rmSync(directory, { recursive: true, force: true });
 }
 
@@ -159,13 +159,13 @@ export function startServer(
   });
   closeSync(log);
   const { pid } = child;
-  if (pid !== undefined) livePids.add(pid);
+  liveServers.add(child);
   let isStopping = false;
   const exited = new Promise<string>((resolve) => {
     child.on("error", (error) => resolve(error.message));
     child.on("exit", (code, signal) => resolve(`exit code ${code ?? signal}`));
   });
-  void exited.then(() => livePids.delete(pid ?? 0));
+  void exited.then(() => liveServers.delete(child));
   const ended = new Promise<never>((_resolve, reject) => {
     void exited.then((how) => {
       if (isStopping) return;
