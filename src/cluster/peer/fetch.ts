@@ -48,9 +48,13 @@ export async function fetchVersions(options: FetchOptions, url: string): Promise
   return decodeVersions(text);
 }
 
-/** The ID of the member at a peer URL, or 0 if it sends none (etcd never does). */
-export async function fetchMemberId(options: FetchOptions, url: string): Promise<bigint> {
-  return parseId((await fetchHeaders(options, url))[HEADER.memberId]);
+/** Who runs at a peer URL. The member ID is 0 if it sends none (etcd never does). */
+export async function fetchIdentity(
+  options: FetchOptions,
+  url: string,
+): Promise<{ readonly memberId: bigint; readonly incarnation: string | undefined }> {
+  const headers = await fetchHeaders(options, url);
+  return { memberId: parseId(headers[HEADER.memberId]), incarnation: headers[HEADER.incarnation] };
 }
 
 /** The headers in which the process at a peer URL describes itself. */

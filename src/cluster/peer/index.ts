@@ -2,7 +2,7 @@ export { readAll } from "./body.ts";
 export {
   fetchCluster,
   fetchDowngradeEnabled,
-  fetchMemberId,
+  fetchIdentity,
   fetchVersions,
 } from "./fetch.ts";
 export { callerOf, surveyPeers } from "./report.ts";

@@ -10,8 +10,16 @@ import { refuseSecondCopy } from "./duplicate-member.ts";
 const OWN = 0xcafen;
 
 /** Starts a stub peer that responds with `status` and `memberId`, and returns its URL. */
-async function url(t: TestContext, status: number, memberId?: string): Promise<string> {
-  const headers = memberId === undefined ? {} : { "x-holdfast-member-id": memberId };
+async function url(
+  t: TestContext,
+  status: number,
+  memberId?: string,
+  incarnation?: string,
+): Promise<string> {
+  const headers = {
+    ...(memberId !== undefined && { "x-holdfast-member-id": memberId }),
+    ...(incarnation !== undefined && { "x-holdfast-incarnation": incarnation }),
+  };
   const server = createServer((_request, response) => response.writeHead(status, headers).end("x"));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
@@ -26,7 +34,12 @@ async function refuse(
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   const row = { id: OWN, name: "a", peerUrls, clientUrls: [], isLearner: false };
-  await writePeers(disk, paths, { clusterId: 1n, id: OWN, members: [{ ...row, id: 7n }, row] });
+  await writePeers(disk, paths, {
+    clusterId: 1n,
+    id: OWN,
+    incarnation: "a1",
+    members: [{ ...row, id: 7n }, row],
+  });
   const http = openHttpClient({});
   t.after(() => http.close());
   await refuseSecondCopy({ dataDirectory: "/data", disk, http, listening });
@@ -40,6 +53,11 @@ test("refuseSecondCopy: refuses to start if this member already responds at one 
       `^member cafe is already running at ${there}, from a copy of the data in /data`,
     ),
   });
+});
+
+test("refuseSecondCopy: a member with the same ID runs there → it is a copy only in the same incarnation", async (t) => {
+  await refuse(t, [await url(t, 200, "cafe", "b2")]);
+  await assert.rejects(refuse(t, [await url(t, 200, "cafe", "a1")]), /already running/);
 });
 
 test("refuseSecondCopy: allows the start if nobody, this process, another member or etcd responds", async (t) => {

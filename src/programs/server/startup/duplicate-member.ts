@@ -5,7 +5,7 @@
  * remove it.
  */
 import { DataDirectoryError, formatId, pathsOf, readPeers } from "#datadir";
-import { fetchMemberId } from "#peer";
+import { fetchIdentity } from "#peer";
 import type { Disk, HttpClient } from "#io";
 
 /** The longest delay of a start when nothing responds at the member's own address. */
@@ -27,10 +27,14 @@ export async function refuseSecondCopy(options: SecondCopyOptions): Promise<void
   const { dataDirectory, disk, http, listening } = options;
   const known = await readPeers(disk, pathsOf(dataDirectory));
   const own = known?.members.find(({ id }) => id === known.id);
-  if (own === undefined) return;
+  if (known === undefined || own === undefined) return;
   const ask = async (url: string): Promise<void> => {
-    const id = await fetchMemberId({ http, timeoutMs: ANSWER_MS_MAX }, url).catch(() => undefined);
-    if (id !== own.id) return;
+    const options = { http, timeoutMs: ANSWER_MS_MAX };
+    const there = await fetchIdentity(options, url).catch(() => undefined);
+    if (there?.memberId !== own.id) return;
+    // Members with the same flags have the same IDs. Only the incarnation is drawn at random.
+    const incarnations = [known.incarnation, there.incarnation];
+    if (!incarnations.includes(undefined) && known.incarnation !== there.incarnation) return;
     throw new DataDirectoryError(
       `member ${formatId(own.id)} is already running at ${url}, from a copy of the data in ` +
         `${dataDirectory}; stop that process first if this one is to replace it (an additional ` +
