@@ -103,6 +103,7 @@ export class SimulatedHost {
       },
       transport: {
         report: (url) => this.#call(url, (other) => other.report(this.node.peerUrls[0])),
+        peek: (url) => this.#call(url, (other) => other.report()),
         status: (url) => this.#call(url, (other) => other.localStatus()),
         command: (url, command: FleetCommand) =>
           this.#call(url, (other) => other.command(command, false)),

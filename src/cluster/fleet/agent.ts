@@ -10,6 +10,13 @@ import { fleetFindings } from "./findings.ts";
 import { decideHost, type HostDecision } from "./host/decide.ts";
 import { Neighbors } from "./host/neighbors.ts";
 import { type HostState, HostStorage } from "./host/storage.ts";
+import {
+  hasAddress,
+  mayBeCopy,
+  originalAmong,
+  splitRemembered,
+  stillUnconfirmed,
+} from "./host/unconfirmed.ts";
 import { HostWarnings } from "./host-warnings.ts";
 import { LocalMember, parseId } from "./local-member.ts";
 import { Manager } from "./manager.ts";
@@ -54,6 +61,7 @@ export class Agent {
   #hasData = true;
   #stored: StoredMember | undefined;
   #isOpening = false;
+  #originalAt: string | undefined;
   #backups: FoundBackups = { backups: "none" };
   #setAside: readonly string[] = [];
   #note: string | undefined;
@@ -77,6 +85,7 @@ export class Agent {
       isAlwaysTls: settings.secretUse === "only",
       validMs,
       fetch: (url) => transport.report(url),
+      peek: (url) => transport.peek(url),
       clock,
       logger,
     });
@@ -94,8 +103,8 @@ export class Agent {
       for (const url of this.#state.peerUrls) this.#neighbors.learn(url);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
-      // A host without data polls again, to reach the hosts that the first reports named.
-      if (!this.#hasData) await this.#poll();
+      // A host that remembers no peers polls again, to reach the hosts that the first reports named.
+      if (!this.#hasData || this.#state.peerUrls.length === 0) await this.#poll();
       await this.#act();
     });
     if (!this.#isClosed)
@@ -121,6 +130,8 @@ export class Agent {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
       secretUse: this.#options.settings.secretUse,
       formerUrls: this.#state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
+      unconfirmed: this.#state.unconfirmed,
+      originalAt: this.#originalAt,
       boot: this.#boot,
       ticket: this.#ticket,
       cluster,
@@ -137,6 +148,11 @@ export class Agent {
       setAside: this.#setAside,
       note: this.#note,
     };
+  }
+
+  /** Whether the agent and its member may use a peer URL. host/unconfirmed.ts has the rule. */
+  mayContact(url: string): boolean {
+    return !hasAddress(this.#state.unconfirmed ?? [], url) || this.#isConfirmed(url);
   }
 
   /** The reports of all hosts that respond, this one first. */
@@ -181,14 +197,17 @@ export class Agent {
     throw new FleetRefusal('the leader has no agent; restart it as "holdfast agent" first');
   }
 
-  /** Stops the member, runs `work` on its data, and starts it again even if `work` fails. */
+  /** Stops the member, runs `work` on its data, and starts it. If `work` fails, it goes on as before. */
   withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
     return this.#exclusively(async () => {
       await this.#stopMember();
       try {
-        return await work();
+        const result = await work();
+        this.#originalAt = undefined;
+        return result;
       } finally {
-        await this.#startMember({ kind: "resume" }).catch(this.#fail);
+        if (this.#originalAt === undefined)
+          await this.#startMember({ kind: "resume" }).catch(this.#fail);
       }
     });
   }
@@ -223,8 +242,27 @@ export class Agent {
   async #poll(): Promise<void> {
     const members = this.report().member?.members ?? [];
     const urls = members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
-    const listed = this.#options.listings().flatMap((listing) => listing.urls);
-    await this.#neighbors.poll([...listed, ...urls]);
+    await this.#neighbors.poll([...this.#listed(), ...urls.filter((url) => this.mayContact(url))]);
+  }
+
+  #listed(): string[] {
+    return this.#options.listings().flatMap((listing) => listing.urls);
+  }
+
+  #isConfirmed(url: string): boolean {
+    const { peerUrls } = this.#options.settings;
+    return hasAddress([...peerUrls, ...this.#listed(), ...this.#neighbors.known()], url);
+  }
+
+  /** Where this host's cluster runs, if that is only at URLs that --join does not lead to. */
+  async #findOriginal(): Promise<string | undefined> {
+    const [self, ...others] = this.hosts();
+    const { unconfirmed = [], copyOf } = this.#state;
+    if (!mayBeCopy(self, others)) return undefined;
+    if (copyOf !== undefined) return copyOf;
+    const original = originalAmong(self, await this.#neighbors.peek(unconfirmed));
+    if (original?.isProof) await this.#save({ copyOf: original.url });
+    return original?.url;
   }
 
   #tick(): void {
@@ -259,6 +297,7 @@ export class Agent {
     const isUndecided = !this.#hasData && this.#state.cluster === undefined;
     if (isUndecided) this.#backups = this.#options.host.findBackups();
     await this.#remember();
+    this.#originalAt = await this.#findOriginal();
     const [self, ...others] = this.hosts();
     const decision = decideHost(self, others, this.#state.pledge);
     this.#setNote(decision.kind === "wait" ? decision.reason : undefined);
@@ -294,7 +333,8 @@ export class Agent {
       case "enter":
         if (this.#hasData) await this.#leave("disaster");
         logger.info("standing by", { "cluster-id": decision.cluster.id });
-        return this.#save({ cluster: decision.cluster, pledge: undefined });
+        this.#originalAt = undefined;
+        return this.#save({ cluster: decision.cluster, pledge: undefined, copyOf: undefined });
       case "restart":
         this.#isClosed = true;
         return host.restart();
@@ -366,19 +406,23 @@ export class Agent {
   }
 
   async #rememberIdentity(): Promise<void> {
-    const {
-      usesMachineId,
-      peerUrls: [url = ""],
-    } = this.#options.settings;
+    const { usesMachineId, peerUrls } = this.#options.settings;
+    const [url = ""] = peerUrls;
     const { ownUrls = [] } = this.#state;
-    if (ownUrls.at(-1) === url && this.#state.usesMachineId === usesMachineId) return;
-    const urls = [...ownUrls.filter((other) => other !== url), url];
-    await this.#save({ usesMachineId, ownUrls: urls.slice(-OWN_URLS_MAX) });
+    await this.#save({
+      ...splitRemembered(this.#state, this.#stored, { peerUrls, listed: this.#listed() }),
+      usesMachineId,
+      ownUrls: [...ownUrls.filter((other) => other !== url), url].slice(-OWN_URLS_MAX),
+    });
   }
 
   /** Saves the cluster's identity and the peers' URLs, for when the --join list is out of date. */
   async #remember(): Promise<void> {
-    const { cluster, neighbors } = this.report();
+    const [self, ...others] = this.hosts();
+    const { cluster, neighbors } = self;
+    const unconfirmed = stillUnconfirmed(self, others, (url) => this.#isConfirmed(url));
+    const isCopy = self.member === undefined && unconfirmed.includes(this.#state.copyOf ?? "");
+    await this.#save({ unconfirmed, copyOf: isCopy ? this.#state.copyOf : undefined });
     const isNewPeer = neighbors.some((url) => !this.#state.peerUrls.includes(url));
     if (isNewPeer) await this.#save({ peerUrls: neighbors });
     if (JSON.stringify(cluster) === JSON.stringify(this.#state.cluster)) return;
@@ -388,6 +432,7 @@ export class Agent {
   /** Saves the host's state. A change appears in the host's report only once it is durable. */
   async #save(changes: Partial<HostState>): Promise<void> {
     const state = { ...this.#state, ...changes };
+    if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
     await this.#storage.save(state);
     this.#state = state;
   }

@@ -19,6 +19,15 @@ export function checkDisaster(hosts: readonly [HostReport, ...HostReport[]]): Di
   if (leader !== undefined || own?.leader !== undefined) {
     return refuse("the cluster has a leader, so nothing has to be recovered");
   }
+  if (self.originalAt !== undefined) {
+    if (!self.hasData) return refuse(`${self.name} has no data; run this on a copy that has`);
+    const lines = [
+      `${self.name} has a copy of the data of cluster ${self.cluster?.id}, which was found at ${self.originalAt}.`,
+      "The copy becomes a separate cluster, which the other copies join. The original is not changed.",
+      "If both have the same --backup-location, change that of the copies first.",
+    ];
+    return { text: `${lines.join("\n")}\n` };
+  }
   const survivors = peers.filter(({ member }) => member !== undefined);
   if (own === undefined || own.applied === 0) {
     const others = survivors.filter((host) => host !== self);

@@ -6,7 +6,7 @@ import { parseAs } from "#schema";
 import type { Agent } from "./agent.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";
-import { HOST_REPORT } from "./report.ts";
+import { HOST_REPORT, type HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";
 
 /** The caller's peer URL. A browser cannot send this header to another origin. */
@@ -45,13 +45,13 @@ export function httpTransport(
   { peerUrls: [from = ""], electionTimeoutMs }: AgentSettings,
 ): FleetTransport {
   const commandMs = scaledTimeoutMs(COMMAND_TIMEOUT_MS, electionTimeoutMs);
-  const call = async (url: string, target: string, body?: Buffer): Promise<string> => {
+  const call = async (url: string, target: string, body?: Buffer, as = from): Promise<string> => {
     const timeoutMs = body === undefined ? electionTimeoutMs : commandMs;
     const response = await http.request({
       method: body === undefined ? "GET" : "POST",
       url,
       target,
-      headers: { [FROM]: from },
+      headers: { [FROM]: as },
       ...(body && { body }),
       connectTimeoutMs: electionTimeoutMs,
       answerTimeoutMs: timeoutMs,
@@ -62,12 +62,15 @@ export function httpTransport(
     if (response.status === 404 || body === undefined) throw new NotAnAgent(response.status);
     throw new Error(`status ${response.status}: ${json.trim().slice(0, 200)}`);
   };
+  const reportAt = async (url: string, as: string): Promise<HostReport> => {
+    const report = parseAs(HOST_REPORT, await call(url, "/fleet/report", undefined, as));
+    if (report === undefined) throw new Error("the response is not an agent's report");
+    return report;
+  };
   return {
-    report: async (url) => {
-      const report = parseAs(HOST_REPORT, await call(url, "/fleet/report"));
-      if (report === undefined) throw new Error("the response is not an agent's report");
-      return report;
-    },
+    report: (url) => reportAt(url, from),
+    // An agent of any release ignores a caller that gives the agent's own URL.
+    peek: (url) => reportAt(url, url),
     status: async (url) => JSON.parse(await call(url, "/fleet/status")) as FleetStatus,
     command: async (url, command) => {
       const json = await call(url, "/fleet/command", Buffer.from(JSON.stringify(command)));

@@ -90,6 +90,8 @@ export class NotAnAgent extends Error {
 /** Calls to the agent at a peer URL. Each has a time limit. */
 export interface FleetTransport {
   report(url: string): Promise<HostReport>;
+  /** Like `report`, but the agent there does not learn of this host. */
+  peek(url: string): Promise<HostReport>;
   status(url: string): Promise<FleetStatus>;
   command(url: string, command: FleetCommand): Promise<string>;
 }

@@ -63,6 +63,8 @@ export const FLEET_RECORD = object({
   restart: RESTART.optional(),
   /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
   predecessors: array(CLUSTER_REF),
+  /** The cluster from a copy of which this one was made. Only the other copies join it. */
+  copiedFrom: CLUSTER_REF.optional(),
   events: array(FLEET_EVENT),
 });
 
@@ -110,11 +112,14 @@ export function amend(
   return { ...record, ...changes, revision: record.revision + 1, events };
 }
 
-/** The fleet record that disaster recovery writes, so that hosts of `lost` join the new cluster. */
+/**
+ * The fleet record that disaster recovery writes, so that hosts of `lost` join the new cluster.
+ * With `isCopy`, that cluster still runs elsewhere, and its hosts must never do so.
+ */
 export function recordAfterDisaster(
   row: string | undefined,
   lost: ClusterRef,
-  recovery: { readonly incarnation: string; readonly at: string },
+  recovery: { readonly incarnation: string; readonly at: string; readonly isCopy?: boolean },
 ): string {
   const before = readRecord(row, lost.incarnation ?? "");
   const changes = {
@@ -123,8 +128,11 @@ export function recordAfterDisaster(
     drained: [],
     invited: undefined,
     restart: undefined,
-    predecessors: [...before.predecessors, lost].slice(-PREDECESSORS_MAX),
+    ...(recovery.isCopy
+      ? { predecessors: [], copiedFrom: lost }
+      : { predecessors: [...before.predecessors, lost].slice(-PREDECESSORS_MAX) }),
   };
-  const event = { at: recovery.at, text: `recovered from the loss of cluster ${lost.id}` };
+  const origin = recovery.isCopy ? "created from a copy of" : "recovered from the loss of";
+  const event = { at: recovery.at, text: `${origin} cluster ${lost.id}` };
   return JSON.stringify(amend(before, changes, event));
 }

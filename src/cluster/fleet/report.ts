@@ -50,6 +50,10 @@ export const HOST_REPORT = object({
   peerUrls: array(string).assert((urls) => urls.length > 0),
   /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */
   formerUrls: array(string).optional(),
+  /** Peer URLs that the host remembers from another address, and does not use. Since 0.5.0. */
+  unconfirmed: array(string).optional(),
+  /** The unconfirmed URL at which the host's cluster runs. The host then stays out of service. */
+  originalAt: string.optional(),
   /** How the peer port uses the cluster secret: "transition" or "only", if at all. */
   secretUse: string.optional(),
   /** Random for each run of the agent. */

@@ -74,6 +74,8 @@ interface WalPlan {
 
 export interface RecoverOptions {
   readonly disk: Disk;
+  /** The data is a copy, and its cluster runs elsewhere. The new cluster does not replace that. */
+  readonly isCopy?: boolean;
   /** Called with a progress message as each step begins. */
   readonly onStep: (text: string) => void;
 }
@@ -106,7 +108,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
   };
   await discardDraft(disk, draft, plan);
   try {
-    await makeDraft(survivor, { disk, draft, plan, onStep });
+    await makeDraft(survivor, { ...options, draft, plan });
   } catch (error) {
     await discardDraft(disk, draft, plan);
     throw error;
@@ -139,11 +141,9 @@ function planWal(place: string, timestamp: string): WalPlan {
   return { place, made: `${prefix}disaster`, kept: `${prefix}before-disaster-${timestamp}` };
 }
 
-interface DraftOptions {
-  readonly disk: Disk;
+interface DraftOptions extends RecoverOptions {
   readonly draft: string;
   readonly plan: Plan;
-  readonly onStep: (text: string) => void;
 }
 
 async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promise<void> {
@@ -189,7 +189,7 @@ async function makeSingleMemberCluster(
   survivor: IntactSurvivor,
   replay: Replay,
   paths: DataDirectory,
-  { disk, plan }: DraftOptions,
+  { disk, plan, isCopy = false }: DraftOptions,
 ): Promise<void> {
   const { backend } = replay;
   const { log } = survivor;
@@ -224,7 +224,7 @@ async function makeSingleMemberCluster(
   backend.put(
     "cluster",
     RECORDS.fleet.key,
-    Buffer.from(recordAfterDisaster(fleet, lost, { incarnation, at })),
+    Buffer.from(recordAfterDisaster(fleet, lost, { incarnation, at, isCopy })),
   );
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   bumpRevision(backend, replay.revision + REVISION_BUMP);

@@ -37,13 +37,13 @@ export async function recoverThroughAgent(
 }
 
 /** Recovers the member, which its agent has stopped and locked. Returns the summary text. */
-export async function recoverStopped(place: Place): Promise<string> {
+export async function recoverStopped(place: Place, isCopy: boolean): Promise<string> {
   const survivor = await readSurvivor(place);
   const { chosen, refusals } = assessSurvivors([survivor], undefined);
   if (chosen === undefined || refusals.length > 0) {
     throw new Error([...survivor.faults, ...refusals].join("; "));
   }
-  await recover(chosen, { disk: hostDisk, onStep: () => undefined });
+  await recover(chosen, { disk: hostDisk, isCopy, onStep: () => undefined });
   const recovered = await readSurvivor(place);
   if (isIntact(recovered)) return recoveredText(recovered);
   throw new Error(`the recovered data failed verification: ${recovered.faults.join("; ")}`);

@@ -10,6 +10,7 @@ import {
 } from "../report.ts";
 import { type BootstrapDecision, decideBootstrap, type Pledge } from "./bootstrap.ts";
 import { type CopyDecision, decideCopy } from "./copies.ts";
+import { copyText } from "./unconfirmed.ts";
 
 export type HostDecision =
   | BootstrapDecision
@@ -29,15 +30,21 @@ export function decideHost(
   others: readonly HostReport[],
   pledge: Pledge | undefined,
 ): HostDecision {
-  const successor = others.find((other) => isLeader(other) && succeeds(other, self.cluster));
+  const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+  const leader = leaderAmong([self, ...own])?.member;
+  const isStranded = leader === undefined && (self.unconfirmed ?? []).length > 0;
+  const isSuccessor = (other: HostReport): boolean =>
+    succeeds(other, self.cluster) ||
+    (isStranded && isSameCluster(other.member?.record?.copiedFrom, self.cluster));
+  const successor = others.find((other) => isLeader(other) && isSuccessor(other));
   if (successor?.cluster !== undefined) return { kind: "enter", cluster: successor.cluster };
+  if (self.originalAt !== undefined)
+    return { kind: "wait", reason: copyText(self, self.originalAt) };
   const copy = decideCopy(self, others);
   if (copy !== undefined) return copy;
   if (self.hasData && self.member === undefined) return { kind: "resume" };
   if (self.cluster === undefined) return findCluster(self, others, pledge);
 
-  const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
-  const leader = leaderAmong([self, ...own])?.member;
   if (leader?.record?.restart?.current?.boot === self.boot) return { kind: "restart" };
   if (self.member !== undefined) {
     const { id } = self.member;

@@ -6,7 +6,7 @@
 import { toError } from "#base";
 import type { Clock, Logger } from "#io";
 import { type Listing, NotAnAgent } from "../ports.ts";
-import type { HostReport } from "../report.ts";
+import { compareText, type HostReport } from "../report.ts";
 
 /**
  * Most URLs polled besides those of --join and the members. If exceeded: further URLs are not
@@ -25,6 +25,8 @@ export interface NeighborsOptions {
   /** Another host's report is valid for this long after it was requested. */
   readonly validMs: number;
   readonly fetch: (url: string) => Promise<HostReport>;
+  /** Like `fetch`, but the host there does not learn of this one. */
+  readonly peek: (url: string) => Promise<HostReport>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -65,6 +67,28 @@ export class Neighbors {
       );
     }
     await Promise.all(this.#fetching.values());
+  }
+
+  /** The reports of the hosts that respond at `urls`, by URL. They do not become neighbors. */
+  async peek(urls: readonly string[]): Promise<Map<string, HostReport>> {
+    const { peek, boot, logger } = this.#options;
+    const found = new Map<string, HostReport>();
+    const ask = async (url: string): Promise<void> => {
+      try {
+        const report = await peek(url);
+        if (report.boot !== boot) found.set(url, report);
+      } catch (error) {
+        logger.debug("no agent at a former peer URL", { url, error: toError(error).message });
+      }
+    };
+    await Promise.all(urls.filter((url) => this.#mayAsk(url)).map(ask));
+    return new Map([...found].sort(([a], [b]) => compareText(a, b)));
+  }
+
+  /** The URLs that callers and responding hosts have named. */
+  known(): string[] {
+    const named = this.reports().flatMap(({ peerUrls, servers }) => [...peerUrls, ...servers]);
+    return [...this.#learned.keys(), ...named];
   }
 
   /** The hosts that respond. */

@@ -33,6 +33,10 @@ const HOST_STATE = object({
   peerUrls: array(string),
   /** This host's first peer URL in recent runs, the newest last. */
   ownUrls: array(string).optional(),
+  /** Peer URLs that were recorded at another address, and that --join has not led to since. */
+  unconfirmed: array(string).optional(),
+  /** The unconfirmed URL at which another host was found with the data of this host's member. */
+  copyOf: string.optional(),
   /** Absent up to 0.2.0, where the machine ID was the default host id. */
   usesMachineId: boolean.optional(),
 });

@@ -1,38 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CLUSTER, host, member, rows, urlsOf } from "../../../../test/fixtures/fleet-reports.ts";
 import { checkDisaster } from "../disaster-check.ts";
 import { decideHost } from "../host/decide.ts";
 import { publicStatus, withRealId } from "../public-status.ts";
 import { type FleetRecord, mayGetLeadership, readRecord, recordAfterDisaster } from "../record.ts";
-import type { HostReport, MemberReport } from "../report.ts";
+import type { HostReport } from "../report.ts";
 import { statusOf, stopObjection } from "../status.ts";
 import { planCommand } from "./commands.ts";
 import { assertSafe, assertSafeRestart } from "./invariants.ts";
 import { plan } from "./plan.ts";
 import { type FleetView, viewOf } from "./view.ts";
-
-const CLUSTER = { id: "c", incarnation: "1" };
-const urlsOf = (name: string): string[] => [`http://${name}:2380`];
-
-function host(name: string, more: Partial<HostReport> = {}): HostReport {
-  const identity = { id: name, name, zone: "", version: "1", peerUrls: urlsOf(name) };
-  const run = { boot: `boot-${name}`, ticket: `ticket-${name}`, hasData: false };
-  return {
-    ...identity,
-    ...run,
-    bootstrapExpect: 0,
-    backups: "none",
-    neighbors: [],
-    servers: [],
-    setAside: [],
-    ...more,
-  };
-}
-
-function member(id: string, more: Partial<MemberReport> = {}): MemberReport {
-  const log = { term: 1, applied: 9, lastTerm: 1, lastIndex: 9, revision: 1 };
-  return { id, ...log, isServing: true, members: [], removed: [], ...more };
-}
 
 /**
  * Builds a view from hosts written as "name:zone:traits"; the first host leads. Traits: learner,
@@ -294,10 +272,6 @@ test("cloned hosts: a host keeps its bootstrap vote for an unreachable candidate
 });
 
 test("clones: of two hosts with one member's data, the one at the listed address runs it", () => {
-  const rows = (ids: string) =>
-    ids
-      .split("")
-      .map((id) => ({ id, name: id, peerUrls: urlsOf(id), clientUrls: [], isLearner: false }));
   const stopped = (name: string, storedAt = "a") =>
     host(name, {
       cluster: CLUSTER,

@@ -15,7 +15,7 @@ import { hasBackups, withLocation } from "#backup";
 import { isRestoreUnfinished } from "#datadir";
 import { withAccessControl } from "#gateway";
 import { hostDisk, systemClock, systemEntropy } from "#host";
-import type { HttpStreamHandler, Logger } from "#io";
+import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { StartMode } from "#member";
 import type { ServerConfig } from "../config/config.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
@@ -79,7 +79,7 @@ export class ProcessHost implements MemberHost {
     await this.releaseClientPorts();
     const config = await this.#configFor(start);
     // The agent's listener outlives the member, which closes its own outgoing connections only.
-    const http = peerPorts.openClient();
+    const http = guardedClient(peerPorts.openClient(), agent);
     const running = await startOnce(config, logger, {
       peerPorts: {
         ...peerPorts,
@@ -146,6 +146,22 @@ export class ProcessHost implements MemberHost {
   findBackups(): FoundBackups {
     return this.#backupProbe.find();
   }
+}
+
+/** Keeps the member from the peer URLs in its data that --join does not lead to. */
+function guardedClient(http: HttpClient, agent: Agent): HttpClient {
+  return {
+    request: (request) =>
+      agent.mayContact(request.url)
+        ? http.request(request)
+        : Promise.reject(
+            new Error(
+              `not connecting to ${request.url}: this host has changed its address, and --join ` +
+                "has not led to that one since; add it to --join if it belongs to this cluster",
+            ),
+          ),
+    close: () => http.close(),
+  };
 }
 
 function startModeOf(start: Start, { initialCluster }: ServerConfig): StartMode {

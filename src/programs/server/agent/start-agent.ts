@@ -87,15 +87,7 @@ export async function startAgent(
   await join.refresh();
   const timers = [systemTimers.every(DNS_PERIOD_MS, () => void join.refresh())];
   if (isAddressDerived) timers.push(watchAddress(config, logger, () => ended.resolve("restart")));
-  const socket = await serveAgentSocket(directory, {
-    check: () => checkDisaster(agent.hosts()),
-    recover: async () => {
-      logger.warn("recovering the cluster from this host's data, as the operator asked");
-      const text = await agent.withMemberStopped(() => recoverStopped({ directory, walDirectory }));
-      await host.serving;
-      return text;
-    },
-  });
+  const socket = await serveDisaster(agent, host, { directory, walDirectory }, logger);
   await agent.start();
   return {
     serving: serving.promise,
@@ -109,6 +101,25 @@ export async function startAgent(
       await lock.release();
     },
   };
+}
+
+/** Lets `holdfast disaster` on this host work through the agent. */
+function serveDisaster(
+  agent: Agent,
+  host: ProcessHost,
+  place: Parameters<typeof recoverStopped>[0],
+  logger: Logger,
+): ReturnType<typeof serveAgentSocket> {
+  return serveAgentSocket(place.directory, {
+    check: () => checkDisaster(agent.hosts()),
+    recover: async () => {
+      logger.warn("recovering the cluster from this host's data, as the operator asked");
+      const isCopy = agent.report().originalAt !== undefined;
+      const text = await agent.withMemberStopped(() => recoverStopped(place, isCopy));
+      await host.serving;
+      return text;
+    },
+  });
 }
 
 function joinAddressesOf(config: ServerConfig, logger: Logger): JoinAddresses {

@@ -1,0 +1,87 @@
+/**
+ * Keeps a copy of a host away from the cluster that it was copied from. Pure.
+ *
+ * The peer URLs on a host's disk were recorded at one address. A host that starts at another has
+ * moved or is a copy, and cannot tell which. So those URLs become unconfirmed: neither the agent
+ * nor its member uses one until --join leads to it, directly or through hosts that respond. A moved
+ * host finds its cluster in that way, and a copy finds only the other copies.
+ */
+import { isSameCluster } from "../record.ts";
+import { type HostReport, leaderAmong, type StoredMember } from "../report.ts";
+import type { HostState } from "./storage.ts";
+
+/** A peer URL without its scheme, which changes when a cluster moves to TLS. */
+function addressOf(url: string): string {
+  return url.replace(/^\w+:\/\/|\/$/g, "");
+}
+
+export function hasAddress(urls: readonly string[], url: string): boolean {
+  return urls.some((other) => addressOf(other) === addressOf(url));
+}
+
+/** The URLs that a host with this state may use at its start, and those that it may not. */
+export function splitRemembered(
+  { peerUrls, ownUrls = [], unconfirmed = [] }: HostState,
+  stored: StoredMember | undefined,
+  host: { readonly peerUrls: readonly string[]; readonly listed: readonly string[] },
+): Required<Pick<HostState, "peerUrls" | "unconfirmed">> {
+  const left = [ownUrls.slice(-1), stored?.peerUrls ?? []]
+    .filter((urls) => !urls.some((url) => hasAddress(host.peerUrls, url)))
+    .flat();
+  // A --join that names the address that the host has left describes the cluster there.
+  const isElsewhere = left.length > 0 && !left.some((url) => hasAddress(host.listed, url));
+  const doubted = [...new Set([...unconfirmed, ...(isElsewhere ? [...peerUrls, ...left] : [])])];
+  const kept = [...new Set(peerUrls)].filter((url) => !hasAddress(doubted, url));
+  return { peerUrls: kept, unconfirmed: doubted };
+}
+
+/**
+ * The URLs that are still unconfirmed. Hosts take them over from each other, because a new host
+ * gets them with the member list. They are dropped once no member list has them.
+ */
+export function stillUnconfirmed(
+  self: HostReport,
+  others: readonly HostReport[],
+  isConfirmed: (url: string) => boolean,
+): string[] {
+  const own = [self, ...others.filter(({ cluster }) => isSameCluster(cluster, self.cluster))];
+  const urls = [...new Set(own.flatMap((host) => host.unconfirmed ?? []))];
+  const listed = own.flatMap(({ member }) => member?.members ?? []).flatMap((row) => row.peerUrls);
+  const areListsKnown =
+    leaderAmong(own) !== undefined && (self.member !== undefined || !self.hasData);
+  return urls.filter((url) => !isConfirmed(url) && (!areListsKnown || hasAddress(listed, url)));
+}
+
+/** Whether the host must look at its unconfirmed URLs before it takes part in its cluster. */
+export function mayBeCopy(self: HostReport, others: readonly HostReport[]): boolean {
+  const isRunning = ({ cluster, member }: HostReport): boolean =>
+    member !== undefined && isSameCluster(cluster, self.cluster);
+  return (self.unconfirmed ?? []).length > 0 && ![self, ...others].some(isRunning);
+}
+
+export interface Original {
+  readonly url: string;
+  /** The host there has this host's member, so this host is a copy even if that one stops. */
+  readonly isProof: boolean;
+}
+
+/** Where this host's cluster runs without it. `found` are the reports at its unconfirmed URLs. */
+export function originalAmong(
+  self: HostReport,
+  found: ReadonlyMap<string, HostReport>,
+): Original | undefined {
+  const own = [...found].filter(([, { cluster }]) => isSameCluster(cluster, self.cluster));
+  const id = self.stored?.memberId;
+  const twin = own.find(([, { member, stored }]) => id && (member?.id ?? stored?.memberId) === id);
+  const [url] = twin ?? own.find(([, { member }]) => member?.leader !== undefined) ?? [];
+  return url === undefined ? undefined : { url, isProof: twin !== undefined };
+}
+
+export function copyText({ cluster, hasData }: HostReport, url: string): string {
+  return (
+    `this host's data directory comes from cluster ${cluster?.id}, which was found at ${url}, and ` +
+    "--join does not lead there, so the host stays out of service. If it is a copy that is to " +
+    `become a separate cluster, run "holdfast disaster DATA-DIR" on one copy${hasData ? "" : " that has data"}. ` +
+    `If the host has moved and belongs to that cluster, add ${url} to --join`
+  );
+}
