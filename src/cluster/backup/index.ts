@@ -1,9 +1,10 @@
 export { checkRecipients, holdsSecretKey } from "./age-keys.ts";
 export { BackupService } from "./backup-service.ts";
-export type { RestoreTarget } from "./chain.ts";
+export { endOf, type RestoreTarget } from "./chain.ts";
+export { BackupRefused } from "./errors.ts";
 export { readMeta } from "./snapshot-reader.ts";
 export { type HistoryInventory, readInventory } from "./inventory.ts";
-export { hasBackups, locatePlan } from "./locate.ts";
+export { hasBackups, listIncarnations, locatePlan } from "./locate.ts";
 export { materialize } from "./materialize.ts";
 export {
   type BackupLocation,

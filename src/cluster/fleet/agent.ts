@@ -23,13 +23,7 @@ import { Manager } from "./manager.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
 import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
 import { plan } from "./plan/plan.ts";
-import {
-  type FoundBackups,
-  type AgentOptions,
-  type HostedMember,
-  NothingToResume,
-  type Start,
-} from "./ports.ts";
+import { type AgentOptions, type HostedMember, NothingToResume, type Start } from "./ports.ts";
 import { type ClusterRef, isSameCluster } from "./record.ts";
 import { type HostReport, leaderAmong, type StoredMember } from "./report.ts";
 import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
@@ -62,7 +56,6 @@ export class Agent {
   #stored: StoredMember | undefined;
   #isOpening = false;
   #originalAt: string | undefined;
-  #backups: FoundBackups = { backups: "none" };
   #setAside: readonly string[] = [];
   #note: string | undefined;
   #running: Running | undefined;
@@ -125,6 +118,7 @@ export class Agent {
     const others = this.#neighbors.reports();
     const local = this.#running?.local;
     const cluster = this.#cluster();
+    const isUndecided = !this.#hasData && cluster === undefined;
     const listings = cluster === undefined ? this.#options.listings() : [];
     return {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
@@ -140,7 +134,7 @@ export class Agent {
       ...(this.#isOpening && { isOpening: true }),
       member: local?.report(others),
       pledge: this.#state.pledge?.ticket,
-      ...this.#backups,
+      ...(isUndecided ? this.#options.host.findBackups() : { backups: "none" }),
       neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
       servers: this.#neighbors.servers(),
       silent: this.#neighbors.silent(listings),
@@ -294,12 +288,10 @@ export class Agent {
     if (this.#isClosed) return;
     if (this.#running?.end === "removed") await this.#leave("removed");
     if (this.#running?.end === "replaced") await this.#stopMember();
-    const isUndecided = !this.#hasData && this.#state.cluster === undefined;
-    if (isUndecided) this.#backups = this.#options.host.findBackups();
     await this.#remember();
     this.#originalAt = await this.#findOriginal();
     const [self, ...others] = this.hosts();
-    const decision = decideHost(self, others, this.#state.pledge);
+    const decision = decideHost(self, others, this.#state.pledge, this.#state.memberUrls);
     this.#setNote(decision.kind === "wait" ? decision.reason : undefined);
     await this.#execute(decision);
     if (this.#running === undefined) await this.#options.host.standBy();
@@ -334,7 +326,16 @@ export class Agent {
         if (this.#hasData) await this.#leave("disaster");
         logger.info("standing by", { "cluster-id": decision.cluster.id });
         this.#originalAt = undefined;
-        return this.#save({ cluster: decision.cluster, pledge: undefined, copyOf: undefined });
+        return this.#save({
+          cluster: decision.cluster,
+          pledge: undefined,
+          copyOf: undefined,
+          memberUrls: undefined,
+        });
+      case "forget":
+        assert(!this.#hasData, "a host with data forgets its cluster");
+        logger.warn("the cluster has lost all its members; looking for the restored one");
+        return this.#save({ cluster: undefined, memberUrls: undefined });
       case "restart":
         this.#isClosed = true;
         return host.restart();
@@ -423,6 +424,10 @@ export class Agent {
     const unconfirmed = stillUnconfirmed(self, others, (url) => this.#isConfirmed(url));
     const isCopy = self.member === undefined && unconfirmed.includes(this.#state.copyOf ?? "");
     await this.#save({ unconfirmed, copyOf: isCopy ? this.#state.copyOf : undefined });
+    const own = [self, ...others].filter((host) => isSameCluster(host.cluster, cluster));
+    const members = self.hasData ? undefined : leaderAmong(own)?.member?.members;
+    if (members)
+      await this.#save({ memberUrls: members.flatMap((row) => row.peerUrls.slice(0, 1)) });
     const isNewPeer = neighbors.some((url) => !this.#state.peerUrls.includes(url));
     if (isNewPeer) await this.#save({ peerUrls: neighbors });
     if (JSON.stringify(cluster) === JSON.stringify(this.#state.cluster)) return;

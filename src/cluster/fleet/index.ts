@@ -14,5 +14,6 @@ export {
   type Start,
 } from "./ports.ts";
 export { recordAfterDisaster } from "./record.ts";
+export type { HostBackups } from "./report.ts";
 export { standbyRoutes } from "./standby-routes.ts";
 export type { FleetStatus, HostStatus } from "./status.ts";

@@ -64,7 +64,7 @@ export interface HostedMember {
   close(): Promise<void>;
 }
 
-export type FoundBackups = Pick<HostReport, "backups" | "backupsError">;
+export type FoundBackups = Pick<HostReport, "backups" | "backupsError" | "newest">;
 
 export interface MemberHost {
   /** Rejects with NothingToResume, or with a fatal error. */

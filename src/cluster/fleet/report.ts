@@ -41,6 +41,22 @@ const STORED_MEMBER = object({
   peerUrls: array(string),
 });
 
+/** The newest state in a host's backups. */
+export type HostBackups = Infer<typeof HOST_BACKUPS>;
+const HOST_BACKUPS = object({
+  incarnation: string,
+  /** The incarnations before it in the same location. */
+  earlier: array(string),
+  /** The name of the directory with that state. Hosts that report the same one share a location. */
+  directory: string,
+  revision: count,
+  index: count,
+  /** The location is not one host's own, such as a bucket. */
+  isShared: boolean,
+  /** Why the state cannot be restored. */
+  refusal: string.optional(),
+});
+
 export type HostReport = Infer<typeof HOST_REPORT>;
 export const HOST_REPORT = object({
   id: string,
@@ -80,6 +96,8 @@ export const HOST_REPORT = object({
   backups: oneOf("none", "found", "restorable"),
   /** Why it is unknown whether backups exist. `backups` is then "found", so that all hosts wait. */
   backupsError: string.optional(),
+  /** What those backups hold. Absent up to 0.4.0. */
+  newest: HOST_BACKUPS.optional(),
   /** One peer URL of each host that this host reaches. */
   neighbors: array(string),
   /** Peer URLs at which this host found a member that runs without an agent. */

@@ -13,6 +13,7 @@ import { quorumSize } from "#base";
 import { type Infer, object, string } from "#schema";
 import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
 import { compareText, type HostReport, namesOf } from "../report.ts";
+import { chooseRestorer } from "./newest-backups.ts";
 
 export type Pledge = Infer<typeof PLEDGE>;
 export const PLEDGE = object({
@@ -45,8 +46,15 @@ export function decideBootstrap(
     );
   }
   const settled = others.filter(({ hasData, cluster }) => hasData || cluster !== undefined);
-  if (settled.length > 0)
+  if (settled.some(({ hasData }) => hasData))
     return wait(`waiting for the cluster of ${namesOf(settled)} to have a leader`);
+  if (settled.length > 0) {
+    return wait(
+      `waiting for cluster ${settled[0]?.cluster?.id}, of which only standbys respond; if all its ` +
+        `members are lost for good, stop the agent on ${namesOf(settled)}, remove agent.json from ` +
+        "its data directory and start it again",
+    );
+  }
   if (self.bootstrapExpect === 0) {
     return wait(
       "no cluster found at --join; only hosts with --bootstrap-expect, and in --bootstrap-hosts " +
@@ -54,12 +62,15 @@ export function decideBootstrap(
     );
   }
   if (pledge !== undefined) return keepOrRelease(pledge, others);
+  return chooseCandidate(self, others);
+}
 
+function chooseCandidate(self: HostReport, others: readonly HostReport[]): BootstrapDecision {
   const all = [self, ...others];
   const hosts = candidatesAmong(all);
-  const [first = self] = hosts;
+  const [lowest = self, ...rest] = hosts;
   const withBackups = all.filter(({ backups }) => backups !== "none");
-  if (withBackups.length > 0 && first.backups !== "restorable") {
+  if (withBackups.length > 0 && lowest.backups !== "restorable") {
     const unsure = withBackups.find(({ backupsError }) => backupsError !== undefined);
     if (unsure !== undefined) {
       return wait(
@@ -78,6 +89,12 @@ export function decideBootstrap(
   }
   const objection = unseenHosts(self, all);
   if (objection !== undefined) return wait(`not creating a cluster, because ${objection}`);
+  const choice =
+    lowest.backups === "restorable"
+      ? chooseRestorer([lowest, ...rest], all, self.bootstrapExpect === 1 ? [] : silentAmong(all))
+      : { host: lowest };
+  if ("objection" in choice) return wait(`not restoring the cluster, because ${choice.objection}`);
+  const first = choice.host;
   if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {
     const { id, name, ticket, peerUrls } = first;
@@ -96,12 +113,17 @@ function unseenHosts(self: HostReport, all: readonly HostReport[]): string | und
   if (unresolved.length > 0) {
     return `${unresolved.join(", ")} of --join has not resolved yet, and its hosts may have one`;
   }
-  const silent = all.map((host) => host.silent ?? []).sort((a, b) => b.length - a.length)[0] ?? [];
+  const silent = silentAmong(all);
   if (silent.length < bootstrapExpect) return undefined;
   return (
     `${silent.length} hosts of --join do not respond and may have one ` +
     `(${[...new Set(silent)].sort().join(", ")}); start them, or take them out of --join`
   );
+}
+
+/** The listed hosts that do not respond, according to the host that misses the most. */
+function silentAmong(all: readonly HostReport[]): readonly string[] {
+  return all.map((host) => host.silent ?? []).sort((a, b) => b.length - a.length)[0] ?? [];
 }
 
 /**

@@ -10,12 +10,14 @@ import {
 } from "../report.ts";
 import { type BootstrapDecision, decideBootstrap, type Pledge } from "./bootstrap.ts";
 import { type CopyDecision, decideCopy } from "./copies.ts";
-import { copyText } from "./unconfirmed.ts";
+import { copyText, hasAddress } from "./unconfirmed.ts";
 
 export type HostDecision =
   | BootstrapDecision
   | CopyDecision
   | { readonly kind: "none" | "resume" | "restart" | "retire" }
+  /** A standby forgets its cluster, which no longer exists. */
+  | { readonly kind: "forget" }
   /** Becomes a standby of the cluster. Any data is moved aside first. */
   | { readonly kind: "enter"; readonly cluster: ClusterRef }
   | {
@@ -25,10 +27,12 @@ export type HostDecision =
       readonly members: readonly MemberRow[];
     };
 
+/** `memberUrls` are the peer URLs of the members of this host's cluster when it last had a leader. */
 export function decideHost(
   self: HostReport,
   others: readonly HostReport[],
   pledge: Pledge | undefined,
+  memberUrls: readonly string[] = [],
 ): HostDecision {
   const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
   const leader = leaderAmong([self, ...own])?.member;
@@ -50,7 +54,10 @@ export function decideHost(
     const { id } = self.member;
     return { kind: own.some(({ member }) => member?.removed.includes(id)) ? "retire" : "none" };
   }
-  if (leader === undefined) return { kind: "wait", reason: leaderless(self.cluster, own) };
+  if (leader === undefined) {
+    if (isBeingRestored(self.cluster, memberUrls, others)) return { kind: "forget" };
+    return { kind: "wait", reason: leaderless(self.cluster, own) };
+  }
   const row = leader.members.find(({ peerUrls }) => hasSameUrls(peerUrls, self.peerUrls));
   if (row?.isLearner !== true || leader.record?.invited?.ticket !== self.ticket) {
     return { kind: "none" };
@@ -77,6 +84,22 @@ function findCluster(
     return { kind: "enter", cluster };
   const reason = `${namesOf(leaders)} lead different clusters; stop the hosts of the wrong one`;
   return { kind: "wait", reason };
+}
+
+/** Whether every member's host responds without the cluster's data, and a restore is under way. */
+function isBeingRestored(
+  cluster: ClusterRef,
+  memberUrls: readonly string[],
+  others: readonly HostReport[],
+): boolean {
+  const mayHoldIt = (host: HostReport): boolean =>
+    host.hasData && (host.cluster === undefined || isSameCluster(host.cluster, cluster));
+  return (
+    memberUrls.length > 0 &&
+    memberUrls.every((url) => others.some(({ peerUrls }) => hasAddress(peerUrls, url))) &&
+    !others.some(mayHoldIt) &&
+    others.some((host) => host.backups === "restorable" || isLeader(host))
+  );
 }
 
 function leaderless({ id }: ClusterRef, own: readonly HostReport[]): string {

@@ -31,6 +31,8 @@ const HOST_STATE = object({
   pledge: PLEDGE.optional(),
   /** The peer URLs of the other hosts. */
   peerUrls: array(string),
+  /** On a standby: one peer URL of each member, as the cluster's leader last reported them. */
+  memberUrls: array(string).optional(),
   /** This host's first peer URL in recent runs, the newest last. */
   ownUrls: array(string).optional(),
   /** Peer URLs that were recorded at another address, and that --join has not led to since. */

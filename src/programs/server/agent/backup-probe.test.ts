@@ -4,15 +4,25 @@ import { setImmediate } from "node:timers/promises";
 import { ManualTime } from "#fakes";
 import { BackupProbe } from "./backup-probe.ts";
 
+const NEWEST = {
+  incarnation: "1",
+  earlier: [],
+  directory: "1-a",
+  revision: 2,
+  index: 9,
+  isShared: false,
+};
+
 function setUp(restoreFrom: string, location: string) {
   const clock = new ManualTime();
   const checks: PromiseWithResolvers<boolean>[] = [];
-  const hasBackups = (): Promise<boolean> => {
+  const describe = async () => {
     const check = Promise.withResolvers<boolean>();
     checks.push(check);
-    return check.promise;
+    return (await check.promise) ? NEWEST : undefined;
   };
-  const probe = new BackupProbe({ clock, restoreFrom, location, hasBackups });
+  const isSnapshotFile = async (path: string): Promise<boolean> => path.endsWith(".db");
+  const probe = new BackupProbe({ clock, restoreFrom, location, describe, isSnapshotFile });
   const settle = async (result: boolean | Error) => {
     if (result instanceof Error) checks.at(-1)?.reject(result);
     else checks.at(-1)?.resolve(result);
@@ -33,7 +43,7 @@ test("BackupProbe: a location that hangs or fails is never reported as empty", a
   assert.deepEqual(await settle(false), { backups: "none" });
   clock.advance(60_000);
   assert.deepEqual(probe.find(), PENDING);
-  assert.deepEqual(await settle(true), { backups: "restorable" });
+  assert.deepEqual(await settle(true), { backups: "restorable", newest: NEWEST });
 });
 
 test("BackupProbe: backups only in --backup-location are found, and a slow listing is repeated rarely", async () => {
@@ -41,13 +51,23 @@ test("BackupProbe: backups only in --backup-location are found, and a slow listi
   probe.find();
   await settle(false);
   clock.advance(4_000);
-  assert.deepEqual(await settle(true), { backups: "found" });
+  assert.deepEqual(await settle(true), { backups: "found", newest: NEWEST });
   clock.advance(199_000);
   probe.find();
   assert.equal(checks.length, 2);
   clock.advance(1_000);
   probe.find();
   assert.equal(checks.length, 3);
+});
+
+test("BackupProbe: a snapshot file beside backups of the cluster → it is not restored", async () => {
+  const { probe, settle } = setUp("/snapshot.db", "/backup");
+  probe.find();
+  await settle(true);
+  assert.match(
+    (await settle(true)).newest?.refusal ?? "",
+    /^\/backup holds backups, which may be newer/,
+  );
 });
 
 test("BackupProbe: without a location there is nothing to wait for", () => {

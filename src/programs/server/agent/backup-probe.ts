@@ -3,7 +3,7 @@
  * listed in the background, and less often if that is slow: a bucket charges for each page.
  */
 import { errorText } from "#base";
-import type { FoundBackups } from "#fleet";
+import type { FoundBackups, HostBackups } from "#fleet";
 import type { Clock } from "#io";
 
 const INTERVAL_MS_MIN = 2_000;
@@ -18,7 +18,9 @@ export interface BackupProbeOptions {
   /** --initial-restore-from and --backup-location; "" if not set. */
   readonly restoreFrom: string;
   readonly location: string;
-  readonly hasBackups: (location: string) => Promise<boolean>;
+  /** Undefined if the location holds no backups. */
+  readonly describe: (location: string) => Promise<HostBackups | undefined>;
+  readonly isSnapshotFile: (location: string) => Promise<boolean>;
 }
 
 export class BackupProbe {
@@ -42,22 +44,33 @@ export class BackupProbe {
   }
 
   async #check(): Promise<void> {
-    const { clock, restoreFrom, location, hasBackups } = this.#options;
-    const has = async (text: string): Promise<boolean> => text !== "" && (await hasBackups(text));
+    const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     let pauseMs = INTERVAL_MS_MIN;
     this.#isChecking = true;
     try {
-      if (await has(restoreFrom)) this.#found = { backups: "restorable" };
-      else if (location !== restoreFrom && (await has(location)))
-        this.#found = { backups: "found" };
-      else this.#found = { backups: "none" };
+      this.#found = await this.#look();
       pauseMs = Math.max(pauseMs, PAUSE_FACTOR * (clock.monotonicMs() - startMs));
     } catch (error) {
       this.#found = unknown(errorText(error));
     }
     this.#dueMs = clock.monotonicMs() + Math.min(pauseMs, INTERVAL_MS_MAX);
     this.#isChecking = false;
+  }
+
+  async #look(): Promise<FoundBackups> {
+    const { restoreFrom, location, describe, isSnapshotFile } = this.#options;
+    const at = async (text: string) => (text === "" ? undefined : describe(text));
+    const newest = await at(restoreFrom);
+    if (newest !== undefined && !(await isSnapshotFile(restoreFrom)))
+      return { backups: "restorable", newest };
+    const own = location === restoreFrom ? undefined : await at(location);
+    if (newest === undefined) return own ? { backups: "found", newest: own } : { backups: "none" };
+    if (own === undefined) return { backups: "restorable", newest };
+    const refusal =
+      `${location} holds backups, which may be newer than the snapshot ${restoreFrom}; ` +
+      "restore those instead, or use an empty --backup-location";
+    return { backups: "restorable", newest: { ...newest, refusal } };
   }
 }
 

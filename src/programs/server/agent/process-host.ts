@@ -11,7 +11,7 @@ import {
   standbyRoutes,
   type Start,
 } from "#fleet";
-import { hasBackups, withLocation } from "#backup";
+import { withLocation } from "#backup";
 import { isRestoreUnfinished } from "#datadir";
 import { withAccessControl } from "#gateway";
 import { hostDisk, systemClock, systemEntropy } from "#host";
@@ -22,8 +22,10 @@ import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { backupAccess } from "../startup/backup-access.ts";
+import { isSnapshotFile } from "../startup/initial-restore.ts";
 import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
 import { BackupProbe } from "./backup-probe.ts";
+import { describeBackups, describeSnapshot } from "./describe-backups.ts";
 import { fleetService } from "./fleet-service.ts";
 import { publicHostId } from "./host-id.ts";
 
@@ -58,7 +60,11 @@ export class ProcessHost implements MemberHost {
       clock: systemClock,
       restoreFrom: config.flags["initial-restore-from"],
       location: config.flags["backup-location"],
-      hasBackups: (location) => withLocation(location, backupAccess(config, logger), hasBackups),
+      isSnapshotFile,
+      describe: async (location) =>
+        (await isSnapshotFile(location))
+          ? describeSnapshot(location)
+          : withLocation(location, backupAccess(config, logger), describeBackups),
     });
   }
 

@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -101,4 +109,15 @@ test("restoreInitially: succeeds despite lost+found or the leftovers of a killed
     assert.notEqual((await idsOf(data)).nodeId, nodeId);
     await openDataDirectory(hostDisk, data);
   }
+});
+
+test("restoreInitially: a snapshot file → it is restored once, and a damaged one is refused", async (t) => {
+  const root = temporary(t);
+  const directory = await backUp(`${root}/backups`);
+  const file = join(directory, readdirSync(directory)[0] ?? "");
+  assert.equal((await start(`${root}/data`, file))[0], "restoring a snapshot");
+  await idsOf(`${root}/data`);
+  assert.deepEqual(await start(`${root}/data`, file), []);
+  truncateSync(file, statSync(file).size - 32);
+  await assert.rejects(start(`${root}/other`, file), /checksum|hash/);
 });

@@ -1,16 +1,19 @@
 /**
- * `--initial-restore-from`: a cluster's first member restores from backups if its data directory is
- * empty. This lets a new host recover unattended after all members were lost.
+ * `--initial-restore-from`: a cluster's first member restores from backups, or from a snapshot
+ * file, if its data directory is empty. This lets a new host recover unattended after all members
+ * were lost.
  */
+import { stat } from "node:fs/promises";
 import { openLmdbBackend } from "#backend";
+import { hasBackups, loggedRestore, restoreBackups, withLocation } from "#backup";
+import { codeOf } from "#base";
 import {
-  type BackupLocation,
-  hasBackups,
-  loggedRestore,
-  restoreBackups,
-  withLocation,
-} from "#backup";
-import { discardRestore, isRestoreUnfinished } from "#datadir";
+  discardRestore,
+  isRestoreUnfinished,
+  type RestoredMember,
+  type RestoreOptions,
+  restoreSnapshot,
+} from "#datadir";
 import { hostDisk, systemClock, systemDigests, systemEntropy, systemTimers } from "#host";
 import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
@@ -31,6 +34,13 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   if (from === "" || config.initialClusterState === "existing") return;
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
   if (isBootstrapped(dataDirectory) && !isUnfinished) return;
+  if (await isSnapshotFile(from)) {
+    logger.info("restoring a snapshot", { path: from });
+    // The revisions stay as they are, since the file is how a stopped cluster's data is handed over.
+    return restoreWith(config, logger, isUnfinished, (options) =>
+      restoreSnapshot({ ...options, snapshotPath: from, skipHashCheck: false, revisionBump: 0 }),
+    );
+  }
   const access = backupAccess(config, logger);
   if (!(await withLocation(from, access, hasBackups))) {
     // A partial restore must not become a new cluster. Opening the data directory will reject it.
@@ -45,15 +55,29 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   const identity = config.flags["initial-restore-identity"];
   const identityFiles = identity === "" ? [] : [identity];
   await withLocation(from, { ...access, identityFiles }, (location) =>
-    restoreFrom(location, config, logger, isUnfinished),
+    restoreWith(config, logger, isUnfinished, (options) =>
+      restoreBackups({ ...options, location, target: {}, ...loggedRestore(logger, undefined) }),
+    ),
   );
 }
 
-async function restoreFrom(
-  location: BackupLocation,
+/** Whether --initial-restore-from names a file, and not a backup location. */
+export async function isSnapshotFile(from: string): Promise<boolean> {
+  try {
+    return (await stat(from)).isFile();
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return false;
+    throw error;
+  }
+}
+
+async function restoreWith(
   config: ServerConfig,
   logger: Logger,
   isUnfinished: boolean,
+  restore: (
+    options: Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump">,
+  ) => Promise<RestoredMember>,
 ): Promise<void> {
   const { initialCluster, dataDirectory } = config;
   if (initialCluster.length > 1) {
@@ -67,11 +91,8 @@ async function restoreFrom(
     logger.info("restarting an interrupted restore", { directory: dataDirectory });
     await discardRestore(place);
   }
-  const restored = await restoreBackups({
+  const restored = await restore({
     ...place,
-    location,
-    target: {},
-    ...loggedRestore(logger, undefined),
     acceptsOpenAccess: false,
     members: initialCluster,
     // A random token gives new IDs, so that returning members of the lost cluster are rejected.

@@ -46,7 +46,7 @@ export const HOLDFAST_FLAGS = {
   },
   "initial-restore-from": {
     kind: "string",
-    help: "Backup location to restore from when the first member of a cluster starts with an empty data directory.",
+    help: "Backup location, or snapshot file, to restore from when the first member of a cluster starts with an empty data directory.",
   },
   "initial-restore-identity": {
     kind: "string",

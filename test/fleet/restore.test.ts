@@ -1,0 +1,40 @@
+/** A fleet whose hosts each back up to a directory of their own loses all its data. */
+import assert from "node:assert/strict";
+import { existsSync, readdirSync } from "node:fs";
+import { test } from "node:test";
+import { poll } from "../harness/process.ts";
+import { Fleet, type Host } from "./harness.ts";
+
+test("fleet: one host's backups are stale, and a standby keeps running → the newest state is restored", async (t) => {
+  const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=3"]);
+  const locationOf = ({ directory }: Host): string => `${directory}-backups`;
+  const start = (host: Host): Host => {
+    const own = ["backup-location", "initial-restore-from"].map(
+      (f) => `--${f}=${locationOf(host)}`,
+    );
+    return host.start({ flags: [...own, "--backup-log-period=100ms"] });
+  };
+  const backedUp = (host: Host, revision: number): Promise<void> =>
+    poll(`${host.name} backs up revision ${revision}`, () => {
+      const path = locationOf(host);
+      const names = existsSync(path) ? readdirSync(path, { recursive: true }).join() : "";
+      return names.includes("_etcd_") && names.includes(`_r${revision}_`);
+    });
+  const [stale, second, third] = [1, 2, 3].map((number) => start(fleet.host(number)));
+  assert.ok(stale !== undefined && second !== undefined && third !== undefined);
+  await fleet.settled(3);
+  start(fleet.host(4));
+  await fleet.settled(3, 1);
+  using client = fleet.client();
+  await client.kv.put("k", "old");
+  await backedUp(stale, 2);
+  await stale.server?.stop();
+  await client.kv.put("k", "new");
+  await backedUp(third, 3);
+  await Promise.all([stale, second, third].map((host) => host.destroy()));
+
+  for (const host of [stale, second, third]) start(host);
+  await fleet.settled(3, 1);
+  using reader = fleet.client();
+  assert.equal((await reader.kv.get("k")).kvs[0]?.value.toString(), "new");
+});
