@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TransientConfigError } from "../config/config-error.ts";
 import { isLoopback, parseJoinEntry } from "./join-addresses.ts";
-import { addressToward, type Network, nextAddress } from "./own-address.ts";
+import { addressToward, lastingAddress, type Network, nextAddress } from "./own-address.ts";
 
 const NAMES: Record<string, string[]> = { self: ["127.0.1.1"], other: ["192.0.2.2"] };
 
@@ -35,6 +35,29 @@ test("addressToward: returns a loopback address only if every --join address is 
   // Under systemd, only a transient error is retried.
   await assert.rejects(addressToward(join("other"), hostAt(undefined)), TransientConfigError);
   await assert.rejects(addressToward([], up), (error) => !(error instanceof TransientConfigError));
+});
+
+test("addressToward: --join names one of the host's addresses → that one, whichever the route prefers", async () => {
+  const own = ["192.0.2.1", "192.0.2.7", "fd00::2"];
+  const network = { ...hostAt("192.0.2.1"), hasAddress: (one: string) => own.includes(one) };
+  assert.equal(await addressToward(join("other,192.0.2.7"), network), "192.0.2.7");
+  assert.equal(await addressToward(join("other,192.0.2.7,192.0.2.1"), network), "192.0.2.1");
+  assert.equal(await addressToward(join("[fd00::1],[FD00:0::0002]"), network), "fd00::2");
+});
+
+test("lastingAddress: a temporary IPv6 address → the usable one of its interface and prefix", () => {
+  const table = [
+    "fd000000000000000000000000000001 03 40 00 80     eth1",
+    "fd000000000000010000000000000001 02 40 00 80     eth0",
+    "fd000000000000000000000000000002 02 40 00 20     eth0",
+    "fd000000000000000000000000000003 02 40 00 00     eth0",
+    "fd000000000000000000000000000004 02 40 00 80     eth0",
+    "fd00000000000000aaaabbbbccccdddd 02 40 00 01     eth0",
+    "fd00000000000002aaaabbbbccccdddd 02 40 00 01     eth0",
+  ].join("\n");
+  assert.equal(lastingAddress("fd00::aaaa:bbbb:cccc:dddd", table), "fd00::3");
+  for (const kept of ["fd00::4", "fd00::2:aaaa:bbbb:cccc:dddd", "192.0.2.1"])
+    assert.equal(lastingAddress(kept, table), kept);
 });
 
 test("nextAddress: moves off an address that is gone, and never to loopback", async () => {

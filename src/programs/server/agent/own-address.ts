@@ -1,6 +1,10 @@
-/** The address that this host advertises by default: its source address on the route to --join. */
+/**
+ * The address that this host advertises by default: one of its own that --join names, else its
+ * source address on the route to --join.
+ */
 import { createSocket } from "node:dgram";
-import { isIP } from "node:net";
+import { existsSync, readFileSync } from "node:fs";
+import { isIP, SocketAddress } from "node:net";
 import { networkInterfaces } from "node:os";
 import { errorText } from "#base";
 import { ConfigError, TransientConfigError } from "../config/config-error.ts";
@@ -8,7 +12,7 @@ import { type Dns, isLoopback, type JoinEntry, SYSTEM_DNS } from "./join-address
 
 export interface Network {
   readonly dns: Dns;
-  /** The local address that the kernel would send from. Undefined if there is no route. */
+  /** The lasting local address that the kernel would send from. Undefined if there is no route. */
   sourceFor(target: string): Promise<string | undefined>;
   hasAddress(address: string): boolean;
 }
@@ -16,19 +20,51 @@ export interface Network {
 /** Any port will do: connecting a UDP socket sends nothing. */
 const PROBE_PORT = 2380;
 
+/** Flags of an IPv6 address, from linux/if_addr.h. The others: failed, deprecated, tentative. */
+const TEMPORARY = 0x01;
+const UNUSABLE = TEMPORARY | 0x08 | 0x20 | 0x40;
+
 export const SYSTEM_NETWORK: Network = {
   dns: SYSTEM_DNS,
   sourceFor: (target) => {
     const socket = createSocket(isIP(target) === 6 ? "udp6" : "udp4");
     return new Promise<string | undefined>((done) => {
       socket.on("error", () => done(undefined));
-      socket.on("connect", () => done(socket.address().address));
+      socket.on("connect", () => done(lastingAddress(socket.address().address, readIpv6Table())));
       socket.connect(PROBE_PORT, target);
     }).finally(() => socket.close());
   },
   hasAddress: (address) =>
     Object.values(networkInterfaces()).some((list) => list?.some((one) => one.address === address)),
 };
+
+/** An IPv6 address has many spellings. This is the one that the system reports. */
+function canonical(address: string): string {
+  return isIP(address) === 6 ? new SocketAddress({ address, family: "ipv6" }).address : address;
+}
+
+/** Linux's list of IPv6 addresses. Empty on other systems, and if IPv6 is off. */
+function readIpv6Table(): string {
+  const path = "/proc/net/if_inet6";
+  return existsSync(path) ? readFileSync(path, "latin1") : "";
+}
+
+/**
+ * The kernel prefers to send from a temporary IPv6 address (RFC 8981), which expires within days.
+ * Returns the address of the same interface and prefix that it was derived from, if there is one.
+ */
+export function lastingAddress(source: string, ipv6Table: string): string {
+  const rows = [...ipv6Table.matchAll(/^(\w{32}) (\w+) \w+ \w+ (\w+) /gm)].map(
+    ([, hex = "", device, flags = ""]) => ({
+      address: canonical(hex.replaceAll(/.{4}(?!$)/g, "$&:")),
+      subnet: `${device} ${hex.slice(0, 16)}`,
+      flags: Number.parseInt(flags, 16),
+    }),
+  );
+  const own = rows.find(({ address, flags }) => address === source && flags & TEMPORARY);
+  const usable = rows.filter(({ subnet, flags }) => subnet === own?.subnet && !(flags & UNUSABLE));
+  return usable.map(({ address }) => address).sort()[0] ?? source;
+}
 
 /**
  * A host's own name often resolves to a loopback address, even before DNS is up. So the result is
@@ -50,9 +86,12 @@ export async function addressToward(join: readonly JoinEntry[], network: Network
   const hosts = (await Promise.all(join.map(hostsOf))).flat();
   const targets = (await Promise.all(hosts.map(addressesOf))).flat();
   const remote = targets.filter((target) => !isLoopback(target));
+  // The other hosts and the clients were given this address, whichever one the route prefers.
+  const listed = remote.map(canonical).filter((target) => network.hasAddress(target));
   for (const target of remote.length === 0 && failures.length === 0 ? targets : remote) {
     const source = await network.sourceFor(target);
-    if (source !== undefined && isLoopback(source) === isLoopback(target)) return source;
+    if (source !== undefined && isLoopback(source) === isLoopback(target))
+      return listed.includes(source) ? source : (listed[0] ?? source);
     failures.push(`no route to ${target}`);
   }
   const details = failures.length === 0 ? "" : ` (${failures.join("; ")})`;
