@@ -104,6 +104,8 @@ export class LocalMember {
       revision: currentRevision,
       clusterVersion,
       isServing: this.#isPublished && !this.isQuarantined,
+      // A quarantined member may wait for its repair, and not for its disk.
+      diskStalledMs: this.isQuarantined ? 0 : Math.floor(fleet.diskStalledMs()),
       members: this.#rows(),
       removed: ids.filter((id) => this.#member.isRemovedMember(parseId(id))),
       record: incarnation === undefined ? undefined : this.#record(fleet.record(), incarnation),

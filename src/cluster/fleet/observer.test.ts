@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
+import { CLUSTER, host, member, rows } from "../../../test/fixtures/fleet-reports.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
+import { plan } from "./plan/plan.ts";
 import { readRecord } from "./record.ts";
 import type { HostReport } from "./report.ts";
 
@@ -53,4 +55,45 @@ test("Observer: a member is opening a large store → that time does not count t
 
 test("Observer: opening takes longer than the store's size explains → the time counts again", () => {
   assert.deepEqual(countedAfter(300, 1e9, true), [201, 201]);
+});
+
+/** The plan of leader a after each of `stalls`, which say whose disks hang for how many seconds. */
+function plansAfter(...stalls: (readonly [hung: string, seconds: number])[]): string[] {
+  const clock = new ManualTime();
+  const timing = { electionTimeoutMs: 1_000, deadAfterMs: 60_000 };
+  const observer = new Observer({ ...timing, clock, askedMs: () => undefined });
+  const placements = ["a", "b", "c"].map((id) => ({ memberId: id, host: id, name: id, zone: "" }));
+  const record = { ...readRecord(undefined, "1"), size: 3, placements };
+  const local = {
+    ...{ leaderTerm: 1, committed: 1, storeBytes: 0, match: () => 1, leaderPriority: () => 1 },
+    ...{ silentMs: () => 0, isConnected: () => true, repairing: [] },
+  };
+  return stalls.map(([hung, seconds]) => {
+    const voter = (id: string): HostReport => {
+      const diskStalledMs = hung.includes(id) ? 5_000 : 4_000;
+      const running = member(id, { leader: "a", members: rows("abc"), record, diskStalledMs });
+      return host(id, { cluster: CLUSTER, hasData: true, member: running });
+    };
+    const hosts = [voter("a"), voter("b"), voter("c"), host("s", { cluster: CLUSTER })] as const;
+    for (let second = 0; second < seconds; second += 1) {
+      observer.tick({ local, hosts });
+      clock.advance(1_000);
+    }
+    return plan(observer.view({ local, hosts }) ?? assert.fail("no view"), 0).text;
+  });
+}
+
+test("Observer: a voter answers heartbeats while its disk hangs → it is replaced after --dead-after", () => {
+  assert.deepEqual(plansAfter(["", 90], ["c", 9], ["c", 50]), [
+    "3 of 3 voters are healthy",
+    "c has a disk that hangs, and counts as dead in 50s",
+    "add s as a learner",
+  ]);
+});
+
+test("Observer: most disks hang at once → that time counts against no voter", () => {
+  assert.deepEqual(plansAfter(["", 1], ["bc", 90], ["c", 1]).slice(1), [
+    "no quorum: 2 of 3 voters are down (the disk of b, c hangs)",
+    "c has a disk that hangs, and counts as dead in 59s",
+  ]);
 });

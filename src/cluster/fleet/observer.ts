@@ -2,10 +2,10 @@
  * Adds time to the reports: for how long a member has been down, and whether it keeps up. Every
  * member observes, so that a new leader does not start --dead-after from zero.
  */
-import { storePassMsMax } from "#base";
+import { quorumSize, storePassMsMax } from "#base";
 import type { Clock } from "#io";
 import type { LocalMember } from "./local-member.ts";
-import { type FleetView, type Progress, viewOf } from "./plan/view.ts";
+import { type FleetView, type Progress, viewOf, votersOf } from "./plan/view.ts";
 import { isRunOn, isSameCluster, readRecord } from "./record.ts";
 import { type HostReport, leaderAmong, type MemberReport, sharesUrl } from "./report.ts";
 
@@ -15,6 +15,8 @@ const LEADERLESS_TIMEOUTS = 5;
 const LAG_TIMEOUTS = 1;
 /** While its host responds, a new learner gets this long to start before it counts as down. */
 const LEARNER_START_MS = 300_000;
+/** A follower is down once its disk has hung for this many election timeouts. */
+const HUNG_TIMEOUTS = 5;
 const SAMPLES_MAX = 32;
 
 export interface ObserverOptions {
@@ -60,6 +62,9 @@ export class Observer {
     this.#samples = this.#samples.slice(-SAMPLES_MAX);
     const view = input.local && this.view(input);
     if (view?.leader === undefined) return;
+    // Members on one storage system hang together, and each needs time to recover afterwards.
+    const voters = votersOf(view);
+    if (voters.filter(({ isHung }) => !isHung).length < quorumSize(voters.length)) return;
     const isFresh = nowMs - this.#hadLeaderAtMs > LEADERLESS_TIMEOUTS * electionTimeoutMs;
     this.#hadLeaderAtMs = nowMs;
     const before = new Map(isFresh ? [] : this.#seen);
@@ -135,6 +140,9 @@ export class Observer {
     const nowMs = clock.monotonicMs();
     const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);
     const report = agent?.member;
+    // It answers heartbeats, but stores nothing. A leader in that state hands over by itself.
+    if (id !== source.leader && (report?.diskStalledMs ?? 0) >= HUNG_TIMEOUTS * electionTimeoutMs)
+      return { isActive: false, isCaughtUp: false, isHung: true, downMs };
     // A member that never had an agent sends no reports, so its state comes from Raft alone.
     const isManaged = source.record?.placements.some(({ memberId }) => memberId === id) === true;
     if (local?.leaderTerm === undefined) {

@@ -26,6 +26,8 @@ const MEMBER_REPORT = object({
   clusterVersion: string.optional(),
   /** The member serves clients, and is not quarantined. */
   isServing: boolean,
+  /** For how long the member's disk has completed none of its pending writes. Since 0.5.0. */
+  diskStalledMs: count.optional(),
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
   removed: array(hexId),

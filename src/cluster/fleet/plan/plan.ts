@@ -100,7 +100,10 @@ function cancelSharedDrain(view: FleetView): Plan | undefined {
 function requireQuorum(voters: readonly MemberView[]): Plan | undefined {
   const down = voters.filter(({ isActive }) => !isActive);
   if (voters.length - down.length >= quorumSize(voters.length)) return undefined;
-  return blocked("quorum", `no quorum: ${down.length} of ${voters.length} voters are down`);
+  return blocked(
+    "quorum",
+    `no quorum: ${down.length} of ${voters.length} voters are down${hungText(down)}`,
+  );
 }
 
 /** Waits while a member with a rolled-back disk replaces its old member id with a new one. */
@@ -154,14 +157,19 @@ function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | und
     if (isDrained && (isLearner || !isActive)) return step(`remove ${name}: it is drained`, remove);
     const isRemovable = all.length > VOTERS_KEPT || staying.length >= view.record.size;
     if (isLearner ? isDead(member, view) : dead.includes(member) && isRemovable) {
-      return step(
-        `remove ${name}: down for more than ${seconds(view.deadAfterMs)}`,
-        remove,
-        failure,
-      );
+      return step(`remove ${name}: ${deathOf(member, view)}`, remove, failure);
     }
   }
   return undefined;
+}
+
+function deathOf({ isHung }: MemberView, { deadAfterMs }: FleetView): string {
+  return `${isHung ? "its disk has hung" : "down"} for more than ${seconds(deadAfterMs)}`;
+}
+
+function hungText(members: readonly MemberView[]): string {
+  const hung = members.filter(({ isHung }) => isHung);
+  return hung.length === 0 ? "" : ` (the disk of ${namesOf(hung)} hangs)`;
 }
 
 /** Whether the fleet needs a voter in this zone: to reach its size, or to spread its voters. */
@@ -194,7 +202,7 @@ function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
   if (mustWait(view, voters)) return explainWait(view, voters);
   const [dead] = voters.dead;
   if (dead === undefined) return step(`promote ${name} to a voter`, { kind: "promote", id });
-  const text = `remove ${dead.name}: down for more than ${seconds(view.deadAfterMs)}, and ${name} replaces it`;
+  const text = `remove ${dead.name}: ${deathOf(dead, view)}, and ${name} replaces it`;
   return step(text, { kind: "remove", id: dead.id });
 }
 
@@ -247,10 +255,12 @@ function explainWait(view: FleetView, voters: Voters): Plan {
   const down = staying.find(({ isActive }) => !isActive);
   if (down !== undefined) {
     const left = seconds(view.deadAfterMs - down.downMs);
-    return blocked("dead-after", `${down.name} is down, and counts as dead in ${left}`);
+    const state = down.isHung ? "has a disk that hangs" : "is down";
+    return blocked("dead-after", `${down.name} ${state}, and counts as dead in ${left}`);
   }
   if (dead.length > 0) {
-    return blocked("no-standby", `no standby can replace ${namesOf(dead)}; start another host`);
+    const text = `no standby can replace ${namesOf(dead)}${hungText(dead)}; start another host`;
+    return blocked("no-standby", text);
   }
   if (all.length < size) {
     return blocked(

@@ -8,6 +8,8 @@ export interface Progress {
   /** The member has taken part in Raft within the last election timeout. */
   readonly isActive: boolean;
   readonly isCaughtUp: boolean;
+  /** The member runs, and is inactive because its disk hangs. */
+  readonly isHung?: boolean;
   /** How long the member has been inactive while the cluster had a leader. */
   readonly downMs: number;
 }
@@ -81,7 +83,7 @@ function memberView(
   const starting = isNew ? hosts.find((host) => sharesUrl(host.peerUrls, row.peerUrls)) : undefined;
   const host = agent ?? starting;
   const hostId = host?.id ?? placement?.host;
-  const { isActive, isCaughtUp, downMs } = progress(row.id, agent);
+  const { isActive, isCaughtUp, isHung = false, downMs } = progress(row.id, agent);
   // An empty host with this id at another address may be a clone, while the original only reboots.
   const isEmptied = (other: HostReport): boolean =>
     !other.hasData &&
@@ -92,6 +94,7 @@ function memberView(
     name: host?.name ?? placement?.name ?? (row.name || row.id),
     isActive,
     isCaughtUp,
+    isHung,
     downMs,
     isLeader: row.id === leader,
     hostId,

@@ -1,9 +1,11 @@
 /** What the fleet agent (`holdfast agent`, which manages membership) may do with its member. */
 import { type ApplyResponse, STORED_FEATURES } from "#apply";
+import { storePassMsMax } from "#base";
 import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import type { Waiter } from "../../core/common/types.ts";
+import { StallClock } from "./stall-clock.ts";
 
 export interface LogPosition {
   readonly committed: number;
@@ -18,6 +20,8 @@ export interface FleetAccess {
   record(): string | undefined;
   /** The size of the store's file. */
   storeBytes(): number;
+  /** For how long entries have waited for the WAL or the store without any progress; else 0. */
+  diskStalledMs(): number;
   isConnected(id: bigint): boolean;
   /** Dials a peer at these URLs. The member list does not change. */
   redirect(id: bigint, peerUrls: readonly string[]): void;
@@ -48,13 +52,17 @@ export function openFleet(
   detector: { silentMs(id: bigint): number },
 ): Feature<FleetAccess> {
   const { id: self, driver, state, network, proposer, cluster } = core;
+  const [wal, store] = [new StallClock(), new StallClock()];
+  const storeBytes = (): number => state.current.backend.sizeBytes().total;
   const service: FleetAccess = {
     logPosition: () => {
       const { committed, applied, lastTerm, lastIndex } = driver;
       return { committed, applied, lastTerm, lastIndex };
     },
     record: () => state.current.machine.stored.fleet.text,
-    storeBytes: () => state.current.backend.sizeBytes().total,
+    storeBytes,
+    // Maintenance that passes over the whole store may hold back applying for that long.
+    diskStalledMs: () => Math.max(wal.stalledMs, store.stalledMs - storePassMsMax(storeBytes())),
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
     limitPriorityTransfers: (allows) => void (transfers.allows = allows),
@@ -78,7 +86,12 @@ export function openFleet(
   return {
     service,
     stored: STORED_FEATURES.fleet,
-    tick: undefined,
+    tick: (nowMs) => {
+      const { durableIndex, lastIndex, applied, committed } = driver;
+      const { isInstalling } = core.snapshots;
+      wal.observe(durableIndex, durableIndex < lastIndex && !isInstalling, nowMs);
+      store.observe(applied, applied < committed && !isInstalling, nowMs);
+    },
     storeReplaced: undefined,
     close: undefined,
     findings: undefined,

@@ -1,0 +1,13 @@
+/** Measures for how long a position in the log has not moved although there is work beyond it. */
+export class StallClock {
+  #index: number | undefined;
+  #sinceMs = 0;
+  /** As of the last `observe`. */
+  stalledMs = 0;
+
+  observe(index: number, hasWork: boolean, nowMs: number): void {
+    if (this.#index !== index || !hasWork) this.#sinceMs = nowMs;
+    this.#index = index;
+    this.stalledMs = nowMs - this.#sinceMs;
+  }
+}
