@@ -23,6 +23,11 @@ export function plain(status: number, line: string): HttpResponse {
 export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler): HttpHandler {
   return async (request) => {
     const { path, method } = request;
+    // A load balancer must not take a host for healthy between its time as a standby and its vote.
+    if (path === "/health" && !request.query.has("serializable") && isLearning(agent)) {
+      const reason = "this host's member is a learner, and serves no clients yet";
+      return respond(503, "application/json", JSON.stringify({ health: "false", reason }));
+    }
     if (path !== "/fleet/status" && path !== "/fleet/safe-to-stop") return next(request);
     if (method !== "GET" && method !== "HEAD") return plain(405, "Method Not Allowed");
     const status = await agent.status();
@@ -32,6 +37,11 @@ export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler
     const objection = stopObjection(status, agent.report().member?.id);
     return objection === undefined ? plain(200, "ok") : plain(409, objection);
   };
+}
+
+function isLearning(agent: Agent): boolean {
+  const { member } = agent.report();
+  return member?.members.some(({ id, isLearner }) => id === member.id && isLearner) === true;
 }
 
 /** Handles the fleet's gRPC method. The caller must have been authorized. */
