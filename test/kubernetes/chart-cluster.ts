@@ -38,7 +38,7 @@ export async function startKubernetes(t: TestContext) {
     await node.sh(page("Issue the API server's certificate"));
     await node.sh(page("Create the cluster"));
     assert.match(await node.sh(page("Check it")), /^ok.*\/namespaces\/kube-system$/ms);
-    await admitPods(node, 16);
+    await admitPods(node, 20);
   });
   return { fleet, node, step };
 }

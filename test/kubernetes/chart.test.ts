@@ -1,7 +1,7 @@
 /** The Helm chart, as far as it can be checked without a cluster. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseAllDocuments, stringify } from "yaml";
@@ -19,6 +19,7 @@ const skipRules =
   (spawnSync("promtool", ["--version"]).status !== 0 &&
     "needs promtool (Debian's prometheus package)");
 const MONITORED = { podMonitor: { enabled: true }, alerts: { enabled: true } };
+const SNAPSHOT = { initialSnapshot: { claimName: "old", path: "/snapshots/db" } };
 
 interface StatefulSet {
   readonly selector: unknown;
@@ -27,7 +28,9 @@ interface StatefulSet {
   readonly updateStrategy: { rollingUpdate?: { partition?: number } };
   readonly volumeClaimTemplates: unknown;
   readonly template: {
+    metadata: { labels: unknown };
     spec: {
+      initContainers?: { command: string[] }[];
       securityContext: Record<string, unknown>;
       containers: (Container & { image: string })[];
       volumes: { secret: { secretName: string; optional: boolean } }[];
@@ -241,6 +244,55 @@ test("chart: names that YAML reads as a boolean or a number → they stay string
   assert.deepEqual(new Set(names.map((name) => typeof name)), new Set(["string"]));
 });
 
+test("chart: an initial snapshot → the server restores it, and an empty pod without that file does not start", {
+  skip,
+}, async () => {
+  const { flags } = await configOf(SNAPSHOT);
+  assert.equal(flags["initial-restore-from"], "/snapshot/snapshots/db");
+  const { spec } = specOf<StatefulSet>(await render(SNAPSHOT), "StatefulSet").template;
+  const [shell = "", option = "", script = "", path] = spec.initContainers?.[0]?.command ?? [];
+  assert.equal(path, flags["initial-restore-from"]);
+  const volume = temporaryDirectory("volume");
+  const check = (file: string) =>
+    run(shell, [option, script.replace("/var/lib/holdfast", volume), file]);
+  assert.equal((await check(import.meta.filename)).code, 0);
+  for (const wrong of [volume, join(volume, "missing")]) {
+    const { code, stderr } = await check(wrong);
+    assert.equal(code, 1);
+    assert.match(stderr, /correct initialSnapshot/);
+  }
+  mkdirSync(join(volume, "data/member"), { recursive: true });
+  assert.equal((await check(join(volume, "missing"))).code, 0);
+});
+
+test("chart: a network policy and pod labels → only the release's own pods reach the peer port", {
+  skip,
+}, async () => {
+  const clientsFrom = [{ podSelector: { matchLabels: { app: "shop" } } }];
+  const manifest = await render({
+    networkPolicy: { enabled: true, clientsFrom },
+    podLabels: { tier: "db" },
+  });
+  const matchLabels = { "app.kubernetes.io/name": "db-holdfast" };
+  assert.deepEqual(specOf(manifest, "NetworkPolicy"), {
+    podSelector: { matchLabels },
+    policyTypes: ["Ingress"],
+    ingress: [
+      {
+        from: [{ podSelector: { matchLabels } }],
+        ports: [2379, 2380, 2381].map((port) => ({ port })),
+      },
+      { from: clientsFrom, ports: [{ port: 2379 }] },
+      { ports: [{ port: 2381 }] },
+    ],
+  });
+  const { selector, template: pod } = specOf<StatefulSet>(manifest, "StatefulSet");
+  assert.deepEqual(
+    [selector, pod.metadata.labels],
+    [{ matchLabels }, { ...matchLabels, tier: "db" }],
+  );
+});
+
 test("chart: wrong values → an error that names them", { skip }, async () => {
   const cases: [object, RegExp, release?: string][] = [
     [{ replicas: 8 }, /replicas/],
@@ -263,6 +315,9 @@ test("chart: wrong values → an error that names them", { skip }, async () => {
     [{ tls: { certificates: ["client"] } }, /tls.certificates/],
     [{ extraArgs: ["--tls-transition"] }, /--tls-transition, which the chart sets/],
     [{ backup: { restore: true } }, /needs backup.claimName/],
+    [{ initialSnapshot: { path: "db" } }, /needs both claimName and path/],
+    [{ ...SNAPSHOT, backup: { claimName: "b", restore: true } }, /or backup.restore, not both/],
+    [{ podLabels: { "app.kubernetes.io/name": "x" } }, /by which the chart selects/],
     [{ podMonitor: { interval: "30s1m" } }, /podMonitor.interval/],
     [{ podMonitor: { interval: "" } }, /podMonitor.interval/],
     [{ alerts: { enabled: true } }, /needs podMonitor.enabled/],

@@ -137,6 +137,9 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
       await node.sh(page("Change values"));
       await settled(node, replicas);
     }
+    await setValues(node, 1);
+    assert.match((await node.try(page("Change values"))).stderr, /would lose its quorum/);
+    await setValues(node, 3);
   });
 
   await step("a lost volume", async () => {
@@ -158,6 +161,22 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
       sed -i 's/"certificates":\\[\\]//' values.yaml`);
     await node.sh(page("Restore a backup"));
     await settled(node, 3);
+  });
+
+  await step("a start from a snapshot, which keeps revisions and leases", async () => {
+    await node.sh(withCtl("ctl put leased yes --lease $(ctl lease grant 3600 | cut -d' ' -f2)"));
+    const state = withCtl("ctl get leased -w fields | grep -E 'Revision|Lease'; ctl lease list");
+    const before = await node.sh(state);
+    await node.sh(`${withCtl("ctl snapshot save /backup/etcd.db")}
+      helm uninstall holdfast --wait
+      kubectl delete pvc -l app.kubernetes.io/name=holdfast`);
+    await node.sh(
+      "cat >values.yaml",
+      JSON.stringify({ antiAffinity: "preferred", resources: SMALL }),
+    );
+    await node.sh(page("Start from a snapshot").replace("=snapshots", "=backups"));
+    await settled(node, 3);
+    assert.equal(await node.sh(state), before);
   });
 
   await step("the start page, from nothing", async () => {

@@ -84,6 +84,22 @@ backup:
   # When all data volumes are empty, restore the newest backup. Otherwise the pods wait.
   restore: false
 
+# Creates the cluster from a file that `etcdctl snapshot save` wrote, with its revisions, leases and
+# users. Remove it once the cluster runs, or a loss of all volumes would bring that state back.
+initialSnapshot:
+  # An existing claim that every pod can mount. With a ReadWriteOnce claim, start with one replica.
+  claimName: ""
+  # The file's path in that volume. The pods' user must be able to read it.
+  path: ""
+
+# Lets only this release's pods reach the peer port. The cluster's network plugin must support it.
+networkPolicy:
+  enabled: false
+  # Who else may reach the client port and the metrics port, as the `from` of an ingress rule.
+  # Empty allows everyone. For example: [{podSelector: {matchLabels: {app: shop}}}]
+  clientsFrom: []
+  metricsFrom: []
+
 # An existing service account, such as one that grants access to the bucket.
 serviceAccountName: ""
 
@@ -118,4 +134,5 @@ tolerations: []
 topologySpreadConstraints: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
 clusterDomain: cluster.local

@@ -38,6 +38,9 @@
 - --backup-retention={{ . }}
 {{- end }}
 {{- end }}
+{{- with include "holdfast.snapshotPath" . }}
+- {{ printf "--initial-restore-from=%s" . | quote }}
+{{- end }}
 {{- if .Values.backup.restore }}
 - {{ printf "--initial-restore-from=%s" $backups | quote }}
 {{- if .Values.backup.identitySecret }}

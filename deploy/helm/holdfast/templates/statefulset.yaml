@@ -17,7 +17,12 @@
 {{- if regexMatch "@|:[^/]*$" .Values.image.repository -}}
 {{- fail (printf "image.repository %s has a tag or a digest; move it to image.tag, as TAG or TAG@DIGEST" .Values.image.repository) -}}
 {{- end -}}
+{{- if hasKey (.Values.podLabels | default dict) "app.kubernetes.io/name" -}}
+{{- fail "podLabels has app.kubernetes.io/name, by which the chart selects its pods; remove it" -}}
+{{- end -}}
+{{- $snapshot := include "holdfast.snapshotPath" . -}}
 {{- include "holdfast.checkExtraArgs" . -}}
+{{- include "holdfast.checkScaleDown" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -41,6 +46,9 @@ spec:
     metadata:
       labels:
         {{- include "holdfast.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
       {{- if $hasAuth }}
       {{- $_ := set $annotations "kubectl.kubernetes.io/default-container" "holdfast" }}
@@ -89,6 +97,10 @@ spec:
           type: RuntimeDefault
       # No preStop hook is needed: on SIGTERM a leader transfers leadership and exits within 5 s.
       terminationGracePeriodSeconds: 30
+      {{- if $snapshot }}
+      initContainers:
+        - {{ include "holdfast.snapshotCheck" . | indent 10 | trim }}
+      {{- end }}
       containers:
         - name: holdfast
           image: {{ include "holdfast.image" . }}
@@ -176,6 +188,11 @@ spec:
             - name: backup
               mountPath: /backup
             {{- end }}
+            {{- if $snapshot }}
+            - name: snapshot
+              mountPath: /snapshot
+              readOnly: true
+            {{- end }}
             {{- if $hasIdentity }}
             - name: backup-identity
               mountPath: /backup-identity
@@ -187,7 +204,7 @@ spec:
               readOnly: true
         - {{ include "holdfast.usersContainer" . | indent 10 | trim }}
             {{- end }}
-      {{- if or .Values.tls.enabled .Values.backup.claimName $hasIdentity $hasAuth }}
+      {{- if or .Values.tls.enabled .Values.backup.claimName $hasIdentity $hasAuth $snapshot }}
       volumes:
         {{- if $hasAuth }}
         {{- include "holdfast.authVolumes" . | nindent 8 }}
@@ -213,6 +230,11 @@ spec:
             secretName: {{ include (printf "holdfast.%sSecret" .) $ | quote }}
             defaultMode: 0440
             optional: {{ empty (get $.Values.tls (printf "%sSecret" .)) }}
+        {{- end }}
+        {{- if $snapshot }}
+        - name: snapshot
+          persistentVolumeClaim:
+            claimName: {{ quote .Values.initialSnapshot.claimName }}
         {{- end }}
         {{- with .Values.backup.claimName }}
         - name: backup
