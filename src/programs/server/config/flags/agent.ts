@@ -34,6 +34,6 @@ export const AGENT_FLAGS = {
   },
   "advertise-address": {
     kind: "string",
-    help: "Address or name of this host, for the URL flags that are not set (ports 2379 and 2380). The default is the local address that leads to --join.",
+    help: "Address or name of this host, for the URL flags that are not set (ports 2379 and 2380). The default is the local address that --join names, or else the one that leads there.",
   },
 } as const satisfies FlagSpecs;
