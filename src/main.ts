@@ -3,6 +3,7 @@
  * so that the command line tools do not pay for loading the server.
  */
 import type { Verb } from "#cli";
+import { nameProcess } from "#host/process-name";
 import { printAll, STDERR, STDOUT } from "#host/print";
 
 type Program = (parts: readonly string[]) => Promise<number>;
@@ -47,6 +48,8 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
     });
   },
 };
+
+nameProcess();
 
 const program = new Map<string | undefined, Program>(Object.entries(PROGRAMS)).get(process.argv[2]);
 const running =

@@ -45,6 +45,14 @@ test("launcher: execs the program with its arguments unchanged, from any directo
   assert.equal(out, `${pid} --name|a b||--x='y' /`);
 });
 
+test("launcher: called through a link named etcd → tells the program that name", (t) => {
+  const root = installed(t);
+  const program = "console.log(process.env.HOLDFAST_PROCESS_NAME);\n";
+  writeFileSync(join(root, "dist", "program", "main.js"), program);
+  symlinkSync(join(root, "bin", "holdfast"), join(root, "etcd"));
+  assert.equal(call(join(root, "etcd"), []).out, "etcd");
+});
+
 test("launcher: called through links, one named etcd → finds its package", (t) => {
   const root = installed(t);
   mkdirSync(join(root, "some where"));
