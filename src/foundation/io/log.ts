@@ -11,6 +11,8 @@ export interface Logger {
   error(message: string, fields?: LogFields): void;
   isEnabled(level: LogLevel): boolean;
   child(caller: string): Logger;
+  /** Why an output is not written or rotated, which the log itself may be unable to say. */
+  readonly outputProblem?: string | undefined;
 }
 
 /** An output for whole lines, with a bounded buffer. It never blocks and never throws. */

@@ -5,6 +5,7 @@
 import { ALARM_STATES } from "./alarm-states.ts";
 import { CLUSTER_STATES } from "./cluster-states.ts";
 import { MEMBER_STATES } from "./member-states.ts";
+import { OUTPUT_STATES } from "./output-states.ts";
 import { QUOTA_STATES } from "./quota-states.ts";
 import { RESOURCE_STATES } from "./resource-states.ts";
 import { RULE_STATES } from "./rule-states.ts";
@@ -18,6 +19,7 @@ const TABLE = {
   ...ALARM_STATES,
   ...CLUSTER_STATES,
   ...RESOURCE_STATES,
+  ...OUTPUT_STATES,
   ...QUOTA_STATES,
   ...RULE_STATES,
 };

@@ -357,6 +357,61 @@ test("program: logs to a pipe without a reader and to a full one → it starts, 
   assert.equal(await program.exit(), 0);
 });
 
+/** Runs a program in a mount namespace in which `share` is a FUSE mount that nobody serves. */
+function withHungMount(share: string, ...program: string[]): string[] {
+  const mount = 'mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 hung "$0"';
+  return [
+    "unshare",
+    "-m",
+    "sh",
+    "-c",
+    `exec 9<>/dev/fuse && ${mount} && exec "$@"`,
+    share,
+    ...program,
+  ];
+}
+
+const CANNOT_MOUNT =
+  spawnSync("env", withHungMount(tmpdir(), "true")).status !== 0 && "needs root and /dev/fuse";
+
+test("program: both logs on a hung mount → it says so, serves, and exits 0 on SIGTERM", {
+  skip: CANNOT_MOUNT,
+}, async (t) => {
+  const [directory, share] = [temporary(t), temporary(t)];
+  const flags = [`--log-outputs=stderr,${share}/log`, `--audit-log=${share}/audit`];
+  const command = withHungMount(share, process.execPath, MAIN);
+  const program = start(t, directory, flags, { command });
+  await program.url();
+  assert.match(
+    program.output,
+    /--log-outputs \S+ does not respond[^]*--audit-log does not respond/,
+  );
+  program.child.kill("SIGTERM");
+  assert.equal(await program.exit(), 0);
+});
+
+test("program: the witness on a hung mount → it says what it waits for, and ends on SIGTERM", {
+  skip: CANNOT_MOUNT,
+}, async (t) => {
+  const [directory, share] = [temporary(t), temporary(t)];
+  const command = withHungMount(share, process.execPath, MAIN);
+  const program = start(t, directory, [`--witness-dir=${share}/witness`], { command });
+  await program.line(
+    `waiting for --witness-dir ${share}/witness: its file system does not respond; check the mount`,
+  );
+  program.child.kill("SIGTERM");
+  assert.equal(await program.exit(), "SIGTERM");
+});
+
+test("program: a log file that cannot be written → log-output-failing", async (t) => {
+  const directory = temporary(t);
+  const unread = join(directory, "unread");
+  await run("mkfifo", [unread]);
+  const url = await start(t, directory, [`--log-outputs=stderr,${unread}`]).url();
+  const details = await (await fetch(`${url}/health/details`)).text();
+  assert.match(details, /"log-output-failing".*no process reads the named pipe/);
+});
+
 test("program: an audit log that cannot be rotated → audit-log-not-rotated", async (t) => {
   const directory = temporary(t);
   const audit = join(directory, "audit");

@@ -10,7 +10,7 @@ import {
   type HostLogger,
   openLog,
   openProcessMemory,
-  reopenLogsAtHangup,
+  handleHangup,
   systemTimers,
   trimAfterGrowth,
 } from "#host";
@@ -21,11 +21,12 @@ import { checkBackupFlags } from "./config/backup-checks.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { ConfigError, TransientConfigError } from "./config/config-error.ts";
 import type { ServerConfig } from "./config/config.ts";
-import { endProcess } from "./process/end-process.ts";
+import { endAtOnce, endProcess, isFileRequestPending } from "./process/end-process.ts";
 import { USAGE } from "./config/help.ts";
 import { startWatchdogPings, notifySystemd } from "./process/notify-systemd.ts";
 import { tuneRuntime } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
+import { awaitPaths } from "./startup/named-paths.ts";
 import { startMember } from "./startup/running-member.ts";
 import { MemberRemoved, type RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "#host/print";
@@ -34,9 +35,6 @@ import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
 
 /** Deadline for a graceful shutdown, from the first signal (FR-13). */
 const STOP_MS_MAX = 4_500;
-/** Time for the exit itself after that deadline, to stay under five seconds in all. */
-const LAST_EXIT_SECONDS = 0.4;
-const STUCK_WRITE_SECONDS = 2;
 /** Time for the threads of side features to exit, before they count as stuck. */
 const THREADS_END_MS = 1_000;
 
@@ -128,7 +126,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
 
 /** Closes the member and exits with 0, even if closing hangs. */
 function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
-  setTimeout(() => endProcess(0, LAST_EXIT_SECONDS), STOP_MS_MAX);
+  setTimeout(() => endAtOnce(0), STOP_MS_MAX);
   void member
     .close()
     .then(async () => {
@@ -136,10 +134,7 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
       await logger.flush();
       // The log's last write counts as active until its callback has returned.
       await yieldToLoop(holdingTimers);
-      // The exit waits for a write that is stuck, as on a stopped terminal or a hung file system.
-      const isWriting = process.getActiveResourcesInfo().some((kind) => kind.startsWith("FSReq"));
-      if (isWriting || !(await haveThreadsEnded(THREADS_END_MS)))
-        endProcess(0, STUCK_WRITE_SECONDS);
+      if (isFileRequestPending() || !(await haveThreadsEnded(THREADS_END_MS))) endAtOnce(0);
       process.exit(0);
     })
     .catch(async (error: Error) => {
@@ -215,7 +210,7 @@ function endWithStdin(): void {
 export async function serve(parts: readonly string[], isAgent: boolean): Promise<void> {
   endAtSignal();
   ignoreUserSignals();
-  reopenLogsAtHangup();
+  handleHangup();
   if (process.env["HOLDFAST_ENDS_WITH_STDIN"] === "1") endWithStdin();
   let planned: Plan;
   try {
@@ -230,17 +225,24 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
     process.exit(error instanceof FlagError || isFinal ? 2 : 1);
   }
   const { config, warnings } = planned;
-  let logger: HostLogger;
-  try {
-    logger = openLog(config.log);
-  } catch (error) {
-    print(STDERR, `holdfast: --log-outputs cannot be opened: ${(error as Error).message}\n`);
-    process.exit(1);
+  const logger = openLog(config.log);
+  const hung = await logger.open().catch((error: unknown) => {
+    print(STDERR, `holdfast: --log-outputs cannot be opened: ${errorText(error)}\n`);
+    return endProcess(1);
+  });
+  // The log may be on the file system that hangs.
+  const warnOfHang = (text: string): void => {
+    logger.warn(text);
+    if (!logger.isOnStderr || !logger.isEnabled("warn")) print(STDERR, `holdfast: ${text}\n`);
+  };
+  for (const path of hung) {
+    warnOfHang(`the file system of --log-outputs ${path} does not respond; starting anyway`);
   }
   warnAll(logger, warnings);
   process.on("uncaughtException", (error) => void giveUp(logger, "uncaught exception", error));
   try {
     logStart(config, logger);
+    await awaitPaths(config, warnOfHang);
     await (isAgent ? runAgent(planned, logger) : run(config, logger));
   } catch (error) {
     await giveUp(logger, "failed to start the member", error);

@@ -7,20 +7,15 @@ import { holdingTimers, systemTimers } from "../system/timers.ts";
 
 const NEWLINE = 0x0a;
 const EAGAIN_WAIT_MS = 10;
+/** An output that takes no line for this long counts as failing. */
+const STALL_MS = 20_000;
 
 /** Those that write to a LogFile, until they are closed. */
 const fileWriters = new Set<LineWriter>();
 
-/**
- * Makes SIGHUP reopen every log file of this process instead of ending it, until the returned
- * function is called.
- */
-export function reopenLogsAtHangup(): () => void {
-  const reopen = (): void => {
-    for (const writer of fileWriters) writer.reopen();
-  };
-  process.on("SIGHUP", reopen);
-  return () => void process.off("SIGHUP", reopen);
+/** Makes every log of this process let go of a file that was moved away. */
+export function reopenLogs(): void {
+  for (const writer of fileWriters) writer.reopen();
 }
 
 export interface LineWriterOptions {
@@ -48,6 +43,8 @@ export class LineWriter implements LineSink {
   #batch: Buffer = Buffer.alloc(0);
   /** Settles when nothing is left to write. Undefined while idle. */
   #writing: Promise<void> | undefined;
+  /** When the output last took a line, or the first of the waiting lines came. */
+  #progressMs = 0;
   #isClosed = false;
   #isReopenDue = false;
 
@@ -67,6 +64,13 @@ export class LineWriter implements LineSink {
     return typeof this.#target === "number" ? undefined : this.#target.rotationError;
   }
 
+  /** Why lines are not being written; undefined if they are. */
+  get failure(): string | undefined {
+    const isStalled = this.pendingBytes > 0 && performance.now() - this.#progressMs > STALL_MS;
+    const stall = `it has taken no line for over ${STALL_MS / 1000} s`;
+    return this.error?.message ?? (isStalled ? stall : undefined);
+  }
+
   /** Lets go of a file that was moved away now, and not only at the next line. */
   reopen(): void {
     this.#isReopenDue = true;
@@ -78,6 +82,7 @@ export class LineWriter implements LineSink {
       this.droppedLines += 1;
       return false;
     }
+    if (this.pendingBytes === 0) this.#progressMs = performance.now();
     this.#waiting += lines;
     this.#writing ??= this.#drain();
     return true;
@@ -140,6 +145,7 @@ export class LineWriter implements LineSink {
       const whole = isAll ? partial : this.#batch.subarray(0, partial).lastIndexOf(NEWLINE) + 1;
       this.#batch = this.#batch.subarray(whole);
       this.writtenBytes += whole;
+      if (whole > 0) this.#progressMs = performance.now();
       partial -= whole;
     }
   }

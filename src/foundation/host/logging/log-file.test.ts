@@ -15,6 +15,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { poll } from "../../../../test/harness/process.ts";
 import { LineWriter } from "./line-writer.ts";
 import { openLog } from "./log.ts";
 import { LogFile } from "./log-file.ts";
@@ -81,6 +82,7 @@ test("rotation: the logger never splits a line across two files", async (t) => {
   const directory = temporary(t);
   const outputs = [join(directory, "new", "a.log")];
   const logger = openLog({ level: "info", format: "json", outputs, rotation: KEEP_ALL });
+  await logger.open();
   const messagesOf = (): string[] =>
     readdirSync(join(directory, "new"))
       .sort()
@@ -116,6 +118,7 @@ test("rotation: a file that logrotate moves or truncates → writing follows it"
 test("rotation: writes fail → lines wait up to the limit, and are written later", async (t) => {
   const directory = join(temporary(t), "logs");
   const file = new LogFile(join(directory, "a.log"), KEEP_ALL, assert.fail);
+  await file.open();
   const writer = new LineWriter(file, 8, { retryMs: 1 });
   rmSync(directory, { recursive: true });
   assert.equal(writer.write("one\n"), true);
@@ -188,6 +191,7 @@ test("rotation: a file that is a mount point → reported until it is small agai
 test("log file: moved away, and no new one can be opened → lines go on to the old one", async (t) => {
   const path = join(temporary(t), "a.log");
   const file = new LogFile(path, undefined, () => undefined);
+  await file.open();
   renameSync(path, `${path}.1`);
   mkdirSync(path);
   writeSync(await file.descriptorFor(4), "kept");
@@ -207,4 +211,23 @@ test("log file: a named pipe without a reader → lines wait for one", async (t)
   assert.equal(await writer.close(30_000), 0);
   const bytes = Buffer.alloc(20);
   assert.equal(bytes.toString("utf8", 0, readSync(reader, bytes)), "early\n");
+});
+
+test("log: a file cannot be opened → open rejects, and the logger has a problem until it can", async (t) => {
+  const path = join(temporary(t), "later", "a.log");
+  const logger = openLog({ level: "info", format: "json", outputs: [path] });
+  await assert.rejects(logger.open(), { code: "ENOENT" });
+  logger.info("kept");
+  await poll("the problem", () => logger.child("other").outputProblem !== undefined);
+  assert.match(logger.outputProblem ?? "", /a\.log cannot be written: ENOENT/);
+  mkdirSync(dirname(path));
+  await poll("the recovery", () => logger.outputProblem === undefined);
+  assert.match(readFileSync(path, "utf8"), /"kept"/);
+});
+
+test("rotation: the clock jumps ahead → no backup is deleted by age", async (t) => {
+  const directory = temporary(t);
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 86_400_000 });
+  const all = await written(directory, { ageMsMax: 3_600_000 }, ["111111", "222222"]);
+  assert.deepEqual(all, ["111111", "222222"]);
 });

@@ -1,11 +1,12 @@
 /**
  * A log's file or named pipe. It follows a tool such as logrotate, which moves or truncates the
- * file, or rotates it by size. Only the constructor blocks, and it never waits for a reader.
+ * file, or rotates it by size. Nothing blocks, and it never waits for a reader.
  */
-import { accessSync, close, constants, fstat, fstatSync, mkdirSync, open } from "node:fs";
-import { openSync, type Stats, statSync } from "node:fs";
+import { close, constants, fstat, open, type Stats } from "node:fs";
+import { access, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
+import { respondsInTime } from "../files/hung-paths.ts";
 import { failureOf } from "../system/host-error.ts";
 import { createLike, type LogRotation, rotate, statOf, tidyBackups } from "./log-rotation.ts";
 
@@ -16,26 +17,29 @@ const ROTATION_RETRY_MS = 5_000;
 export class LogFile {
   /** Settles when the backups made so far are compressed and pruned. Never rejects. */
   tidied: Promise<void> = Promise.resolve();
-  readonly #path: string;
+  readonly path: string;
   readonly #rotation: LogRotation | undefined;
   readonly #onError: (error: Error) => void;
+  /** The first opening. Undefined after it has failed, so that the next write tries again. */
+  #opening: Promise<void> | undefined;
   /** Undefined until a named pipe has had a reader. */
   #opened: { readonly descriptor: number; readonly stats: Stats } | undefined;
   readonly #errors = new Map<"rotate" | "reopen" | "tidy", Error>();
   #rotatesFromMs = 0;
 
-  /** Throws if the file cannot be opened. `onError` hears of each new `rotationError`. */
+  /** `onError` hears of each new `rotationError`. */
   constructor(path: string, rotation: LogRotation | undefined, onError: (error: Error) => void) {
-    this.#path = path;
+    this.path = path;
     this.#rotation = rotation;
     this.#onError = onError;
-    if (rotation !== undefined) mkdirSync(dirname(path), { recursive: true });
-    if (statSync(path, { throwIfNoEntry: false })?.isFIFO() === true) {
-      accessSync(path, constants.W_OK);
-    } else {
-      const descriptor = openSync(path, APPEND, 0o600);
-      this.#opened = { descriptor, stats: fstatSync(descriptor) };
-    }
+  }
+
+  /**
+   * Opens the file before the first write does. Rejects if it cannot be opened. Resolves with false
+   * if its file system does not respond, in which case writes wait for it.
+   */
+  open(): Promise<boolean> {
+    return respondsInTime(this.#openOnce());
   }
 
   /** Why the log is not rotated as it should be. Lines still go to the file that is open. */
@@ -48,6 +52,7 @@ export class LogFile {
    * must have finished. Rejects if there is nowhere to write.
    */
   async descriptorFor(bytes: number): Promise<number> {
+    await this.#openOnce();
     try {
       const descriptor = await this.#follow(bytes);
       this.#errors.delete("reopen");
@@ -66,24 +71,40 @@ export class LogFile {
     this.#opened = undefined;
   }
 
+  #openOnce(): Promise<void> {
+    this.#opening ??= this.#open().catch((error: unknown) => {
+      this.#opening = undefined;
+      throw error;
+    });
+    return this.#opening;
+  }
+
+  async #open(): Promise<void> {
+    const { path } = this;
+    if (this.#rotation !== undefined) await mkdir(dirname(path), { recursive: true });
+    if ((await statOf(path))?.isFIFO() === true) return await access(path, constants.W_OK);
+    const descriptor = await promisify(open)(path, APPEND, 0o600);
+    this.#opened = { descriptor, stats: await promisify(fstat)(descriptor) };
+  }
+
   async #follow(bytes: number): Promise<number> {
-    let found = await statOf(this.#path);
+    let found = await statOf(this.path);
     if (found?.isFile() === true && (await this.#rotateIfFull(found, bytes))) {
-      found = await statOf(this.#path);
+      found = await statOf(this.path);
     }
     const opened = this.#opened;
     if (opened && found?.ino === opened.stats.ino && found.dev === opened.stats.dev) {
       return opened.descriptor;
     }
     if (found === undefined && opened?.stats.isFile() !== true) {
-      throw new Error(`${this.#path} is gone; create the named pipe again`);
+      throw new Error(`${this.path} is gone; create the named pipe again`);
     }
     if (found === undefined && opened !== undefined) {
-      await createLike(this.#path, await promisify(fstat)(opened.descriptor), "a");
+      await createLike(this.path, await promisify(fstat)(opened.descriptor), "a");
     }
-    const descriptor = await promisify(open)(this.#path, APPEND, 0o600).catch((error: unknown) => {
+    const descriptor = await promisify(open)(this.path, APPEND, 0o600).catch((error: unknown) => {
       if (failureOf(error) !== "ENXIO") throw error;
-      throw new Error(`no process reads the named pipe ${this.#path}`, { cause: error });
+      throw new Error(`no process reads the named pipe ${this.path}`, { cause: error });
     });
     this.close();
     this.#opened = { descriptor, stats: await promisify(fstat)(descriptor) };
@@ -99,7 +120,7 @@ export class LogFile {
     // A call without bytes is the operator's request to try again.
     if (bytes > 0 && performance.now() < this.#rotatesFromMs) return false;
     try {
-      const target = await rotate(this.#path, found, rotation);
+      const target = await rotate(this.path, found, rotation);
       this.#errors.delete("rotate");
       this.#rotatesFromMs = 0;
       this.tidied = this.tidied

@@ -93,6 +93,8 @@ export async function tidyBackups(target: string, rotation: LogRotation): Promis
     file.startsWith(`${name}-`) &&
     file.endsWith(ext) &&
     STAMP.test(file.slice(name.length + 1, file.length - ext.length));
+  // A clock that has jumped ahead since the process started must not expire anything.
+  const nowMs = Math.min(Date.now(), performance.timeOrigin + performance.now());
   const files = await readdir(dir);
   const backups = [...new Set(files.map((file) => file.replace(/\.gz$/, "")))].filter(isBackup);
   for (const [newer, backup] of backups.sort().reverse().entries()) {
@@ -100,7 +102,7 @@ export async function tidyBackups(target: string, rotation: LogRotation): Promis
     const packed = `${path}.gz`;
     const isPlain = files.includes(backup);
     const found = await stat(isPlain ? path : packed);
-    const isOld = ageMsMax > 0 && Date.now() - found.mtimeMs > ageMsMax;
+    const isOld = ageMsMax > 0 && nowMs - found.mtimeMs > ageMsMax;
     if ((backupsMax > 0 && newer >= backupsMax) || isOld) {
       await Promise.all([rm(path, { force: true }), rm(packed, { force: true })]);
     } else if (isCompressed && isPlain) {

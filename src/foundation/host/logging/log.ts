@@ -24,6 +24,11 @@ export interface LogOptions {
 }
 
 export interface HostLogger extends Logger {
+  /**
+   * Opens the files among the outputs, and rejects if one cannot be opened. Resolves with those
+   * whose file system does not respond. Their lines wait for it.
+   */
+  open(): Promise<string[]>;
   /** Resolves when all lines are written, or after half a second. Never rejects. */
   flush(): Promise<void>;
   /** As `flush`, but drops all later lines, so that the reason for an exit stays the last one. */
@@ -55,15 +60,33 @@ function isStderr(name: string): boolean {
   return name === "default" || name === "stderr" || name === "systemd/journal";
 }
 
+interface Output {
+  readonly name: string;
+  readonly writer: LineWriter;
+  readonly file?: LogFile;
+}
+
 function openOutput(
   name: string,
   rotation: LogRotation | undefined,
   onRotationError: (error: Error) => void,
-): LineWriter {
-  if (name === "stdout") return new LineWriter(1, LOG_BACKLOG_BYTES_MAX);
-  if (isStderr(name)) return new LineWriter(2, LOG_BACKLOG_BYTES_MAX);
+): Output {
+  if (name === "stdout") return { name, writer: new LineWriter(1, LOG_BACKLOG_BYTES_MAX) };
+  if (isStderr(name)) return { name: "stderr", writer: new LineWriter(2, LOG_BACKLOG_BYTES_MAX) };
   const file = new LogFile(name, rotation, onRotationError);
-  return new LineWriter(file, LOG_BACKLOG_BYTES_MAX, { retryMs: FILE_RETRY_MS });
+  const writer = new LineWriter(file, LOG_BACKLOG_BYTES_MAX, { retryMs: FILE_RETRY_MS });
+  return { name, writer, file };
+}
+
+async function openFiles(outputs: readonly Output[]): Promise<string[]> {
+  const hung: string[] = [];
+  for (const { name, file } of outputs) if ((await file?.open()) === false) hung.push(name);
+  return hung;
+}
+
+function problemOf({ name, writer: { failure, rotationError } }: Output): string[] {
+  if (failure !== undefined) return [`${name} cannot be written: ${failure}`];
+  return rotationError ? [`${name} cannot be rotated: ${rotationError.message}`] : [];
 }
 
 /** `time<TAB>level<TAB>caller<TAB>message<TAB>{fields}`, for people. */
@@ -74,6 +97,8 @@ function consoleLine(json: string): string {
 }
 
 interface Outputs {
+  open(): Promise<string[]>;
+  problem(): string | undefined;
   flush(): Promise<void>;
   hasEnded: boolean;
   readonly isOnStderr: boolean;
@@ -99,6 +124,14 @@ class PinoLogger implements HostLogger {
 
   get isOnStderr(): boolean {
     return this.#outputs.isOnStderr;
+  }
+
+  get outputProblem(): string | undefined {
+    return this.#outputs.problem();
+  }
+
+  open(): Promise<string[]> {
+    return this.#outputs.open();
   }
 
   debug(message: string, fields?: LogFields): void {
@@ -135,7 +168,7 @@ class PinoLogger implements HostLogger {
   }
 }
 
-/** Opens the outputs. Throws when a file cannot be opened. */
+/** Files are opened by `open`, or else by the first line. */
 export function openLog(options: LogOptions): HostLogger {
   const outputs = [...new Set(options.outputs)].map((name) =>
     openOutput(name, options.rotation, (error) =>
@@ -145,10 +178,10 @@ export function openLog(options: LogOptions): HostLogger {
   const format = options.format === "console" ? consoleLine : (line: string): string => line;
   const write = (line: string): void => {
     const text = format(line);
-    for (const output of outputs) output.write(text);
+    for (const output of outputs) output.writer.write(text);
   };
   const flush = async (): Promise<void> => {
-    await Promise.all(outputs.map((output) => output.flush(FLUSH_LIMIT_MS)));
+    await Promise.all(outputs.map((output) => output.writer.flush(FLUSH_LIMIT_MS)));
   };
   const root = loadPino()<"panic">(
     {
@@ -165,6 +198,8 @@ export function openLog(options: LogOptions): HostLogger {
     { write },
   );
   const logger: HostLogger = new PinoLogger(root, "server", {
+    open: () => openFiles(outputs),
+    problem: () => outputs.flatMap(problemOf).join("; ") || undefined,
     flush,
     hasEnded: false,
     isOnStderr: options.outputs.some(isStderr),

@@ -2,7 +2,8 @@
 import { readFile } from "node:fs/promises";
 import { userText } from "#base";
 import { FlagError } from "#cli";
-import { failureOf } from "#host";
+import { failureOf, reportingHang } from "#host";
+import { print, STDERR } from "#host/print";
 import { readCommandLine, readEnvironment, type Settings } from "./command-line.ts";
 import { TransientConfigError } from "./config-error.ts";
 import { applyFileRules } from "./file-rules.ts";
@@ -40,7 +41,10 @@ async function allSettings(
   let text: string;
   try {
     // Not synchronously: it may be a pipe, and signals must be handled while it is empty.
-    text = userText(await readFile(path), "it", { replacesInvalid: true });
+    const bytes = await reportingHang(readFile(path), () =>
+      print(STDERR, `holdfast: waiting for --config-file ${path}; check its mount or its writer\n`),
+    );
+    text = userText(bytes, "it", { replacesInvalid: true });
   } catch (error) {
     throw new TransientConfigError(`--config-file ${path} cannot be read: ${failureOf(error)}`);
   }

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { test } from "node:test";
+import { temporaryDirectory } from "../../../../test/harness/process.ts";
 
 const MODULE = new URL("./end-process.ts", import.meta.url).href;
 
@@ -18,4 +20,14 @@ test("endProcess: exits with the given code (FR-13)", async () => {
 test("endProcess: the process is killed if an exit hook never returns (FR-13)", async () => {
   const hook = 'process.on("exit", () => { for (;;); });\n';
   assert.deepEqual(await ended(`${hook}endProcess(7)`), [null, "SIGKILL"]);
+});
+
+test("endProcess: a file request that never ends → still the given code, and no kill (FR-13)", {
+  skip: process.platform !== "linux" && "needs Linux",
+}, async () => {
+  const pipe = join(temporaryDirectory("end"), "pipe");
+  execFileSync("mkfifo", [pipe]);
+  // Opening a named pipe waits for its writer, as a request to a hung mount waits for its server.
+  const hang = `void (await import("node:fs/promises")).open(${JSON.stringify(pipe)});\n`;
+  assert.deepEqual(await ended(`${hang}setTimeout(() => endProcess(7), 50)`), [7, null]);
 });

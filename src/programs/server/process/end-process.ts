@@ -1,12 +1,15 @@
 /**
  * Exits the process reliably. `process.exit` stops threads and then runs native exit hooks, which
  * can wait forever for a lock that a stopped thread holds. A helper process then kills this one.
+ * It also waits for every file request, which never ends on a hung mount or a stopped terminal.
  */
 import { spawn } from "node:child_process";
-import { IS_LINUX } from "#host/supervision";
+import { exitWithStatus, IS_LINUX } from "#host/supervision";
 
 /** Time for the exit before SIGKILL. Generous, so that an overloaded host keeps the exit code. */
 const EXIT_SECONDS_MAX = 3;
+/** The same where the exit is expected to hang. A stop must stay under five seconds in all. */
+const STUCK_EXIT_SECONDS = 0.4;
 
 /** Container images often lack ps. */
 const FIND_PARENT = IS_LINUX
@@ -18,8 +21,26 @@ const HELPER = `sleep "$2"
 ${FIND_PARENT}
 [ "$parent" = "$1" ] && kill -9 "$1"`;
 
-/** Exits with `code`, or by SIGKILL if the exit takes longer than `secondsMax`. */
-export function endProcess(code: number, secondsMax = EXIT_SECONDS_MAX): never {
+export function isFileRequestPending(): boolean {
+  return process.getActiveResourcesInfo().some((kind) => /^(FSReq|CloseReq)/.test(kind));
+}
+
+/** Exits with `code`, or by SIGKILL if the exit hangs. */
+export function endProcess(code: number): never {
+  return isFileRequestPending() ? endAtOnce(code) : exitWithin(EXIT_SECONDS_MAX, code);
+}
+
+/** Exits with `code` without waiting for any thread, and without running exit hooks. */
+export function endAtOnce(code: number): never {
+  try {
+    if (IS_LINUX) exitWithStatus(code);
+  } catch {
+    // libc cannot be called, so only the ordinary exit is left.
+  }
+  return exitWithin(STUCK_EXIT_SECONDS, code);
+}
+
+function exitWithin(secondsMax: number, code: number): never {
   try {
     const pid = String(process.pid);
     const helper = spawn("/bin/sh", ["-c", HELPER, "sh", pid, String(secondsMax)], {

@@ -31,8 +31,8 @@ export async function openAuditOutput(
   if (settings === undefined) return undefined;
   const { Audit } = await import("#audit");
   const logger = parent.child("audit");
-  const sink = new LineWriter(targetOf(settings, logger), BUFFER_BYTES_MAX, WRITING);
-  const isMidLine = settings.path !== undefined && (await endsMidLine(settings.path, logger));
+  const { target, isMidLine } = await openTarget(settings, logger);
+  const sink = new LineWriter(target, BUFFER_BYTES_MAX, WRITING);
   return {
     attach: (member) => {
       if (isMidLine) sink.write("\n");
@@ -64,16 +64,24 @@ async function endsMidLine(path: string, logger: Logger): Promise<boolean> {
   }
 }
 
-function targetOf({ path, rotation }: AuditSettings, logger: Logger): number | LogFile {
-  if (path === undefined) return STDOUT;
-  try {
-    return new LogFile(path, rotation, ({ message }) =>
-      logger.error("cannot rotate the audit log", { error: message }),
-    );
-  } catch (error) {
+async function openTarget(
+  { path, rotation }: AuditSettings,
+  logger: Logger,
+): Promise<{ target: number | LogFile; isMidLine: boolean }> {
+  if (path === undefined) return { target: STDOUT, isMidLine: false };
+  const target = new LogFile(path, rotation, ({ message }) =>
+    logger.error("cannot rotate the audit log", { error: message }),
+  );
+  const isOpen = await target.open().catch((error: unknown) => {
     throw new ConfigError(
       `--audit-log: cannot open ${path}: ${errorText(error)}; choose a directory that this user ` +
         "can write, such as /var/log/holdfast under systemd, or - for stdout",
     );
-  }
+  });
+  if (isOpen) return { target, isMidLine: await endsMidLine(path, logger) };
+  logger.error(
+    "the file system of --audit-log does not respond; starting anyway, and keeping audit lines in memory until it does",
+    { path },
+  );
+  return { target, isMidLine: false };
 }

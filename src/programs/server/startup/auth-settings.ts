@@ -8,7 +8,7 @@ import { parseAuthToken } from "../config/auth-token.ts";
 import type { ServerConfig } from "../config/config.ts";
 
 const BCRYPT_COST = { min: 4, max: 31, default: 10 };
-/** libuv's pool has four threads, and the WAL is written through it. */
+/** libuv's pool may have only four threads, and the WAL is written through it. */
 const BCRYPT_THREADS_MAX = 2;
 
 /** Reads the JWT keys. Rejects with a ConfigError or a HostError. */

@@ -110,7 +110,7 @@ export function serveClientApi(
     ],
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
-    warnings: (isRoot) => warningsOf(member, ports, { ...parts, load }, isRoot),
+    warnings: (isRoot) => warningsOf(member, ports, { ...parts, load, logger }, isRoot),
     load,
     profiles: profiles?.answer,
   });
@@ -134,7 +134,7 @@ export function serveClientApi(
 function warningsOf(
   member: RaftMember,
   ports: ClientPorts,
-  parts: ServedParts & { readonly load: ClientLoad },
+  parts: ServedParts & { readonly load: ClientLoad; readonly logger: Logger },
   isRoot: boolean,
 ): Finding[] {
   return [
@@ -150,12 +150,13 @@ function warningsOf(
 /** Not findings of the member: those would show on /readyz, and the errors name paths. */
 function outputWarnings(
   name: string,
-  { backups, audit, tracing, threads }: ServedParts,
+  { backups, audit, tracing, threads, logger }: ServedParts & { readonly logger: Logger },
 ): Finding[] {
   const causes = [
     ["backup-failing", backups?.metrics.problem],
     ["audit-log-failing", audit?.log.problem],
     ["audit-log-not-rotated", audit?.log.rotationProblem],
+    ["log-output-failing", logger.outputProblem],
     ["tracing-failing", tracing?.problem],
   ] as const;
   const divergence = backups?.metrics.divergence;

@@ -7,7 +7,7 @@ import {
   IS_LINUX,
   lockDirectory,
   openLog,
-  reopenLogsAtHangup,
+  handleHangup,
   systemClock,
   systemEntropy,
 } from "#host";
@@ -71,7 +71,7 @@ async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promi
   const failed = (error: unknown): void => end.resolve({ error });
   const stack = new AsyncDisposableStack();
   try {
-    stack.defer(reopenLogsAtHangup());
+    stack.defer(handleHangup());
     stack.defer(() => root.flush());
     stack.defer(io.onInterrupt(() => end.resolve(undefined)));
     let worker: Worker | undefined = undefined;

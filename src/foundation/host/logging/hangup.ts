@@ -1,0 +1,50 @@
+/**
+ * SIGHUP has two senders. A tool such as logrotate asks for the logs to be reopened. A terminal
+ * that closes tells its programs to end. The signal means the latter if the terminal that the
+ * process was started on goes away at about the same time. A process that has outlived its
+ * terminal, as after `disown`, therefore still survives logrotate.
+ */
+import { isatty } from "node:tty";
+import { IS_LINUX } from "#native";
+import { foregroundGroup } from "../process/terminal.ts";
+import { systemTimers } from "../system/timers.ts";
+import { reopenLogs } from "./line-writer.ts";
+
+const CHECK_MS = 250;
+/** How far apart the signal and the loss of the terminal may be. */
+const TOGETHER_MS = 2_000;
+
+/**
+ * Makes SIGHUP reopen the log files, and also act as SIGTERM if the terminal has closed, until the
+ * returned function is called.
+ */
+export function handleHangup(): () => void {
+  // nohup leaves none of these on the terminal.
+  const descriptors = [0, 1, 2].filter((descriptor) => isatty(descriptor));
+  // When a shell exits, its terminal may stay open, but controls no process any more.
+  const isControlled = (): boolean => IS_LINUX && foregroundGroup() !== undefined;
+  const wasControlled = descriptors.length > 0 && isControlled();
+  let signalMs = Number.NEGATIVE_INFINITY;
+  let closedMs = Number.POSITIVE_INFINITY;
+  const check = (): void => {
+    const isOpen = descriptors.every((one) => isatty(one)) && (!wasControlled || isControlled());
+    if (!isOpen) {
+      closedMs = Math.min(closedMs, performance.now());
+      watch?.cancel();
+    }
+    if (Math.abs(closedMs - signalMs) <= TOGETHER_MS) process.kill(process.pid, "SIGTERM");
+  };
+  const watch = descriptors.length > 0 ? systemTimers.every(CHECK_MS, check) : undefined;
+  const onSignal = (): void => {
+    reopenLogs();
+    // The shell and the kernel may each send one, and a second SIGTERM would abort the shutdown.
+    if (Math.abs(closedMs - signalMs) <= TOGETHER_MS) return;
+    signalMs = performance.now();
+    check();
+  };
+  process.on("SIGHUP", onSignal);
+  return () => {
+    watch?.cancel();
+    process.off("SIGHUP", onSignal);
+  };
+}

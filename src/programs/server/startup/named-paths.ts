@@ -1,0 +1,59 @@
+/**
+ * Waits for the file systems of the paths that the flags name, and says which one hangs. The start
+ * uses some of them synchronously, and could then neither log nor handle a signal.
+ *
+ * The logs and the backup location are not among them: a member serves without those.
+ */
+import { reachFileSystem, reportingHang } from "#host";
+import { isS3Url } from "#s3/location";
+import { isBootstrapped } from "../config/bootstrap-checks.ts";
+import type { ServerConfig } from "../config/config.ts";
+
+interface NamedPath {
+  readonly flag: string;
+  readonly path: string;
+}
+
+/** The files and directories without which a member cannot start. */
+export function neededPaths(config: ServerConfig): NamedPath[] {
+  const given = Object.entries(config.flags).flatMap(([flag, path]) =>
+    /-(file|dir)$/.test(flag) && typeof path === "string" ? [{ flag, path }] : [],
+  );
+  const keys = [...config.flags["auth-token"].matchAll(/,(?:priv|pub)-key=([^,]*)/g)];
+  const sockets = (["client", "client-http", "peer", "metrics"] as const).flatMap((port) => {
+    const flag = `listen-${port}-urls` as const;
+    return config.flags[flag].map((url) => ({
+      flag,
+      path: /^unixs?:\/\/(.*)/.exec(url)?.[1] ?? "",
+    }));
+  });
+  return [
+    { flag: "data-dir", path: config.dataDirectory },
+    ...given.filter(({ flag }) => flag !== "data-dir"),
+    ...keys.map(([, path = ""]) => ({ flag: "auth-token", path })),
+    ...sockets,
+  ].filter(({ path }) => path !== "");
+}
+
+function hangText({ flag, path }: NamedPath): string {
+  return `waiting for --${flag} ${path}: its file system does not respond; check the mount`;
+}
+
+/** One path at a time, since each request that hangs occupies a thread of libuv's pool. */
+export async function awaitPaths(
+  config: ServerConfig,
+  warn: (text: string) => void,
+): Promise<void> {
+  const reach = async (paths: readonly NamedPath[]): Promise<void> => {
+    for (const named of paths) {
+      await reportingHang(reachFileSystem(named.path), () => warn(hangText(named)));
+    }
+  };
+  await reach(neededPaths(config));
+  if (isBootstrapped(config.dataDirectory)) return;
+  // Only reported: a member that joins a running cluster never reads these.
+  const restore = (["initial-restore-from", "initial-restore-identity"] as const)
+    .map((flag) => ({ flag, path: config.flags[flag] }))
+    .filter(({ path }) => path !== "" && !isS3Url(path));
+  void reach(restore);
+}
