@@ -2,11 +2,18 @@
  * Records which members dial this one while it starts. Their cluster lists this address, so a
  * member with an empty data directory can find that cluster even if its flags name none of them.
  */
-import { callerOf } from "#peer";
+import { randomUUID } from "node:crypto";
+import type { HttpClient } from "#io";
+import { callerOf, readAll } from "#peer";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 
 /** Further callers are not recorded. */
 const CALLERS_MAX = 32;
+
+/** The response of a starting member has this header, by which its own process recognizes it. */
+const STARTING = "x-holdfast-starting";
+const PROCESS = randomUUID();
+const ANSWER_BYTES_MAX = 4_096;
 
 /** Records callers until the next `ports.open`. Returns a function that lists their peer URLs. */
 export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): () => readonly string[] {
@@ -14,7 +21,23 @@ export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): () => readon
   ports.open((request, response) => {
     const [url] = callerOf(request.headers)?.peerUrls ?? [];
     if (url !== undefined && callers.size < CALLERS_MAX) callers.add(url);
-    response.send(503, { "content-type": "text/plain" }, "503 the member is starting\n");
+    response.send(
+      503,
+      { "content-type": "text/plain", [STARTING]: PROCESS },
+      "503 the member is starting\n",
+    );
   });
   return () => [...callers];
+}
+
+/** Whether `url` leads to a member that is starting in this process. Rejects if nothing responds. */
+export async function leadsHere(
+  url: string,
+  { http, timeoutMs }: { readonly http: HttpClient; readonly timeoutMs: number },
+): Promise<boolean> {
+  const timeouts = { connectTimeoutMs: timeoutMs, answerTimeoutMs: timeoutMs };
+  const request = { method: "GET", url, target: "/version", headers: {}, isAlone: true };
+  const { headers, body } = await http.request({ ...request, ...timeouts });
+  await readAll(body, ANSWER_BYTES_MAX, timeoutMs);
+  return headers[STARTING] === PROCESS;
 }

@@ -37,6 +37,7 @@ import { followPeerScheme } from "./peer-scheme.ts";
 import { checkSettings } from "./setting-warnings.ts";
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { refuseSecondCopy } from "./duplicate-member.ts";
+import { refuseForeignData } from "./foreign-data.ts";
 import { systemResolve } from "./same-urls.ts";
 import { openAuthSettings } from "./auth-settings.ts";
 import { openDiagnostics } from "./diagnostics.ts";
@@ -202,12 +203,15 @@ async function closeMember(member: RaftMember, audit: Audit | undefined): Promis
 
 /** Refuses to start a clone, except with --force-new-cluster, which contacts no old peer. */
 async function refuseClone(
-  { dataDirectory, flags }: ServerConfig,
+  config: ServerConfig,
   { http, urls: listening }: PeerPorts,
 ): Promise<void> {
+  const { dataDirectory, flags } = config;
   const isForced =
     flags["force-new-cluster"] && !(await isForceLeftOver(hostDisk, pathsOf(dataDirectory)));
-  if (!isForced) await refuseSecondCopy({ dataDirectory, disk: hostDisk, http, listening });
+  if (isForced) return;
+  await refuseSecondCopy({ dataDirectory, disk: hostDisk, http, listening });
+  await refuseForeignData(config, hostDisk, http);
 }
 
 async function prepareDirectories(

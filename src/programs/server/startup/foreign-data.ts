@@ -1,0 +1,52 @@
+/**
+ * Keeps a member without an agent out of a cluster that its flags have nothing to do with. A copy of
+ * a cluster's disks, started with other addresses, would otherwise find the original through its
+ * member list, and take the place of a member there as soon as that one is down.
+ */
+import { DataDirectoryError, formatId, pathsOf, readPeers } from "#datadir";
+import type { Disk, HttpClient, PeerMember } from "#io";
+import { fetchCluster } from "#peer";
+import type { ServerConfig } from "../config/config.ts";
+import { leadsHere } from "./early-callers.ts";
+
+/** The longest delay of such a start when a URL does not respond. */
+const ANSWER_MS_MAX = 2_000;
+
+type Flags = Pick<ServerConfig, "dataDirectory" | "initialCluster" | "advertisePeerUrls">;
+
+/**
+ * As in etcd, the --initial-* flags may be out of date. So the member still starts if it responds at
+ * its listed peer URL, or if its cluster lists it at the new one. Throws DataDirectoryError.
+ */
+export async function refuseForeignData(flags: Flags, disk: Disk, http: HttpClient): Promise<void> {
+  const { dataDirectory, initialCluster, advertisePeerUrls } = flags;
+  if (initialCluster.length < 2) return;
+  const known = await readPeers(disk, pathsOf(dataDirectory));
+  const own = known?.members.find(({ id }) => id === known.id);
+  if (known === undefined || own === undefined || known.members.length < 2) return;
+  const configured = [...advertisePeerUrls, ...initialCluster.flatMap(({ peerUrls }) => peerUrls)];
+  if (known.members.some((row) => isAt(row, configured))) return;
+
+  const options = { http, timeoutMs: ANSWER_MS_MAX };
+  const listsNewUrl = async (row: PeerMember): Promise<boolean> => {
+    const { members } = await fetchCluster(options, row.peerUrls);
+    return members.some((one) => one.id === own.id && isAt(one, advertisePeerUrls));
+  };
+  const checks = await Promise.allSettled([
+    ...own.peerUrls.map((url) => leadsHere(url, options)),
+    ...known.members.filter((row) => row !== own).map(listsNewUrl),
+  ]);
+  if (checks.some((check) => check.status === "fulfilled" && check.value)) return;
+  throw new DataDirectoryError(
+    `${dataDirectory} holds the data of member ${formatId(own.id)} of the cluster at ` +
+      `${known.members.flatMap(({ peerUrls }) => peerUrls).join(",")}, and --initial-cluster names ` +
+      "none of these. If the member has moved, run `member update` with its new peer URL, or name " +
+      "one of the others in --initial-cluster. To run a copy of that cluster, restore a snapshot of it",
+  );
+}
+
+/** Ignores the scheme, which changes when a cluster moves to TLS. */
+function isAt({ peerUrls }: PeerMember, urls: readonly string[]): boolean {
+  const addressOf = (url: string): string => url.replace(/^\w+:\/\//, "");
+  return peerUrls.some((url) => urls.map(addressOf).includes(addressOf(url)));
+}
