@@ -424,10 +424,9 @@ export class Agent {
     const unconfirmed = stillUnconfirmed(self, others, (url) => this.#isConfirmed(url));
     const isCopy = self.member === undefined && unconfirmed.includes(this.#state.copyOf ?? "");
     await this.#save({ unconfirmed, copyOf: isCopy ? this.#state.copyOf : undefined });
-    const own = [self, ...others].filter((host) => isSameCluster(host.cluster, cluster));
-    const members = self.hasData ? undefined : leaderAmong(own)?.member?.members;
-    if (members)
-      await this.#save({ memberUrls: members.flatMap((row) => row.peerUrls.slice(0, 1)) });
+    const leader = leaderAmong(others.filter((host) => isSameCluster(host.cluster, cluster)));
+    const listed = leader?.member?.members.flatMap((row) => row.peerUrls.slice(0, 1));
+    await this.#save({ memberUrls: self.hasData ? undefined : (listed ?? this.#state.memberUrls) });
     const isNewPeer = neighbors.some((url) => !this.#state.peerUrls.includes(url));
     if (isNewPeer) await this.#save({ peerUrls: neighbors });
     if (JSON.stringify(cluster) === JSON.stringify(this.#state.cluster)) return;
