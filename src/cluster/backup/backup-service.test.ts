@@ -487,3 +487,10 @@ test("BackupService: a bug ends a snapshot early → reported, also where files 
   assert.match(fixture.service.metrics.problem ?? "", /must be read to its end/);
   assert.deepEqual((await fixture.chain()).snapshots, []);
 });
+
+test("BackupService: a restored cluster → its directory records its ancestors", async () => {
+  const fixture = await Fixture.open();
+  fixture.member.ancestors = ["bb", "aa"];
+  await fixture.pass(2_000);
+  assert.deepEqual((await fixture.chain()).ancestors, ["bb", "aa"]);
+});

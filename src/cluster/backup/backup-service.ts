@@ -15,10 +15,12 @@ import type { Chain } from "./chain.ts";
 import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
+import { FileSizes } from "./file-sizes.ts";
 import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
 import { CLOSE_MS, collectMsFor } from "./limits.ts";
 import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
+import { writeAncestorsMarker } from "./marker-files.ts";
 import { OwnDirectory } from "./own-directory.ts";
 import { Pruner } from "./prune.ts";
 import { SnapshotMismatch } from "./snapshot-file.ts";
@@ -63,11 +65,13 @@ export class BackupService {
     isUploading: false,
     restorable: undefined,
     problem: undefined,
+    cutFiles: [],
     divergence: undefined,
   };
   readonly #parts: BackupParts;
   readonly #uploader: SnapshotUploader;
   readonly #pruner: Pruner;
+  readonly #sizes: FileSizes;
   readonly #timeline: Timeline;
   readonly #collector: Timer;
   /** Undefined until the member has published its attributes, and so knows its incarnation. */
@@ -89,6 +93,7 @@ export class BackupService {
     this.#uploader = new SnapshotUploader(parts);
     this.metrics.periodMs = snapshotPeriodMs(parts.settings, this.#storeBytes);
     this.#pruner = new Pruner(parts);
+    this.#sizes = new FileSizes(parts);
     this.#timeline = new Timeline(parts.settings.logPeriodMs);
     const collectMs = collectMsFor(parts.settings.logPeriodMs);
     this.#collector = parts.timers.every(collectMs, () => this.#tick());
@@ -134,6 +139,7 @@ export class BackupService {
     if (this.#archive.error !== undefined) return;
     await this.#place?.archiver?.collect();
     await this.#place?.archiver?.finish();
+    await this.#sizes.save();
   }
 
   get #storeBytes(): number {
@@ -194,6 +200,7 @@ export class BackupService {
       place.archiver ??= await this.#begin(place, listed);
       await place.archiver.collect();
       await this.#checkChain(place);
+      await this.#sizes.save();
     } else {
       this.#standBy();
     }
@@ -212,6 +219,7 @@ export class BackupService {
   #standBy(): void {
     this.#snapshotEvent({ kind: "standBy" });
     this.metrics.restorable = undefined;
+    this.metrics.cutFiles = [];
     if (this.#place === undefined) return;
     this.#place.archiver = undefined;
     this.#place.check.damage = undefined;
@@ -239,6 +247,7 @@ export class BackupService {
       });
     });
     await own.linkToEarlier(directory);
+    await writeAncestorsMarker(location.store, directory, this.#parts.source.ancestors);
     this.#reportRestorable(chain);
     this.#checkEncryption([chain]);
     const archiver = new LogArchiver({
@@ -250,6 +259,7 @@ export class BackupService {
       periodMs: settings.logPeriodMs,
       budgetBytes: settings.budgetBytes,
       metrics: this.metrics,
+      onStored: (path, bytes) => this.#sizes.record(path, bytes),
       onGap: () => this.#snapshotEvent({ kind: "gap" }),
     });
     const newest = chain.snapshots.at(-1);
@@ -293,7 +303,7 @@ export class BackupService {
       ? new UploadRole(parts, metrics, () => this.#isSnapshotting)
       : undefined;
     role?.tick();
-    this.#place = { own, directory, role, check: new ChainCheck(parts, metrics) };
+    this.#place = { own, directory, role, check: new ChainCheck(parts, metrics, this.#sizes) };
     return this.#place;
   }
 
@@ -385,6 +395,7 @@ export class BackupService {
     const startMs = clock.monotonicMs();
     this.#snapshotEvent({ kind: "uploading" });
     const { file, bytes, isVerified } = await this.#uploader.upload(place.own, place.directory);
+    this.#sizes.record(pathIn(place.directory, file.name), bytes);
     place.archiver?.snapshotTaken();
     this.metrics.snapshots += 1;
     this.metrics.bytesWritten += bytes;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { diagnose } from "#runbook";
 import { DIRECTORY, Fixture } from "../../../test/fixtures/backup.ts";
 import type { Chain } from "./chain.ts";
 
@@ -61,4 +62,35 @@ for (const loss of ["the snapshot", "the last WAL file"]) {
     assert.deepEqual([metrics.problem, metrics.snapshots], [undefined, 2]);
     assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
   });
+}
+
+for (const isCompressed of [false, true]) {
+  for (const loss of ["the snapshot", "a WAL file in the middle"]) {
+    test(`ChainCheck: ${loss} is cut short while the member is down, ${isCompressed ? "compressed" : "plain"} → a new snapshot, and reported until it is removed`, async () => {
+      const fixture = await Fixture.open();
+      fixture.coding = { isCompressed };
+      await fixture.pass(2_000);
+      for (let round = 0; round < 2; round += 1) {
+        await fixture.member.write(10);
+        await fixture.pass(12_000);
+      }
+      assert.deepEqual(fixture.service.metrics.cutFiles, []);
+      fixture.killService();
+      const path = `${DIRECTORY}/${LOSSES[loss]?.(await fixture.chain())[0]?.name}`;
+      const file = await fixture.disk.open(path, "write");
+      const bytes = await file.size();
+      await file.truncate(bytes - 1);
+      await file.close();
+      await fixture.pass(65_000);
+      const { metrics } = fixture.service;
+      assert.deepEqual(metrics.cutFiles, [`${path} has only ${bytes - 1} of its ${bytes} bytes`]);
+      assert.deepEqual([metrics.problem, metrics.snapshots], [undefined, 1]);
+      assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
+      const finding = diagnose("backup-file-truncated", { name: "m", files: metrics.cutFiles });
+      assert.ok(finding.problem.includes(path));
+      await fixture.disk.remove(path);
+      await fixture.pass(31_000);
+      assert.deepEqual(metrics.cutFiles, []);
+    });
+  }
 }

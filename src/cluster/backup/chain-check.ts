@@ -1,9 +1,11 @@
 /**
  * Checks regularly that the location still has what the uploading member stored in it: a snapshot,
- * and the WAL from there on without a gap. It reads names and sizes from the newest snapshot on.
+ * and the WAL from there on without a gap. Each check reads names and sizes from the newest
+ * snapshot on, and the sizes of a batch of older files.
  */
-import { type Chain, endOf, latestFilesOf, reachOf } from "./chain.ts";
-import { CHECK_MS, listedAfter } from "./limits.ts";
+import { type BackupFile, type Chain, endOf, latestFilesOf, reachOf } from "./chain.ts";
+import type { FileSizes } from "./file-sizes.ts";
+import { CHECK_FILES, CHECK_MS, listedAfter } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 
@@ -20,9 +22,15 @@ export class ChainCheck {
   damage: string | undefined;
   readonly #parts: BackupParts;
   readonly #metrics: BackupMetrics;
+  readonly #sizes: FileSizes;
+  /** What is wrong with each file that is cut short, by its path. */
+  readonly #cut = new Map<string, string>();
+  /** The files of the last full listing whose sizes are still to be checked. */
+  #unchecked: BackupFile[] = [];
   #checked = { atMs: Number.NEGATIVE_INFINITY, snapshots: 0 };
 
-  constructor(parts: BackupParts, metrics: BackupMetrics) {
+  constructor(parts: BackupParts, metrics: BackupMetrics, sizes: FileSizes) {
+    this.#sizes = sizes;
     this.#parts = parts;
     this.#metrics = metrics;
   }
@@ -38,10 +46,18 @@ export class ChainCheck {
     const mayBeRepaired = this.damage !== undefined && snapshots !== this.#checked.snapshots;
     const isDue = mayBeRepaired || atMs - this.#checked.atMs >= CHECK_MS;
     if (!isDue || lastSnapshot === undefined) return undefined;
-    let { chain } = await own.read(directory, { after: listedAfter(lastSnapshot.timeMs) });
+    const isFull = this.#unchecked.length === 0;
+    let chain = isFull
+      ? await this.#listAll(own, directory)
+      : (await own.read(directory, { after: listedAfter(lastSnapshot.timeMs) })).chain;
     // Names sort by the uploader's clock, so a short listing may miss files.
-    if (damageOf(chain, archivedIndex) !== undefined) ({ chain } = await own.read(directory));
-    const damage = damageOf(chain, archivedIndex) ?? (await this.#findEmptyFile(chain));
+    if (!isFull && damageOf(chain, archivedIndex) !== undefined) {
+      ({ chain } = await own.read(directory));
+    }
+    const latest = latestFilesOf(chain);
+    await this.#checkSizes([...this.#unchecked.splice(0, CHECK_FILES), ...latest]);
+    const cut = latest.map(({ path }) => this.#cut.get(path)).find((text) => text !== undefined);
+    const damage = damageOf(chain, archivedIndex) ?? cut;
     if (damage !== undefined && this.damage === undefined) {
       logger.error("the backups cannot restore the latest state; taking a new snapshot", {
         error: damage,
@@ -52,12 +68,36 @@ export class ChainCheck {
     return damage === undefined ? undefined : chain;
   }
 
-  /** A file server that crashes, or a copy that fails, can leave a file's name without its data. */
-  async #findEmptyFile(chain: Chain): Promise<string | undefined> {
-    const { local, store } = this.#parts.location;
-    for (const { path, bytes } of latestFilesOf(chain)) {
-      if ((bytes ?? (await local?.sizeOf(path))) === 0) return `${store.describe(path)} is empty`;
+  /** Begins a pass over all files, and forgets those that are gone. */
+  async #listAll(own: OwnDirectory, directory: string): Promise<Chain> {
+    const gone = new Set([...(await this.#sizes.all()).keys(), ...this.#cut.keys()]);
+    const { chain } = await own.read(directory);
+    this.#unchecked = [...chain.snapshots, ...chain.segments];
+    for (const { path } of this.#unchecked) gone.delete(path);
+    for (const path of gone) {
+      this.#sizes.forget(path);
+      this.#cut.delete(path);
     }
-    return undefined;
+    return chain;
+  }
+
+  /** A file server that crashes, or a copy that fails, can leave a file without its end. */
+  async #checkSizes(files: readonly BackupFile[]): Promise<void> {
+    const { location, logger } = this.#parts;
+    const sizes = await this.#sizes.all();
+    for (const [path, listed] of new Map(files.map((file) => [file.path, file.bytes]))) {
+      const bytes = listed ?? (await location.local?.sizeOf(path));
+      const wanted = sizes.get(path);
+      if (bytes === undefined || bytes >= (wanted ?? 1)) {
+        if (bytes !== undefined && wanted === undefined) this.#sizes.record(path, bytes);
+        this.#cut.delete(path);
+        continue;
+      }
+      const fault = bytes === 0 ? "is empty" : `has only ${bytes} of its ${wanted} bytes`;
+      const error = `${location.store.describe(path)} ${fault}`;
+      if (!this.#cut.has(path)) logger.error("a backup file is cut short", { error });
+      this.#cut.set(path, error);
+    }
+    this.#metrics.cutFiles = [...this.#cut.values()];
   }
 }

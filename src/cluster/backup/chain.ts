@@ -8,7 +8,7 @@ import { assert } from "#base";
 import type { ObjectListing, ObjectStore } from "#io";
 import { BackupGap, BackupRefused } from "./errors.ts";
 import { pathIn } from "./location.ts";
-import { type Marker, readMarker } from "./marker-files.ts";
+import { type Marker, readAncestorsMarker, readMarker } from "./marker-files.ts";
 import {
   type SnapshotFileName,
   type SegmentFileName,
@@ -38,6 +38,8 @@ export interface Chain {
   /** Backup files that were compressed afterwards (such as `.gz`), which a restore cannot read. */
   readonly compressed?: readonly (SnapshotFileName | SegmentFileName)[];
   readonly markers?: readonly Marker[];
+  /** The incarnations that the cluster was restored from, if the directory records them. */
+  readonly ancestors?: readonly string[];
   /** The history whose marker says that it continues this directory. */
   readonly continuedBy?: string;
 }
@@ -94,6 +96,7 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
   });
   const compressed = objects.flatMap(({ name }) => readCompressedName(name) ?? []);
   const markers = objects.flatMap(({ name }) => readMarker(name) ?? []);
+  const lists = objects.map(({ name }) => readAncestorsMarker(name)).filter((one) => !!one);
   const snapshots = found.filter((file) => file?.kind === "snapshot");
   const segments = found.filter((file) => file?.kind === "segment");
   snapshots.sort(compareSnapshots);
@@ -104,6 +107,7 @@ export function chainOf(store: ObjectStore, directory: string, { objects }: Obje
     segments,
     ...(compressed.length > 0 && { compressed }),
     ...(markers.length > 0 && { markers }),
+    ...(lists.length > 0 && { ancestors: lists.flat() }),
   };
 }
 

@@ -1,9 +1,10 @@
 /**
  * The cluster incarnations that have backups in one location, and whether they form one history.
  *
- * A restore or a disaster recovery starts a new incarnation with a revision far above the old one.
- * A cluster that lost its data and bootstrapped again starts at revision 1. So an incarnation
- * continues another one if it began later and with such a jump; any other pair is unrelated.
+ * A restore or a disaster recovery starts a new incarnation, and records which ones it came from.
+ * Releases up to 0.4.0 did not. For their backups, an incarnation is taken to continue the one
+ * before if its revision is far above, as a restore makes it. A cluster that lost its data and
+ * bootstrapped again has no record and starts at revision 1, so it continues none.
  */
 import { closing } from "#base";
 import { snapshotStatus } from "#snapshot";
@@ -17,6 +18,8 @@ export interface Incarnation {
   readonly id: string;
   /** One backup chain per member, sorted by highest revision first. */
   readonly chains: readonly Chain[];
+  /** The incarnations that it was restored from. Undefined if that is not recorded. */
+  readonly ancestors: readonly string[] | undefined;
   readonly firstMs: number;
   readonly lastMs: number;
   readonly firstRevision: number;
@@ -48,8 +51,10 @@ function groupBy(chains: readonly Chain[], idOf: (chain: Chain) => string): Inca
     const lastWriteMs = files
       .filter(({ revision }) => revision === lastRevision)
       .reduce((least, { timeMs }) => Math.min(least, timeMs), Infinity);
+    const recorded = own.map(({ ancestors }) => ancestors).filter((one) => one !== undefined);
     return {
       id,
+      ancestors: recorded.length === 0 ? undefined : recorded.flat(),
       chains: own.toSorted((a, b) => newestRevisionOf(b) - newestRevisionOf(a)),
       firstMs: times[0] as number,
       lastMs: times.at(-1) as number,
@@ -58,7 +63,28 @@ function groupBy(chains: readonly Chain[], idOf: (chain: Chain) => string): Inca
       lastWriteMs,
     };
   });
-  return incarnations.sort((a, b) => a.firstMs - b.firstMs);
+  return ancestorsFirst(incarnations.sort((a, b) => a.firstMs - b.firstMs));
+}
+
+/** The times of files can mislead: clocks differ, and the early files of an ancestor expire. */
+function ancestorsFirst(byTime: readonly Incarnation[]): Incarnation[] {
+  const ordered: Incarnation[] = [];
+  const seen = new Set<Incarnation>();
+  const add = (one: Incarnation): void => {
+    if (seen.has(one)) return;
+    seen.add(one);
+    for (const other of byTime) {
+      if (namesOf(other).some((name) => one.ancestors?.includes(name))) add(other);
+    }
+    ordered.push(one);
+  };
+  byTime.forEach(add);
+  return ordered;
+}
+
+/** Its ID, and the cluster ID under which it was backed up before it had one. */
+function namesOf({ chains }: Incarnation): string[] {
+  return chains.map(({ directory }) => readHistoryName(historyNameOf(directory)).incarnation);
 }
 
 export function historyIdOf({ continuedBy, directory }: Chain): HistoryId {
@@ -95,15 +121,25 @@ export function ambiguityOf(
   if (!isOneHistory(oldestFirst)) {
     return "unrelated cluster incarnations, as after a cluster lost its data and started empty";
   }
+  if (
+    oldestFirst.some((one, at) => one.firstRevision <= (oldestFirst[at - 1]?.lastRevision ?? -1))
+  ) {
+    return "cluster incarnations whose revisions overlap, as after a restore without --bump-revision";
+  }
   if (revision !== undefined || !ranSideBySide(oldestFirst)) return undefined;
   return "cluster incarnations that ran at the same time, as after a rehearsal of a restore";
 }
 
-/** Whether each incarnation continues the one before it. */
+/** Whether each incarnation comes from an earlier one, or from the same ancestor. */
 function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
-  return oldestFirst.every((incarnation, at) => {
+  return oldestFirst.every(({ ancestors, firstRevision }, at) => {
     const before = oldestFirst[at - 1];
-    return before === undefined || incarnation.firstRevision > before.lastRevision + SAFE_BUMP / 2;
+    if (before === undefined) return true;
+    if (ancestors === undefined) return firstRevision > before.lastRevision + SAFE_BUMP / 2;
+    return oldestFirst
+      .slice(0, at)
+      .flatMap((earlier) => [...namesOf(earlier), ...(earlier.ancestors ?? [])])
+      .some((name) => ancestors.includes(name));
   });
 }
 

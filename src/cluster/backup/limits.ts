@@ -17,6 +17,8 @@ export const RETRIES_MAX = 4;
 export const INCARNATION_WAIT_MS = 30_000;
 /** How often a member checks what the location lists. */
 export const CHECK_MS = 30_000;
+/** How many older files each check compares with their recorded sizes. */
+export const CHECK_FILES = 500;
 /** How often it compares whole histories, while the location has a new directory or a copy's. */
 export const SURVEY_MS = 120_000;
 /** A short listing starts this much earlier than needed, since clocks differ. */

@@ -110,6 +110,29 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
   await assert.rejects(locatePlan(locationAt(await locationWith(same), "/b"), {}), /unrelated/);
 });
 
+test("locatePlan: a recorded parent decides, whatever the revisions and the clocks suggest", async () => {
+  const located = async (files: Record<string, string[]>): Promise<string> => {
+    const disk = await locationWith({ "/b/aa-1": [snapshot(100, 500_000)], ...files });
+    return (await locatePlan(locationAt(disk, "/b"), {})).directory;
+  };
+  const bumped = snapshot(SAFE_BUMP + 100, 600_000);
+  // Restored from another cluster's data, or from a snapshot of etcd.
+  for (const marker of ["ancestors_ff", "ancestors_none"]) {
+    await assert.rejects(located({ "/b/bb-1": [bumped, marker] }), /unrelated/);
+  }
+  // A small bump, and an incarnation in between that left no backups.
+  const near = snapshot(200, 600_000);
+  assert.equal(await located({ "/b/bb-1": [near, "ancestors_cc-aa"] }), "/b/bb-1");
+  // A second restore from the same parent, after the first was given up.
+  const again = [snapshot(300, 700_000), "ancestors_aa"];
+  assert.equal(await located({ "/b/bb-1": [near, "ancestors_aa"], "/b/cc-1": again }), "/b/cc-1");
+  // The parent has run on without a quorum, and its early files have expired.
+  const early = [snapshot(200, 1_000), snapshot(201, 100_000_000), "ancestors_aa"];
+  assert.equal(await located({ "/b/bb-1": early }), "/b/bb-1");
+  const unbumped = [snapshot(90, 600_000), "ancestors_aa"];
+  await assert.rejects(located({ "/b/bb-1": unbumped }), /revisions overlap/);
+});
+
 test("locatePlan: the original cluster took writes after a restored copy began → the operator chooses", async () => {
   const copy = (timeMs: number): string =>
     nameSnapshotFile({ timeMs, revision: SAFE_BUMP + 100, index: 1 }).name;

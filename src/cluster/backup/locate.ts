@@ -8,7 +8,6 @@ import type { ObjectStore } from "#io";
 import {
   type Chain,
   chainOf,
-  endOf,
   lastFileOf,
   newestRevisionOf,
   readChain,
@@ -29,7 +28,6 @@ import {
   type Incarnation,
   linkContinued,
 } from "./incarnations.ts";
-import { SAFE_BUMP } from "./limits.ts";
 import type { BackupLocation } from "./location.ts";
 import { refuseMixedLogs } from "./loose-ends.ts";
 import type { SegmentFileName, SnapshotFileName } from "./names.ts";
@@ -230,21 +228,9 @@ function newestMs({ snapshots, segments }: Chain): number {
   return [...snapshots, ...segments].reduce((most, { timeMs }) => Math.max(most, timeMs), 0);
 }
 
-/**
- * Picks the newest history. Restore and recovery bump the revision, so the
- * highest revision wins. Without a bump, the time at which the last entry was first archived
- * decides; the newest file's time would not do, as a member without quorum keeps taking snapshots.
- */
+/** Unless the operator chose one incarnation, each has higher revisions than the one before. */
 function ofNewestHistory(candidates: readonly Candidate[]): Candidate {
-  const highest = Math.max(...candidates.map(({ plan }) => plan.newestRevision));
-  const bumped = candidates.filter(({ plan }) => plan.newestRevision > highest - SAFE_BUMP / 2);
-  const [newest] = bumped.toSorted((a, b) => endMs(b) - endMs(a)) as [Candidate];
-  return newest;
-}
-
-/** When the plan's last entry was first backed up. */
-function endMs({ chain, plan }: Candidate): number {
-  const end = endOf(lastFileOf(plan));
-  const files = [...chain.snapshots, ...chain.segments].filter((file) => endOf(file) === end);
-  return Math.min(...files.map(({ timeMs }) => timeMs));
+  return candidates.reduce((best, one) =>
+    one.plan.newestRevision > best.plan.newestRevision ? one : best,
+  );
 }

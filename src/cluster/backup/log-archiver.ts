@@ -42,6 +42,7 @@ export interface LogArchiverOptions {
   readonly periodMs: number;
   readonly budgetBytes?: number | undefined;
   readonly metrics: BackupMetrics;
+  readonly onStored: (path: string, bytes: number) => void;
   /** Called when entries were released before they were archived, so a snapshot is needed. */
   readonly onGap: () => void;
 }
@@ -160,6 +161,7 @@ export class LogArchiver {
       }
     }
     await location.store.write(path, counted());
+    this.#options.onStored(path, bytes);
     const writeMs = clock.monotonicMs() - startMs;
     this.#usualWriteMs = Math.min(this.#writeMs, writeMs);
     this.#writeMs = writeMs;

@@ -1,9 +1,11 @@
 /**
  * Files in a member's directory that relate its backups to those of another history, where the
- * names of the backups cannot. Only their names count. Releases up to 0.3.0 ignore them.
+ * names of the backups cannot. Only their names count. A release ignores those that it lacks.
  *
  *   continues_<history>   The log was backed up there before the cluster had an incarnation.
  *   beside_<history>      The cluster still had a quorum when that later incarnation was backed up.
+ *   ancestors_<a>-<b>     The cluster was restored from incarnation a, and that one from b. With
+ *                         `none`, from data that names no incarnation.
  */
 import type { ObjectStore } from "#io";
 import { pathIn } from "./location.ts";
@@ -19,13 +21,37 @@ export function readMarker(name: string): Marker | undefined {
   return history === undefined ? undefined : { relation: relation as Marker["relation"], history };
 }
 
-/** Does nothing if `directory` has the marker already. */
-export async function writeMarker(
+/** Undefined for any other file. */
+export function readAncestorsMarker(name: string): string[] | undefined {
+  const list = /^ancestors_(none|[0-9a-f]+(?:-[0-9a-f]+)*)$/.exec(name)?.[1];
+  return list === "none" ? [] : list?.split("-");
+}
+
+/** Does nothing for a cluster without a record of its ancestors. */
+export async function writeAncestorsMarker(
+  store: ObjectStore,
+  directory: string,
+  ancestors: readonly string[] | undefined,
+): Promise<void> {
+  if (ancestors === undefined) return;
+  await writeOnce(store, directory, "ancestors", ancestors.join("-") || "none");
+}
+
+export function writeMarker(
   store: ObjectStore,
   directory: string,
   { relation, history }: Marker,
 ): Promise<void> {
-  const name = `${relation}_${history}`;
+  return writeOnce(store, directory, relation, history);
+}
+
+async function writeOnce(
+  store: ObjectStore,
+  directory: string,
+  relation: string,
+  subject: string,
+): Promise<void> {
+  const name = `${relation}_${subject}`;
   // Backups sort before it, since their names begin with a digit.
   const { objects } = await store.list(directory, relation);
   if (objects.some((object) => object.name === name)) return;

@@ -8,7 +8,7 @@ import { type BackupFile, type Chain, endOf, latestFilesOf } from "./chain.ts";
 import { joinChains, type MemberChain } from "./history.ts";
 import { PRUNE_FAILURES_MAX, PRUNE_PAUSE_MS } from "./limits.ts";
 import type { OwnDirectory } from "./own-directory.ts";
-import { expiredFiles } from "./retention.ts";
+import { expiredFiles, type Now } from "./retention.ts";
 import type { BackupParts, BackupSettings, BackupSource } from "./types.ts";
 
 interface Parts extends Pick<BackupParts, "clock" | "logger"> {
@@ -21,6 +21,8 @@ export class Pruner {
   readonly #parts: Parts;
   /** Former members whose interrupted uploads were removed. */
   readonly #cleaned = new Set<bigint>();
+  /** When each snapshot was first listed, by its path, on the monotonic clock. */
+  #listedMs = new Map<string, number>();
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #isFailing = false;
 
@@ -45,12 +47,12 @@ export class Pruner {
     const isWanted = (id: bigint): boolean => isShared || source.isRemovedMember(id);
     const { found, chain } = await owner.read(directory, { isWanted });
     const chains = found.map((one) => one.chain);
-    const nowMs = clock.wallMs();
-    const expired = expiredFiles(chains, settings, nowMs);
+    const now = this.#now(chains);
+    const expired = expiredFiles(chains, settings, now);
     if (!isShared) {
       // Each member's directory must be enough for a restore.
       for (const file of [...chain.snapshots, ...chain.segments]) expired.delete(file);
-      for (const file of expiredFiles([chain], settings, nowMs)) expired.add(file);
+      for (const file of expiredFiles([chain], settings, now)) expired.add(file);
     }
     const needed = [chain, joinChains(chains)].flatMap(latestFilesOf);
     assert(!needed.some((file) => expired.has(file)), "pruning must keep the latest state");
@@ -62,6 +64,15 @@ export class Pruner {
       snapshots: chain.snapshots.filter((file) => !removed.has(file)),
       segments: chain.segments.filter((file) => !removed.has(file)),
     };
+  }
+
+  #now(chains: readonly Chain[]): Now {
+    const { clock } = this.#parts;
+    const atMs = clock.monotonicMs();
+    const paths = chains.flatMap(({ snapshots }) => snapshots.map(({ path }) => path));
+    const listedMs = new Map(paths.map((path) => [path, this.#listedMs.get(path) ?? atMs]));
+    this.#listedMs = listedMs;
+    return { wallMs: clock.wallMs(), knownMs: ({ path }) => atMs - (listedMs.get(path) ?? atMs) };
   }
 
   /**

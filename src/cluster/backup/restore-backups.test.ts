@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Backend, TABLES } from "#backend";
-import { restoreSnapshot } from "#datadir";
+import { readAncestors, restoreSnapshot, writeAncestors } from "#datadir";
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import { openStore } from "#mvcc";
-import { Fixture } from "../../../test/fixtures/backup.ts";
+import { Fixture, INCARNATION } from "../../../test/fixtures/backup.ts";
 import type { RestoreTarget } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
@@ -67,6 +67,19 @@ test("restoreBackups: by default bumps the revision beyond all backups and marks
   assert.equal(store.compactRevision, newest + SAFE_BUMP);
   assert.equal(await fixture.disk.exists("/new/restore.scratch"), false);
   assert.equal(await fixture.disk.exists("/new/member/wal"), true);
+});
+
+test("restoreBackups: the new cluster records its parent, and that one's ancestors", async () => {
+  for (const hasWal of [false, true]) {
+    const fixture = await Fixture.open();
+    writeAncestors(fixture.member.backend, fixture.member.clusterId, ["aa"]);
+    await fixture.member.write(5);
+    await fixture.pass(2_000);
+    if (hasWal) await fixture.member.write(2);
+    await fixture.pass(12_000);
+    const { backend, restored } = await restore(fixture, {});
+    assert.deepEqual(readAncestors(backend, restored.clusterId), [INCARNATION, "aa"]);
+  }
 });
 
 test("restoreBackups: a bump of 0 restores the exact state, with the same HashKV", async () => {

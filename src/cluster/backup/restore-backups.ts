@@ -11,6 +11,7 @@ import type { RestoredMember, RestoreOptions } from "#datadir";
 import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
 import type { Logger } from "#io";
 import type { RestorePlan, RestoreTarget, SnapshotFile } from "./chain.ts";
+import { historyNameOf, readHistoryName } from "./directory-names.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import type { BackupLocation } from "./location.ts";
@@ -105,7 +106,8 @@ async function restorePlan(
     return revision;
   };
   try {
-    const verified = { ...(await fetchSnapshot(steps)), skipHashCheck: true, revisionBump };
+    const parent = readHistoryName(historyNameOf(plan.directory)).incarnation;
+    const verified = { ...(await fetchSnapshot(steps)), skipHashCheck: true, revisionBump, parent };
     if (plan.segments.length > 0) return await restoreSnapshot({ ...options, ...verified, replay });
     options.onState({ revision, entries: 0, digestsCompared: 0, revisionBump });
     return await restoreSnapshot({ ...options, ...verified });

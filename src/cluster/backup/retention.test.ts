@@ -6,7 +6,7 @@ import { randomRuns } from "../../../test/harness/long-suite.ts";
 import { type Chain, lastFileOf, endOf, type SegmentFile, type SnapshotFile } from "./chain.ts";
 import { planHistory } from "./history.ts";
 import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "./limits.ts";
-import { expiredFiles, type RetentionPolicy } from "./retention.ts";
+import { expiredFiles, type Now, type RetentionPolicy } from "./retention.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -20,12 +20,15 @@ const TIERS: RetentionPolicy = {
 };
 const SEEDS = randomRuns(8, 300);
 
+/** The time for a member that has just started. */
+const atTime = (wallMs: number): Now => ({ wallMs, knownMs: () => 0 });
+
 /** Regression: with retention equal to the period, each new snapshot removed all earlier files. */
 test("expiredFiles: keeps the newest snapshot that is at least retentionMs old, and expires all earlier files", () => {
   const snapshots = [snapshotAt(100), snapshotAt(200)];
   const segments = [segmentAt(90, 120), segmentAt(121, 190), segmentAt(191, 230)];
   const expired = (nowMs: number) => [
-    ...expiredFiles([{ snapshots, segments }], { ...DAY, retentionMs: 60_000 }, nowMs),
+    ...expiredFiles([{ snapshots, segments }], { ...DAY, retentionMs: 60_000 }, atTime(nowMs)),
   ];
   // The state at time 199 s must still be restorable, which needs the first snapshot.
   assert.deepEqual(expired(259_999), []);
@@ -37,14 +40,14 @@ test("expiredFiles: keeps the newest snapshot that is at least retentionMs old, 
 function keptOf(timeMsOf: (at: number) => number): number[] {
   const snapshots = Array.from({ length: 960 }, (_, at) => snapshotAt(at + 1, timeMsOf(at)));
   const segments = snapshots.map(({ index }) => segmentAt(index, index));
-  const gone = expiredFiles([{ snapshots, segments }], DAY, 960 * 900_000);
+  const gone = expiredFiles([{ snapshots, segments }], DAY, atTime(960 * 900_000));
   const isGone = (file: SnapshotFile | SegmentFile): boolean => gone.has(file);
   assert.equal(segments.filter(isGone).length, snapshots.filter(isGone).length + 1);
   return snapshots.filter((file) => !isGone(file)).map(({ index }) => index);
 }
 
 /** Regression: one snapshot dated a year ahead kept all later WAL files from expiring. */
-test("expiredFiles: one snapshot with a wrong time does not affect the others", () => {
+test("expiredFiles: one snapshot with a wrong time keeps at most one more", () => {
   const wanted = Array.from({ length: 96 }, (_, at) => 865 + at);
   const right = (at: number): number => at * 900_000;
   assert.deepEqual(keptOf(right), wanted);
@@ -54,7 +57,7 @@ test("expiredFiles: one snapshot with a wrong time does not affect the others", 
   );
   assert.deepEqual(
     keptOf((at) => (at === 900 ? 1 : right(at))),
-    wanted,
+    [864, ...wanted],
   );
 });
 
@@ -68,7 +71,7 @@ test("expiredFiles: above the WAL file limit, the oldest snapshot and its WAL fi
   }));
   const snapshots = [snapshotAt(1), snapshotAt(11), snapshotAt(21)];
   const policy = { ...DAY, retentionMs: 30 * DAY_MS };
-  const gone = expiredFiles([{ snapshots, segments }], policy, 30_000);
+  const gone = expiredFiles([{ snapshots, segments }], policy, atTime(30_000));
   assert.deepEqual([...gone], [snapshots[0], ...segments.slice(0, 10)]);
 });
 
@@ -77,9 +80,9 @@ test("expiredFiles: the snapshot limit holds for each directory, and not at all 
     snapshots: Array.from({ length: SNAPSHOTS_MAX + 1 }, (_, at) => snapshotAt(at + 1)),
     segments: [],
   });
-  const indices = [...expiredFiles([chain(), chain()], DAY, HOUR_MS)].map(endOf);
+  const indices = [...expiredFiles([chain(), chain()], DAY, atTime(HOUR_MS))].map(endOf);
   assert.deepEqual(indices, [1, 1]);
-  assert.equal(expiredFiles([chain()], { ...DAY, retentionMs: Infinity }, HOUR_MS).size, 0);
+  assert.equal(expiredFiles([chain()], { ...DAY, retentionMs: Infinity }, atTime(HOUR_MS)).size, 0);
 });
 
 /** Members that take turns to back up one log, and prune after every snapshot. */
@@ -106,7 +109,7 @@ class Archive {
     chain.segments.push(segmentAt(this.index + 1, this.index + 10, this.nowMs));
     if (hasSnapshot) chain.snapshots.push(snapshotAt(this.index + 5, this.nowMs));
     this.index += 10;
-    const gone = expiredFiles(this.chains, this.#policy, this.nowMs);
+    const gone = expiredFiles(this.chains, this.#policy, atTime(this.nowMs));
     for (const one of this.chains) {
       one.snapshots = one.snapshots.filter((file) => !gone.has(file));
       one.segments = one.segments.filter((file) => !gone.has(file));
@@ -161,6 +164,34 @@ test("expiredFiles: a clock jump or a long outage does not empty the tiers", () 
   }
   archive.run(35 * DAY_MS);
   assert.ok(days() <= 32, `${days()} days: the misdated snapshots expire too`);
+});
+
+test("expiredFiles: the clock is wrong for a few periods → no snapshot goes earlier than with a right clock", () => {
+  const retentionTiers = [{ every: "weekly", keepMs: 21 * DAY_MS }] as const;
+  for (const jumpMs of [2 * DAY_MS, 400 * DAY_MS, -400 * DAY_MS]) {
+    const policy = { retentionMs: DAY_MS, periodMs: 4 * HOUR_MS, retentionTiers };
+    const [right, wrong] = [new Archive(policy), new Archive(policy)];
+    for (const archive of [right, wrong]) archive.run(30 * DAY_MS);
+    for (let step = 0; step < 30; step += 1) {
+      wrong.nowMs += step === 0 ? jumpMs : step === 3 ? -jumpMs : 0;
+      for (const archive of [right, wrong]) archive.step();
+      const kept = new Set(wrong.snapshots.map(endOf));
+      const lost = right.snapshots.filter((file, at, all) => {
+        const isInWindow = file.timeMs >= right.nowMs - DAY_MS;
+        return (isInWindow || file === all[0] || at === 1) && !kept.has(file.index);
+      });
+      assert.deepEqual(lost, [], `step ${step} after a jump of ${jumpMs} ms`);
+    }
+  }
+});
+
+test("expiredFiles: no snapshot succeeds → files expire once both clocks say so", () => {
+  const chain = { snapshots: [snapshotAt(1), snapshotAt(2)], segments: [] };
+  const count = (wallMs: number, knownMs: number): number =>
+    expiredFiles([chain], DAY, { wallMs, knownMs: () => knownMs }).size;
+  assert.equal(count(2 * DAY_MS, HOUR_MS), 0);
+  assert.equal(count(HOUR_MS, 2 * DAY_MS), 0);
+  assert.equal(count(2 * DAY_MS, 2 * DAY_MS), 1);
 });
 
 test("expiredFiles: whoever uploads and whatever the clocks do, the newest state stays restorable", () => {

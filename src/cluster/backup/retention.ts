@@ -1,4 +1,11 @@
-/** The retention rule: which backup files can be removed. Pure, and based on names alone. */
+/**
+ * The retention rule: which backup files can be removed. Pure.
+ *
+ * The time in a file's name is one reading of one clock, so it never expires a file by itself. A
+ * snapshot's age is the sum of the steps from it to each later one, and a step counts for at most
+ * the period, which a monotonic timer measured. Neither a clock that jumps ahead nor a long time
+ * without backups can therefore empty the window.
+ */
 import { type BackupFile, type Chain, compareSnapshots, type SnapshotFile } from "./chain.ts";
 import { SEGMENTS_KEPT_MAX, SNAPSHOTS_MAX } from "./limits.ts";
 
@@ -30,6 +37,12 @@ export interface RetentionPolicy {
 
 type Files = Pick<Chain, "snapshots" | "segments">;
 
+export interface Now {
+  readonly wallMs: number;
+  /** How long the caller has known the snapshot, by its monotonic clock. */
+  readonly knownMs: (snapshot: SnapshotFile) => number;
+}
+
 /**
  * Returns the expired files of `chains`, which must be of one history: a restore may combine them.
  *
@@ -40,17 +53,18 @@ type Files = Pick<Chain, "snapshots" | "segments">;
 export function expiredFiles(
   chains: readonly Files[],
   policy: RetentionPolicy,
-  nowMs: number,
+  now: Now,
 ): Set<BackupFile> {
   const expired = new Set<BackupFile>();
   if (policy.retentionMs === Infinity) return expired;
   const snapshots = chains.flatMap((chain) => chain.snapshots).sort(compareSnapshots);
   const first = Math.max(
-    windowStart(snapshots, nowMs, policy.retentionMs),
+    windowStart(snapshots, policy, now),
     ...chains.map((chain) => firstWithinLimits(snapshots, chain)),
   );
   const tiers = policy.retentionTiers ?? [];
-  const kept = new Set(tiers.flatMap((tier) => keptBy(tier, snapshots, policy.periodMs, nowMs)));
+  const window = { first, periodMs: policy.periodMs, nowMs: now.wallMs };
+  const kept = new Set(tiers.flatMap((tier) => keptBy(tier, snapshots, window)));
   for (const snapshot of snapshots.slice(0, first)) if (!kept.has(snapshot)) expired.add(snapshot);
   const firstIndex = snapshots[first]?.index ?? 0;
   for (const { segments } of chains) {
@@ -59,22 +73,40 @@ export function expiredFiles(
   return expired;
 }
 
+/**
+ * The age of each snapshot. `counted` bounds the step from the one at a position to the next, or
+ * to now. No snapshot is older than one before it.
+ */
+function agesOf(
+  snapshots: readonly SnapshotFile[],
+  nowMs: number,
+  counted: (stepMs: number, at: number) => number,
+): number[] {
+  const ages = snapshots.map(() => 0);
+  let ageMs = 0;
+  let laterMs = nowMs;
+  for (let at = snapshots.length - 1; at >= 0; at -= 1) {
+    const { timeMs } = snapshots[at] as SnapshotFile;
+    ageMs += counted(laterMs - timeMs, at);
+    ages[at] = ageMs;
+    laterMs = timeMs;
+  }
+  let leastMs = Infinity;
+  return ages.map((one) => (leastMs = Math.min(leastMs, one)));
+}
+
 /** The position of the newest snapshot that is at least `retentionMs` old, or 0. */
 function windowStart(
   snapshots: readonly SnapshotFile[],
-  nowMs: number,
-  retentionMs: number,
+  { retentionMs, periodMs }: RetentionPolicy,
+  { wallMs, knownMs }: Now,
 ): number {
-  let first = 0;
-  let newestMs = 0;
-  for (const [at, { timeMs }] of snapshots.entries()) {
-    // A snapshot dated in the future (the clock was ahead) expires with the snapshot after it.
-    if (timeMs > nowMs) continue;
-    // If the clock was behind, count the snapshot as no older than the one before it.
-    newestMs = Math.max(newestMs, timeMs);
-    if (newestMs <= nowMs - retentionMs) first = at;
-  }
-  return first;
+  const ages = agesOf(snapshots, wallMs, (stepMs) => Math.max(0, Math.min(periodMs, stepMs)));
+  // Files must also expire while no snapshot succeeds, as on a full disk. Both clocks must agree.
+  const isOld = (snapshot: SnapshotFile, at: number): boolean =>
+    (ages[at] as number) >= retentionMs ||
+    Math.min(knownMs(snapshot), wallMs - snapshot.timeMs) >= retentionMs;
+  return Math.max(0, snapshots.findLastIndex(isOld));
 }
 
 /** The position in `all` of the oldest snapshot from which on `chain` is within the file limits. */
@@ -87,29 +119,27 @@ function firstWithinLimits(all: readonly SnapshotFile[], chain: Files): number {
 }
 
 /**
- * The snapshots that a tier keeps. Their age is the sum of the steps from each to the next, and a
- * step counts for at most two intervals. So neither a clock that jumps ahead nor a long time
- * without backups empties the tier.
+ * The snapshots that a tier keeps. Before the window, which begins at `first`, they are an interval
+ * apart, so a step there counts for up to two. A step back undoes as much.
  */
 function keptBy(
   { every, keepMs }: RetentionTier,
   snapshots: readonly SnapshotFile[],
-  periodMs: number,
-  nowMs: number,
+  { first, periodMs, nowMs }: { first: number; periodMs: number; nowMs: number },
 ): SnapshotFile[] {
   const stepMsMax = 2 * Math.max(TIER_INTERVAL_MS[every], periodMs);
+  const ages = agesOf(snapshots, nowMs, (stepMs, at) =>
+    Math.max(-stepMsMax, Math.min(at < first ? stepMsMax : periodMs, stepMs)),
+  );
   const kept: SnapshotFile[] = [];
-  let ageMs = 0;
-  let laterMs = nowMs;
   for (let at = snapshots.length - 1; at >= 0 && kept.length < SNAPSHOTS_MAX; at -= 1) {
     const snapshot = snapshots[at] as SnapshotFile;
     const before = snapshots[at - 1];
     const interval = intervalOf(every, snapshot.timeMs);
-    if (before === undefined || intervalOf(every, before.timeMs) !== interval) kept.push(snapshot);
-    ageMs += Math.max(-stepMsMax, Math.min(stepMsMax, laterMs - snapshot.timeMs));
-    laterMs = snapshot.timeMs;
+    if (before !== undefined && intervalOf(every, before.timeMs) === interval) continue;
+    kept.push(snapshot);
     // Like the window, a tier reaches back at least `keepMs`, so it ends with an older snapshot.
-    if (ageMs >= keepMs && kept.at(-1) === snapshot) break;
+    if ((ages[at] as number) >= keepMs) break;
   }
   return kept;
 }

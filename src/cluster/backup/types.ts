@@ -2,7 +2,7 @@
 import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
 import type { HashOutcome } from "#mvcc";
-import type { Clock, Digests, Logger, SnapshotSource, Timers } from "#io";
+import type { Clock, Digests, Disk, Logger, SnapshotSource, Timers } from "#io";
 import type { PacedTask } from "#scheduler";
 import type { Entry } from "#wire";
 import type { BackupLocation } from "./location.ts";
@@ -14,6 +14,8 @@ export interface BackupSource {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
+  /** What the cluster was restored from, nearest first. Undefined if no restore recorded that. */
+  readonly ancestors?: readonly string[] | undefined;
   /**
    * Resolves with true once an entry proposed since this start has been applied, which implies that
    * all entries applied before the restart have been too.
@@ -68,6 +70,8 @@ export interface BackupParts {
   readonly logger: Logger;
   /** Locks a backup directory against other processes. Omitted if the disk cannot be shared. */
   readonly lock?: (directory: string) => Promise<{ release(): Promise<void> }>;
+  /** Where the sizes of the backup files are kept across restarts. */
+  readonly sizesFile?: { readonly disk: Disk; readonly path: string };
   /** Reads a finished file back from the disk, awaiting `rest` as it goes. */
   readonly openReader: (
     path: string,
@@ -97,6 +101,8 @@ export interface BackupMetrics {
   archivedTimeMs: number;
   /** Why backups fail or stall at present; undefined if they work. */
   problem: string | undefined;
+  /** Describes each backup file that is shorter than it was. Empty unless uploading. */
+  cutFiles: readonly string[];
   /** Set while the location has backups of a copy of the cluster. Each is a pattern of paths. */
   divergence: { readonly own: string; readonly others: readonly string[] } | undefined;
   /** False while another member uploads. The newest snapshot and archived entry are then its. */

@@ -11,6 +11,7 @@
 import {
   type AppliedPoint,
   type Backend,
+  CLUSTER_ANCESTRY,
   CLUSTER_ORIGIN,
   type Compression,
   META_DIGEST,
@@ -29,7 +30,11 @@ import { StateChain } from "./state-chain.ts";
 
 const SCRUB_PROGRESS = "finishedCompactRev";
 /** Rows of table `cluster` that members of earlier releases do not write. */
-const OPTIONAL_ROWS = [CLUSTER_ORIGIN, ...Object.values(RECORDS).map(({ key }) => key)];
+const OPTIONAL_ROWS = [
+  CLUSTER_ORIGIN,
+  CLUSTER_ANCESTRY,
+  ...Object.values(RECORDS).map(({ key }) => key),
+];
 
 /** A seed per table, so that equal rows in different tables have different checksums. */
 const SEEDS = new Map<Table, number>(

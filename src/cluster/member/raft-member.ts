@@ -1,4 +1,5 @@
 /** A running member: the `Member` interface over its core and features. startup/ opens one. */
+import { readAncestors } from "#datadir";
 import type { ApplyResponse, DowngradeInfo } from "#apply";
 import type { Caller } from "#auth";
 import type { AppliedPoint } from "#backend";
@@ -127,6 +128,11 @@ class RunningMember implements CoreMember {
 
   get incarnation(): string | undefined {
     return this.core.state.current.machine.incarnation;
+  }
+
+  /** What the cluster was restored from, nearest first, if a restore recorded that. */
+  get ancestors(): readonly string[] | undefined {
+    return readAncestors(this.core.state.current.backend, this.clusterId);
   }
 
   get downgrade(): DowngradeInfo {

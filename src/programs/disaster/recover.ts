@@ -19,7 +19,13 @@ import { dirname, relative } from "node:path";
 import { closing } from "#base";
 import { recordAfterDisaster } from "#fleet";
 import { CLUSTER_INCARNATION, confStateOf, writeMembership } from "#apply";
-import { type Backend, META_DIGEST, openLmdbBackend, openStoreReadOnly } from "#backend";
+import {
+  CLUSTER_ANCESTRY,
+  type Backend,
+  META_DIGEST,
+  openLmdbBackend,
+  openStoreReadOnly,
+} from "#backend";
 import {
   beginRenames,
   bumpRevision,
@@ -37,6 +43,8 @@ import {
   REJOIN_NOTE,
   Replay,
   recordFormat,
+  ancestorsIn,
+  writeAncestors,
 } from "#datadir";
 import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } from "#host";
 import { CHECKPOINT_KEY } from "#mvcc";
@@ -227,6 +235,8 @@ async function makeSingleMemberCluster(
     Buffer.from(recordAfterDisaster(fleet, lost, { incarnation, at, isCopy })),
   );
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
+  const earlier = ancestorsIn(backend.get("cluster", CLUSTER_ANCESTRY));
+  writeAncestors(backend, clusterId, [lost.incarnation ?? lost.id, ...earlier]);
   bumpRevision(backend, replay.revision + REVISION_BUMP);
   // Record the recovery as if it were one more entry, in a new term.
   const point = { index: backend.applied.index + 1, term: log.term + 1 };

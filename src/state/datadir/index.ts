@@ -74,3 +74,4 @@ export { exportEtcd } from "./etcd/export.ts";
 export { importEtcd } from "./etcd/import.ts";
 export { type EtcdState, inspectEtcd, minorOf } from "./etcd/inspect.ts";
 export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
+export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";

@@ -1,9 +1,13 @@
 /** What a snapshot says about the cluster that it came from, in rows that a restore drops. */
-import { type EtcdTable, META_CONSISTENT_INDEX, META_DIGEST } from "#backend";
+import { CLUSTER_ANCESTRY, type EtcdTable, META_CONSISTENT_INDEX, META_DIGEST } from "#backend";
 import { unlessMalformed } from "#base";
 import { AlarmType, decodeAlarmMember, decodeStateDigest, optionalAlarmIn } from "#wire";
+import { ancestorsIn } from "./ancestry.ts";
 
 export class OldCluster {
+  incarnation: string | undefined;
+  /** What it was restored from, nearest first. */
+  ancestors: readonly string[] = [];
   readonly #alarms = new Set<string>();
   #isHoldfast = false;
   #version = "";
@@ -14,9 +18,15 @@ export class OldCluster {
   read(table: EtcdTable, key: Buffer, value: Buffer): void {
     if (table === "alarm") this.#alarms.add(alarmName(key));
     else if (table === "meta") this.#readMeta(key, value);
-    else if (table === "cluster" && key.toString() === "incarnation") this.#isHoldfast = true;
-    else if (table === "cluster" && key.toString() === "clusterVersion") {
-      this.#version = value.toString();
+    else if (table === "cluster") this.#readCluster(key, value);
+  }
+
+  #readCluster(key: Buffer, value: Buffer): void {
+    if (key.equals(CLUSTER_ANCESTRY)) this.ancestors = ancestorsIn(value);
+    else if (key.toString() === "clusterVersion") this.#version = value.toString();
+    else if (key.toString() === "incarnation") {
+      this.#isHoldfast = true;
+      this.incarnation = value.toString();
     }
   }
 

@@ -8,6 +8,7 @@ import { openStore } from "#mvcc";
 import type { Disk } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { walExists } from "#wal";
+import { readAncestors } from "./ancestry.ts";
 import { findDataDirectory, openDataDirectory, RESTORE_UNFINISHED } from "./data-directory.ts";
 import {
   fill,
@@ -70,7 +71,9 @@ test("restoreSnapshot: members restored from one file share a cluster ID and app
     assert.equal(backend.storedRows("lease"), 1);
     assert.equal(backend.storedRows("members"), 3);
     assert.equal(backend.storedRows("members_removed"), 0);
-    assert.equal(backend.storedRows("cluster"), 0);
+    // The only row is the record of its ancestors, and etcd's snapshots name none.
+    assert.equal(backend.storedRows("cluster"), 1);
+    assert.deepEqual(readAncestors(backend, clusterId), []);
   }
   assert.equal(seen.size, 3);
   assert.equal(clusters.size, 1);

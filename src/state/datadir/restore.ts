@@ -19,6 +19,7 @@ import { openStore } from "#mvcc";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
 import { createWal } from "#wal";
 import { emptyConfState, encodeStateDigest } from "#wire";
+import { writeAncestors } from "./ancestry.ts";
 import { bumpRevision } from "./bump-revision.ts";
 import {
   DataDirectoryError,
@@ -68,6 +69,8 @@ export interface RestoreOptions {
    * seen later revisions than the snapshot's get an error. 0 = no bump.
    */
   readonly revisionBump: number;
+  /** Names the old cluster if its data has no incarnation: the name that it backed up under. */
+  readonly parent?: string | undefined;
   /** Applies later log entries to the imported store, and resolves with its revision after them. */
   readonly replay?: ((backend: Backend) => Promise<number>) | undefined;
 }
@@ -103,13 +106,16 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     await writeWhole(disk, mark, Buffer.from("see docs/operating/restore.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
     const old = new OldCluster();
-    const { revision, keys } = await restoreStore(options, paths.store, members, old).catch(
-      async (error: unknown) => {
-        // A wrong checksum is the better explanation of whatever else fails.
-        await checked;
-        throw error;
-      },
-    );
+    const { revision, keys } = await restoreStore(
+      options,
+      paths.store,
+      { members, clusterId },
+      old,
+    ).catch(async (error: unknown) => {
+      // A wrong checksum is the better explanation of whatever else fails.
+      await checked;
+      throw error;
+    });
     await checked;
     if (old.compat !== undefined) await writeCompat(disk, root, old.compat);
     await makeLog(options, paths.wal, { members, clusterId, nodeId: own.id });
@@ -243,7 +249,7 @@ function goBytes(hex: string): string {
 async function restoreStore(
   options: RestoreOptions,
   directory: string,
-  members: readonly Identified[],
+  { members, clusterId }: { members: readonly Identified[]; clusterId: bigint },
   old: OldCluster,
 ): Promise<Pick<RestoredMember, "revision" | "keys">> {
   const { revisionBump, replay, acceptsOpenAccess } = options;
@@ -267,6 +273,7 @@ async function restoreStore(
       afterRestore(backend, { acceptsOpenAccess, mayBeWrittenByEtcd });
     }
     describeNewCluster(backend, members);
+    writeAncestors(backend, clusterId, [old.incarnation ?? options.parent, ...old.ancestors]);
     if (revisionBump === 0) return;
     revision += revisionBump;
     if (!Number.isSafeInteger(revision)) {

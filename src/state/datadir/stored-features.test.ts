@@ -129,7 +129,10 @@ for (const [how, replay] of [
     const rows = backend.scan("cluster", Buffer.alloc(0), undefined, Infinity);
     assert.deepEqual(
       rows.map(({ key }) => key.toString()),
-      FEATURE_ROWS.flatMap(({ name }) => [`test/${name}/added`, `test/${name}/kept`]).sort(),
+      [
+        "ancestry",
+        ...FEATURE_ROWS.flatMap(({ name }) => [`test/${name}/added`, `test/${name}/kept`]).sort(),
+      ],
     );
   });
 }

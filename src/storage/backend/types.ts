@@ -40,6 +40,8 @@ export const META_DIGEST = Buffer.from("holdfast_digest2");
 export const CLUSTER_VERSION = Buffer.from("clusterVersion");
 /** Key in `cluster` of how the cluster began. Not in the state digest: older members lack it. */
 export const CLUSTER_ORIGIN = Buffer.from("origin");
+/** Key in table `cluster` of the incarnations that a restored cluster came from. */
+export const CLUSTER_ANCESTRY = Buffer.from("ancestry");
 
 /** The file name of a new store. */
 export const STORE_FILE_NAME = "data-000001.mdb";

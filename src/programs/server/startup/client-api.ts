@@ -160,9 +160,11 @@ function outputWarnings(
     ["tracing-failing", tracing?.problem],
   ] as const;
   const divergence = backups?.metrics.divergence;
+  const files = backups?.metrics.cutFiles ?? [];
   return [
     ...causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : [])),
     ...(divergence ? [diagnose("backup-diverged", { name, ...divergence })] : []),
+    ...(files.length > 0 ? [diagnose("backup-file-truncated", { name, files })] : []),
     ...threads.problems.map((problem) => diagnose("thread-failed", { name, ...problem })),
   ];
 }

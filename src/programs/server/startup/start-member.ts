@@ -259,6 +259,7 @@ function startBackups(
     clock: systemClock,
     timers: systemTimers,
     logger: logger.child("backup"),
+    sizesFile: { disk: hostDisk, path: `${config.dataDirectory}/member/backup-sizes` },
     lock: (directory) => lockDirectory(directory, { kind: "backup" }),
     openReader: (path, rest) => Promise.resolve(new ThreadSnapshotReader(path, rest)),
   });

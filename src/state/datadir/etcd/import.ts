@@ -14,6 +14,7 @@ import {
 } from "#apply";
 import {
   type Backend,
+  CLUSTER_ANCESTRY,
   CLUSTER_ORIGIN,
   CLUSTER_VERSION,
   type EtcdTable,
@@ -98,8 +99,10 @@ async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise
 function isRewritten(table: EtcdTable, key: Buffer): boolean {
   // A state digest row can only be left over from an export, and etcd did not update it.
   if (table === "meta") return key.equals(META_DIGEST) || key.equals(META_CONF_STATE);
-  // After an etcdutl restore, the `origin` row still describes the snapshot's old cluster.
-  if (table === "cluster") return key.equals(CLUSTER_VERSION) || key.equals(CLUSTER_ORIGIN);
+  // After an etcdutl restore, the rows of its origin still describe the snapshot's old cluster.
+  if (table === "cluster") {
+    return [CLUSTER_VERSION, CLUSTER_ORIGIN, CLUSTER_ANCESTRY].some((row) => row.equals(key));
+  }
   return table === "members" || table === "members_removed";
 }
 

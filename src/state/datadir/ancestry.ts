@@ -1,0 +1,42 @@
+/**
+ * What a cluster was restored or recovered from: the incarnation of that data, and those that it
+ * came from in turn. It is a row of the table `cluster`, so members that join later have it too.
+ *
+ * The row is written once, before the cluster's log begins. It names the cluster that it belongs
+ * to, because `disaster recover` of release 0.4.0 and older keeps the row under a new cluster ID.
+ */
+import { type Backend, CLUSTER_ANCESTRY } from "#backend";
+import { parseJsonObject, stringsOf } from "#base";
+import { formatId } from "./ids.ts";
+
+/** They must fit into one file name in a backup location. */
+const ANCESTORS_MAX = 8;
+
+/** The ancestors in a row's value, nearest first, whichever cluster wrote it. */
+export function ancestorsIn(value: Buffer | undefined): string[] {
+  return stringsOf(parseJsonObject(value?.toString() ?? "")?.["ancestors"]);
+}
+
+/** Undefined if the cluster began empty, or an earlier release restored it. */
+export function readAncestors(
+  backend: Pick<Backend, "get">,
+  clusterId: bigint,
+): string[] | undefined {
+  const value = backend.get("cluster", CLUSTER_ANCESTRY);
+  const isOwn = parseJsonObject(value?.toString() ?? "")?.["clusterId"] === formatId(clusterId);
+  return isOwn ? ancestorsIn(value) : undefined;
+}
+
+/** `ancestors` are nearest first. Unknown ones, as of etcd's snapshots, are left out. */
+export function writeAncestors(
+  backend: Pick<Backend, "put">,
+  clusterId: bigint,
+  ancestors: readonly (string | undefined)[],
+): void {
+  const known = ancestors.filter((id) => /^[0-9a-f]{1,16}$/.test(id ?? ""));
+  const record = {
+    clusterId: formatId(clusterId),
+    ancestors: [...new Set(known)].slice(0, ANCESTORS_MAX),
+  };
+  backend.put("cluster", CLUSTER_ANCESTRY, Buffer.from(JSON.stringify(record)));
+}
