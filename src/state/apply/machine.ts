@@ -32,6 +32,7 @@ import {
   type RequestOp,
   type TxnRequest,
 } from "#wire";
+import { FeaturesInUse } from "./features-in-use.ts";
 import { BootstrapRecord } from "./bootstrap-record.ts";
 import { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 import { costOfTxn } from "./cost.ts";
@@ -108,6 +109,7 @@ class StateMachine implements Machine {
   lastTxnPath: readonly boolean[] = [];
   /** Counts the writes of the open transaction, if any prefix has a quota. */
   #tally: Tally | undefined;
+  readonly #featuresInUse: FeaturesInUse;
   onChanges: (changes: RevisionChanges) => void = () => {};
 
   constructor(parts: MachineParts) {
@@ -125,6 +127,7 @@ class StateMachine implements Machine {
     this.#members = new MemberTable(parts.backend);
     this.bootstrap = new BootstrapRecord(parts.backend, () => this.holdsData);
     this.clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
+    this.#featuresInUse = new FeaturesInUse(this.stored);
     this.incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
     this.downgrade = decodeDowngrade(parts.backend.get("cluster", DOWNGRADE)?.toString() ?? "");
   }
@@ -157,6 +160,7 @@ class StateMachine implements Machine {
     const outcome = yield* work;
     assert(index > this.appliedIndex, "apply: an entry must not overtake a partly applied one");
     this.#assertRevision(revision, outcome);
+    this.#featuresInUse.record();
     this.advance(index, term);
     return outcome;
   }
@@ -234,6 +238,7 @@ class StateMachine implements Machine {
         return this.#setClusterVersion(operation.version, operation.incarnation);
       case "memberAttributesSet":
         for (const name of RECORD_NAMES) this.stored[name].apply(operation[name]);
+        this.#featuresInUse.record();
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
         return this.#setDowngrade(operation.enabled, operation.version);
@@ -249,7 +254,7 @@ class StateMachine implements Machine {
   #applyFeature(index: number, operation: OperationOf<FeatureKind>, caller: RaftRequestHeader) {
     const feature = FEATURE_OF_KIND.get(operation.kind);
     assert(feature !== undefined, "apply: a feature must list every kind of entry that it has");
-    return feature.entries.apply(this.stored[feature.name], operation, {
+    const applied = feature.entries.apply(this.stored[feature.name], operation, {
       index,
       caller,
       authorizer: this.authorizer,
@@ -260,6 +265,8 @@ class StateMachine implements Machine {
       begin: () => this.#begin(),
       publish: (tx) => this.#publish(tx),
     }) as Applied<FeatureResult>;
+    if (!(Symbol.iterator in applied)) this.#featuresInUse.record();
+    return applied;
   }
 
   /** Prefetches the old records that the puts among `operations` will read. */
