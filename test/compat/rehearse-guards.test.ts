@@ -94,6 +94,27 @@ test("rehearse: on one directory of etcd", { skip }, async (t) => {
     },
   );
 
+  await t.test("a certificate is missing → blocked, and a start converts nothing", async () => {
+    const url = "https://127.0.0.1:0";
+    const flags = [
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      "--listen-peer-urls=http://127.0.0.1:0",
+      `--cert-file=${parent}/gone.crt`,
+      `--key-file=${parent}/gone.key`,
+    ];
+    const { blockers, warnings } = await reportOn(dataDirectory, "blocked", flags, { env });
+    assert.match(blockers.join(), /gone\.(crt|key)/);
+    assert.match(warnings.join(), /a backup job that copies it/);
+    const copy = join(parent, "started");
+    cpSync(dataDirectory, copy, { recursive: true });
+    const { program, args } = holdfastCommand();
+    const { code, stderr } = await run(program, [...args, `--data-dir=${copy}`, ...flags]);
+    assert.equal(code, 1);
+    assert.match(stderr, /gone\.(crt|key)/);
+    assert.ok(statSync(join(copy, "member/snap/db")).isFile());
+  });
+
   await t.test(
     "a read-only mount, no network, too little scratch space → ready; no verdict",
     { skip: !canMount && "needs user namespaces" },

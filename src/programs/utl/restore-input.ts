@@ -1,12 +1,13 @@
 /** What `snapshot restore` accepts besides a plain snapshot: compressed files and directories. */
 import { createReadStream, createWriteStream, statSync } from "node:fs";
+import { resolve } from "node:path";
 import type { Readable, Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createZstdDecompress } from "node:zlib";
-import { closing } from "#base";
+import { closing, shellWord } from "#base";
 import { hasBackups, withLocation } from "#backup";
 import { CliError } from "#cli";
-import { RESTORE_SCRATCH } from "#datadir";
+import { isEtcdGuard, RESTORE_SCRATCH } from "#datadir";
 import { hostDisk } from "#host";
 import { isS3Url } from "#s3/location";
 import { otherFormatOf, SnapshotCorrupt } from "#snapshot";
@@ -41,6 +42,17 @@ export async function refuseNonFile(path: string): Promise<void> {
   refusePipe(path);
   if (!isDirectory(path)) return;
   const refusal = (text: string): CliError => new CliError(`${path} is not a snapshot: ${text}`);
+  if (await isEtcdGuard(hostDisk, path)) {
+    const root = resolve(path, "../../..");
+    throw refusal(
+      (await hostDisk.exists(`${root}/member/store`))
+        ? `Holdfast keeps no data there. Start a member on ${root}, or make it a new cluster with ` +
+            `\`holdfast disaster recover ${shellWord(root)}\`; for a snapshot of a ` +
+            "running member, use `etcdctl snapshot save FILE`"
+        : "it is a copy of Holdfast's member/snap/db, which holds no data. Restore a file from " +
+            "`etcdctl snapshot save`, or scheduled backups with `snapshot restore --from LOCATION`",
+    );
+  }
   if (await hostDisk.exists(`${path}/member/store`)) {
     throw refusal(
       "it is a Holdfast data directory; start a member on it, or make it a new cluster with " +

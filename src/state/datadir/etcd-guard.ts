@@ -13,9 +13,17 @@ import { ignoring, parentOf } from "#base";
 import type { Disk } from "#io";
 import { writeWhole } from "./whole-file.ts";
 
+/** No kind of file at that path makes `cp -a` or `tar` fail, so operators must be told. */
+export const FILE_COPY_WARNING =
+  "under Holdfast, member/snap/db is a directory without data, so a backup job that copies it " +
+  'still succeeds but saves nothing; change such jobs to "etcdctl snapshot save", or set ' +
+  "--backup-location";
+
+const GUARD_OWNER = "This data belongs to Holdfast.";
 const GUARD_NOTE = Buffer.from(
-  "This data belongs to Holdfast. This directory keeps etcd from starting on it and damaging it.\n" +
-    "Do not remove it. Start Holdfast, or convert the data with: holdfast utl export-to-etcd\n",
+  `${GUARD_OWNER} This directory keeps etcd from starting on it and damaging it.\n` +
+    "Do not remove it. Start Holdfast, or convert the data with: holdfast utl export-to-etcd\n" +
+    "A copy of this directory is no backup. Make one with: etcdctl snapshot save FILE\n",
 );
 
 const STAND_IN = Buffer.from(
@@ -29,6 +37,12 @@ export async function findEtcdStore(disk: Disk, root: string): Promise<"file" | 
   const path = `${root}/member/snap/db`;
   if (!(await disk.exists(path))) return "none";
   return (await isDirectory(disk, path)) ? "guard" : "file";
+}
+
+/** Whether the directory at `path` is a guard, or a copy of one under any name. */
+export async function isEtcdGuard(disk: Disk, path: string): Promise<boolean> {
+  const note = await disk.readFile(`${path}/README`).catch(ignoring("ENOENT", "EISDIR"));
+  return note?.toString().startsWith(GUARD_OWNER) === true;
 }
 
 /** Call only on a directory in Holdfast's format. Resolves when the guard is durable. */

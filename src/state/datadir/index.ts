@@ -75,3 +75,5 @@ export { importEtcd } from "./etcd/import.ts";
 export { type EtcdState, inspectEtcd, minorOf } from "./etcd/inspect.ts";
 export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";
 export { ancestorsIn, readAncestors, writeAncestors } from "./ancestry.ts";
+export { addsLongName, unappliableIn } from "./etcd/unappliable.ts";
+export { FILE_COPY_WARNING, isEtcdGuard } from "./etcd-guard.ts";

@@ -6,6 +6,7 @@ import {
   ConnectionGate,
   connectionsMaxOf,
   descriptorLimit,
+  type HttpClientOptions,
   listen,
   openHttpClient,
   systemTimers,
@@ -17,7 +18,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { DialledPeers } from "./dialled-peers.ts";
-import { loadTls, loadTransitionTls, openClusterSecret } from "./tls-files.ts";
+import { loadTls, loadTransitionTls, openClusterSecret, type TlsPair } from "./tls-files.ts";
 
 /** A connection that sends nothing for this long is closed, to free its slot for real peers. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
@@ -40,6 +41,20 @@ export interface PeerPorts {
 }
 
 const NOT_READY = "503 the member is starting\n";
+
+/** An HTTP client with the peer certificates in `pair`. The caller must close it. */
+export function openPeerClient(
+  config: ServerConfig,
+  pair: TlsPair | undefined,
+  transition?: HttpClientOptions["transition"],
+): HttpClient {
+  return openHttpClient({
+    ...(pair && { tls: pair.dialling, isUnverified: pair.isSelfSigned }),
+    serverName: config.peerTls.serverName,
+    isAlwaysTls: peerSecretUseOf(config) === "only",
+    transition,
+  });
+}
 
 export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promise<PeerPorts> {
   // Peer ports are the first to be bound.
@@ -72,13 +87,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     next?.close();
     throw error;
   });
-  const openClient = (): HttpClient =>
-    openHttpClient({
-      ...(pair && { tls: pair.dialling, isUnverified: pair.isSelfSigned }),
-      serverName: config.peerTls.serverName,
-      isAlwaysTls: peerSecretUseOf(config) === "only",
-      transition,
-    });
+  const openClient = (): HttpClient => openPeerClient(config, pair, transition);
   const http = openClient();
   const recheck = next && dialled.recheck(http, systemTimers);
   return {

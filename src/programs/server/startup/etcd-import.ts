@@ -4,6 +4,7 @@ import {
   type ConversionPlace,
   DataDirectoryError,
   type EtcdState,
+  FILE_COPY_WARNING,
   formatId,
   importEtcd,
   inspectEtcd,
@@ -11,6 +12,7 @@ import {
   pathsOf,
   resumeConversion,
   settleCompat,
+  unappliableIn,
   writeCompat,
 } from "#datadir";
 import { hostDisk, lockEtcdWal, systemClock, systemTimers } from "#host";
@@ -20,8 +22,7 @@ import { fetchVersions } from "#peer";
 import type { ServerConfig } from "../config/config.ts";
 import { configConflict, givenVersion } from "../config/migration.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
-
-const PEER_RESPONSE_MS_MAX = 2_000;
+import { askPeers, PEER_RESPONSE_MS_MAX, tryLaterSteps } from "./import-checks.ts";
 
 /** Call with the directories locked. Resolves with the configuration to run with. */
 export async function adoptEtcdData(
@@ -70,13 +71,18 @@ async function convert(
 ): Promise<void> {
   logger.info("importing etcd's data directory", { "data-dir": config.dataDirectory });
   const state = await inspectEtcd(place);
-  const reason = configConflict(config, state) ?? (await peerConflict(state, http));
+  const reason =
+    configConflict(config, state) ??
+    unappliableIn(state.entries) ??
+    (await peerConflict(state, http)) ??
+    (await askPeers(state, http)).blocker;
   if (reason !== undefined) {
     throw new DataDirectoryError(
       `cannot import etcd's data directory ${config.dataDirectory}: ${reason}; etcd's files are ` +
         "unchanged (see docs/operating/migration.md)",
     );
   }
+  await tryLaterSteps(config);
   const openBackend = (directory: string) => openLmdbBackend({ directory });
   const host = { clock: systemClock, timers: systemTimers, openBackend };
   const suffix = await importEtcd({ ...place, ...host }, state);
@@ -87,6 +93,7 @@ async function convert(
     "wal-entries": state.entries.length,
     "etcd-files": `*${suffix}`,
   });
+  logger.warn(FILE_COPY_WARNING);
   if (state.hasV2Keys) {
     logger.warn("keys of etcd's v2 API were not imported; they remain in etcd's files", {
       "etcd-files": `*${suffix}`,

@@ -6,6 +6,7 @@ import { errorText, humanBytes } from "#base";
 import { badArgs, CliError, CliExit, type CliOutput, pathFlag } from "#cli";
 import { type DataDirectory, pathsOf } from "#datadir";
 import { hostDisk } from "#host";
+import { rehearseStart } from "#server/import-checks";
 import { configConflict, type TriedOptions, tryOptions } from "#server/migration";
 import { SnapshotCorrupt } from "#snapshot";
 import { walExists } from "#wal";
@@ -69,10 +70,15 @@ export const rehearse: UtlCommand = {
     const { freeBytes } = await hostDisk.space(path);
     const parent = flags.text("scratch-dir") || tmpdir();
     await checkScratch(parent, source);
-    const trial = await withScratch({ parent, name: "rehearse", remedy: REMEDY }, (scratch) =>
-      tryCopy(source, pathsOf(scratch), (data) => configConflict(options.config, data), io),
-    );
-    const report = reportOf(trial, { path, wal: source.paths?.wal, options, freeBytes });
+    const place = { parent, name: "rehearse", remedy: REMEDY };
+    const { trial, start } = await withScratch(place, async (scratch) => {
+      const { config, refusal } = options;
+      const conflict: Conflict = (data) => configConflict(config, data);
+      const tried = await tryCopy(source, pathsOf(scratch), conflict, io);
+      const checked = refusal === undefined && (await rehearseStart(config, tried.state, scratch));
+      return { trial: tried, start: checked || {} };
+    });
+    const report = reportOf(trial, { path, wal: source.paths?.wal, options, start, freeBytes });
     io.stdout(format === "json" ? `${JSON.stringify(report)}\n` : textOf(report, trial));
     if (report.verdict !== "ready") throw new CliExit(EXIT_CODES[report.verdict]);
   },

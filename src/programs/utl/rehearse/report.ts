@@ -1,6 +1,8 @@
 /** Turns a trial into the verdict, and prints it. */
 import { resolve } from "node:path";
 import { humanBytes, shellWord } from "#base";
+import { FILE_COPY_WARNING } from "#datadir";
+import type { TriedStart } from "#server/import-checks";
 import type { TriedOptions } from "#server/migration";
 import type { Migrated, Trial } from "./trial.ts";
 
@@ -32,6 +34,7 @@ export interface Report {
 export interface Given {
   readonly path: string;
   readonly options: TriedOptions;
+  readonly start: TriedStart;
   /** The WAL directory that was read. Undefined for a snapshot. */
   readonly wal: string | undefined;
   /** On the file system of `path`. */
@@ -43,6 +46,7 @@ export function reportOf(trial: Trial, given: Given): Report {
   const { refusal } = given.options;
   const blockers = [
     ...(refusal === undefined ? [] : [`Holdfast does not start with these options: ${refusal}`]),
+    ...(given.start.blocker === undefined ? [] : [given.start.blocker]),
     ...trial.blockers,
     ...trial.alarms.map(
       (name) => `the alarm ${name} is raised; remove its cause, then run "etcdctl alarm disarm"`,
@@ -63,9 +67,13 @@ export function reportOf(trial: Trial, given: Given): Report {
       ...walWarnings(given),
       ...dataWarnings(trial),
       ...sizeWarnings(trial, given),
+      FILE_COPY_WARNING,
     ],
     notCompared: [
       ...trial.notCompared,
+      ...(given.start.isMembershipUnknown === true
+        ? ["whether this member is still in its cluster: no other member responded"]
+        : []),
       ...(given.options.isGiven ? [] : ['etcd\'s flags: none were given after "--"']),
     ],
     next: nextOf(verdict, trial, given),

@@ -10,8 +10,8 @@ import {
   minorOf,
   pathsOf,
   type Replay,
-  requestOf,
   restoreSnapshot,
+  unappliableIn,
 } from "#datadir";
 import { BboltFile, verifySnapshotFile } from "#snapshot";
 import { ConfChangeType, decodeConfChange, EntryType } from "#wire";
@@ -19,7 +19,6 @@ import { withPlainSnapshot } from "../restore-input.ts";
 import { checkReplay, entriesText, type ReplayCheck } from "./check-replay.ts";
 import { compare, IMPORTED, type Rules, sameBytes } from "./compare.ts";
 import { alarmsIn, type EtcdStore, readEtcdStore } from "./etcd-store.ts";
-import { addsLongName } from "./wal-survey.ts";
 import type { Workshop } from "./workshop.ts";
 
 /** Why a member would refuse data of this version, if it would. */
@@ -69,7 +68,7 @@ export async function tryDirectory(
     const { minorVersion, point, entries } = state;
     const alarms = alarmsIn(etcd.rows.alarm);
     const found = { etcd, state, minorVersion, alarms, lacksChecksum: false };
-    const refusals = [...removal(state), ...longNames(etcd), ...unappliable(state)];
+    const refusals = [...removal(state), ...longNames(etcd), unappliableIn(entries) ?? []].flat();
     const blockers = [...refusals, conflict(state) ?? []].flat();
     if (refusals.length > 0 || conflict({ minorVersion, hasV2Keys: false }) !== undefined) {
       return { ...found, ...NOT_IMPORTED, blockers };
@@ -230,22 +229,6 @@ function longNames({ rows }: EtcdStore): string[] {
   return [
     `${count} of the users and roles have a name of over ${KEY_BYTES_MAX} bytes; delete them in etcd`,
   ];
-}
-
-/** A member would stop at such an entry after the import. */
-function unappliable({ entries }: EtcdState): string[] {
-  for (const entry of entries) {
-    if (entry.type !== EntryType.NORMAL || entry.data.length === 0) continue;
-    const remedy = "write any key, stop etcd cleanly, and rehearse again";
-    const operation = requestOf(entry)?.operation;
-    if (operation === undefined) return [`Holdfast cannot decode entry ${entry.index}; ${remedy}`];
-    if (operation.kind !== "auth" || !addsLongName(operation.auth)) continue;
-    return [
-      `entry ${entry.index} adds a user or role with a name of over ${KEY_BYTES_MAX} bytes; ` +
-        `delete it in etcd, ${remedy}`,
-    ];
-  }
-  return [];
 }
 
 /** Adds up the time of the steps that a real migration takes too. */

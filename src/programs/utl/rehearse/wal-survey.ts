@@ -5,9 +5,8 @@
  * state rebuilt from etcd's store, which keeps the history of keys but not of leases, users or
  * alarms. So it must begin after each entry whose outcome depends on what they were before.
  */
-import { KEY_BYTES_MAX } from "#backend";
 import { bytesFromLatin1, crc32c, LEASE_TTL_SECONDS_MAX } from "#base";
-import { minorOf, requestOf } from "#datadir";
+import { addsLongName, minorOf, requestOf } from "#datadir";
 import {
   AlarmAction,
   type AuthRequest,
@@ -229,11 +228,6 @@ export class WalSurvey {
     this.#stopRebuildAt(index, `is over ${RECENT_ENTRIES} entries old`);
     return false;
   }
-}
-
-export function addsLongName(request: AuthRequest): boolean {
-  const isAdd = request.type === "userAdd" || request.type === "roleAdd";
-  return isAdd && Buffer.byteLength(request.name) > KEY_BYTES_MAX;
 }
 
 /** Whether this is the condition of an update that follows a read, as in Kubernetes. */

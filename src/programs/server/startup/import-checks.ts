@@ -1,0 +1,131 @@
+/**
+ * What a start checks before it converts etcd's data. Whatever failed afterwards would leave a host
+ * on which neither program runs. `utl rehearse` makes the same checks.
+ */
+import { access, constants, stat } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { errorText, ignoring } from "#base";
+import { type EtcdState, formatId } from "#datadir";
+import type { HttpClient, Logger } from "#io";
+import { fetchCluster } from "#peer";
+import { checkBackupFlags } from "../config/backup-checks.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { ConfigError } from "../config/config-error.ts";
+import { checkListenOverlap } from "../config/url-flags.ts";
+import { bindClientPorts } from "../listeners/client-ports.ts";
+import { openPeerClient } from "../listeners/peer-ports.ts";
+import { loadTls, loadTransitionTls, openClusterSecret } from "../listeners/tls-files.ts";
+import { openAuthSettings } from "./auth-settings.ts";
+
+export const PEER_RESPONSE_MS_MAX = 2_000;
+
+/** The real start logs the same again. */
+const QUIET: Logger = {
+  debug() {},
+  info() {},
+  warn() {},
+  error() {},
+  isEnabled: () => false,
+  child: () => QUIET,
+};
+
+/** Tries the steps that a start takes after the conversion. Rejects as they would. */
+export async function tryLaterSteps(config: ServerConfig): Promise<void> {
+  const secret = await openClusterSecret(config, QUIET);
+  await (await bindClientPorts(config, QUIET, { secret })).close();
+  await requireWitness(config);
+}
+
+export interface TriedStart {
+  /** Why a start would fail, or refuse the data. */
+  readonly blocker?: string | undefined;
+  /** No other member responded, so this one may have been removed while it was down. */
+  readonly isMembershipUnknown?: boolean;
+}
+
+/**
+ * Makes the checks of a start without opening a port, since etcd may be running, and writes only
+ * to `scratch`. `state` is undefined for a snapshot.
+ */
+export async function rehearseStart(
+  given: ServerConfig,
+  state: Member | undefined,
+  scratch: string,
+): Promise<TriedStart> {
+  const config = { ...given, dataDirectory: scratch };
+  await using stack = new AsyncDisposableStack();
+  let http: HttpClient;
+  try {
+    await checkBackupFlags(config.flags);
+    checkListenOverlap(config);
+    await openAuthSettings(config, QUIET);
+    await requireLogs(config);
+    await requireWitness(config);
+    const secret = await openClusterSecret(config, QUIET);
+    const load = async (side: "client" | "peer") => {
+      const pair = await loadTls(config, side, QUIET, secret);
+      stack.defer(() => pair?.close());
+      const next = await loadTransitionTls(config, side, QUIET, { secret, pair });
+      stack.defer(() => next?.close());
+      return pair;
+    };
+    await load("client");
+    http = stack.adopt(openPeerClient(config, await load("peer")), (client) => client.close());
+  } catch (error) {
+    if (!(error instanceof ConfigError) && (error as Error).name !== "HostError") throw error;
+    return { blocker: `Holdfast does not start with these options: ${errorText(error)}` };
+  }
+  return state === undefined ? {} : await askPeers(state, http);
+}
+
+type Member = Pick<EtcdState, "metadata" | "newest">;
+
+/** A member that was removed while it was down has no trace of that in its own data. */
+export async function askPeers(
+  { metadata, newest }: Member,
+  http: HttpClient,
+): Promise<TriedStart> {
+  const { nodeId, clusterId } = metadata;
+  const peers = newest.members.filter(({ id }) => id !== nodeId);
+  const responses = await Promise.allSettled(
+    peers.map(({ peerUrls }) => fetchCluster({ http, timeoutMs: PEER_RESPONSE_MS_MAX }, peerUrls)),
+  );
+  const lists = responses.flatMap((response) =>
+    response.status === "fulfilled" && response.value.clusterId === clusterId
+      ? [response.value.members]
+      : [],
+  );
+  if (lists.length === 0) return { isMembershipUnknown: peers.length > 0 };
+  if (lists.flat().some(({ id }) => id === nodeId)) return {};
+  return {
+    blocker:
+      `the other members no longer list this member, ${formatId(nodeId)}; to bring the host ` +
+      'back, run "etcdctl member add" and start it with an empty data directory',
+  };
+}
+
+async function requireWitness({ flags }: ServerConfig): Promise<void> {
+  const path = flags["witness-dir"];
+  if (path !== "") await requireWritable("witness-dir", `${path}/.`, true);
+}
+
+async function requireLogs({ audit, log }: ServerConfig): Promise<void> {
+  if (audit?.path !== undefined) await requireWritable("audit-log", audit.path, true);
+  for (const path of log.outputs) {
+    if (/^(default|stderr|stdout|systemd\/journal)$/.test(path)) continue;
+    await requireWritable("log-outputs", path, log.rotation !== undefined);
+  }
+}
+
+/** Throws ConfigError unless this user could write `path`, or create it. Creates nothing. */
+async function requireWritable(flag: string, path: string, makesParents: boolean): Promise<void> {
+  const isMissing = async (at: string) => !(await stat(at).catch(ignoring("ENOENT")));
+  try {
+    let at = path;
+    if (await isMissing(at)) at = dirname(resolve(at));
+    if (makesParents) while (await isMissing(at)) at = dirname(at);
+    await access(at, constants.W_OK);
+  } catch (error) {
+    throw new ConfigError(`--${flag} cannot be written: ${errorText(error)}`);
+  }
+}
