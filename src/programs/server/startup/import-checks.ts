@@ -53,8 +53,7 @@ export async function rehearseStart(
   scratch: string,
 ): Promise<TriedStart> {
   const config = { ...given, dataDirectory: scratch };
-  await using stack = new AsyncDisposableStack();
-  let http: HttpClient;
+  const stack = new DisposableStack();
   try {
     await checkBackupFlags(config.flags);
     checkListenOverlap(config);
@@ -70,12 +69,16 @@ export async function rehearseStart(
       return pair;
     };
     await load("client");
-    http = stack.adopt(openPeerClient(config, await load("peer")), (client) => client.close());
+    const http = stack.adopt(openPeerClient(config, await load("peer")), (client) =>
+      client.close(),
+    );
+    return state === undefined ? {} : await askPeers(state, http);
   } catch (error) {
     if (!(error instanceof ConfigError) && (error as Error).name !== "HostError") throw error;
     return { blocker: `Holdfast does not start with these options: ${errorText(error)}` };
+  } finally {
+    stack.dispose();
   }
-  return state === undefined ? {} : await askPeers(state, http);
 }
 
 type Member = Pick<EtcdState, "metadata" | "newest">;
