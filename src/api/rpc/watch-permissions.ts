@@ -24,6 +24,11 @@ export class WatchPermissions {
     return watched;
   }
 
+  /** Whether authentication is on, and a watch is from a time when it was off. */
+  predatesAuth(store: AuthReader): boolean {
+    return store.isEnabled && [...this.#watches.values()].some(({ username }) => username === "");
+  }
+
   /** The watches whose user was deleted or lost permission. An expired token ends no watch. */
   denied(store: AuthReader): WatchId[] {
     if (!store.isEnabled) return [];

@@ -3,7 +3,7 @@
  * file encodes the WatchResponse messages, and calls `ready` when the connection drains.
  */
 import { denials } from "#audit/call-fields";
-import { EtcdError, errors, statusText, TOO_MANY_OPEN } from "#errors";
+import { Code, EtcdError, errors, statusText, TOO_MANY_OPEN } from "#errors";
 import type { ServerStream } from "#grpc";
 import type { Holding } from "#scheduler";
 import type { WatchSink, WatchStream } from "#watch";
@@ -24,6 +24,13 @@ import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
 
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
+
+/** Clients open a stream again after UNAVAILABLE, with their credentials, and resume its watches. */
+const AUTH_ENABLED = new EtcdError(
+  "WatchPredatesAuth",
+  Code.UNAVAILABLE,
+  "holdfast: authentication was enabled; open the watch again with credentials",
+);
 
 export function watchService({ member }: RpcContext): Service {
   const headers = new HeaderCache(member);
@@ -117,10 +124,10 @@ class WatchCall implements WatchSink {
 
   /** Cancels watches that lost permission. Runs during that apply, so they get no later event. */
   #cancelDenied(): void {
+    const { store } = this.#context.member.auth;
+    if (this.#permissions.predatesAuth(store)) return failCall(this.#call, AUTH_ENABLED);
     this.#cancelReason = statusText(errors.PermissionDenied);
-    for (const id of this.#permissions.denied(this.#context.member.auth.store)) {
-      this.#stream.cancel(id);
-    }
+    for (const id of this.#permissions.denied(store)) this.#stream.cancel(id);
     this.#cancelReason = "";
   }
 
