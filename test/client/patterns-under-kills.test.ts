@@ -216,11 +216,9 @@ for (const kind of ["holdfast", "etcd"] as const) {
       );
     }
 
-    // A put that fails can leave one lease until its TTL ends, and so can each client's revocation
-    // that a kill interrupts. The leases of the locks end soon.
-    const leftMax = load.failed.expire + KILLS * clients.length;
+    // A put that fails can leave one lease until its TTL ends. Those of the locks end soon.
     await poll("the leases of successful puts are gone", async () => {
-      return (await checker.lease.leases()).leases.length <= 1 + leftMax;
+      return (await checker.lease.leases()).leases.length <= 1 + load.failed.expire;
     });
     assert.ok((await checker.kv.get("expiring")).kvs[0]?.lease);
   });

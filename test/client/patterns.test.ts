@@ -237,6 +237,76 @@ function updates(open: Open): void {
   });
 }
 
+function bursts(open: Open): void {
+  test("increment: 10 000 at once → one transaction, each with its own sum", async (t) => {
+    const { client, pair } = await open(t);
+    await client.kv.put("n", "0");
+    const before = process.cpuUsage();
+    const sums = await Promise.all(Array.from({ length: 10_000 }, () => client.kv.increment("n")));
+    const { user, system } = process.cpuUsage(before);
+    t.diagnostic(`${Math.round((user + system) / 1000)} ms of CPU time`);
+    assert.ok(sums.every((sum, at) => sum === at + 1));
+    assert.equal((await pair("n"))?.version, 2);
+    assert.ok(user + system < 1_000_000);
+  });
+
+  test("increment: merged calls keep their order, and their own signal, range and lease", async (t) => {
+    const { client, pair } = await open(t);
+    const { kv } = client;
+    const { id } = await client.lease.grant(600);
+    const control = new AbortController();
+    const ends = Promise.allSettled([
+      kv.increment("n", 1),
+      kv.increment("n", 100, control),
+      kv.increment("n", Number.MAX_SAFE_INTEGER),
+      kv.increment("n", 2),
+      kv.update("n", (old) => `${old}0`).then(({ value }) => String(value)),
+      kv.increment("n", 1),
+      kv.increment("n", 1, { lease: id }),
+    ]);
+    control.abort();
+    assert.deepEqual(
+      (await ends).map((end) => (end.status === "fulfilled" ? end.value : end.reason.name)),
+      [1, "ClientError", "RangeError", 3, "30", 31, 32],
+    );
+    assert.equal((await pair("n"))?.lease, id);
+  });
+
+  test("increment: one call is aborted while the merged write is on its way → only it is unknown", async (t) => {
+    const { client, other, shows } = await open(t);
+    await other.kv.put("n", "0");
+    const control = new AbortController();
+    const commit = client.kv.commit.bind(client.kv);
+    t.mock.method(client.kv, "commit", async (...given: Parameters<typeof commit>) => {
+      const response = await commit(...given);
+      if (given[0].compare.length > 0) control.abort();
+      return response;
+    });
+    const aborted = assert.rejects(client.kv.increment("n", 1, control), OutcomeUnknownError);
+    assert.equal(await client.kv.increment("n"), 2);
+    await aborted;
+    await shows("n", "2");
+  });
+
+  test("update: more calls than fit into their timeout → one runs at a time, and the rest never start", async (t) => {
+    const { client, read } = await open(t);
+    let [running, most, started] = [0, 0, 0];
+    const add = async (old: Buffer | undefined) => {
+      started += 1;
+      most = Math.max(most, (running += 1));
+      await sleep(20);
+      running -= 1;
+      return String(Number(String(old ?? 0)) + 1);
+    };
+    const calls = Array.from({ length: 500 }, () =>
+      client.kv.update("n", add, { timeoutMs: 1_500 }),
+    );
+    const failures = (await Promise.allSettled(calls)).filter((end) => end.status === "rejected");
+    for (const { reason } of failures) assert.match(reason.message, /behind this client's earlier/);
+    assert.deepEqual([most, failures.length, await read("n")], [1, 500 - started, `${started}`]);
+  });
+}
+
 function expiry(open: Open): void {
   test("put with a TTL: overwrites and refusals leave one lease, and the key expires", async (t) => {
     const { client, other, pair } = await open(t);
@@ -447,6 +517,18 @@ function maps(open: Open): void {
     assert.deepEqual((await changes.next()).value, new Set(["m/gone", "m/new"]));
     assert.deepEqual(contentsOf(map), { "m/same": "v", "m/new": "v" });
   });
+
+  test("liveMap: a key is deleted at exactly the compacted revision during a disconnect → gone", async (t) => {
+    const { client, other, proxy } = await open(t);
+    using map = await client.liveMap("m/");
+    await other.kv.put("m/gone", "v");
+    await poll("the key", () => map.has("m/gone"));
+    proxy.isRefusing = true;
+    proxy.cut();
+    await other.kv.compact((await other.kv.delete("m/gone")).header.revision, { physical: true });
+    proxy.isRefusing = false;
+    await poll("the deletion", () => map.size === 0);
+  });
 }
 
 const CLOSING = `
@@ -476,7 +558,7 @@ for (const kind of ["holdfast", "etcd"] as const satisfies Kind[]) {
       server = await start(kind, { dataDirectory, flags: FLAGS });
     });
     after(() => server?.dispose());
-    for (const group of [updates, expiry, holds, maps]) group((t) => clientsOf(t, server));
+    for (const group of [updates, bursts, expiry, holds, maps]) group((t) => clientsOf(t, server));
 
     test("close: ends every pattern, and the process exits", async () => {
       const library = join(ROOT, "src", "clients", "client", "index.ts");

@@ -1,4 +1,5 @@
-import { backoffMs, sleep, type Timers } from "#io";
+import { backoffMs, type Timers } from "#io";
+import { offAbort, onAbort } from "./abort.ts";
 import { RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
 
 /** Exponential backoff between attempts. */
@@ -16,7 +17,13 @@ export class Backoff {
   async take(signal?: AbortSignal): Promise<void> {
     const delayMs = backoffMs(this.#attempts, RETRY_MS_MIN, RETRY_MS_MAX);
     this.#attempts += 1;
-    await sleep(this.#timers, this.#jitter(delayMs), signal);
+    if (signal?.aborted === true) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#timers.after(this.#jitter(delayMs), resolve);
+    onAbort(signal, resolve);
+    await promise;
+    timer.cancel();
+    offAbort(signal, resolve);
   }
 
   /** Returns to the minimum delay. */

@@ -193,7 +193,9 @@ export class Balancer implements LinkEvents {
   failureOf(waiter: Waiter): string {
     const links = this.#candidates(waiter);
     if (links.some((link) => link.failure === "")) return "";
-    return links.map(({ failure }) => failure).join("; ");
+    const named = ({ endpoint, failure }: Link): string =>
+      failure.includes(endpoint) ? failure : `${endpoint}: ${failure}`;
+    return links.map(named).join("; ");
   }
 
   #failIfUnreachable(waiter: Waiter): void {

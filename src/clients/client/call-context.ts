@@ -1,8 +1,10 @@
 /** The client state that a call depends on. */
 import type { HeaderList } from "#http2";
 import type { Clock, Timers } from "#io";
-import type { Balancer } from "./balancer.ts";
+import type { Balancer, Waiter } from "./balancer.ts";
+import type { EndpointReader } from "./endpoints.ts";
 import type { ClientError } from "./error.ts";
+import type { Meaning } from "./error-table.ts";
 import type { CallOptions } from "./types.ts";
 
 export interface CoreOptions {
@@ -17,8 +19,8 @@ export interface CoreOptions {
   readonly token: string | undefined;
   readonly requireLeader: boolean;
   readonly waitsForQuota: boolean;
-  /** Normalizes an endpoint to a URL with a scheme. */
-  readonly endpointUrl: (endpoint: string) => string;
+  readonly likeEtcdctl: boolean;
+  readonly endpoints: EndpointReader;
 }
 
 export interface CallContext {
@@ -29,7 +31,10 @@ export interface CallContext {
   readonly isClosed: boolean;
   readonly needsLogin: boolean;
   metadata(options: CallOptions, seeksLeader?: boolean): HeaderList;
-  isTokenRefused(error: ClientError): boolean;
+  /** Counts the tokens. A call notes it when it is sent, to say which token was refused. */
+  readonly tokenNumber: number;
+  meaningOf(error: unknown): Meaning;
   login(connected?: string): Promise<void>;
-  streamFailed(error: unknown, endpoint: string | undefined): ClientError;
+  discardToken(tokenNumber: number): void;
+  timedOut(waiter: Waiter, cause: string | undefined, isUnprocessed: boolean): ClientError;
 }

@@ -5,6 +5,7 @@ import { Balancer } from "./balancer.ts";
 import { Cluster } from "./cluster.ts";
 import { Core } from "./core.ts";
 import { Election } from "./election.ts";
+import { EndpointReader } from "./endpoints.ts";
 import { closing } from "./error.ts";
 import { Guard, type GuardOptions } from "./guard/guard.ts";
 import { Kv } from "./kv.ts";
@@ -23,19 +24,20 @@ import { Lock, type LockOptions } from "./lock.ts";
 import { Maintenance, MemberClient } from "./maintenance.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
-import { type Hold, type HoldContext, withLock, type WithLockOptions } from "./patterns/hold.ts";
+import type { RecipeClient } from "./patterns/context.ts";
+import { type Hold, withLock, type WithLockOptions } from "./patterns/hold.ts";
 import { LiveMap, type LiveMapOptions } from "./patterns/live-map.ts";
 import { Session, type SessionOptions } from "./session.ts";
 import type { Bytes, CallOptions, Duplex } from "./types.ts";
-import { Subscription, type Watch, type WatchOptions } from "./watch.ts";
+import { type FollowOptions, Subscription, type Watch, type WatchOptions } from "./watch.ts";
 import { type WatchGroup, ClientWatchHub } from "./watch-hub.ts";
 
 export interface ClientOptions {
   /**
    * "http://host:port", "https://host:port", "unix:///path", "unixs:///path", or "host:port", which
-   * is https when `tls` is given. At least one.
+   * is https when `tls` is given. At least one, in an array or separated by commas.
    */
-  readonly endpoints: readonly string[];
+  readonly endpoints: string | readonly string[];
   /** Trusted CAs and the client certificate. Also makes "host:port" mean https. */
   readonly tls?: TlsOptions | undefined;
   readonly user?: { readonly name: string; readonly password: string } | undefined;
@@ -71,6 +73,11 @@ export interface ClientOptions {
   readonly userAgent?: string | undefined;
   /** @internal For the tools: time spent waiting for a rate quota does not count as a timeout. */
   readonly waitsForQuota?: boolean | undefined;
+  /**
+   * @internal For the tools: a timeout has its cause only in `detail`, and a malformed endpoint
+   * fails to connect instead of being refused.
+   */
+  readonly likeEtcdctl?: boolean | undefined;
 }
 
 export interface TlsOptions {
@@ -114,7 +121,7 @@ export class Client {
   readonly #hubs = new Map<string, ClientWatchHub>();
   readonly #guards = new Set<Guard>();
   readonly #bootClock: Clock;
-  readonly #patterns: HoldContext;
+  readonly #patterns: RecipeClient;
 
   constructor(options: ClientOptions, io: ClientSeams) {
     const core = coreOf(options, io);
@@ -127,7 +134,7 @@ export class Client {
       namespace: this.#namespace,
       entropy: io.entropy,
       lease: this.lease,
-      watch: (key: Bytes, watch: WatchOptions = {}) => this.#watch(key, watch),
+      watch: (key: Bytes, watch: FollowOptions = {}) => this.#watch(key, watch),
     };
     this.kv = new Kv(context);
     this.#patterns = { ...context, kv: this.kv };
@@ -141,15 +148,16 @@ export class Client {
   }
 
   /** Replaces the endpoints; connections to those that stay are kept. */
-  setEndpoints(endpoints: readonly string[]): void {
-    this.#core.balancer.setEndpoints(urlsOf(endpoints, this.#core.options.endpointUrl));
+  setEndpoints(endpoints: string | readonly string[]): void {
+    this.#core.balancer.setEndpoints(this.#core.options.endpoints.list(endpoints));
   }
 
   /** Replaces the endpoints with the client URLs of all started voting members. */
   async syncEndpoints(options: CallOptions = {}): Promise<void> {
     const { members } = await this.cluster.memberList(options);
     const urls = members.filter((member) => !member.isLearner).flatMap((m) => m.clientUrls);
-    if (urls.length > 0) this.setEndpoints(urls);
+    const usable = urls.filter((url) => this.#core.options.endpoints.problemOf(url) === undefined);
+    if (usable.length > 0) this.setEndpoints(usable);
   }
 
   /**
@@ -193,7 +201,7 @@ export class Client {
     return LiveMap.open(this.#patterns, prefix, options);
   }
 
-  #watch(key: Bytes, options: WatchOptions): Subscription {
+  #watch(key: Bytes, options: FollowOptions): Subscription {
     const hub = this.#hubOf({
       requireLeader: options.requireLeader ?? true,
       endpoint: options.endpoint,
@@ -231,7 +239,7 @@ export class Client {
 
   /** Acquires the lock `name`, waiting if needed. It is held until `unlock` or session end. */
   lock(name: Bytes, session: Session, options: LockOptions = {}): Promise<Lock> {
-    return Lock.acquire(this, session, name, options);
+    return Lock.acquire(this.#patterns, session, name, options);
   }
 
   /**
@@ -282,23 +290,6 @@ export class Client {
   }
 }
 
-const URL_FORM = /^(https?|unixs?):\/\//;
-
-/** Returns a function that adds the default scheme and removes trailing slashes. */
-function urlReader(isTls: boolean): (endpoint: string) => string {
-  return (endpoint) => {
-    const text = endpoint.trim();
-    const url = URL_FORM.test(text) ? text : `${isTls ? "https" : "http"}://${text}`;
-    return url.startsWith("http") ? url.replace(/\/+$/, "") : url;
-  };
-}
-
-function urlsOf(endpoints: readonly string[], read: (endpoint: string) => string): string[] {
-  const urls = [...new Set(endpoints.map(read))];
-  if (urls.length === 0) throw new TypeError("endpoints must name at least one server");
-  return urls;
-}
-
 function coreOf(options: ClientOptions, io: ClientSeams): Core {
   const { clock, timers } = io;
   const { keepalive, user } = options;
@@ -309,7 +300,8 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
     prng ??= new Prng(io.entropy.bytes(4).readUInt32LE());
     return prng.below(count);
   };
-  const endpointUrl = urlReader(options.tls !== undefined);
+  const likeEtcdctl = options.likeEtcdctl ?? false;
+  const endpoints = new EndpointReader(options.tls !== undefined, likeEtcdctl);
   const jitter = (ms: number): number => {
     return ms * (1 - JITTER + (2 * JITTER * below(1024)) / 1024);
   };
@@ -328,7 +320,7 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
     },
     userAgent: options.userAgent ?? "holdfast-client",
   };
-  const urls = urlsOf(options.endpoints, endpointUrl);
+  const urls = endpoints.list(options.endpoints);
   return new Core({
     clock,
     timers,
@@ -340,6 +332,7 @@ function coreOf(options: ClientOptions, io: ClientSeams): Core {
     token: options.token,
     requireLeader: options.requireLeader ?? false,
     waitsForQuota: options.waitsForQuota ?? false,
-    endpointUrl,
+    likeEtcdctl,
+    endpoints,
   });
 }

@@ -4,23 +4,20 @@
  *
  * Calls with the same lease share a key, and a request that timed out may still be applied later.
  * So, as in rpc/wait-queue.ts, a call that finds the key in place writes it again (adoption),
- * and every delete compares the key's mod revision.
+ * and every delete compares the key's mod revision. sweeper.ts deletes a key that is created late.
  */
-import { Code, errors } from "#errors";
-import { cancelled, ClientError, isOverRate, isRefusal } from "./error.ts";
+import { assert } from "#base";
+import { errors } from "#errors";
+import { Backoff } from "./backoff.ts";
+import { cancelled, ClientError, isRefusal } from "./error.ts";
+import { isTransient } from "./error-table.ts";
 import { valueOf } from "./kv-messages.ts";
-import type { Kv } from "./kv.ts";
+import type { RecipeClient } from "./patterns/context.ts";
 import type { Session } from "./session.ts";
+import { Sweeper } from "./sweeper.ts";
 import { compare, op, type TxnParts } from "./txn.ts";
 import type { Bytes, KeyValue, ResponseHeader, TxnResponse } from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
-import type { Watch, WatchOptions } from "./watch.ts";
-
-/** The part of a client that locks and elections use. */
-export interface RecipeClient {
-  readonly kv: Kv;
-  watch(key: Bytes, options?: WatchOptions): Watch;
-}
 
 export interface WaitOptions {
   /** Ends the wait with "context canceled"; the contender's key is then deleted. */
@@ -44,7 +41,13 @@ interface Claim {
   isCreator: boolean;
 }
 
-const CLAIMS = new WeakMap<Session, Map<string, Claim>>();
+/** What the calls of one session share, by key. */
+interface Shared {
+  readonly claims: Map<string, Claim>;
+  readonly sweepers: Map<string, Sweeper>;
+}
+
+const SHARED = new WeakMap<Session, Shared>();
 const OLDEST = { prefix: true, sortTarget: "create", sortOrder: "ascend", limit: 1 } as const;
 
 /** One call's place in the queue. */
@@ -57,6 +60,7 @@ export class Contender {
   readonly #prefix: Buffer;
   readonly #client: RecipeClient;
   readonly #claims: Map<string, Claim>;
+  readonly #sweepers: Map<string, Sweeper>;
   readonly #id: string;
   readonly #checkAhead: ((pair: KeyValue) => void) | undefined;
 
@@ -73,8 +77,10 @@ export class Contender {
     this.#prefix = Buffer.concat([valueOf(name), Buffer.from("/")]);
     this.key = Buffer.concat([this.#prefix, Buffer.from(session.lease.toString(16))]);
     this.#id = this.key.toString("latin1");
-    this.#claims = CLAIMS.get(session) ?? new Map<string, Claim>();
-    CLAIMS.set(session, this.#claims);
+    const shared = SHARED.get(session) ?? { claims: new Map(), sweepers: new Map() };
+    SHARED.set(session, shared);
+    this.#claims = shared.claims;
+    this.#sweepers = shared.sweepers;
   }
 
   /**
@@ -106,6 +112,7 @@ export class Contender {
       if (this.#forget(claim)) await this.#withdraw(claim);
       throw failureOf(this.session, error);
     }
+    assert(this.#claims.get(this.#id) === claim, "a lock was granted without a claim to its key");
     claim.waiters -= 1;
     claim.isGranted = true;
   }
@@ -120,7 +127,10 @@ export class Contender {
         failure: [op.get(this.key)],
       });
       const found = pairAt(response, 0);
-      if (found === undefined && claim !== undefined) {
+      // A key that no later call has written was created by a late request.
+      const isStray =
+        found?.createRevision !== this.revision && claim?.createRevision === this.revision;
+      if (claim !== undefined && (found === undefined || isStray)) {
         claim.isGranted = false;
         this.#forget(claim);
       }
@@ -131,8 +141,10 @@ export class Contender {
 
   /** Drops the state that calls for this key share. Returns false if one still waits or holds. */
   #forget(claim: Claim): boolean {
+    assert(claim.waiters >= 0, "more calls left a queue than joined it");
     if (claim.waiters > 0 || claim.isGranted) return false;
     if (this.#claims.get(this.#id) === claim) this.#claims.delete(this.#id);
+    this.#sweepers.get(this.#id)?.wake();
     return true;
   }
 
@@ -177,19 +189,18 @@ export class Contender {
       success: [put, op.get(this.#prefix, OLDEST)],
       failure: [op.get(this.key)],
     };
-    let attempts = 0;
-    let isUncertain = false;
-    try {
-      return await this.#commit(txn, { onSent: () => (attempts += 1) });
-    } catch (error) {
-      isUncertain = attempts > 0 && isTransient(error);
-      throw error;
-    } finally {
-      if (isUncertain || attempts > 1) {
-        claim.modRevision = undefined;
-        claim.isCreator ||= found === undefined;
-      }
-    }
+    const onDoubt = (): void => {
+      claim.modRevision = undefined;
+      claim.isCreator ||= found === undefined;
+      if (claim.isCreator) this.#sweep();
+    };
+    return await this.#commit(txn, { onDoubt });
+  }
+
+  #sweep(): void {
+    if (this.#sweepers.has(this.#id)) return;
+    const isClaimed = (): boolean => this.#claims.has(this.#id);
+    this.#sweepers.set(this.#id, new Sweeper(this.#client, this.key, this.session.over, isClaimed));
   }
 
   /**
@@ -216,7 +227,7 @@ export class Contender {
       wasShared ||= own.version > 1;
       const startRevision = response.header.revision + 1;
       const watches = [previous.key, this.key].map((key) =>
-        this.#client.watch(key, { startRevision, signal }),
+        this.#client.watch(key, { startRevision, signal, overlap: "resumed" }),
       );
       const deletions = watches.map(async (watch) => {
         for await (const { events } of watch) {
@@ -237,7 +248,9 @@ export class Contender {
    * background while the cluster is unavailable. Any other error is ignored, so that the caller
    * learns why its wait failed; the key then stays until the lease ends.
    */
-  async #withdraw(claim: Claim, options: WaitOptions = {}): Promise<void> {
+  async #withdraw(claim: Claim, retries?: Backoff): Promise<void> {
+    const { core } = this.#client;
+    const options = retries === undefined ? {} : { signal: this.session.over };
     try {
       if (claim.modRevision === undefined) {
         const { kvs } = await this.#client.kv.get(this.key, options);
@@ -256,7 +269,9 @@ export class Contender {
       const success = [claim.isCreator ? remove : unlessFirst];
       await this.#commit({ compare: [isUnchanged], success, failure: [] }, options);
     } catch (error) {
-      if (isTransient(error)) void this.#withdraw(claim, { signal: this.session.over });
+      if (!isTransient(core.meaningOf(error).remedy)) return;
+      const backoff = retries ?? new Backoff(core.timers, core.options.jitter);
+      void backoff.take(this.session.over).then(() => this.#withdraw(claim, backoff));
     }
   }
 
@@ -269,11 +284,6 @@ export class Contender {
 function pairAt({ responses }: TxnResponse, index: number): KeyValue | undefined {
   const response = responses[index];
   return response?.kind === "range" ? response.range.kvs[0] : undefined;
-}
-
-function isTransient(error: unknown): boolean {
-  const code = error instanceof ClientError ? error.code : undefined;
-  return code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED || isOverRate(error);
 }
 
 /**

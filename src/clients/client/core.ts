@@ -1,12 +1,14 @@
 /** What all calls of a client share: endpoints, time, the token and the limits. */
-import { Code } from "#errors";
+import { assert } from "#base";
+import { Code, errors } from "#errors";
 import type { HeaderList } from "#http2";
 import type { Clock, Timers } from "#io";
 import { Backoff } from "./backoff.ts";
-import type { Balancer } from "./balancer.ts";
+import type { Balancer, Waiter } from "./balancer.ts";
 import type { CallContext, CoreOptions } from "./call-context.ts";
-import { ClientError, closing, isOverRate, isRefusal } from "./error.ts";
-import { QUOTA_WAIT_MS_MAX } from "./limits.ts";
+import { ClientError, closing, isRefusal } from "./error.ts";
+import { type Meaning, meaningOf, needsToken } from "./error-table.ts";
+import { LOGINS_MAX, QUOTA_WAIT_MS_MAX } from "./limits.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
 import { type DuplexCall, StreamOpener } from "./duplex.ts";
@@ -15,12 +17,15 @@ import { UnaryCall, type UnaryOptions } from "./unary-call.ts";
 
 const LEADER_FIELD = ["hasleader", "true"];
 const NO_FIELDS: HeaderList = [];
+/** The result of a login while authentication is off. */
+const NO_TOKEN = "";
 
 export class Core implements CallContext {
   readonly options: CoreOptions;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly balancer: Balancer;
+  tokenNumber = 0;
   readonly #closers = new Set<() => void>();
   #token: string | undefined;
   #fields: HeaderList = NO_FIELDS;
@@ -86,14 +91,15 @@ export class Core implements CallContext {
         await stream.first();
         return stream;
       } catch (error) {
-        if (isOverRate(error) && this.clock.monotonicMs() < quotaEndMs) {
+        const { remedy } = this.meaningOf(error);
+        if (remedy === "wait" && this.clock.monotonicMs() < quotaEndMs) {
           await backoff.take();
           continue;
         }
-        if (!this.isTokenRefused(error as ClientError) || logins === 2) throw error;
+        if (!needsToken(remedy) || logins === LOGINS_MAX) throw error;
       }
       logins += 1;
-      await this.login(stream.endpoint);
+      this.discardToken(stream.tokenNumber);
     }
   }
 
@@ -105,7 +111,8 @@ export class Core implements CallContext {
 
   #setToken(token: string | undefined): void {
     this.#token = token;
-    this.#fields = token === undefined ? NO_FIELDS : ["token", token];
+    this.tokenNumber += 1;
+    this.#fields = token === undefined || token === NO_TOKEN ? NO_FIELDS : ["token", token];
     this.#leaderFields = [...LEADER_FIELD, ...this.#fields];
   }
 
@@ -114,19 +121,19 @@ export class Core implements CallContext {
     return this.options.credentials !== undefined && this.#token === undefined;
   }
 
-  /** Whether a call that failed with `error` may succeed with a new token. */
-  isTokenRefused(error: ClientError): boolean {
-    if (this.options.credentials === undefined) return false;
-    return (
-      isRefusal(error, "InvalidAuthToken") ||
-      isRefusal(error, "AuthOldRevision") ||
-      isRefusal(error, "UserEmpty")
-    );
+  meaningOf(error: unknown): Meaning {
+    return meaningOf(error, this.options.credentials !== undefined);
+  }
+
+  /** Makes the next call log in, unless the refused token has been replaced already. */
+  discardToken(tokenNumber: number): void {
+    assert(this.options.credentials !== undefined, "a token was discarded that cannot be renewed");
+    if (tokenNumber === this.tokenNumber) this.#setToken(undefined);
   }
 
   /**
-   * Fetches an auth token. Concurrent callers share one request, so it goes to any connected
-   * configured endpoint. Only if there is none does it use `connected`, the caller's endpoint.
+   * Fetches an auth token if there is none. Concurrent callers share one request, so it goes to any
+   * connected endpoint. Only if there is none does it use `connected`, the caller's endpoint.
    */
   login(connected?: string): Promise<void> {
     this.#login ??= this.#authenticate(connected).finally(() => {
@@ -137,8 +144,7 @@ export class Core implements CallContext {
 
   async #authenticate(connected: string | undefined): Promise<void> {
     const { credentials } = this.options;
-    if (credentials === undefined) return;
-    this.#setToken(undefined);
+    if (credentials === undefined || this.#token !== undefined) return;
     const endpoint = this.balancer.pick() === undefined ? connected : undefined;
     const options = { endpoint, isRepeatable: true };
     try {
@@ -146,18 +152,30 @@ export class Core implements CallContext {
     } catch (error) {
       // Credentials may be configured before auth is enabled. Calls then carry no token.
       if (!isRefusal(error, "AuthNotEnabled")) throw error;
-      this.#setToken("");
-      this.#fields = NO_FIELDS;
-      this.#leaderFields = LEADER_FIELD;
+      this.#setToken(NO_TOKEN);
     }
   }
 
-  /** Converts a stream's failure to a ClientError. UNAVAILABLE makes calls avoid `endpoint`. */
-  streamFailed(error: unknown, endpoint: string | undefined): ClientError {
+  /** The error of a call whose time has run out. `cause` is what it last failed with. */
+  timedOut(waiter: Waiter, cause: string | undefined, isUnprocessed: boolean): ClientError {
+    const { balancer, options } = this;
+    const detail = balancer.failureOf(waiter) || cause;
+    const endpoint = waiter.endpoint ?? (balancer.size === 1 ? balancer.endpoints[0] : undefined);
+    const { code, message } = errors.DeadlineExceeded;
+    const text = detail === undefined || options.likeEtcdctl ? message : `${message}: ${detail}`;
+    return new ClientError(code, text, { detail, endpoint, isUnprocessed });
+  }
+
+  /** Prepares for the next stream after one has failed, and returns the failure as a ClientError. */
+  streamFailed(
+    error: unknown,
+    stream: Pick<DuplexCall<never, unknown>, "endpoint" | "tokenNumber"> | undefined,
+  ): ClientError {
     if (!(error instanceof ClientError)) return new ClientError(Code.INTERNAL, String(error));
-    if (endpoint !== undefined && error.code === Code.UNAVAILABLE) {
-      this.balancer.suspect(this.balancer.linkOf(endpoint));
-    }
+    if (stream === undefined) return error;
+    const { remedy } = this.meaningOf(error);
+    if (remedy === "failover") this.balancer.suspect(this.balancer.linkOf(stream.endpoint));
+    else if (needsToken(remedy)) this.discardToken(stream.tokenNumber);
     return error;
   }
 

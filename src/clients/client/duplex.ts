@@ -1,10 +1,12 @@
 /** Streaming calls as async iterators. A full receive queue applies backpressure. */
 import { Code } from "#errors";
 import { type ClientCall, type GrpcClient, INCARNATION_FIELD } from "#grpc";
-import type { Timer } from "#io";
+import type { Clock, Timer } from "#io";
+import { offAbort, onAbort } from "./abort.ts";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
-import { cancelled, ClientError, deadlineExceeded } from "./error.ts";
+import { cancelled, ClientError } from "./error.ts";
+import { receivedError } from "./error-table.ts";
 import { STREAM_MESSAGES_MAX } from "./limits.ts";
 import type { Link } from "./link.ts";
 import type { StreamMethod } from "./method.ts";
@@ -36,13 +38,13 @@ export class StreamOpener<Q, R> implements Waiter {
     this.#resolve = resolve;
     this.#reject = reject;
     this.failFast = options.failFast ?? false;
-    this.endpoint = endpoint === undefined ? undefined : core.options.endpointUrl(endpoint);
+    this.endpoint = endpoint === undefined ? undefined : core.options.endpoints.one(endpoint);
   }
 
   start(): void {
     const { signal, timeoutMs } = this.#options;
     if (signal?.aborted === true) return this.#reject(cancelled());
-    signal?.addEventListener("abort", this);
+    onAbort(signal, this);
     if (timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY) {
       this.#timer = this.#core.timers.after(timeoutMs, () => this.#expire());
     }
@@ -80,14 +82,12 @@ export class StreamOpener<Q, R> implements Waiter {
   }
 
   #expire(): void {
-    const detail = this.#core.balancer.failureOf(this);
-    this.#settle();
-    this.#reject(deadlineExceeded(detail === "" ? undefined : detail));
+    this.failed(this.#core.timedOut(this, undefined, true));
   }
 
   #settle(): void {
     this.#isDone = true;
-    this.#options.signal?.removeEventListener("abort", this);
+    offAbort(this.#options.signal, this);
     this.#timer?.cancel();
     this.#core.balancer.stopWaiting(this);
   }
@@ -103,7 +103,9 @@ export class StreamOpener<Q, R> implements Waiter {
         ? { metadata, isBulk }
         : { metadata, isBulk, timeoutMs },
     );
-    this.#resolve(new DuplexCall({ call, method: this.#method, endpoint, signal }));
+    const { clock, tokenNumber } = this.#core;
+    const method = this.#method;
+    this.#resolve(new DuplexCall({ call, method, endpoint, signal, clock, tokenNumber }));
   }
 }
 
@@ -114,6 +116,9 @@ interface Reader<R> {
 
 export class DuplexCall<Q, R> implements Duplex<Q, R> {
   readonly endpoint: string;
+  /** Which of the client's tokens the stream was opened with. */
+  readonly tokenNumber: number;
+  readonly #clock: Clock;
   readonly #call: ClientCall;
   readonly #method: StreamMethod<Q, R>;
   readonly #signal: AbortSignal | undefined;
@@ -121,6 +126,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
   #readers: Reader<R>[] = [];
   #drained: (() => void)[] = [];
   #isPaused = false;
+  #isCancelled = false;
   /** Set when the stream has ended. `error` is undefined for status OK. */
   #end: { readonly error: ClientError | undefined } | undefined = undefined;
 
@@ -129,16 +135,20 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     method: StreamMethod<Q, R>;
     endpoint: string;
     signal: AbortSignal | undefined;
+    clock: Clock;
+    tokenNumber: number;
   }) {
     const { call, signal } = options;
     this.#call = call;
+    this.#clock = options.clock;
+    this.tokenNumber = options.tokenNumber;
     this.#method = options.method;
     this.endpoint = options.endpoint;
     this.#signal = signal;
     call.onMessage = (message) => this.#receive(message);
     call.onDrain = () => this.#drain();
     call.onEnd = (code, message) => this.#ended(code, message);
-    signal?.addEventListener("abort", this);
+    onAbort(signal, this);
   }
 
   handleEvent(): void {
@@ -164,6 +174,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
   }
 
   cancel(): void {
+    this.#isCancelled = true;
     this.#call.cancel();
   }
 
@@ -198,11 +209,12 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
 
   #ended(code: Code, message: string): void {
     if (this.#end !== undefined) return;
-    this.#signal?.removeEventListener("abort", this);
+    offAbort(this.#signal, this);
     const { endpoint } = this;
-    this.#end = {
-      error: code === Code.OK ? undefined : new ClientError(code, message, { endpoint }),
-    };
+    const isPastDeadline = this.#clock.monotonicMs() >= this.#call.deadlineMs;
+    if (code === Code.OK) this.#end = { error: undefined };
+    else if (this.#isCancelled) this.#end = { error: new ClientError(code, message, { endpoint }) };
+    else this.#end = { error: receivedError(code, message, { endpoint, isPastDeadline }) };
     this.#drain();
     const readers = this.#readers;
     this.#readers = [];

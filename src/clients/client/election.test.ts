@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyValue, stubClient } from "../../../test/fixtures/stub-client.ts";
-import type { RecipeClient } from "./contender.ts";
 import { Election } from "./election.ts";
 import type { Bytes, GetOptions } from "./types.ts";
 import type { WatchBatch, WatchOptions } from "./watch.ts";
@@ -21,7 +20,7 @@ const HISTORY: Readonly<Record<string, readonly (readonly [number, string | unde
 };
 
 /** A fake client that serves HISTORY, with `now()` as the current revision. */
-function store(now: () => number): RecipeClient {
+function store(now: () => number) {
   const header = () => ({ clusterId: 1n, memberId: 1n, revision: now(), raftTerm: 1 });
   const get = async (_: Bytes, { revision = 0 }: GetOptions = {}) => {
     const kvs = Object.values(HISTORY)
@@ -44,7 +43,8 @@ function store(now: () => number): RecipeClient {
   const state = { created: Promise.resolve(header()), nextRevision: 0, incarnation: undefined };
   return {
     kv: stubClient({ kv: { get } }).kv,
-    watch: (key, options = {}) => Object.assign(batches(key, options), state, { cancel() {} }),
+    watch: (key: Bytes, options = {}) =>
+      Object.assign(batches(key, options), state, { cancel() {} }),
   };
 }
 

@@ -1,12 +1,9 @@
-import {
-  Contender,
-  type RecipeClient,
-  refusal,
-  unlessCompacted,
-  type WaitOptions,
-} from "./contender.ts";
+import { Backoff } from "./backoff.ts";
+import { Contender, refusal, unlessCompacted, type WaitOptions } from "./contender.ts";
+import { isTransient } from "./error-table.ts";
 import { valueOf } from "./kv-messages.ts";
-import { type Hold, type HoldContext, lead, type LeadOptions } from "./patterns/hold.ts";
+import type { RecipeClient } from "./patterns/context.ts";
+import { type Hold, lead, type LeadOptions } from "./patterns/hold.ts";
 import type { Session } from "./session.ts";
 import { compare, op } from "./txn.ts";
 import type { Bytes, CallOptions, KeyValue, ResponseHeader } from "./types.ts";
@@ -58,11 +55,11 @@ export class Leadership {
 
 /** A leader election: candidates queue under a name, and the oldest one leads. */
 export class Election {
-  readonly #client: HoldContext;
+  readonly #client: RecipeClient;
   readonly #name: Bytes;
 
   /** Use `Client.election` to get one. */
-  constructor(client: HoldContext, name: Bytes) {
+  constructor(client: RecipeClient, name: Bytes) {
     this.#client = client;
     this.#name = name;
   }
@@ -113,8 +110,21 @@ export class Election {
   async *observe({ signal }: WaitOptions = {}): AsyncGenerator<KeyValue, void, void> {
     /** The revision of the last leader change, at which the next leader is read. 0 = latest. */
     let revision = 0;
-    for (;;) {
-      const first = await this.#first({ signal, revision }).catch(unlessCompacted);
+    const { core } = this.#client;
+    let backoff: Backoff | undefined;
+    for (let hasRead = false; ; hasRead = true) {
+      let first: { header: ResponseHeader; kv: KeyValue | undefined } | undefined;
+      try {
+        first = await this.#first({ signal, revision });
+        backoff = undefined;
+      } catch (error) {
+        if (hasRead && isTransient(core.meaningOf(error).remedy)) {
+          backoff ??= new Backoff(core.timers, core.options.jitter);
+          await backoff.take(signal);
+          continue;
+        }
+        unlessCompacted(error);
+      }
       const startRevision = (revision || (first?.header.revision ?? 0)) + 1;
       revision = 0;
       if (first?.kv !== undefined) {
@@ -133,7 +143,8 @@ export class Election {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<KeyValue, number, void> {
     try {
-      for await (const { events } of this.#client.watch(key, { startRevision, signal })) {
+      const watch = this.#client.watch(key, { startRevision, signal, overlap: "resumed" });
+      for await (const { events } of watch) {
         for (const { type, kv } of events) {
           if (type === "delete") return kv.modRevision;
           yield kv;

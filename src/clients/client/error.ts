@@ -1,12 +1,31 @@
-import { Code, codeName, type ErrorId, errors, RATE_QUOTA_EXCEEDED } from "#errors";
+import { Code, codeName, type ErrorId, errors } from "#errors";
 
 const idByText: ReadonlyMap<string, ErrorId> = new Map(
   Object.entries(errors).map(([id, row]) => [row.message, id as ErrorId]),
 );
 
+const TIMED_OUT = errors.DeadlineExceeded.message;
+
+/**
+ * Makes `instanceof` true for this class's errors from every copy of the library, since a program
+ * can load both `holdfast` and `holdfast-client`.
+ */
+export function shareAcrossCopies(type: abstract new (...all: never[]) => Error, name: string) {
+  const mark = Symbol.for(`holdfast.client.${name}`);
+  Object.defineProperty(type.prototype, mark, { value: true });
+  Object.defineProperty(type, Symbol.hasInstance, {
+    value(this: typeof type, value: unknown): boolean {
+      // Subclasses inherit this method, and must not accept each other's errors.
+      if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value);
+      return typeof value === "object" && value !== null && mark in value;
+    },
+  });
+}
+
 /**
  * A failed call. `message` is the server's text, which matches etcd's, or the usual gRPC text for a
- * client-side failure, such as "context canceled" or "context deadline exceeded".
+ * client-side failure, such as "context canceled" or "context deadline exceeded". A timeout
+ * whose cause is known has that after a colon.
  */
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
@@ -25,7 +44,11 @@ export class ClientError extends Error {
   constructor(
     code: Code,
     message: string,
-    more: { endpoint?: string; detail?: string; isUnprocessed?: boolean } = {},
+    more: {
+      endpoint?: string | undefined;
+      detail?: string | undefined;
+      isUnprocessed?: boolean;
+    } = {},
   ) {
     super(message);
     this.code = code;
@@ -36,7 +59,9 @@ export class ClientError extends Error {
 
   /** The name of this etcd error, such as "Compacted"; undefined for other messages. */
   get id(): ErrorId | undefined {
-    return idByText.get(this.message);
+    return this.message.startsWith(`${TIMED_OUT}: `)
+      ? "DeadlineExceeded"
+      : idByText.get(this.message);
   }
 
   /** As Go's clients print it: `rpc error: code = Unavailable desc = ...`. */
@@ -45,31 +70,19 @@ export class ClientError extends Error {
   }
 }
 
+shareAcrossCopies(ClientError, "ClientError");
+
 /** Whether `error` is the etcd error named `id`: `isRefusal(error, "LeaseNotFound")`. */
 export function isRefusal(error: unknown, id: ErrorId): boolean {
-  return error instanceof ClientError && error.message === errors[id].message;
-}
-
-/** Whether a request rate quota refused the call. It had no effect, and may be sent again. */
-export function isOverRate(error: unknown): boolean {
-  return error instanceof ClientError && error.message.startsWith(RATE_QUOTA_EXCEEDED);
-}
-
-/** Whether the cluster was unreachable, without a leader or too busy. */
-export function isOutage(error: unknown): boolean {
-  if (!(error instanceof ClientError)) return false;
-  const { code, id } = error;
-  if (code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED) return true;
-  return id === "TooManyRequests" || isOverRate(error);
+  return error instanceof ClientError && error.id === id;
 }
 
 export function cancelled(): ClientError {
   return new ClientError(Code.CANCELLED, "context canceled");
 }
 
-export function deadlineExceeded(detail?: string): ClientError {
-  const more = detail === undefined ? {} : { detail };
-  return new ClientError(Code.DEADLINE_EXCEEDED, "context deadline exceeded", more);
+export function deadlineExceeded(): ClientError {
+  return new ClientError(Code.DEADLINE_EXCEEDED, TIMED_OUT);
 }
 
 export function closing(): ClientError {

@@ -3,7 +3,7 @@
  * restored from a backup.
  */
 import { Code } from "#errors";
-import { ClientError } from "./error.ts";
+import { ClientError, shareAcrossCopies } from "./error.ts";
 import type { ResponseHeader } from "./types.ts";
 
 /** Which value's change revealed a wipe or restore. Only Holdfast reports an incarnation ID. */
@@ -21,6 +21,8 @@ export class ClusterResetError extends ClientError {
     this.reason = reason;
   }
 }
+
+shareAcrossCopies(ClusterResetError, "ClusterResetError");
 
 /** The identity of a cluster's history, and the highest revision seen of it. */
 export class SeenHistory {

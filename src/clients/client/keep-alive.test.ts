@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { ClientError, isRefusal } from "./error.ts";
-import { grantAnswer, renewal, World } from "../../../test/fixtures/client.ts";
+import type { Hold } from "./patterns/hold.ts";
+import { grantAnswer, renewal, txnAnswer, World } from "../../../test/fixtures/client.ts";
 
 const LEASE = 0x77n;
 
@@ -198,4 +199,31 @@ test("keepAlive: closing the client reports its leases as lost", async () => {
   world.client.close();
   assert.equal(keeper.lost.aborted, true);
   assert.equal(world.client.lease.keepAlive(LEASE).lost.aborted, true);
+});
+
+test("withLock: a TTL of one second, and renewals that take 100 ms → the lock is kept", async () => {
+  const world = new World(1);
+  const server = world.server(0);
+  server.behavior = (path) => {
+    if (path.endsWith("LeaseGrant")) return grantAnswer(LEASE, 1);
+    return path.endsWith("Range") ? "silence" : txnAnswer(undefined, 10);
+  };
+  let hold: Hold | undefined;
+  const never = Promise.withResolvers<void>();
+  const work = (given: Hold) => {
+    hold = given;
+    return never.promise;
+  };
+  const done = world.client.withLock("l", work, { ttlSeconds: 1 });
+  for (let renewals = 1; renewals <= 10; renewals += 1) {
+    await world.untilTrue(
+      () => server.asked.filter((name) => name === "renewal").length === renewals,
+    );
+    await world.pass(100);
+    server.renewals[0]?.send(renewal(LEASE, 1));
+  }
+  assert.equal(hold?.signal.aborted, false);
+  never.resolve();
+  await world.end(done);
+  world.client.close();
 });

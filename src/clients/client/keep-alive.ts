@@ -5,12 +5,12 @@
  * The TTL counts from when the grant or renewal was sent. The server starts counting later, so
  * `lost` fires before another client can acquire a lock that depends on the lease.
  */
-import { errors } from "#errors";
+import { Code, errors } from "#errors";
 import type { Clock, Timer } from "#io";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing } from "./error.ts";
-import { LEASE_TICK_MS } from "./limits.ts";
+import { LEASE_TICK_MS, LEASE_TICKS_MIN } from "./limits.ts";
 import { STREAMS } from "./methods.ts";
 import { Backoff } from "./backoff.ts";
 import type { LeaseKeepAliveResponse } from "./types.ts";
@@ -44,6 +44,8 @@ class Keeper implements LeaseKeeper {
   /** Monotonic times at which to send the next renewal, and to declare the lease lost. */
   askMs: number;
   deadlineMs: number;
+  /** How often it must be checked, so that a short TTL leaves time for its renewal. */
+  tickMs: number;
   /** A renewal was sent on the current stream and has no response yet. */
   isOwed = false;
   readonly #lost = new AbortController();
@@ -61,6 +63,7 @@ class Keeper implements LeaseKeeper {
     this.onRenewed = onRenewed;
     this.askMs = fromMs;
     this.deadlineMs = fromMs + (ttlSeconds === undefined ? FIRST_RESPONSE_MS : ttlSeconds * 1000);
+    this.tickMs = tickMsOf(ttlSeconds);
     this.#remove = remove;
   }
 
@@ -84,6 +87,16 @@ class Keeper implements LeaseKeeper {
   }
 }
 
+/** A lease lasts at least a second, whatever the caller says is left of it. */
+function tickMsOf(ttlSeconds = Number.POSITIVE_INFINITY): number {
+  return Math.min(LEASE_TICK_MS, (Math.max(ttlSeconds, 1) * 1000) / LEASE_TICKS_MIN);
+}
+
+/** The interval at which the lease is checked. */
+export function tickMsFor(keeper: LeaseKeeper): number {
+  return keeper instanceof Keeper ? keeper.tickMs : LEASE_TICK_MS;
+}
+
 /** How much longer the lease is certain to last, unless it is revoked. */
 export function leftMsOf(keeper: LeaseKeeper): number {
   return keeper instanceof Keeper ? keeper.deadlineMs - keeper.clock.monotonicMs() : 0;
@@ -99,6 +112,9 @@ export class KeepAliveHub {
   #sentMs = new Map<bigint, number[]>();
   #abort = new AbortController();
   #ticker: Timer | undefined = undefined;
+  #tickMs = LEASE_TICK_MS;
+  /** Why the last stream failed, until a renewal succeeds. */
+  #failure: ClientError | undefined = undefined;
   #isRunning = false;
 
   /** `clock` should count time in system suspend, as the server's does. */
@@ -118,10 +134,17 @@ export class KeepAliveHub {
     const others = this.#keepers.get(id);
     if (others === undefined) this.#keepers.set(id, new Set([keeper]));
     else others.add(keeper);
-    this.#ticker ??= this.#core.timers.every(LEASE_TICK_MS, () => this.#tick());
+    this.#tickFor(keeper);
     if (!this.#isRunning) void this.#run();
     else this.#tick();
     return keeper;
+  }
+
+  #tickFor({ tickMs }: Keeper): void {
+    if (this.#ticker !== undefined && this.#tickMs <= tickMs) return;
+    this.#ticker?.cancel();
+    this.#tickMs = tickMs;
+    this.#ticker = this.#core.timers.every(tickMs, () => this.#tick());
   }
 
   #remove(keeper: Keeper): void {
@@ -152,21 +175,19 @@ export class KeepAliveHub {
   async #run(): Promise<void> {
     this.#isRunning = true;
     while (this.#keepers.size > 0) {
-      const error = await this.#runStream(this.#abort.signal);
+      await this.#runStream(this.#abort.signal);
       this.#stream = undefined;
+      // Whatever the error, only the end of its TTL or the server's word loses a lease.
       if (this.#keepers.size === 0) break;
-      if (this.#core.isTokenRefused(error)) await this.#core.login().catch(() => undefined);
       await this.#backoff.take(this.#abort.signal);
     }
     this.#isRunning = false;
   }
 
-  async #runStream(signal: AbortSignal): Promise<ClientError> {
-    let endpoint: string | undefined;
+  async #runStream(signal: AbortSignal): Promise<void> {
     try {
       const options = { signal, requireLeader: true };
       const stream = await this.#core.stream(STREAMS.leaseKeepAlive, options);
-      endpoint = stream.endpoint;
       this.#stream = stream;
       this.#sentMs = new Map();
       const nowMs = this.#clock.monotonicMs();
@@ -176,12 +197,13 @@ export class KeepAliveHub {
       this.#tick();
       for await (const response of stream) {
         this.#backoff.reset();
+        this.#failure = undefined;
         this.#receive(response);
       }
     } catch (error) {
-      return this.#core.streamFailed(error, endpoint);
+      const failure = this.#core.streamFailed(error, this.#stream);
+      if (failure.code !== Code.CANCELLED) this.#failure = failure;
     }
-    return closing();
   }
 
   /** Sends the renewals that are due, and declares expired leases lost. */
@@ -192,14 +214,15 @@ export class KeepAliveHub {
       let isDue = false;
       for (const keeper of keepers) {
         // Report the loss now if the lease would expire before the next periodic check.
-        if (nowMs + LEASE_TICK_MS >= keeper.deadlineMs) {
-          keeper.lose(new ClientError(errors.LeaseNotFound.code, NOT_RENEWED));
+        if (nowMs + keeper.tickMs >= keeper.deadlineMs) {
+          const detail = this.#failure?.message;
+          keeper.lose(new ClientError(errors.LeaseNotFound.code, NOT_RENEWED, { detail }));
         } else if (nowMs >= keeper.askMs) {
           isDue = true;
           isSilent ||= keeper.isOwed;
           keeper.isOwed = true;
           // Without a response, resend after a third of the remaining time.
-          keeper.askMs = nowMs + Math.max((keeper.deadlineMs - nowMs) / 3, LEASE_TICK_MS);
+          keeper.askMs = nowMs + Math.max((keeper.deadlineMs - nowMs) / 3, keeper.tickMs);
         }
       }
       if (isDue) this.#sendRenewal(id, nowMs);
@@ -241,6 +264,8 @@ export class KeepAliveHub {
       }
       const ttlMs = response.ttlSeconds * 1000;
       keeper.isOwed = false;
+      keeper.tickMs = tickMsOf(response.ttlSeconds);
+      this.#tickFor(keeper);
       keeper.deadlineMs = sentMs + ttlMs;
       keeper.askMs = sentMs + ttlMs / 3;
       // Deferred, so that an exception in the callback cannot end the stream.

@@ -13,7 +13,8 @@ import {
 import { METHODS, STREAMS } from "./methods.ts";
 import type { PatternContext } from "./patterns/context.ts";
 import { putExpiring } from "./patterns/expiring-put.ts";
-import { type Change, sumOf, Updater } from "./patterns/update.ts";
+import { Counters } from "./patterns/increment.ts";
+import { type Change, Updater } from "./patterns/update.ts";
 import { TxnBuilder, type TxnParts, txnRequestOf } from "./txn.ts";
 import type {
   Bytes,
@@ -43,11 +44,13 @@ export class Kv {
   readonly #methods;
   readonly #context: PatternContext;
   readonly #updater: Updater;
+  readonly #counters: Counters;
 
   constructor(context: PatternContext) {
     const { core, namespace } = context;
     this.#context = context;
     this.#updater = new Updater(context, this);
+    this.#counters = new Counters(core, this.#updater);
     this.#core = core;
     this.#namespace = namespace;
     const strip = namespace.length;
@@ -136,11 +139,10 @@ export class Kv {
   /**
    * Adds `amount` to a counter, which is stored as decimal text and begins at 0, and returns the
    * sum. It fails like `update`, with TypeError for any other value, and with RangeError beyond
-   * the safe integers.
+   * the safe integers. One client's concurrent increments of a key share a transaction.
    */
   async increment(key: Bytes, amount = 1, options: UpdateOptions = {}): Promise<number> {
-    const { value } = await this.update(key, (old) => String(sumOf(key, old, amount)), options);
-    return Number(String(value));
+    return await this.#counters.add(key, amount, options);
   }
 
   /** Discards the history before `revision`. */

@@ -31,6 +31,8 @@ export const PROBE_MS_MAX = 10_000;
 export const PROBE_TIMEOUT_MS = 3_000;
 /** Attempts per call. If exceeded: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
+/** Logins after which a call's token is still called invalid. If exceeded: the call fails. */
+export const LOGINS_MAX = 2;
 /** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */
 export const RETRY_MS_MIN = 25;
 export const RETRY_MS_MAX = 1_000;
@@ -44,7 +46,10 @@ export const LEADER_SEARCH_ROUNDS_MAX = 4;
  */
 export const SEND_BYTES_IN_FLIGHT_MAX = 32 * 1024 * 1024;
 export const SEND_BYTES_SMALL = 1024;
-/** Calls that wait for a connection, or for their turn on one. If exceeded: RESOURCE_EXHAUSTED. */
+/**
+ * Calls that wait for a connection, for their turn on one, or for the client's earlier updates. If
+ * exceeded: RESOURCE_EXHAUSTED.
+ */
 export const WAITING_CALLS_MAX = 100_000;
 /**
  * Connections for calls that name an unconfigured endpoint. If exceeded: the least recently used is
@@ -72,8 +77,9 @@ export const WATCH_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 export const WATCH_QUEUE_BATCHES_MAX = 256;
 /** Bytes buffered of a fragmented watch response. If exceeded: whole revisions go out early. */
 export const WATCH_FRAGMENTS_BYTES_MAX = 8 * 1024 * 1024;
-/** Interval of the check for leases that are due for renewal. */
+/** Interval of the check for leases that are due for renewal, and the checks in a shorter TTL. */
 export const LEASE_TICK_MS = 250;
+export const LEASE_TICKS_MIN = 8;
 /** Default TTL of a session's lease, the same as in etcd's clients. */
 export const SESSION_TTL_SECONDS_DEFAULT = 60;
 /** Number and interval of a watch stream's polls for the incarnation ID of a new cluster. */
@@ -82,11 +88,15 @@ export const INCARNATION_POLL_MS = 250;
 /** Backoff of an update after a conflict, doubling from minimum to maximum. */
 export const CONFLICT_MS_MIN = 2;
 export const CONFLICT_MS_MAX = 100;
+/** Increments in one transaction. If exceeded: further ones wait for the next. */
+export const INCREMENTS_MERGED_MAX = 100_000;
 /** Default TTL of the lease behind `withLock` and `lead`. */
 export const HOLD_TTL_SECONDS_DEFAULT = 15;
-/** A lock counts as lost when its lease has this long left: one check's interval, and a reserve. */
-export const HOLD_MARGIN_MS = 2 * LEASE_TICK_MS;
+/** A lock counts as lost when its lease has this many ticks left: one check, and a reserve. */
+export const HOLD_MARGIN_TICKS = 2;
 /** A call's wait for the revocation of a lease that it no longer needs. If exceeded: it returns. */
 export const CLEANUP_MS_MAX = 2_000;
+/** How long the revocation of a key's old lease is retried. If exceeded: the lease expires. */
+export const REVOKE_RETRY_MS_MAX = 300_000;
 /** Keys in one page of a live map's listing. */
 export const LIST_PAGE_KEYS = 1_000;

@@ -139,3 +139,13 @@ test("snapshot: logs in again if the token has expired", async () => {
   assert.deepEqual(world.asked.slice(2), ["Snapshot", "Authenticate", "Snapshot"]);
   world.client.close();
 });
+
+test("Core.login: changes to other users outdate one token after another → the call succeeds", async () => {
+  const world = guarded(1, () => TOKEN);
+  const behaviors: Behavior[] = Array.from({ length: 6 }, () => errors.AuthOldRevision);
+  world.server(0).behavior = (path) =>
+    path.endsWith("Authenticate") ? TOKEN : (behaviors.shift() ?? Buffer.alloc(0));
+  await world.end(world.client.kv.put("k", "v"));
+  assert.equal(world.asked.filter((name) => name === "Authenticate").length, 7);
+  world.client.close();
+});

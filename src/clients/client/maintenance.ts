@@ -77,7 +77,7 @@ export class MemberClient {
 
   constructor(core: Core, endpoint: string) {
     this.#core = core;
-    this.endpoint = core.options.endpointUrl(endpoint);
+    this.endpoint = core.options.endpoints.urlOf(endpoint);
   }
 
   #pinned<T extends CallOptions>(options: T): T {

@@ -76,11 +76,34 @@ test("connect: close releases all handles of calls, watches, leases and pending 
   await listener.close();
 });
 
-test("connect: the error names an endpoint with an invalid URL", async () => {
-  const client = connect({ endpoints: ["ftp://x"] });
-  await assert.rejects(client.kv.get("k", { failFast: true }), (error: unknown) => {
-    return error instanceof ClientError && /ftp:\/\/x/.test(error.message);
-  });
-  client.close();
-  assert.throws(() => connect({ endpoints: [] }), /at least one/);
+test("connect: endpoints in one string → split at the commas", () => {
+  const expected = ["http://a:1", "https://[::1]:2", "unix:///run/b"];
+  const text = "a:1, https://[::1]:2/,unix:///run/b,";
+  for (const endpoints of [text, [text], text.split(",")]) {
+    using client = connect({ endpoints });
+    assert.deepEqual(client.endpoints, expected);
+  }
+  using client = connect({ endpoints: ["unix:///run/a,b"] });
+  assert.deepEqual(client.endpoints, ["unix:///run/a,b"]);
+});
+
+test("connect: a malformed endpoint → refused at once, by its name", async () => {
+  for (const bad of [
+    "ftp://x:1",
+    "host",
+    "http://a:1/v3",
+    "a:65536",
+    "a:1 b:2",
+    "unix://",
+    "::1:2",
+  ]) {
+    const message = new RegExp(`^the endpoint "${bad}" is malformed`);
+    assert.throws(() => connect({ endpoints: ["a:1", bad] }), { name: "TypeError", message });
+    using client = connect({ endpoints: "127.0.0.1:1" });
+    await assert.rejects(client.kv.get("k", { endpoint: bad }), ClientError);
+    await assert.rejects(client.watch("k", { endpoint: bad }).next(), { message });
+  }
+  assert.throws(() => connect({ endpoints: "http://u:secret@a:1" }), /"http:..\*\*\*@a:1"/);
+  assert.throws(() => connect({ endpoints: undefined as never }), /string or an array/);
+  for (const endpoints of [[], ""]) assert.throws(() => connect({ endpoints }), /at least one/);
 });

@@ -1,3 +1,4 @@
+import { untilAborted } from "./abort.ts";
 import { cancelled } from "./error.ts";
 import type { LeaseKeeper } from "./keep-alive.ts";
 import type { Lease } from "./lease.ts";
@@ -65,7 +66,7 @@ export class Session {
   async takeTurn(key: Buffer, signal: AbortSignal): Promise<() => void> {
     const name = key.toString("latin1");
     for (let taken = this.#turns.get(name); taken !== undefined; taken = this.#turns.get(name)) {
-      await orAborted(taken, signal);
+      await untilAborted(taken, signal).catch(() => Promise.reject(cancelled()));
     }
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#turns.set(name, promise);
@@ -74,16 +75,4 @@ export class Session {
       resolve();
     };
   }
-}
-
-function orAborted(done: Promise<void>, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(cancelled());
-    if (signal.aborted) return abort();
-    signal.addEventListener("abort", abort);
-    void done.then(() => {
-      signal.removeEventListener("abort", abort);
-      resolve();
-    });
-  });
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
+import { Code, EtcdError, errors, RATE_QUOTA_EXCEEDED } from "#errors";
 import { GRPC_LIMITS_DEFAULT } from "#grpc";
 import { ClientError } from "./error.ts";
 import { QUOTA_WAIT_MS_MAX, SEND_BYTES_IN_FLIGHT_MAX, SUSPECT_MS } from "./limits.ts";
@@ -45,7 +46,8 @@ test("UnaryCall: a read is retried with backoff until its deadline (FR-34)", asy
   for (const server of world.servers) server.behavior = () => CHANGED;
   const error = await world.end(failure(world.client.kv.get("k")));
   assert.equal(error.code, Code.DEADLINE_EXCEEDED);
-  assert.equal(error.message, "context deadline exceeded");
+  assert.equal(error.message, "context deadline exceeded: etcdserver: leader changed");
+  assert.equal(error.id, "DeadlineExceeded");
   assert.equal(error.detail, "etcdserver: leader changed");
   const [one, two] = world.servers.map(({ asked }) => asked.length) as [number, number];
   assert.ok(one + two > 6 && one + two < 40 && Math.abs(one - two) <= 1, `${one} and ${two}`);
@@ -184,6 +186,11 @@ test("UnaryCall: DEADLINE_EXCEEDED lists the connection errors if no server is u
   const error = await world.end(failure(world.client.kv.put("k", "v", { timeoutMs: 1_000 })));
   assert.equal(error.code, Code.DEADLINE_EXCEEDED);
   assert.match(error.detail ?? "", /ECONNREFUSED; .*ECONNREFUSED/);
+  assert.match(
+    error.message,
+    /^context deadline exceeded: http:..s0:1: .*ECONNREFUSED; http:..s1:1/,
+  );
+  assert.equal(error.isUnprocessed, true);
   world.client.close();
 });
 
@@ -436,4 +443,51 @@ test("UnaryCall: a queued call ends at its timeout or at close, and is never sen
   world.client.close();
   assert.equal(rejections(await world.end(results)).length, IN_FLIGHT + 1);
   assert.equal(world.asked.length, IN_FLIGHT);
+});
+
+test("UnaryCall: a server cancels a call → an outage or a timeout, never the caller's cancellation", async () => {
+  const world = new World(1);
+  const cancel = new EtcdError("Canceled", Code.CANCELLED, "context canceled");
+  const behaviors: Behavior[] = [cancel, headerAnswer(), cancel];
+  world.server(0).behavior = () => behaviors.shift() ?? "silence";
+  await world.end(world.client.kv.get("k"));
+  const error = await world.end(failure(world.client.kv.put("k", "v")));
+  assert.deepEqual([error.code, error.isUnprocessed], [Code.UNAVAILABLE, false]);
+  world.client.close();
+});
+
+test("UnaryCall: a repeatable write's connection breaks, and no server is left → not unprocessed", async () => {
+  const world = new World(1);
+  world.server(0).behavior = () => "silence";
+  const put = failure(world.client.kv.put("k", "v", { isRepeatable: true, failFast: true }));
+  await world.untilTrue(() => world.asked.length === 1);
+  world.server(0).kill();
+  assert.equal((await world.end(put)).isUnprocessed, false);
+  world.client.close();
+});
+
+test("Client: many calls of every kind share a signal → it has one listener, and ends them all", async () => {
+  const world = new World(1);
+  const { client } = world;
+  world.server(0).behavior = () => "silence";
+  const control = new AbortController();
+  const { signal } = control;
+  const calls = Array.from({ length: 20 }, (_, at) => [
+    client.kv.get("k", { signal }),
+    client.kv.increment("k", 1, { signal }),
+    client.kv.update(`k${at}`, () => "v", { signal }),
+    client.watch("k", { signal }).next(),
+    client.liveMap("k", { signal }),
+    client.withLock("l", () => 0, { signal }),
+  ]);
+  const ends = Promise.allSettled(calls.flat());
+  await world.pass(100);
+  assert.equal(getEventListeners(signal, "abort").length, 1);
+  control.abort();
+  const reasons = (await world.end(ends)).map(
+    (end) => end.status === "rejected" && end.reason.message,
+  );
+  assert.deepEqual(new Set(reasons), new Set(["context canceled"]));
+  assert.equal(getEventListeners(signal, "abort").length, 0);
+  client.close();
 });

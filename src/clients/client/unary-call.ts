@@ -1,19 +1,21 @@
 /**
- * One unary call with all its retries (FR-34). A read is retried on any UNAVAILABLE, a write only
- * if the server certainly did not process it. Retries go to the other endpoints first, then back
- * off, all within the deadline. DATA_LOSS concerns one member only, so a read tries each once.
- * A call that a rate quota refuses is sent again, and a member without a leader is passed over
- * while another may have one.
+ * One unary call with all its retries (FR-34), as error-table.ts decides them. Retries go to the
+ * other endpoints first, then back off, all within the deadline. A member without a leader is
+ * passed over while another may have one.
  */
-import { Code, errors, RATE_QUOTA_EXCEEDED } from "#errors";
+import { assert } from "#base";
+import { Code, errors } from "#errors";
 import { type ClientCall, INCARNATION_FIELD } from "#grpc";
 import { backoffMs, type Timer } from "#io";
+import { offAbort, onAbort } from "./abort.ts";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
-import { cancelled, ClientError, deadlineExceeded } from "./error.ts";
+import { cancelled, ClientError } from "./error.ts";
+import { needsToken, receivedError, type Remedy } from "./error-table.ts";
 import {
   ATTEMPTS_MAX,
   LEADER_SEARCH_ROUNDS_MAX,
+  LOGINS_MAX,
   QUOTA_WAIT_MS_MAX,
   RETRY_MS_MAX,
   RETRY_MS_MIN,
@@ -23,19 +25,6 @@ import { METHODS } from "./methods.ts";
 import type { UnaryMethod } from "./method.ts";
 import type { Sender } from "./send-queue.ts";
 import type { CallOptions } from "./types.ts";
-
-/** gRPC balancer errors for a call that was never sent. etcd's clients retry on these two. */
-const NOT_SENT_MESSAGES: ReadonlySet<string> = new Set([
-  "there is no address available",
-  "there is no connection available",
-]);
-
-/** After these codes, other endpoints are preferred for a while. */
-const SUSPECT_CODES: ReadonlySet<Code> = new Set([
-  Code.UNAVAILABLE,
-  Code.DEADLINE_EXCEEDED,
-  Code.DATA_LOSS,
-]);
 
 /** Writes that get "no leader" only on arrival. Others may get it after they were forwarded. */
 const UNFORWARDED_WRITES: ReadonlySet<string> = new Set([
@@ -50,6 +39,8 @@ const UNFORWARDED_WRITES: ReadonlySet<string> = new Set([
 export interface UnaryOptions extends CallOptions {
   /** Called with the monotonic start time of each attempt, including the one that succeeds. */
   readonly onSent?: ((nowMs: number) => void) | undefined;
+  /** Called for each attempt that ends without a response, and may take effect all the same. */
+  readonly onDoubt?: (() => void) | undefined;
   /** Receives the cluster's incarnation ID, if the server has one, before the call resolves. */
   readonly onIncarnation?: ((incarnation: string) => void) | undefined;
 }
@@ -72,7 +63,11 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   /** The attempt in flight asks a member without a leader to refuse it. */
   #seeksLeader = false;
   #queuedOn: Link | undefined = undefined;
-  #logins = 0;
+  /** How often a token was refused as invalid, and how often as outdated. */
+  readonly #logins = { login: 0, refresh: 0 };
+  #tokenNumber = 0;
+  /** An attempt may have taken effect, whatever becomes of the later ones. */
+  #isInDoubt = false;
   /** Consecutive DATA_LOSS errors. The call fails when there are as many as endpoints. */
   #dataLossCount = 0;
   #isDone = false;
@@ -97,7 +92,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     this.#options = options;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.endpoint = endpoint === undefined ? undefined : core.options.endpointUrl(endpoint);
+    this.endpoint = endpoint === undefined ? undefined : core.options.endpoints.one(endpoint);
     this.failFast = options.failFast ?? false;
     this.#timeoutMs = options.timeoutMs ?? core.options.timeoutMs;
     this.#deadlineMs = core.clock.monotonicMs() + this.#timeoutMs;
@@ -120,7 +115,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     } else if (signal?.aborted === true) {
       this.#fail(cancelled());
     } else {
-      signal?.addEventListener("abort", this);
+      onAbort(signal, this);
       this.#go();
     }
   }
@@ -128,6 +123,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   /** The signal was aborted. */
   handleEvent(): void {
     const call = this.#call;
+    if (call !== undefined) this.#doubt();
     this.#fail(cancelled());
     call?.cancel();
   }
@@ -183,10 +179,11 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   }
 
   #attempt(link: Link, hasTurn = false): void {
+    assert(!this.#isDone && this.#call === undefined, "a call was sent twice, or after its end");
     const client = link.client;
     if (client === undefined) return this.#wait();
     const { clock, needsLogin } = this.#core;
-    if (needsLogin && (this.#method as unknown) !== METHODS.authenticate) return this.#logIn(link);
+    if (needsLogin && !this.#isLogin) return this.#logIn(link);
     const nowMs = clock.monotonicMs();
     const leftMs = this.#deadlineMs - nowMs;
     if (leftMs <= 0) return this.#expire();
@@ -197,6 +194,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     this.#options.onSent?.(nowMs);
     this.#attempts += 1;
     this.#lastLink = link;
+    this.#tokenNumber = this.#core.tokenNumber;
     const { onIncarnation } = this.#options;
     const fields = this.#core.metadata(this.#options, this.#seeksLeader);
     const metadata = onIncarnation === undefined ? fields : [...fields, INCARNATION_FIELD, "?"];
@@ -234,6 +232,10 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     );
   }
 
+  get #isLogin(): boolean {
+    return (this.#method as unknown) === METHODS.authenticate;
+  }
+
   get #isRepeatable(): boolean {
     return this.#method.repeat === "read" || this.#options.isRepeatable === true;
   }
@@ -244,63 +246,63 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
       response = this.#method.decode(bytes);
     } catch (error) {
       const text = `cannot decode the response of ${this.#method.path}: ${String(error)}`;
-      this.#fail(this.#error(Code.INTERNAL, text, false));
+      this.#doubt();
+      this.#fail(new ClientError(Code.INTERNAL, text, { endpoint: this.#lastLink?.endpoint }));
       return;
     }
     this.#end();
     this.#resolve(response);
   }
 
-  #error(code: Code, text: string, isUnprocessed: boolean): ClientError {
-    const endpoint = this.#lastLink?.endpoint;
-    return new ClientError(code, text, { isUnprocessed, ...(endpoint && { endpoint }) });
+  #doubt(): void {
+    this.#isInDoubt = true;
+    this.#options.onDoubt?.();
   }
 
   #refused(code: Code, text: string, isUnprocessed: boolean, link: Link): void {
-    const isOverRate = text.startsWith(RATE_QUOTA_EXCEEDED);
-    const error = this.#error(code, text, isUnprocessed || isOverRate);
     const core = this.#core;
-    if (core.isClosed) {
-      this.#fail(error);
-      return;
-    }
-    if (core.isTokenRefused(error) && this.#logins < 2) {
-      this.#logIn(link);
-      return;
-    }
-    if (isOverRate) {
-      this.#waitForQuota(error);
-      return;
-    }
-    const isLearner = text === errors.NotSupportedForLearner.message;
-    if (SUSPECT_CODES.has(code) || isLearner) core.balancer.suspect(link);
-    const width = this.endpoint === undefined ? core.balancer.size : 1;
-    this.#dataLossCount = code === Code.DATA_LOSS ? this.#dataLossCount + 1 : 0;
-    const isOver = this.#attempts >= ATTEMPTS_MAX || this.#dataLossCount >= width;
-    if (isOver || !this.#mayRetry(error, isLearner)) {
-      this.#fail(error);
-      return;
-    }
+    const { endpoint } = link;
+    const isPastDeadline = core.clock.monotonicMs() >= this.#deadlineMs;
+    const error = receivedError(code, text, { endpoint, isPastDeadline, isUnprocessed });
+    const { effect, remedy } = core.meaningOf(error);
+    const isTurnedAway = this.#seeksLeader && text === errors.NoLeader.message;
+    const hadNoEffect = effect === "none" || isTurnedAway;
+    if (!hadNoEffect) this.#doubt();
+    if (remedy === "failover") core.balancer.suspect(link);
+    if (core.isClosed || this.#attempts >= ATTEMPTS_MAX) this.#fail(error);
+    else if (needsToken(remedy)) this.#renewToken(error, remedy, link);
+    else if (remedy === "wait") this.#waitForQuota(error);
+    else if (remedy === "failover" && (hadNoEffect || this.#isRepeatable)) this.#failOver(error);
+    else this.#fail(error);
+  }
+
+  #renewToken(error: ClientError, remedy: Remedy, link: Link): void {
+    const logins = this.#logins;
+    logins[remedy === "login" ? "login" : "refresh"] += 1;
+    if (logins.login > LOGINS_MAX) return this.#fail(error);
+    this.#lastError = error;
+    if (this.#isLogin) return this.#backOff(this.#attempts - 1);
+    this.#core.discardToken(this.#tokenNumber);
+    if (logins.refresh > LOGINS_MAX) this.#backOff(logins.refresh - LOGINS_MAX - 1);
+    else this.#logIn(link);
+  }
+
+  #failOver(error: ClientError): void {
+    const { balancer, clock } = this.#core;
+    const width = this.endpoint === undefined ? balancer.size : 1;
+    // Waiting cures neither of these, so only another member can help.
+    const isOnlyLearner = error.id === "NotSupportedForLearner" && width === 1;
+    this.#dataLossCount = error.code === Code.DATA_LOSS ? this.#dataLossCount + 1 : 0;
+    const isLate = error.code === Code.DEADLINE_EXCEEDED && clock.monotonicMs() >= this.#deadlineMs;
+    if (isOnlyLearner || this.#dataLossCount >= width || isLate) return this.#fail(error);
     this.#lastError = error;
     if (this.#attempts % width !== 0) this.#go();
     else this.#backOff(Math.floor(this.#attempts / width) - 1);
   }
 
-  #mayRetry(error: ClientError, isLearner: boolean): boolean {
-    if (isLearner) return this.endpoint === undefined && this.#core.balancer.size > 1;
-    if (this.#seeksLeader && error.message === errors.NoLeader.message) return true;
-    const isRepeatable = this.#isRepeatable;
-    if (error.code === Code.DATA_LOSS) return isRepeatable;
-    // A member that has no leader may time out before the call's own deadline.
-    if (error.code === Code.DEADLINE_EXCEEDED) {
-      return isRepeatable && this.#core.clock.monotonicMs() < this.#deadlineMs;
-    }
-    if (error.code !== Code.UNAVAILABLE) return false;
-    return isRepeatable || error.isUnprocessed || NOT_SENT_MESSAGES.has(error.message);
-  }
-
   /** If the wait would outlast the call, it fails with the quota's error, which names the cause. */
-  #waitForQuota(error: ClientError): void {
+  #waitForQuota({ code, message, endpoint }: ClientError): void {
+    const error = new ClientError(code, message, { endpoint, isUnprocessed: true });
     const { clock, options } = this.#core;
     const nowMs = clock.monotonicMs();
     const delayMs = this.#delayMsOf(this.#rateRefusals);
@@ -339,38 +341,41 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
       () => {
         if (this.#isDone) return;
         this.#stopTimer();
-        this.#logins += 1;
         this.#go();
       },
       (error: unknown) => this.#loginFailed(error),
     );
   }
 
-  /** Retries after a login timeout, since the shared login may have begun long before this call. */
+  /** The shared login may have begun long before this call, which may have time for another. */
   #loginFailed(error: unknown): void {
-    const isLate = error instanceof ClientError && error.code === Code.DEADLINE_EXCEEDED;
-    if (!isLate || this.#isDone) return this.#fail(error);
+    if (this.#isDone || this.#core.meaningOf(error).remedy !== "failover") return this.#fail(error);
+    this.#lastError = error as ClientError;
     this.#stopTimer();
     this.#backOff(0);
   }
 
   #expire(): void {
-    if (this.#queuedOn !== undefined) {
-      return this.#fail(deadlineExceeded("the call was still queued behind earlier requests"));
-    }
-    const detail = this.#lastError?.message ?? this.#core.balancer.failureOf(this);
-    this.#fail(deadlineExceeded(detail === "" ? undefined : detail));
+    const last = this.#lastError;
+    let cause = last?.id === "DeadlineExceeded" ? last.detail : last?.message;
+    if (this.#queuedOn !== undefined) cause = "the call was still queued behind earlier requests";
+    this.#fail(this.#core.timedOut(this, cause, true));
   }
 
   #fail(error: unknown): void {
     if (this.#isDone) return;
     this.#end();
-    this.#reject(error);
+    // That the last attempt was not processed says nothing about the earlier ones.
+    const isMisleading = this.#isInDoubt && error instanceof ClientError && error.isUnprocessed;
+    if (!isMisleading) return this.#reject(error);
+    const { code, message, endpoint, detail } = error;
+    this.#reject(new ClientError(code, message, { endpoint, detail }));
   }
 
   #end(): void {
+    assert(!this.#isDone, "a call got two results");
     this.#isDone = true;
-    this.#options.signal?.removeEventListener("abort", this);
+    offAbort(this.#options.signal, this);
     this.#timer?.cancel();
     // A call with no timeout has no timer, but may still be waiting for a connection.
     this.#core.balancer.stopWaiting(this);

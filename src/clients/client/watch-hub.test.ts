@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "#errors";
+import { errors, statusText } from "#errors";
 import { ClientError } from "./error.ts";
 import { HEADER, type WatchEnd, World } from "../../../test/fixtures/client.ts";
 import { CompactedError, type Watch, type WatchBatch } from "./watch.ts";
@@ -387,5 +387,48 @@ test("ClientWatchHub: reopens the stream after a malformed event", async () => {
   second?.created(2);
   second?.events(2, [1]);
   await world.untilTrue(() => batches.length === 1);
+  world.client.close();
+});
+
+const TOKEN = Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);
+const USER = { user: { name: "app", password: "secret" } };
+
+test("ClientWatchHub: a working watch's new tokens are refused many times → it resumes", async () => {
+  const world = new World(1, USER);
+  world.server(0).behavior = () => TOKEN;
+  const { batches } = read(world.client.watch("k"));
+  const first = await streamOf(world, 1);
+  first.created(1, 20);
+  first.call.fail(errors.Stopped.code, errors.Stopped.message);
+  for (let count = 2; count < 10; count += 1) {
+    const cancelReason = statusText(count % 2 ? errors.AuthOldRevision : errors.InvalidAuthToken);
+    (await streamOf(world, count)).send({
+      watchId: -1,
+      created: true,
+      canceled: true,
+      cancelReason,
+    });
+  }
+  const last = await streamOf(world, 10);
+  last.created(10, 20);
+  last.events(10, [21]);
+  await world.untilTrue(() => batches.length === 1);
+  world.client.close();
+});
+
+test("ClientWatchHub: permission is denied → believed only after a new login", async () => {
+  const world = new World(1, USER);
+  const server = world.server(0);
+  server.behavior = () => errors.AuthNotEnabled;
+  const { end } = read(world.client.watch("k"));
+  const cancelReason = statusText(errors.PermissionDenied);
+  const first = await streamOf(world, 1);
+  first.created(1, 20);
+  server.behavior = () => TOKEN;
+  first.send({ watchId: 1, canceled: true, cancelReason });
+  const second = await streamOf(world, 2);
+  assert.deepEqual([second.call.metadata("token"), second.creates[0]?.startRevision], ["t1", 21]);
+  second.send({ watchId: -1, created: true, canceled: true, cancelReason });
+  assert.match(String(await world.end(end)), /permission denied/);
   world.client.close();
 });

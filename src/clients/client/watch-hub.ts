@@ -2,14 +2,16 @@
  * Multiplexes watches on one stream. If the stream is lost, each watch resumes from its own next
  * revision, on another endpoint if possible, unless the cluster was wiped or restored meanwhile.
  */
+import { assert, AssertionError } from "#base";
 import { Code } from "#errors";
 import type { Timer } from "#io";
 import type { WatchId, WatchResponse } from "#wire";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
-import { ClientError, closing, isOutage, isRefusal } from "./error.ts";
+import { ClientError, closing, isRefusal } from "./error.ts";
+import { isTransient, needsToken } from "./error-table.ts";
 import { Backoff } from "./backoff.ts";
-import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX } from "./limits.ts";
+import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX, LOGINS_MAX } from "./limits.ts";
 import { METHODS, STREAMS } from "./methods.ts";
 import type { WatchRequest } from "#wire";
 import { CompactedError, type Subscription, type WatchHost } from "./watch.ts";
@@ -19,14 +21,6 @@ export interface WatchGroup {
   readonly requireLeader: boolean;
   readonly endpoint: string | undefined;
 }
-
-/** Permanent errors: reopening the stream would not help. */
-const PERMANENT_CODES: ReadonlySet<number> = new Set([
-  Code.INVALID_ARGUMENT,
-  Code.PERMISSION_DENIED,
-  Code.UNAUTHENTICATED,
-  Code.UNIMPLEMENTED,
-]);
 
 type WatchStream = DuplexCall<WatchRequest, WatchResponse>;
 
@@ -50,9 +44,6 @@ export class ClientWatchHub implements WatchHost {
   #abort = new AbortController();
   #isRunning = false;
   #lastId = 0;
-  #logins = 0;
-  /** The login that all watches share which the current stream has refused for its token. */
-  #renewal: Promise<boolean> | undefined = undefined;
 
   constructor(core: Core, group: WatchGroup) {
     this.#core = core;
@@ -108,6 +99,7 @@ export class ClientWatchHub implements WatchHost {
   }
 
   #create(subscription: Subscription): void {
+    assert(subscription.watchId === 0 && !subscription.isOver, "a watch was created twice");
     this.#lastId += 1;
     const watchId = this.#lastId;
     subscription.watchId = watchId;
@@ -127,25 +119,22 @@ export class ClientWatchHub implements WatchHost {
     while (this.#subscriptions.size > 0) {
       const error = await this.#runStream(this.#abort.signal);
       this.#stream = undefined;
-      this.#renewal = undefined;
       this.#incarnationPoll?.cancel();
       this.#byId.clear();
       this.#creating = [];
       for (const subscription of this.#subscriptions) subscription.watchId = 0;
-      if (this.#subscriptions.size === 0) break;
-      const isNewToken = await this.#renewToken(error);
-      if (!isNewToken && PERMANENT_CODES.has(error.code)) this.#failAll(error);
-      else await this.#backoff.take(this.#abort.signal);
+      for (const subscription of this.#subscriptions) {
+        if (error !== undefined && this.#isFinal(subscription, error)) subscription.fail(error);
+      }
+      if (this.#subscriptions.size > 0) await this.#backoff.take(this.#abort.signal);
     }
     this.#isRunning = false;
   }
 
-  /** Runs one stream until it ends, and returns the reason. */
-  async #runStream(signal: AbortSignal): Promise<ClientError> {
-    let endpoint: string | undefined;
+  /** Runs one stream until it ends. Returns its error, unless the hub itself has cancelled it. */
+  async #runStream(signal: AbortSignal): Promise<ClientError | undefined> {
     try {
       const stream = await this.#core.stream(STREAMS.watch, { ...this.#group, signal });
-      endpoint = stream.endpoint;
       this.#stream = stream;
       for (const subscription of this.#subscriptions) {
         if (!subscription.isParked) this.#create(subscription);
@@ -154,13 +143,28 @@ export class ClientWatchHub implements WatchHost {
       this.#incarnation = stream.incarnation || undefined;
       if (stream.incarnation === "") this.#pollIncarnation(stream, INCARNATION_POLLS_MAX);
       for await (const response of stream) {
-        this.#backoff.reset();
+        if (!response.canceled) this.#backoff.reset();
         this.#receive(response);
       }
     } catch (error) {
-      return this.#core.streamFailed(error, endpoint);
+      const failure = this.#core.streamFailed(error, this.#stream);
+      // After a bug, no watch can be trusted to resume without a gap.
+      if (error instanceof AssertionError) for (const one of this.#subscriptions) one.fail(failure);
+      // Closing the client also cancels, and has ended all watches by then.
+      if (failure.code !== Code.CANCELLED) return failure;
     }
-    return new ClientError(Code.UNAVAILABLE, "the server ended the stream");
+    return undefined;
+  }
+
+  /**
+   * Whether `error` ends the watch. One that has worked before tries new tokens for ever: what
+   * refuses them then is a restart or a change to authentication, and not the configuration.
+   */
+  #isFinal(subscription: Subscription, error: unknown): boolean {
+    const { remedy } = this.#core.meaningOf(error);
+    if (remedy !== "login" || subscription.isEstablished) return remedy === "stop";
+    subscription.logins += 1;
+    return subscription.logins > LOGINS_MAX;
   }
 
   /** Polls for the incarnation ID, which a new cluster gets just after it begins to serve. */
@@ -195,29 +199,14 @@ export class ClientWatchHub implements WatchHost {
       const { header } = await this.#core.unary(METHODS.range, subscription.probe, options);
       const reset = subscription.history.checkRevision(header);
       if (this.#stream !== stream || subscription.isOver) return;
-      if (reset === undefined) this.#create(subscription);
-      else subscription.fail(reset);
+      if (reset !== undefined) subscription.fail(reset);
+      else if (subscription.watchId === 0 && !subscription.isParked) this.#create(subscription);
     } catch (error) {
-      if (error instanceof ClientError && PERMANENT_CODES.has(error.code)) subscription.fail(error);
+      if (this.#stream !== stream) return;
+      if (this.#isFinal(subscription, error)) subscription.fail(error as ClientError);
       // This member cannot serve the read. The next stream may reach one that can.
       else stream.cancel();
     }
-  }
-
-  /** Resolves with whether a new stream is worth trying. After an outage it logs in by itself. */
-  async #renewToken(error: ClientError): Promise<boolean> {
-    if (!this.#core.isTokenRefused(error) || this.#logins >= 2) return false;
-    try {
-      await this.#core.login();
-      this.#logins += 1;
-      return true;
-    } catch (failure) {
-      return isOutage(failure);
-    }
-  }
-
-  #failAll(error: ClientError): void {
-    for (const subscription of this.#subscriptions) subscription.fail(error);
   }
 
   #receive(response: WatchResponse): void {
@@ -251,7 +240,6 @@ export class ClientWatchHub implements WatchHost {
     // Servers before 3.4 choose the id themselves.
     subscription.watchId = response.watchId;
     this.#byId.set(response.watchId, subscription);
-    this.#logins = 0;
     const { header } = response;
     const { history } = subscription;
     const reset = history.checkIdentity(header, this.#incarnation);
@@ -266,25 +254,35 @@ export class ClientWatchHub implements WatchHost {
     if (response.compactRevision > 0) {
       subscription.fail(new CompactedError(response.compactRevision));
     } else if (response.cancelReason !== "") {
-      this.#refused(subscription, parseCancelReason(response.cancelReason));
+      void this.#refused(subscription, parseCancelReason(response.cancelReason));
     } else {
       this.#create(subscription);
     }
   }
 
   /** The token is sent when a stream opens, so a new token needs a new stream. */
-  #refused(subscription: Subscription, error: ClientError): void {
-    if (this.#core.isTokenRefused(error)) {
-      const stream = this.#stream;
-      this.#renewal ??= this.#renewToken(error);
-      void this.#renewal.then((isWorthTrying) => {
-        if (isWorthTrying) return stream?.cancel();
-        this.#renewal = undefined;
-        subscription.fail(error);
-      });
-    } else {
-      subscription.fail(isRefusal(error, "Compacted") ? new CompactedError(0) : error);
+  async #refused(subscription: Subscription, error: ClientError): Promise<void> {
+    const core = this.#core;
+    const stream = this.#stream as WatchStream;
+    const { remedy } = core.meaningOf(error);
+    // Holdfast up to 0.4 says this to a watch from before `auth enable`, and etcd 3.5.0 to one
+    // whose token has expired. So it is believed only once a new token has been tried.
+    const isDoubtful =
+      isRefusal(error, "PermissionDenied") &&
+      core.options.credentials !== undefined &&
+      subscription.logins === 0;
+    if (!isDoubtful && (!isTransient(remedy) || this.#isFinal(subscription, error))) {
+      return subscription.fail(isRefusal(error, "Compacted") ? new CompactedError(0) : error);
     }
+    if (isDoubtful) subscription.logins += 1;
+    try {
+      if (isDoubtful || needsToken(remedy)) core.discardToken(stream.tokenNumber);
+      await core.login();
+    } catch (failure) {
+      // The stream's other watches go on with the token that they have.
+      if (core.meaningOf(failure).remedy === "stop") return subscription.fail(error);
+    }
+    stream.cancel();
   }
 }
 

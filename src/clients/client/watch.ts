@@ -1,8 +1,9 @@
 /** The client side of one watch: its queue of unread events and the revision to resume from. */
-import type { Key } from "#base";
+import { assert, type Key } from "#base";
 import { Code, errors } from "#errors";
 import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "#wire";
-import { ClientError } from "./error.ts";
+import { offAbort, onAbort } from "./abort.ts";
+import { ClientError, shareAcrossCopies } from "./error.ts";
 import { SeenHistory } from "./history.ts";
 import { keyValueOf, rangeRequestOf, spanOf } from "./kv-messages.ts";
 import {
@@ -33,6 +34,15 @@ export interface WatchOptions extends KeySpan {
   readonly requireLeader?: boolean | undefined;
 }
 
+export interface FollowOptions extends WatchOptions {
+  /**
+   * Asks the server for one revision more than is delivered. etcd before 3.5.16 omits a deletion at
+   * exactly the compacted revision, and this turns that loss into a CompactedError. etcd serves a
+   * watch of the past up to 100 ms late, which "resumed" avoids until the first reconnect.
+   */
+  readonly overlap?: "always" | "resumed";
+}
+
 export interface WatchEvent {
   readonly type: "put" | "delete";
   /** For a delete, only `key` and `modRevision` are set. */
@@ -60,6 +70,8 @@ export class CompactedError extends ClientError {
     this.compactRevision = compactRevision;
   }
 }
+
+shareAcrossCopies(CompactedError, "CompactedError");
 
 /**
  * Yields events without gaps or duplicates, across reconnects. It ends normally on `cancel` or when
@@ -102,10 +114,15 @@ export class Subscription implements Watch {
   /** The watch ID on the current stream; 0 = none. */
   watchId: WatchId = 0;
   isParked = false;
+  /** The server has accepted it at least once. */
+  isEstablished = false;
+  /** How often a new token was tried since the server last accepted it. */
+  logins = 0;
   readonly history: SeenHistory;
   readonly #host: WatchHost;
   readonly #create: Omit<WatchCreateRequest, "startRevision" | "watchId">;
   readonly #wantsProgress: boolean;
+  readonly #overlap: FollowOptions["overlap"];
   readonly #strip: number;
   readonly #signal: AbortSignal | undefined;
   /** Events below this revision were already delivered or queued, or predate the watch. */
@@ -120,7 +137,7 @@ export class Subscription implements Watch {
   /** Set when the watch has ended. `error` is undefined if the reader cancelled it. */
   #end: { readonly error: ClientError | undefined } | undefined = undefined;
 
-  constructor(host: WatchHost, key: Bytes, options: WatchOptions, namespace: Key) {
+  constructor(host: WatchHost, key: Bytes, options: FollowOptions, namespace: Key) {
     this.#host = host;
     this.history = new SeenHistory(options.incarnation);
     this.#create = {
@@ -132,6 +149,7 @@ export class Subscription implements Watch {
       fragment: true,
     };
     this.#wantsProgress = options.progressNotify ?? false;
+    this.#overlap = options.overlap;
     this.#strip = namespace.length;
     this.nextRevision = options.startRevision ?? 0;
     this.#eventsFrom = this.nextRevision;
@@ -142,7 +160,7 @@ export class Subscription implements Watch {
     // Avoid an unhandled rejection if the caller ignores `created`.
     this.created.catch(() => undefined);
     this.#signal = options.signal;
-    this.#signal?.addEventListener("abort", this);
+    onAbort(this.#signal, this);
   }
 
   get isOver(): boolean {
@@ -167,7 +185,9 @@ export class Subscription implements Watch {
   /** Returns the request that starts or resumes the watch, and drops buffered fragments. */
   request(watchId: number): WatchCreateRequest {
     this.#forgetFragments();
-    return { ...this.#create, startRevision: this.nextRevision, watchId };
+    const overlaps = this.#overlap === "always" || (this.#overlap && this.isEstablished);
+    const startRevision = this.nextRevision - (overlaps === true && this.nextRevision > 1 ? 1 : 0);
+    return { ...this.#create, startRevision, watchId };
   }
 
   handleEvent(): void {
@@ -177,6 +197,8 @@ export class Subscription implements Watch {
   /* Called by the stream */
 
   accepted(header: ResponseHeader): void {
+    this.isEstablished = true;
+    this.logins = 0;
     this.history.advance(header.revision);
     if (this.nextRevision === 0) this.#resumeAfter(header.revision);
     this.#resolveCreated(header);
@@ -238,6 +260,7 @@ export class Subscription implements Watch {
   }
 
   #push(batch: WatchBatch, bytes: number): void {
+    assert(this.#end === undefined, "a watch got a batch after its end");
     const reader = this.#readers.shift();
     if (reader !== undefined) {
       reader.resolve({ value: batch, done: false });
@@ -258,7 +281,7 @@ export class Subscription implements Watch {
   #finish(end: { readonly error: ClientError | undefined }): void {
     if (this.#end !== undefined) return;
     this.#end = end;
-    this.#signal?.removeEventListener("abort", this);
+    offAbort(this.#signal, this);
     this.#forgetFragments();
     this.#host.remove(this);
     this.#rejectCreated(end.error ?? new ClientError(Code.CANCELLED, "context canceled"));

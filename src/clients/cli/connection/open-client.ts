@@ -43,6 +43,7 @@ export async function openClient(
     sendBytesMax: orDefault(flags.count("max-request-bytes")),
     receiveBytesMax: orDefault(flags.count("max-recv-bytes")),
     userAgent: "etcdctl",
+    likeEtcdctl: true,
     // A timeout that the user chose also limits the wait for a request rate quota.
     waitsForQuota: !flags.isGiven("command-timeout"),
     ...overrides,

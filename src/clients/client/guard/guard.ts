@@ -1,5 +1,6 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
 import type { Timer } from "#io";
+import { offAbort, onAbort } from "../abort.ts";
 import { sameValues, validateConditions } from "./conditions.ts";
 import { GuardMonitor } from "./monitor.ts";
 import { REGISTRY_PREFIX_DEFAULT } from "./registry.ts";
@@ -92,14 +93,14 @@ export class Guard {
     const guard = new Guard(runtime, monitorOptionsOf(options), active);
     const close = (): void => void guard.close();
     if (options.signal?.aborted === true) close();
-    options.signal?.addEventListener("abort", close);
+    onAbort(options.signal, close);
     try {
       return await guard.#opened.promise;
     } catch (error) {
       await guard.close();
       throw error;
     } finally {
-      options.signal?.removeEventListener("abort", close);
+      offAbort(options.signal, close);
     }
   }
 

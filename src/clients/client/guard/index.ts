@@ -1,5 +1,5 @@
 /** The internals of `client.guard` that the programs use. Not part of the public API. */
-export { isOverRate } from "../error.ts";
+export { isOverRate } from "../error-table.ts";
 export { SeenHistory } from "../history.ts";
 export { coversKey, sameValues } from "./conditions.ts";
 export { isDefinite, MAX_STALE_MS_MIN } from "./guard.ts";

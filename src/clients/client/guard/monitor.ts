@@ -9,6 +9,7 @@
 import { Code } from "#errors";
 import type { Timer } from "#io";
 import { ClientError, isRefusal } from "../error.ts";
+import { meaningOf } from "../error-table.ts";
 import type { CallOptions } from "../types.ts";
 import { watchForChanges } from "./change-watcher.ts";
 import { checkValues, sameValues } from "./conditions.ts";
@@ -38,12 +39,6 @@ const REQUEST_MS_MAX = 10_000;
 const REVOKE_MS = 2_000;
 /** Timers stop while the machine is suspended, so the clock is checked at least this often. */
 const TICK_MS_MAX = 1_000;
-/** Errors that retrying does not fix until an operator acts. */
-const REJECTIONS: ReadonlySet<number> = new Set([
-  Code.INVALID_ARGUMENT,
-  Code.PERMISSION_DENIED,
-  Code.UNAUTHENTICATED,
-]);
 
 const LOCK_REASONS: ReadonlySet<GuardReason> = new Set(["lock-held", "lock-lost"]);
 
@@ -123,7 +118,7 @@ export class GuardMonitor {
   #whyStale(nowMs: number): Denial {
     if (this.#loss !== undefined) return this.#loss;
     const failure = this.#failure;
-    if (failure instanceof ClientError && REJECTIONS.has(failure.code)) {
+    if (failure instanceof ClientError && isRejection(failure)) {
       return deny("rejected", `the cluster rejected a request: ${failure.message}`);
     }
     return this.#freshness.diagnose(nowMs, describeFailure(failure));
@@ -350,4 +345,9 @@ export function describeFailure(error: unknown): string {
   if (error === undefined) return "no response";
   if (error instanceof ClientError) return error.detail ?? error.message;
   return error instanceof Error ? error.message : JSON.stringify(error);
+}
+
+/** Whether the cluster refuses the request until an operator acts. The call has tried to log in. */
+function isRejection(error: ClientError): boolean {
+  return error.code !== Code.CANCELLED && meaningOf(error, false).remedy === "stop";
 }

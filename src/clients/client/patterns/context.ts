@@ -1,18 +1,25 @@
 /** What the patterns need of a client, and the helpers that they share. */
 import type { Key } from "#base";
 import type { Entropy } from "#io";
+import { offAbort, onAbort } from "../abort.ts";
 import type { Core } from "../core.ts";
 import { cancelled, closing } from "../error.ts";
+import type { Kv } from "../kv.ts";
 import type { Lease } from "../lease.ts";
 import type { Bytes } from "../types.ts";
-import type { Subscription, WatchOptions } from "../watch.ts";
+import type { FollowOptions, Subscription } from "../watch.ts";
 
 export interface PatternContext {
   readonly core: Core;
   readonly namespace: Key;
   readonly entropy: Entropy;
   readonly lease: Lease;
-  watch(key: Bytes, options?: WatchOptions): Subscription;
+  watch(key: Bytes, options?: FollowOptions): Subscription;
+}
+
+/** The part of a client that locks, elections and live maps use. */
+export interface RecipeClient extends PatternContext {
+  readonly kv: Kv;
 }
 
 /**
@@ -27,21 +34,11 @@ export function scopeOf(core: Core, signal: AbortSignal | undefined): AbortContr
   else {
     const cancel = (): void => scope.abort(cancelled());
     const forget = core.onClose(() => scope.abort(closing()));
-    signal?.addEventListener("abort", cancel);
+    onAbort(signal, cancel);
     scope.signal.addEventListener("abort", () => {
-      signal?.removeEventListener("abort", cancel);
+      offAbort(signal, cancel);
       forget();
     });
   }
   return scope;
-}
-
-/** Settles like `work`, or rejects with the signal's reason. The work is not cancelled. */
-export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    else signal.addEventListener("abort", abort);
-    work.finally(() => signal.removeEventListener("abort", abort)).then(resolve, reject);
-  });
 }

@@ -5,13 +5,15 @@
  */
 import type { Key } from "#base";
 import { waitAtMost } from "#io";
+import { Backoff } from "../backoff.ts";
 import { isRefusal } from "../error.ts";
+import { isTransient } from "../error-table.ts";
 import { keyOf, shown } from "../kv-messages.ts";
-import { CLEANUP_MS_MAX, TIMEOUT_MS_DEFAULT } from "../limits.ts";
+import { CLEANUP_MS_MAX, REVOKE_RETRY_MS_MAX, TIMEOUT_MS_DEFAULT } from "../limits.ts";
 import { METHODS } from "../methods.ts";
 import type { Bytes, CallOptions, PutOptions, PutResponse } from "../types.ts";
 import type { UnaryOptions } from "../unary-call.ts";
-import type { PatternContext } from "./context.ts";
+import { type PatternContext, scopeOf } from "./context.ts";
 import { OutcomeUnknownError, write } from "./outcome.ts";
 
 export function checkTtl(ttlSeconds: number): void {
@@ -84,11 +86,27 @@ async function grant(
 
 /** Leaves a lease that has keys. Waits only briefly, and then goes on in the background. */
 async function revokeUnused({ core }: PatternContext, id: bigint, { endpoint }: CallOptions) {
-  const options = { endpoint, timeoutMs: TIMEOUT_MS_DEFAULT, isRepeatable: true };
+  const scope = scopeOf(core, undefined);
+  const { signal } = scope;
+  const endMs = core.clock.monotonicMs() + REVOKE_RETRY_MS_MAX;
+  const backoff = new Backoff(core.timers, core.options.jitter);
   const revoke = async (): Promise<void> => {
-    const { keys } = await core.unary(METHODS.leaseTimeToLive, { id, keys: true }, options);
-    if (keys.length === 0) await core.unary(METHODS.leaseRevoke, { id }, options);
+    // etcd holds a request that it has forwarded to a dead leader for 7 s, so one call is too few.
+    for (; !signal.aborted && core.clock.monotonicMs() < endMs; await backoff.take(signal)) {
+      try {
+        const options = { endpoint, timeoutMs: TIMEOUT_MS_DEFAULT, isRepeatable: true };
+        const { keys } = await core.unary(METHODS.leaseTimeToLive, { id, keys: true }, options);
+        if (keys.length === 0) await core.unary(METHODS.leaseRevoke, { id }, options);
+        return;
+      } catch (error) {
+        // A lease that cannot be revoked expires. That must not hide the result of the put.
+        if (!isTransient(core.meaningOf(error).remedy)) return;
+      }
+    }
   };
-  // A lease that cannot be revoked expires. That must not hide the result of the put.
-  await waitAtMost(core.timers, CLEANUP_MS_MAX, Promise.allSettled([revoke()]));
+  await waitAtMost(
+    core.timers,
+    CLEANUP_MS_MAX,
+    revoke().finally(() => scope.abort()),
+  );
 }

@@ -1,22 +1,20 @@
 /** Runs a function while a lock or leadership is held, each time on a lease of its own. */
+import { assert } from "#base";
 import { Code } from "#errors";
 import { waitAtMost } from "#io";
+import { offAbort, onAbort, untilAborted } from "../abort.ts";
 import { Backoff } from "../backoff.ts";
-import { Contender, type RecipeClient } from "../contender.ts";
-import { ClientError, isOutage, isRefusal } from "../error.ts";
+import { Contender } from "../contender.ts";
+import { ClientError, isRefusal, shareAcrossCopies } from "../error.ts";
+import { isTransient } from "../error-table.ts";
 import { ClusterResetError } from "../history.ts";
-import { leftMsOf, type LeaseKeeper } from "../keep-alive.ts";
+import { leftMsOf, type LeaseKeeper, tickMsFor } from "../keep-alive.ts";
 import { valueOf } from "../kv-messages.ts";
-import {
-  CLEANUP_MS_MAX,
-  HOLD_MARGIN_MS,
-  HOLD_TTL_SECONDS_DEFAULT,
-  LEASE_TICK_MS,
-} from "../limits.ts";
+import { CLEANUP_MS_MAX, HOLD_MARGIN_TICKS, HOLD_TTL_SECONDS_DEFAULT } from "../limits.ts";
 import { Session } from "../session.ts";
 import { type Compare, compare } from "../txn.ts";
 import type { Bytes, KeyValue } from "../types.ts";
-import { type PatternContext, scopeOf, untilAborted } from "./context.ts";
+import { type RecipeClient, scopeOf } from "./context.ts";
 import { checkTtl } from "./expiring-put.ts";
 import { OutcomeUnknownError } from "./outcome.ts";
 
@@ -59,12 +57,13 @@ export class LockLostError extends ClientError {
   }
 }
 
-export type HoldContext = PatternContext & RecipeClient;
+shareAcrossCopies(LockLostError, "LockLostError");
+
 type Work<T> = (hold: Hold) => T | Promise<T>;
 
 /** One lease and its key in the queue, from the campaign to the release. */
 class Tenure {
-  readonly #context: HoldContext;
+  readonly #context: RecipeClient;
   readonly #name: Bytes;
   readonly #keeper: LeaseKeeper;
   readonly #contender: Contender;
@@ -72,7 +71,7 @@ class Tenure {
   #isOver = false;
   loss: LockLostError | undefined = undefined;
 
-  private constructor(context: HoldContext, name: Bytes, keeper: LeaseKeeper) {
+  private constructor(context: RecipeClient, name: Bytes, keeper: LeaseKeeper) {
     this.#context = context;
     this.#name = name;
     this.#keeper = keeper;
@@ -82,7 +81,7 @@ class Tenure {
 
   /** Resolves to undefined if the place in the queue was lost, and the caller may queue again. */
   static async acquire(
-    context: HoldContext,
+    context: RecipeClient,
     name: Bytes,
     value: Bytes | undefined,
     options: WithLockOptions & { readonly signal: AbortSignal },
@@ -101,7 +100,8 @@ class Tenure {
     } catch (error) {
       await tenure.#release();
       const isLost = error instanceof LockLostError || isRefusal(error, "SessionExpired");
-      if (!isLost && !isOutage(error) && !(error instanceof ClusterResetError)) throw error;
+      const mayPass = isTransient(context.core.meaningOf(error).remedy);
+      if (!isLost && !mayPass && !(error instanceof ClusterResetError)) throw error;
       if (!signal.aborted) onError?.(error);
       return undefined;
     }
@@ -110,10 +110,11 @@ class Tenure {
   /** Runs `work`, and then releases. `stop` aborts its signal without a loss. */
   async run<T>(work: Work<T>, stop?: AbortSignal): Promise<T> {
     const { key, revision } = this.#contender;
+    assert(revision > 0 && !this.#isOver, "a function was run without its lock");
     const { lost } = this.#keeper;
-    const ticker = this.#context.core.timers.every(LEASE_TICK_MS, () => this.#check());
+    const ticker = this.#context.core.timers.every(tickMsFor(this.#keeper), () => this.#check());
     const onStop = (): void => this.#control.abort(stop?.reason);
-    stop?.addEventListener("abort", onStop);
+    onAbort(stop, onStop);
     lost.addEventListener("abort", () => {
       ticker.cancel();
       this.#check();
@@ -128,11 +129,11 @@ class Tenure {
     } catch (error) {
       // Node.js's functions wrap the reason of an abort in an AbortError.
       const isWrapped = error instanceof Error && error.cause === this.loss;
-      const isCancelled = error instanceof ClientError && error.message === "context canceled";
+      const isCancelled = error instanceof ClientError && error.code === Code.CANCELLED;
       throw this.loss !== undefined && (isWrapped || isCancelled) ? this.loss : error;
     } finally {
       ticker.cancel();
-      stop?.removeEventListener("abort", onStop);
+      offAbort(stop, onStop);
       this.#check();
       await this.#release();
     }
@@ -141,7 +142,7 @@ class Tenure {
   #check(): void {
     const { lost } = this.#keeper;
     if (lost.aborted) this.#lose(lost.reason as Error);
-    else if (leftMsOf(this.#keeper) <= HOLD_MARGIN_MS) {
+    else if (leftMsOf(this.#keeper) <= HOLD_MARGIN_TICKS * tickMsFor(this.#keeper)) {
       this.#lose(new Error("its lease was not renewed in time"));
     }
   }
@@ -164,12 +165,13 @@ class Tenure {
         if (read.kvs[0]?.createRevision !== revision) break;
         const { header, incarnation } = read;
         const from = { startRevision: header.revision + 1, incarnation, signal };
-        const watch = this.#context.watch(key, { ...from, filters: ["noPut"] });
+        const watch = this.#context.watch(key, { ...from, filters: ["noPut"], overlap: "always" });
         watch.continues(header);
         await watch.next().finally(() => watch.cancel());
         break;
       } catch (error) {
-        if (!isOutage(error) && !isRefusal(error, "Compacted")) throw error;
+        const mayPass = isTransient(core.meaningOf(error).remedy);
+        if (!mayPass && !isRefusal(error, "Compacted")) throw error;
       }
     }
     throw new Error("its key was deleted, or its lease revoked");
@@ -218,7 +220,7 @@ function checkedOnRead(signal: AbortSignal, check: () => void): AbortSignal {
 }
 
 export async function withLock<T>(
-  context: HoldContext,
+  context: RecipeClient,
   name: Bytes,
   work: Work<T>,
   options: WithLockOptions,
@@ -242,7 +244,7 @@ export async function withLock<T>(
 }
 
 export async function lead(
-  context: HoldContext,
+  context: RecipeClient,
   name: Bytes,
   value: Bytes,
   work: Work<unknown>,
@@ -264,26 +266,14 @@ export async function lead(
         throw tenure.loss;
       } catch (error) {
         if (signal.aborted && (tenure === undefined || isAbort(error))) return;
-        if (tenure === undefined ? isPermanent(error) : tenure.loss === undefined) throw error;
+        const isRefused = core.meaningOf(error).remedy === "stop";
+        if (tenure === undefined ? isRefused : tenure.loss === undefined) throw error;
         onError?.(error);
       }
     }
   } finally {
     scope.abort();
   }
-}
-
-const PERMANENT_CODES: ReadonlySet<Code> = new Set([
-  Code.INVALID_ARGUMENT,
-  Code.PERMISSION_DENIED,
-  Code.UNAUTHENTICATED,
-  Code.OUT_OF_RANGE,
-]);
-
-/** Whether a campaign failed by the caller's fault. Other failures pass, even an alarm. */
-function isPermanent(error: unknown): boolean {
-  if (!(error instanceof ClientError)) return true;
-  return PERMANENT_CODES.has(error.code) || error.message.includes("message larger than max");
 }
 
 /** Whether `error` is how a call reports that its signal was aborted or its client closed. */

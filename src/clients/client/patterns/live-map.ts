@@ -1,20 +1,17 @@
 /** A copy of a prefix that a watch keeps up to date, and that is listed again if the watch ends. */
-import { endOfPrefix } from "#base";
+import { assert, endOfPrefix } from "#base";
 import { Backoff } from "../backoff.ts";
 import { isRefusal } from "../error.ts";
 import { ClusterResetError, SeenHistory } from "../history.ts";
-import type { Kv } from "../kv.ts";
 import { keyOf } from "../kv-messages.ts";
 import { LIST_PAGE_KEYS } from "../limits.ts";
 import type { Bytes, KeySpan, ResponseHeader } from "../types.ts";
-import { type PatternContext, scopeOf } from "./context.ts";
+import { type RecipeClient, scopeOf } from "./context.ts";
 
 export interface LiveMapOptions {
   /** Closes the map. During the first listing, it fails the call with "context canceled". */
   readonly signal?: AbortSignal | undefined;
 }
-
-type Context = PatternContext & { readonly kv: Kv };
 
 interface Listing {
   readonly values: Map<string, Buffer>;
@@ -35,7 +32,7 @@ interface Reader {
  * one revision. It is read like a Map, and `for await` follows its changes.
  */
 export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<ReadonlySet<string>> {
-  readonly #context: Context;
+  readonly #context: RecipeClient;
   readonly #prefix: Buffer;
   readonly #scope: AbortController;
   readonly #values = new Map<string, Buffer>();
@@ -43,7 +40,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   #revision = 0;
   #error: Error | undefined = undefined;
 
-  private constructor(context: Context, prefix: Bytes, { signal }: LiveMapOptions) {
+  private constructor(context: RecipeClient, prefix: Bytes, { signal }: LiveMapOptions) {
     this.#context = context;
     this.#prefix = Buffer.from(keyOf(prefix), "latin1");
     this.#scope = scopeOf(context.core, signal);
@@ -51,7 +48,11 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
   }
 
   /** Use `Client.liveMap` to get one. */
-  static async open(context: Context, prefix: Bytes, options: LiveMapOptions): Promise<LiveMap> {
+  static async open(
+    context: RecipeClient,
+    prefix: Bytes,
+    options: LiveMapOptions,
+  ): Promise<LiveMap> {
     const map = new LiveMap(context, prefix, options);
     try {
       map.#scope.signal.throwIfAborted();
@@ -172,7 +173,11 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
       try {
         const { header, incarnation } = listed ?? this.#replace(await this.#list());
         const from = { startRevision: header.revision + 1, incarnation, signal };
-        const watch = this.#context.watch(this.#prefix, { prefix: true, ...from });
+        const watch = this.#context.watch(this.#prefix, {
+          ...from,
+          prefix: true,
+          overlap: "always",
+        });
         watch.continues(header);
         await watch.created;
         this.#report(undefined);
@@ -181,6 +186,7 @@ export class LiveMap implements Iterable<[string, Buffer]>, AsyncIterable<Readon
           backoff.reset();
           for (const { type, kv } of events) {
             this.#set(textOf(kv.key), type === "put" ? Buffer.from(kv.value) : undefined);
+            assert(kv.modRevision >= this.#revision, "a live map got an event from its past");
             this.#revision = kv.modRevision;
           }
           this.#notify();

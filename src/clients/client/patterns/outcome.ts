@@ -1,6 +1,5 @@
 /** Tells a write that certainly failed from one that may have been applied. */
-import { Code } from "#errors";
-import { ClientError } from "../error.ts";
+import { ClientError, isRefusal, shareAcrossCopies } from "../error.ts";
 import type { UnaryOptions } from "../unary-call.ts";
 
 /** A write may have been applied, or may still be. `cause` is the failure that hid its result. */
@@ -17,21 +16,12 @@ export class OutcomeUnknownError extends ClientError {
   }
 }
 
-const REFUSAL_CODES: ReadonlySet<Code> = new Set([
-  Code.INVALID_ARGUMENT,
-  Code.NOT_FOUND,
-  Code.PERMISSION_DENIED,
-  Code.FAILED_PRECONDITION,
-  Code.OUT_OF_RANGE,
-  Code.UNAUTHENTICATED,
-]);
+shareAcrossCopies(OutcomeUnknownError, "OutcomeUnknownError");
 
-/** Whether the attempt that ended with `error` certainly changed nothing. */
-export function hadNoEffect(error: ClientError): boolean {
-  if (error.isUnprocessed || REFUSAL_CODES.has(error.code)) return true;
-  // etcd applies the write that crosses its space quota, and then reports that it is full.
-  if (error.code !== Code.RESOURCE_EXHAUSTED || error.id === "NoSpace") return false;
-  return /^(etcdserver|holdfast): /.test(error.message);
+/** The error for a pattern's caller, who must not take a write that `mayBeApplied` for failed. */
+export function failureOf(error: unknown, mayBeApplied: boolean): unknown {
+  const isMisleading = error instanceof ClientError && !(error instanceof OutcomeUnknownError);
+  return mayBeApplied && isMisleading ? new OutcomeUnknownError(error) : error;
 }
 
 /**
@@ -43,16 +33,12 @@ export async function write<R>(
   send: (options: UnaryOptions) => Promise<R>,
   isUnchanged?: () => Promise<boolean>,
 ): Promise<{ response: R; wasRepeated: boolean }> {
-  let attempts = 0;
-  const wasRepeated = (): boolean => options.isRepeatable === true && attempts > 1;
+  let doubts = 0;
   try {
-    const response = await send({ ...options, onSent: () => (attempts += 1) });
-    return { response, wasRepeated: wasRepeated() };
+    const response = await send({ ...options, onDoubt: () => (doubts += 1) });
+    return { response, wasRepeated: doubts > 0 };
   } catch (error) {
-    if (!(error instanceof ClientError) || attempts === 0) throw error;
-    // The last error says nothing about the earlier attempts of a repeatable write.
-    if (wasRepeated()) throw new OutcomeUnknownError(error);
-    const isCertain = hadNoEffect(error) || (error.id === "NoSpace" && (await isUnchanged?.()));
-    throw isCertain === true ? error : new OutcomeUnknownError(error);
+    const isCleared = doubts === 1 && isRefusal(error, "NoSpace") && (await isUnchanged?.());
+    throw failureOf(error, doubts > 0 && isCleared !== true);
   }
 }

@@ -8,8 +8,9 @@
  */
 import { Code } from "#errors";
 import { backoffMs, sleep } from "#io";
+import { untilAborted } from "../abort.ts";
 import { ClientError, deadlineExceeded } from "../error.ts";
-import { keyOf, shown, valueOf } from "../kv-messages.ts";
+import { keyOf, valueOf } from "../kv-messages.ts";
 import { CONFLICT_MS_MAX, CONFLICT_MS_MIN } from "../limits.ts";
 import { compare, type Op, op, type TxnParts } from "../txn.ts";
 import type {
@@ -22,8 +23,9 @@ import type {
   TxnResponse,
   UpdateOptions,
 } from "../types.ts";
-import { type PatternContext, scopeOf, untilAborted } from "./context.ts";
-import { OutcomeUnknownError, write } from "./outcome.ts";
+import { type PatternContext, scopeOf } from "./context.ts";
+import { failureOf, OutcomeUnknownError, write } from "./outcome.ts";
+import { Turns } from "./turns.ts";
 
 interface Committer {
   commit(parts: TxnParts, options: IncarnationOptions): Promise<TxnResponse>;
@@ -40,22 +42,21 @@ interface Step {
 }
 
 /** What the attempts of one update have in common. */
-interface Run extends UpdateOptions {
+export interface Run extends UpdateOptions {
   readonly signal: AbortSignal;
-  readonly deadlineMs: number;
   /** Set if a repeatable write was sent twice and conflicted, perhaps with its own first copy. */
   mayBeApplied: boolean;
 }
 
 export class Updater {
+  readonly turns: Turns;
   readonly #context: PatternContext;
   readonly #kv: Committer;
-  /** For each key, the end of this client's last update. Its own updates take turns. */
-  readonly #turns = new Map<string, Promise<unknown>>();
 
   constructor(context: PatternContext, kv: Committer) {
     this.#context = context;
     this.#kv = kv;
+    this.turns = new Turns(context.core.timers);
   }
 
   async update(given: readonly Bytes[], change: Change, options: UpdateOptions) {
@@ -63,71 +64,57 @@ export class Updater {
     if (names.length === 0 || new Set(names).size < names.length) {
       throw new TypeError("update needs at least one key, and each key only once");
     }
-    if ((options as PutOptions).ttlSeconds !== undefined) {
-      throw new TypeError(
-        "an update takes no ttlSeconds: give it a lease, or put the key with a TTL",
-      );
-    }
+    checkOptions(options);
     const { core } = this.#context;
+    const { clock, timers } = core;
     const timeoutMs = options.timeoutMs ?? core.options.timeoutMs;
-    const deadlineMs = core.clock.monotonicMs() + timeoutMs;
-    const scope = scopeOf(core, options.signal);
-    const earlier = Promise.all(names.flatMap((name) => this.#turns.get(name) ?? []));
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
     const keys = names.map((name) => Buffer.from(name, "latin1"));
-    let isQueued = true;
-    // Turns only save conflicts, so a function that never ends keeps its turn only for this long.
-    const turnOver = Promise.withResolvers<void>();
-    const timer = core.timers.after(timeoutMs, () => {
-      turnOver.resolve();
-      if (!isQueued) return;
-      scope.abort(timedOut(Code.DEADLINE_EXCEEDED, keys, "behind this client's earlier updates"));
-    });
-    const result = (async () => {
-      await untilAborted(earlier, scope.signal);
-      isQueued = false;
-      const run: Run = { ...options, signal: scope.signal, deadlineMs, mayBeApplied: false };
-      return await this.#run(keys, change, run).catch((error: unknown) => {
-        const isMisleading =
-          run.mayBeApplied &&
-          error instanceof ClientError &&
-          !(error instanceof OutcomeUnknownError);
-        throw isMisleading ? new OutcomeUnknownError(error) : error;
-      });
-    })();
-    const turn = Promise.all([earlier, turnOver.promise]).then(() => {
-      for (const name of names) if (this.#turns.get(name) === turn) this.#turns.delete(name);
-    });
-    for (const name of names) this.#turns.set(name, turn);
-    return await result.finally(() => {
+    const turn = this.turns.take(names);
+    const scope = scopeOf(core, options.signal);
+    const timer = timers.after(timeoutMs, () => scope.abort(timedOutInQueue(keys)));
+    const run: Run = { ...options, signal: scope.signal, mayBeApplied: false };
+    try {
+      await untilAborted(turn.ready, scope.signal);
       timer.cancel();
-      turnOver.resolve();
+      if (clock.monotonicMs() >= deadlineMs) throw timedOutInQueue(keys);
+      turn.begin(timeoutMs);
+      for (let conflicts = 1; ; conflicts += 1) {
+        const result = await this.attempt(keys, change, run);
+        if (result !== undefined) return result;
+        const delayMs = this.delayAfter(conflicts);
+        if (clock.monotonicMs() + delayMs >= deadlineMs) throw conflicted(keys, conflicts, run);
+        await sleep(timers, delayMs, scope.signal);
+      }
+    } catch (error) {
+      throw failureOf(error, run.mayBeApplied);
+    } finally {
+      timer.cancel();
+      turn.end();
       scope.abort();
-    });
+    }
   }
 
-  async #run(keys: Buffer[], change: Change, options: Run) {
-    const { clock, timers, options: settings } = this.#context.core;
+  /** Reads, calls `change` and writes, once. Resolves to undefined after a conflict. */
+  async attempt(keys: Buffer[], change: Change, run: Run) {
     const reads = { compare: [], success: keys.map((key) => op.get(key)), failure: [] };
-    for (let conflicts = 0; ; conflicts += 1) {
-      const read = await this.#kv.commit(reads, {
-        ...options,
-        isRepeatable: true,
-        withIncarnation: true,
-      });
-      const pairs = pairsOf(read);
-      // Copies, since the function may change them in place.
-      const values = pairs.map((pair) => pair && Buffer.from(pair.value));
-      const changed = await untilAborted(Promise.resolve(change(values)), options.signal);
-      const steps = stepsOf(keys, pairs, changed);
-      const revision = await this.#commit(steps, read, options);
-      if (revision !== undefined) return { values: steps.map(valueAfter), revision };
-      const delayMs = settings.jitter(backoffMs(conflicts, CONFLICT_MS_MIN, CONFLICT_MS_MAX));
-      if (clock.monotonicMs() + delayMs >= options.deadlineMs) {
-        if (options.mayBeApplied) throw deadlineExceeded();
-        throw timedOut(Code.ABORTED, keys, `after ${conflicts + 1} conflicts`);
-      }
-      await sleep(timers, delayMs, options.signal);
-    }
+    const read = await this.#kv.commit(reads, {
+      ...run,
+      isRepeatable: true,
+      withIncarnation: true,
+    });
+    const pairs = pairsOf(read);
+    // Copies, since the function may change them in place.
+    const values = pairs.map((pair) => pair && Buffer.from(pair.value));
+    const changed = await untilAborted(Promise.resolve(change(values)), run.signal);
+    const steps = stepsOf(keys, pairs, changed);
+    const revision = await this.#commit(steps, read, run);
+    return revision === undefined ? undefined : { values: steps.map(valueAfter), revision };
+  }
+
+  delayAfter(conflicts: number): number {
+    const { jitter } = this.#context.core.options;
+    return jitter(backoffMs(conflicts - 1, CONFLICT_MS_MIN, CONFLICT_MS_MAX));
   }
 
   /** Returns the revision of the result, or undefined after a conflict. */
@@ -199,25 +186,38 @@ export class Updater {
     const { core } = this.#context;
     const { header, incarnation } = read;
     const { signal, endpoint, timeoutMs = core.options.timeoutMs } = options;
-    // From the read's own revision: etcd omits a deletion at exactly the compacted revision.
-    const from = { startRevision: header.revision, incarnation, signal, endpoint };
-    const watch = this.#context.watch(key, from);
+    const from = { startRevision: header.revision + 1, incarnation, signal, endpoint };
+    const watch = this.#context.watch(key, { ...from, overlap: "always" });
     watch.continues(header);
     const timer = core.timers.after(timeoutMs, () => watch.cancel());
     try {
-      for await (const { events } of watch) {
-        const next = events.find(({ kv }) => kv.modRevision > header.revision);
-        if (next !== undefined) return next.type === "put" ? next.kv.value : null;
-      }
-      throw deadlineExceeded();
+      const next = (await watch.next()).value?.events[0];
+      if (next === undefined) throw deadlineExceeded();
+      return next.type === "put" ? next.kv.value : null;
     } finally {
       timer.cancel();
+      watch.cancel();
     }
   }
 }
 
 function isAnchor({ before, after }: Step): boolean {
   return before !== undefined && after !== undefined;
+}
+
+export function checkOptions(options: UpdateOptions): void {
+  if ((options as PutOptions).ttlSeconds === undefined) return;
+  throw new TypeError("an update takes no ttlSeconds: give it a lease, or put the key with a TTL");
+}
+
+export function timedOutInQueue(keys: Buffer[]): ClientError {
+  return timedOut(Code.DEADLINE_EXCEEDED, keys, "behind this client's earlier updates");
+}
+
+/** The error of an update that has no time for another attempt. */
+export function conflicted(keys: Buffer[], conflicts: number, run: Run): ClientError {
+  if (run.mayBeApplied) return deadlineExceeded();
+  return timedOut(Code.ABORTED, keys, `after ${conflicts} conflicts`);
 }
 
 function timedOut(code: Code, keys: Buffer[], how: string): ClientError {
@@ -256,21 +256,4 @@ function writesOf({ key, before, after }: Step, lease: bigint | undefined): Op[]
 
 function valueAfter({ before, after }: Step): Buffer | undefined {
   return after === undefined ? before?.value : (after ?? undefined);
-}
-
-/** A counter's next value. An absent counter is 0. */
-export function sumOf(key: Bytes, value: Buffer | undefined, amount: number): number {
-  const name = `"${String(valueOf(key))}"`;
-  if (!Number.isSafeInteger(amount)) {
-    throw new TypeError(
-      `cannot add to ${name}: the amount must be a safe integer, not ${shown(amount)}`,
-    );
-  }
-  const text = value?.toString("latin1") ?? "0";
-  if (!/^-?\d+$/.test(text)) {
-    throw new TypeError(`cannot add to ${name}: its value is not a decimal integer`);
-  }
-  const sum = Number(text) + amount;
-  if (Number.isSafeInteger(Number(text)) && Number.isSafeInteger(sum)) return sum;
-  throw new RangeError(`cannot add ${amount} to ${name}: a counter stays within ±(2^53 - 1)`);
 }

@@ -124,6 +124,7 @@ async function openDestination(context: Context, flags: Flags, endpoint: string)
     user,
     connectTimeoutMs: dialTimeoutOf(context.flags),
     waitsForQuota: true,
+    likeEtcdctl: true,
   });
 }
 

@@ -55,7 +55,7 @@ export async function openV2(context: Context, flags: Flags): Promise<V2Session>
     (io.env["ETCDCTL_ENDPOINTS"] ?? "") ||
     (tls?.credentials === undefined ? ENDPOINTS_DEFAULT : SECRET_ENDPOINT_DEFAULT);
   await tls?.credentials?.();
-  const options = { endpoints: text.split(",").map((one) => one.trim()), tls };
+  const options = { endpoints: text.split(",").map((one) => one.trim()), tls, likeEtcdctl: true };
   const client = connect(user === undefined ? options : { ...options, user });
   const isDebug = flags.on("debug");
   return {

@@ -46,7 +46,7 @@ export function openStore(flags: Flags): EtcdStore {
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
     userAgent: "holdfast-subnet",
   };
-  return new EtcdStore(() => connect(options), flags.text("etcd-prefix"));
+  return new EtcdStore(() => connect({ ...options, likeEtcdctl: true }), flags.text("etcd-prefix"));
 }
 
 export async function withStore(

@@ -1,0 +1,46 @@
+/**
+ * Listens to a signal that many calls may share. Node.js warns of a leak at the eleventh listener
+ * of a signal, and adds each in linear time, so the library has at most one on any signal.
+ */
+
+type Listener = (() => void) | { handleEvent(): void };
+
+class Listeners extends Set<Listener> {
+  handleEvent(): void {
+    for (const listener of this) {
+      if (typeof listener === "function") listener();
+      else listener.handleEvent();
+    }
+  }
+}
+
+const LISTENERS = new WeakMap<AbortSignal, Listeners>();
+
+/** Like `signal.addEventListener("abort", listener)`. */
+export function onAbort(signal: AbortSignal | undefined, listener: Listener): void {
+  if (signal === undefined) return;
+  let listeners = LISTENERS.get(signal);
+  if (listeners === undefined) {
+    listeners = new Listeners();
+    LISTENERS.set(signal, listeners);
+    signal.addEventListener("abort", listeners);
+  }
+  listeners.add(listener);
+}
+
+export function offAbort(signal: AbortSignal | undefined, listener: Listener): void {
+  const listeners = signal && LISTENERS.get(signal);
+  if (signal === undefined || listeners?.delete(listener) !== true || listeners.size > 0) return;
+  LISTENERS.delete(signal);
+  signal.removeEventListener("abort", listeners);
+}
+
+/** Settles like `work`, or rejects with the signal's reason. The work is not cancelled. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason);
+    if (signal.aborted) abort();
+    else onAbort(signal, abort);
+    work.finally(() => offAbort(signal, abort)).then(resolve, reject);
+  });
+}

@@ -1,0 +1,143 @@
+/**
+ * What an error means. Calls, watches, sessions and patterns all decide by this table.
+ *
+ * An error is looked up by its text first, because etcd 3.4 to 3.7 send some texts with different
+ * codes, and by its code otherwise. etcd's Go client retries less: only reads after UNAVAILABLE,
+ * and any call that was not sent, reached a learner or had its token refused.
+ */
+import { Code, errors, PREFIX_QUOTA_EXCEEDED, RATE_QUOTA_EXCEEDED } from "#errors";
+import { ClientError } from "./error.ts";
+
+export type Remedy =
+  /** Get a new token, and send the request again. A call gives up if new ones are refused too. */
+  | "login"
+  /** The same, as often as needed: any change to any user or role outdates a token. */
+  | "refresh"
+  /** Try another member. A call does so if the request had no effect or is repeatable. */
+  | "failover"
+  /** Wait, and send the request again. */
+  | "wait"
+  /** A call fails, so that it adds no load. Watches and patterns try again after a pause. */
+  | "later"
+  /** A call or `withLock` fails. What runs for good tries again, since an operator may cure it. */
+  | "report"
+  /** The request or its user is at fault, or the caller has ended it. Everything gives up. */
+  | "stop";
+
+export interface Meaning {
+  /** Whether the attempt that ended with this error may have changed the store, or still may. */
+  readonly effect: "none" | "possible";
+  readonly remedy: Remedy;
+}
+
+const refused = (remedy: Remedy): Meaning => ({ effect: "none", remedy });
+const unknown = (remedy: Remedy): Meaning => ({ effect: "possible", remedy });
+
+/** By how the text begins. */
+const BY_TEXT: readonly (readonly [string, Meaning])[] = [
+  [errors.InvalidAuthToken.message, refused("login")],
+  [errors.UserEmpty.message, refused("login")],
+  [errors.AuthOldRevision.message, refused("refresh")],
+  // Early releases of etcd 3.4 and 3.5 send this one untranslated, as UNKNOWN.
+  ["auth: revision in header is old", refused("refresh")],
+
+  // UNAVAILABLE in etcd 3.4 and 3.5, and FAILED_PRECONDITION since.
+  [errors.NotSupportedForLearner.message, refused("failover")],
+  // etcd sends these as UNKNOWN, while the leader changes.
+  ["raft proposal dropped", refused("failover")],
+  [errors.NotPrimaryLessor.message, refused("failover")],
+  [errors.Timeout.message, unknown("failover")],
+  // A gRPC proxy had nowhere to send the request.
+  ["there is no address available", refused("failover")],
+  ["there is no connection available", refused("failover")],
+  // The server, or a proxy on the way, broke off the call.
+  ["stream terminated by RST_STREAM", unknown("failover")],
+  ["server closed the stream without sending trailers", unknown("failover")],
+
+  [RATE_QUOTA_EXCEEDED, refused("wait")],
+  // etcd sends this one as UNKNOWN.
+  [errors.TooManyRequests.message, refused("later")],
+  ["holdfast: the member is near its memory limit", refused("later")],
+  // The client's own queues are full.
+  ["too many calls are waiting", refused("later")],
+
+  // etcd applies the write that crosses its space quota, and then reports that it is full.
+  [errors.NoSpace.message, unknown("report")],
+  [PREFIX_QUOTA_EXCEEDED, refused("report")],
+  ["holdfast: too many leases", refused("report")],
+  ["holdfast: this client has too many open", refused("report")],
+
+  ["trying to send message larger than max", refused("stop")],
+  // Either the request or the response was too large, and the text does not say which.
+  ["grpc: received message larger than max", unknown("stop")],
+  ["grpc: trying to send message larger than max", unknown("stop")],
+];
+
+const BY_CODE: Readonly<Record<Code, Meaning>> = {
+  [Code.OK]: unknown("report"),
+  // Only the caller's own cancellation has this code. See `receivedError`.
+  [Code.CANCELLED]: unknown("stop"),
+  [Code.UNKNOWN]: unknown("report"),
+  [Code.INVALID_ARGUMENT]: refused("stop"),
+  [Code.DEADLINE_EXCEEDED]: unknown("failover"),
+  [Code.NOT_FOUND]: refused("report"),
+  [Code.ALREADY_EXISTS]: refused("report"),
+  [Code.PERMISSION_DENIED]: refused("stop"),
+  [Code.RESOURCE_EXHAUSTED]: unknown("report"),
+  [Code.FAILED_PRECONDITION]: refused("report"),
+  [Code.ABORTED]: unknown("report"),
+  [Code.OUT_OF_RANGE]: refused("stop"),
+  [Code.UNIMPLEMENTED]: refused("stop"),
+  [Code.INTERNAL]: unknown("report"),
+  [Code.UNAVAILABLE]: unknown("failover"),
+  [Code.DATA_LOSS]: unknown("failover"),
+  [Code.UNAUTHENTICATED]: refused("stop"),
+};
+
+/** `canLogIn` says whether the client has a password. Without one, a refused token is final. */
+export function meaningOf(error: unknown, canLogIn: boolean): Meaning {
+  if (!(error instanceof ClientError)) return unknown("stop");
+  const row = BY_TEXT.find(([start]) => error.message.startsWith(start));
+  const { effect, remedy } = row?.[1] ?? BY_CODE[error.code] ?? BY_CODE[Code.UNKNOWN];
+  return {
+    effect: error.isUnprocessed ? "none" : effect,
+    remedy: needsToken(remedy) && !canLogIn ? "stop" : remedy,
+  };
+}
+
+export function needsToken(remedy: Remedy): boolean {
+  return remedy === "login" || remedy === "refresh";
+}
+
+/** Whether the error passes without anyone's help. */
+export function isTransient(remedy: Remedy): boolean {
+  return remedy !== "report" && remedy !== "stop";
+}
+
+/** Whether a request rate quota refused the call. It had no effect, and may be sent again. */
+export function isOverRate(error: unknown): boolean {
+  return meaningOf(error, false).remedy === "wait";
+}
+
+/**
+ * The error for a call that the server has ended. etcd cancels a call that reaches its deadline
+ * there, or whose member stops, and etcd 3.4 gives both the code UNKNOWN. Neither must pass for the
+ * caller's own cancellation.
+ */
+export function receivedError(
+  code: Code,
+  text: string,
+  call: {
+    readonly endpoint: string;
+    readonly isPastDeadline: boolean;
+    readonly isUnprocessed?: boolean;
+  },
+): ClientError {
+  const { message: timedOut } = errors.DeadlineExceeded;
+  const isCancelled =
+    code === Code.CANCELLED || (code === Code.UNKNOWN && /^\S+( request)? cancell?ed$/.test(text));
+  if (text === timedOut || (isCancelled && call.isPastDeadline)) {
+    return new ClientError(Code.DEADLINE_EXCEEDED, timedOut, call);
+  }
+  return new ClientError(isCancelled ? Code.UNAVAILABLE : code, text, call);
+}

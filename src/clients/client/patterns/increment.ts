@@ -1,0 +1,204 @@
+/**
+ * Counters. The increments of a key that wait for the same turn are written in one transaction,
+ * and each gets the sum that it would have got alone. A call keeps its own timeout and signal.
+ */
+import { assert, type Key } from "#base";
+import { sleep, type Timer } from "#io";
+import { offAbort, onAbort, untilAborted } from "../abort.ts";
+import type { Core } from "../core.ts";
+import { cancelled, deadlineExceeded } from "../error.ts";
+import { keyOf, shown } from "../kv-messages.ts";
+import { INCREMENTS_MERGED_MAX } from "../limits.ts";
+import type { Bytes, UpdateOptions } from "../types.ts";
+import { scopeOf } from "./context.ts";
+import { failureOf } from "./outcome.ts";
+import type { Turn } from "./turns.ts";
+import { checkOptions, conflicted, type Run, timedOutInQueue, type Updater } from "./update.ts";
+
+/** The options that must be equal for increments to share a transaction. */
+const SHARED_OPTIONS = [
+  "lease",
+  "isRepeatable",
+  "endpoint",
+  "preferNearest",
+  "requireLeader",
+  "failFast",
+] as const satisfies readonly (keyof UpdateOptions)[];
+
+interface Increment {
+  readonly amount: number;
+  readonly timeoutMs: number;
+  readonly deadlineMs: number;
+  readonly signal: AbortSignal | undefined;
+  timer: Timer;
+  /** What it comes to in the transaction that is being written, if there is one. */
+  result: number | RangeError | undefined;
+  handleEvent(): void;
+  resolve(sum: number): void;
+  reject(error: unknown): void;
+}
+
+export class Counters {
+  readonly #core: Core;
+  readonly #updater: Updater;
+  /** For each key, the last batch that still waits for its turn. */
+  readonly #waiting = new Map<Key, Batch>();
+
+  constructor(core: Core, updater: Updater) {
+    this.#core = core;
+    this.#updater = updater;
+  }
+
+  add(given: Bytes, amount: number, options: UpdateOptions): Promise<number> {
+    const key = keyOf(given);
+    checkOptions(options);
+    if (!Number.isSafeInteger(amount)) {
+      const problem = `the amount must be a safe integer, not ${shown(amount)}`;
+      throw new TypeError(`cannot add to "${String(Buffer.from(key, "latin1"))}": ${problem}`);
+    }
+    if (options.signal?.aborted === true) throw cancelled();
+    const waiting = this.#waiting.get(key);
+    if (waiting?.admits(options) === true) return waiting.add(amount, options);
+    const batch = new Batch(this.#core, this.#updater, key, options);
+    this.#waiting.set(key, batch);
+    const sum = batch.add(amount, options);
+    void batch.run().then(() => this.#waiting.get(key) === batch && this.#waiting.delete(key));
+    return sum;
+  }
+}
+
+class Batch {
+  readonly #core: Core;
+  readonly #updater: Updater;
+  readonly #key: Buffer;
+  readonly #turn: Turn;
+  readonly #scope: AbortController;
+  readonly #run: Run & { timeoutMs: number };
+  readonly #calls = new Set<Increment>();
+  #hasBegun = false;
+
+  constructor(core: Core, updater: Updater, key: Key, options: UpdateOptions) {
+    this.#core = core;
+    this.#updater = updater;
+    this.#key = Buffer.from(key, "latin1");
+    this.#turn = updater.turns.take([key]);
+    this.#scope = scopeOf(core, undefined);
+    this.#run = { ...options, signal: this.#scope.signal, timeoutMs: 0, mayBeApplied: false };
+  }
+
+  admits(options: UpdateOptions): boolean {
+    return (
+      !this.#hasBegun &&
+      !this.#scope.signal.aborted &&
+      this.#calls.size < INCREMENTS_MERGED_MAX &&
+      this.#turn.isLast() &&
+      SHARED_OPTIONS.every((name) => options[name] === this.#run[name])
+    );
+  }
+
+  add(amount: number, options: UpdateOptions): Promise<number> {
+    assert(!this.#hasBegun, "an increment joined a batch that has begun");
+    const { clock, timers } = this.#core;
+    const { signal, timeoutMs = this.#core.options.timeoutMs } = options;
+    this.#run.timeoutMs = Math.max(this.#run.timeoutMs, timeoutMs);
+    return new Promise((resolve, reject) => {
+      const call: Increment = {
+        amount,
+        timeoutMs,
+        deadlineMs: clock.monotonicMs() + timeoutMs,
+        signal,
+        timer: timers.after(timeoutMs, () => this.#expire(call)),
+        result: undefined,
+        handleEvent: () => this.#leave(call, cancelled()),
+        resolve,
+        reject,
+      };
+      onAbort(signal, call);
+      this.#calls.add(call);
+    });
+  }
+
+  /** Settles every call, and never rejects. */
+  async run(): Promise<void> {
+    try {
+      await untilAborted(this.#turn.ready, this.#scope.signal);
+      this.#hasBegun = true;
+      this.#turn.begin(this.#run.timeoutMs);
+      this.#dropLate(0, () => timedOutInQueue([this.#key]));
+      for (let conflicts = 1; this.#calls.size > 0 && !(await this.#write()); conflicts += 1) {
+        const delayMs = this.#updater.delayAfter(conflicts);
+        this.#dropLate(delayMs, () => conflicted([this.#key], conflicts, this.#run));
+        await sleep(this.#core.timers, delayMs, this.#scope.signal);
+      }
+    } catch (error) {
+      for (const call of this.#calls) this.#end(call, failureOf(error, this.#run.mayBeApplied));
+    }
+    assert(this.#calls.size === 0, "an increment was left without a result");
+    this.#turn.end();
+  }
+
+  /** Makes one attempt, and returns false after a conflict. */
+  async #write(): Promise<boolean> {
+    const change = ([value]: (Buffer | undefined)[]) => [this.#sumAll(value)];
+    const isWritten = (await this.#updater.attempt([this.#key], change, this.#run)) !== undefined;
+    for (const call of this.#calls) {
+      assert(call.result !== undefined, "an increment was left out of its transaction");
+      if (!isWritten) call.result = undefined;
+      else if (typeof call.result === "number") this.#remove(call).resolve(call.result);
+      else this.#end(call, call.result);
+    }
+    return isWritten;
+  }
+
+  /** Gives each call its result. Returns the new value, or undefined if no call can be added. */
+  #sumAll(value: Buffer | undefined): string | undefined {
+    const name = `"${String(this.#key)}"`;
+    const text = value?.toString("latin1") ?? "0";
+    if (!/^-?\d+$/.test(text)) {
+      throw new TypeError(`cannot add to ${name}: its value is not a decimal integer`);
+    }
+    const first = Number(text);
+    let sum: number | undefined;
+    for (const call of this.#calls) {
+      const next = (sum ?? first) + call.amount;
+      if (Number.isSafeInteger(first) && Number.isSafeInteger(next)) call.result = sum = next;
+      else {
+        const problem = "a counter stays within ±(2^53 - 1)";
+        call.result = new RangeError(`cannot add ${call.amount} to ${name}: ${problem}`);
+      }
+    }
+    return sum?.toString();
+  }
+
+  /** No new attempt begins for a call after its timeout. */
+  #dropLate(delayMs: number, errorOf: () => unknown): void {
+    const startMs = this.#core.clock.monotonicMs() + delayMs;
+    for (const call of this.#calls) if (call.deadlineMs <= startMs) this.#leave(call, errorOf());
+  }
+
+  /** The requests have the longest timeout of all calls, so a call with less counts by itself. */
+  #expire(call: Increment): void {
+    if (!this.#hasBegun) this.#leave(call, timedOutInQueue([this.#key]));
+    else if (call.timeoutMs < this.#run.timeoutMs) {
+      const leave = (): void => this.#leave(call, deadlineExceeded());
+      call.timer = this.#core.timers.after(call.timeoutMs, leave);
+    }
+  }
+
+  /** Ends one call while the others go on. */
+  #leave(call: Increment, error: unknown): void {
+    this.#end(call, failureOf(error, typeof call.result === "number" || this.#run.mayBeApplied));
+  }
+
+  #end(call: Increment, error: unknown): void {
+    this.#remove(call).reject(error);
+  }
+
+  #remove(call: Increment): Increment {
+    assert(this.#calls.delete(call), "an increment got two results");
+    call.timer.cancel();
+    offAbort(call.signal, call);
+    if (this.#calls.size === 0) this.#scope.abort(cancelled());
+    return call;
+  }
+}
