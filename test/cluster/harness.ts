@@ -21,7 +21,7 @@ import {
   type RaftOperation,
 } from "#wire";
 import { Invariants } from "./invariants.ts";
-import { type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
+import { type ClusterAuth, type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
 import { roundTripBetween, siteOf, type SiteRoundTrips } from "./sites.ts";
 import { Trace } from "./trace.ts";
 import { systemCaller } from "../../src/cluster/member/features/leases/leader-leases.ts";
@@ -32,6 +32,7 @@ export interface ClusterOptions {
   /** Number of initial members. */
   readonly size: number;
   readonly settings?: Partial<MemberSettings>;
+  readonly auth?: ClusterAuth | undefined;
   readonly link?: Partial<LinkConditions>;
   /** Spreads the hosts over three sites that are this far apart. */
   readonly siteRoundTripsMs?: SiteRoundTrips | undefined;
@@ -152,6 +153,7 @@ export class Cluster {
 
   addHost(name: string): ClusterNode {
     const context = {
+      auth: this.#options.auth ?? { signer: undefined, simpleTokenTtlMs: 300_000 },
       time: this.time,
       network: this.network,
       invariants: this.invariants,

@@ -28,7 +28,10 @@ export class ProcessGone extends Error {
   }
 }
 
+export type ClusterAuth = Omit<Parameters<typeof openMember>[0]["auth"], "hasher">;
+
 export interface NodeContext {
+  readonly auth: ClusterAuth;
   readonly time: ManualTime;
   readonly network: SimulatedNetwork;
   readonly invariants: Invariants;
@@ -188,7 +191,7 @@ export class ClusterNode {
       survey: (urls) => survey(network, this.host, process, urls),
     };
     const opened = openMember({
-      auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
+      auth: { hasher: plainHasher(), ...this.#context.auth },
       dataDirectory: DATA,
       walDirectory: undefined,
       name: this.host,

@@ -28,7 +28,7 @@ export class RpcCaller {
    */
   call(node: ClusterNode, path: string, request: Buffer, timeoutMs: number): Promise<RpcOutcome> {
     const { process } = node;
-    const method = this.#methodsOf(node).get(path);
+    const method = this.methodsOf(node).get(path);
     if (method === undefined) throw new Error(`there is no method ${path}`);
     return new Promise((resolve) => {
       const end = (outcome: RpcOutcome): void => {
@@ -53,7 +53,7 @@ export class RpcCaller {
     });
   }
 
-  #methodsOf({ host, process, running: member }: ClusterNode): MethodTable {
+  methodsOf({ host, process, running: member }: ClusterNode): MethodTable {
     const known = this.#tables.get(member);
     if (known !== undefined) return known;
     const cluster = this.#cluster;

@@ -1,5 +1,6 @@
 /** All mutants. */
 import { AUTH } from "./auth.ts";
+import { CLIENT_LIBRARY } from "./client.ts";
 import { CONSENSUS } from "./consensus.ts";
 import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
@@ -14,6 +15,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STORE,
   ...WATCH,
   ...LOCKS,
+  ...CLIENT_LIBRARY,
 ];
 
 export function mutantNamed(name: string): Mutant {

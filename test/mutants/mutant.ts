@@ -17,6 +17,7 @@ export type Trial =
       readonly simulatedMs?: number;
       readonly faults?: readonly FaultKind[];
       readonly hasLocks?: boolean;
+      readonly hasPatterns?: boolean;
       readonly settings?: Partial<MemberSettings>;
       readonly diskDelayMaxMs?: number;
       readonly traffic?: Partial<Omit<TrafficPlan, "changes">>;

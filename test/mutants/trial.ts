@@ -33,6 +33,7 @@ async function simulated(
       seed,
       simulatedMs,
       hasLocks: trial.hasLocks ?? false,
+      hasPatterns: trial.hasPatterns ?? false,
       hasPriorities: false,
       ...(members === undefined ? {} : { members }),
       ...(faults === undefined ? {} : { faults }),

@@ -20,6 +20,7 @@ const USAGE = `npm run sim -- [options]
   --faults a,b   only these kinds: ${FAULT_KINDS.join(" ")}
                  (--faults none: none at all)
   --locks        lock and election clients in every run (default: the seed chooses)
+  --patterns     the client library's patterns, with an administrator, instead of other clients
   --quotas       set, change and delete quotas in every run (default: the seed chooses)
   --sites        three sites, 2 to 150 ms apart, and the loss of whole sites
   --priorities   leader priorities that change in every run (default: the seed chooses)
@@ -43,6 +44,7 @@ function parse() {
       faults: { type: "string" },
       "disk-loss": { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
+      patterns: { type: "boolean", default: false },
       quotas: { type: "boolean", default: false },
       sites: { type: "boolean", default: false },
       priorities: { type: "boolean", default: false },
@@ -140,6 +142,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
         ? {}
         : { members: positive("members", flags.members, USAGE) }),
       hasSites: flags.sites,
+      hasPatterns: flags.patterns,
       ...(flags.locks ? { hasLocks: true } : {}),
       ...(flags.priorities ? { hasPriorities: true } : {}),
       ...(flags.quotas ? { hasQuotas: true, hasLocks: false } : {}),

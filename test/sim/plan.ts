@@ -37,6 +37,8 @@ export interface Plan {
   readonly hasWitness?: boolean;
   /** Lock and election clients run instead of the profile of `traffic`. */
   readonly hasLocks?: boolean;
+  /** Programs on the client library run instead of the profile of `traffic`. */
+  readonly hasPatterns?: boolean;
   /** An operator sets, changes and deletes prefix quotas. */
   readonly hasQuotas?: boolean;
   /** The hosts are at three sites that are this far apart. */
@@ -59,6 +61,8 @@ export interface PlanOptions {
   /** Likewise. */
   readonly hasQuotas?: boolean;
   readonly hasPriorities?: boolean;
+  /** Runs the client library's patterns, and no other clients. */
+  readonly hasPatterns?: boolean;
   /** Spreads the hosts over three sites, and adds the loss of a site to the faults. */
   readonly hasSites?: boolean;
 }
@@ -108,8 +112,10 @@ function planOneSite(options: PlanOptions): Plan {
   const [traffic, repair, store] = [part(), part(), part()];
   const members = options.members ?? sizes.pick([1, 3, 3, 3, 3, 5]);
   const isFree = options.faults === undefined;
-  const hasLocks = options.hasLocks ?? (isFree && part().chance(LOCKS_SHARE));
-  const kinds = options.faults ?? (hasLocks ? lockKinds : planKinds)(schedule, members);
+  const { hasPatterns = false } = options;
+  const hasLocks = !hasPatterns && (options.hasLocks ?? (isFree && part().chance(LOCKS_SHARE)));
+  const kindsOf = hasPatterns ? patternKinds : hasLocks ? lockKinds : planKinds;
+  const kinds = options.faults ?? kindsOf(schedule, members);
   return {
     seed,
     members,
@@ -130,7 +136,9 @@ function planOneSite(options: PlanOptions): Plan {
     drift: shape.pick([0.01, 0.1, 2, 15]),
     hasWitness: shape.chance(0.5),
     hasLocks,
-    hasQuotas: options.hasQuotas ?? (isFree && !hasLocks && part().chance(QUOTAS_SHARE)),
+    hasPatterns,
+    hasQuotas:
+      !hasPatterns && (options.hasQuotas ?? (isFree && !hasLocks && part().chance(QUOTAS_SHARE))),
     hasPriorities: options.hasPriorities ?? (isFree && part().chance(PRIORITIES_SHARE)),
     traffic: planTraffic(traffic),
     faults: planFaults(schedule, simulatedMs, kinds),
@@ -190,6 +198,11 @@ function planKinds(prng: Prng, members: number): readonly FaultKind[] {
 function lockKinds(prng: Prng, members: number): readonly FaultKind[] {
   const kinds = planKinds(prng, members).filter((kind) => !NOT_WITH_LOCKS.includes(kind));
   return [...kinds, ...Array.from({ length: 1 + (kinds.length >> 1) }, () => "pause" as const)];
+}
+
+/** Leases are safe only while clocks run at nearly the same rate. */
+function patternKinds(prng: Prng, members: number): readonly FaultKind[] {
+  return lockKinds(prng, members).filter((kind) => kind !== "clockDrift");
 }
 
 function planFaults(prng: Prng, untilMs: number, kinds: readonly FaultKind[]): Fault[] {

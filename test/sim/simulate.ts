@@ -7,6 +7,8 @@ import { Cluster } from "../cluster/harness.ts";
 import { Schedule } from "./faults/schedule.ts";
 import { LockTraffic } from "./lock-traffic.ts";
 import { CheckFailed, type Failure, failureOf, type Outcome } from "./outcome.ts";
+import { planAuth } from "./patterns/administrator.ts";
+import { PatternTraffic } from "./patterns/traffic.ts";
 import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
 import { PriorityOperator } from "./priorities.ts";
 import { QuotaOperator } from "./quotas.ts";
@@ -31,6 +33,7 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
     seed: plan.seed,
     size: plan.members,
     settings: plan.settings,
+    auth: plan.hasPatterns === true ? planAuth(new Prng(plan.traffic.seed + 3)) : undefined,
     siteRoundTripsMs: plan.siteRoundTripsMs,
     diskDelayMaxMs: plan.diskDelayMaxMs,
     hasColdStores: plan.hasColdStores,
@@ -38,13 +41,7 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
     ...(options.traceFile === undefined ? {} : { traceFile: options.traceFile }),
   });
   cluster.driftMax = plan.drift;
-  const hasDrift = plan.faults.some(({ kind }) => kind === "clockDrift");
-  const drift = hasDrift ? plan.drift : 0;
-  const prng = new Prng(plan.traffic.seed);
-  const traffic =
-    plan.hasLocks === true
-      ? new LockTraffic(cluster, prng)
-      : new Traffic(cluster, plan.traffic, prng, drift);
+  const traffic = trafficOf(cluster, plan);
   const schedule = new Schedule(cluster, plan.faults, () => traffic.refusals);
   let failure: Failure | undefined;
   try {
@@ -77,10 +74,18 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
   };
 }
 
+function trafficOf(cluster: Cluster, plan: Plan): Traffic | LockTraffic | PatternTraffic {
+  const prng = new Prng(plan.traffic.seed);
+  if (plan.hasPatterns === true) return new PatternTraffic(cluster, prng);
+  if (plan.hasLocks === true) return new LockTraffic(cluster, prng);
+  const hasDrift = plan.faults.some(({ kind }) => kind === "clockDrift");
+  return new Traffic(cluster, plan.traffic, prng, hasDrift ? plan.drift : 0);
+}
+
 async function run(
   cluster: Cluster,
   schedule: Schedule,
-  traffic: Traffic | LockTraffic,
+  traffic: ReturnType<typeof trafficOf>,
   plan: Plan,
 ): Promise<void> {
   const priorities =
@@ -88,6 +93,7 @@ async function run(
       ? new PriorityOperator(cluster, new Prng(plan.traffic.seed + 2))
       : undefined;
   await cluster.startAll();
+  if (traffic instanceof PatternTraffic) await traffic.prepare();
   priorities?.start();
   traffic.start();
   const quotas = new QuotaOperator(cluster, new Prng(plan.traffic.seed + 1));
