@@ -180,7 +180,7 @@ for (const { path, blocks } of PAGES) {
       assert.ok(language === "ts" && expected !== undefined, `cannot run: ${code}`);
       const file = join(shell.directory, "example.mts");
       const program = localize(code)
-        .replace('"holdfast/client"', JSON.stringify(join(ROOT, "src/clients/client/index.ts")))
+        .replace(/"holdfast[/-]client"/, JSON.stringify(join(ROOT, "src/clients/client/index.ts")))
         .replace('"holdfast"', JSON.stringify(join(ROOT, "src/index.ts")));
       writeFileSync(file, program);
       const options = { cwd: shell.directory, deadlineMs: EXAMPLE_MS_MAX };

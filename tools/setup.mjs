@@ -103,7 +103,7 @@ function buildStamp() {
     /(?<!\.(test|bench|child))\.(tsx?|css|html|svg)$/.test(path),
   );
   const tools = ["tools/setup.mjs", "tools/bundle.mjs", "tools/private-names.mjs"];
-  tools.push(...filesBelow("tools/program"));
+  tools.push("tools/client-package.mjs", ...filesBelow("tools/program"));
   const makers = [...tools, "tsconfig.json", "tsconfig.build.json"];
   for (const path of [...sources, ...makers, "package.json", "package-lock.json"]) {
     const stat = statSync(join(ROOT, path));
@@ -134,7 +134,8 @@ function bundle(directory) {
     spawnSync(node, words, { stdio: ["ignore", 2, 2] }).status === 0;
   return (
     succeeds(process.execPath, args) &&
-    succeeds(nodePath(), [join(directory, "program", "compile.js")])
+    succeeds(nodePath(), [join(directory, "program", "compile.js")]) &&
+    succeeds(process.execPath, [join(ROOT, "tools", "client-package.mjs"), directory])
   );
 }
 

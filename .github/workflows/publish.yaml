@@ -154,6 +154,10 @@ jobs:
   # Last, since npm never accepts a version twice.
   npm:
     needs: release
+    strategy:
+      fail-fast: false
+      matrix:
+        package: [holdfast, holdfast-client]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -167,4 +171,4 @@ jobs:
         with:
           node-version: 24
       - name: Publish the npm package
-        run: npm publish "./release/holdfast-${GITHUB_REF_NAME#v}.tgz" --provenance --access public
+        run: npm publish "./release/${{ matrix.package }}-${GITHUB_REF_NAME#v}.tgz" --provenance --access public

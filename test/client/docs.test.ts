@@ -48,7 +48,7 @@ function testPage(name: string): void {
       const file = join(folder, "example.mts");
       const library = join(ROOT, "src", "clients", "client", "index.ts");
       const text = program
-        .replace('"holdfast/client"', JSON.stringify(library))
+        .replace('"holdfast-client"', JSON.stringify(library))
         .replaceAll("127.0.0.1:2379", server.address);
       writeFileSync(file, text);
       const { code, stdout, stderr } = await run(process.execPath, [file]);

@@ -78,8 +78,9 @@ function writeRelease({ architectures, formats, outputDirectory }: Options, work
     console.log(path);
   };
   mkdirSync(outputDirectory, { recursive: true });
-  const npmPackage = packForNpm(outputDirectory);
+  const npmPackage = packForNpm(".", outputDirectory);
   written(npmPackage);
+  written(packForNpm("./dist/client", outputDirectory));
   for (const arch of architectures) {
     const name = `holdfast-${version}-linux-${arch}`;
     const tree = join(work, name);

@@ -10,7 +10,8 @@ import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import type { TLSSocket } from "node:tls";
 
-const IS_KNOWN_RUNTIME = process.versions.node.startsWith("24.");
+/** Bun, which may run the client library, also reports a version of Node.js. */
+const IS_KNOWN_RUNTIME = process.versions.node.startsWith("24.") && !("bun" in process.versions);
 
 interface Handle {
   readonly fd: number;
