@@ -40,7 +40,7 @@ async function open(t: TestContext) {
       let late: TxnParts | undefined;
       const timeOut = async (txn: TxnParts, options: UnaryOptions = {}) => {
         late = txn;
-        options.onDoubt?.();
+        options.onUnknownOutcome?.();
         if (isApplied) await commit(txn);
         throw deadlineExceeded();
       };

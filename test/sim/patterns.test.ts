@@ -1,4 +1,4 @@
-/** The client library in the simulator. `npm run sim -- --patterns` does the same with more output. */
+/** The client library in the simulator. `npm run sim -- --patterns` gives more output. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { randomRuns } from "../harness/long-suite.ts";

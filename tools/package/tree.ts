@@ -12,7 +12,7 @@ export type Architecture = (typeof ARCHITECTURES)[number];
 /** Symbolic links to bin/holdfast, which acts as the program that it is invoked as. */
 const LINKS = ["etcd", "etcdctl", "etcdutl", "flanneld"];
 
-/** Writes the npm package in `source` into `directory`, and returns its path. dist/ must be built. */
+/** Packs the npm package in `source` into `directory`. Returns its path. dist/ must be built. */
 export function packForNpm(source: string, directory: string): string {
   const flags = ["--ignore-scripts", "--loglevel=error", "--pack-destination", directory];
   const name = output("npm", ["pack", source, ...flags]).trim();

@@ -25,7 +25,7 @@ import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
 /** Encoded events of this size or more are sent without being copied into a response buffer. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
 
-/** Clients open a stream again after UNAVAILABLE, with their credentials, and resume its watches. */
+/** After UNAVAILABLE, clients open the stream again with credentials, and resume its watches. */
 const AUTH_ENABLED = new EtcdError(
   "WatchPredatesAuth",
   Code.UNAVAILABLE,

@@ -24,7 +24,7 @@ import { Lock, type LockOptions } from "./lock.ts";
 import { Maintenance, MemberClient } from "./maintenance.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
-import type { RecipeClient } from "./patterns/context.ts";
+import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, withLock, type WithLockOptions } from "./patterns/hold.ts";
 import { LiveMap, type LiveMapOptions } from "./patterns/live-map.ts";
 import { Session, type SessionOptions } from "./session.ts";

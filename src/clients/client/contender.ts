@@ -12,7 +12,7 @@ import { Backoff } from "./backoff.ts";
 import { cancelled, ClientError, isRefusal } from "./error.ts";
 import { isTransient } from "./error-table.ts";
 import { valueOf } from "./kv-messages.ts";
-import type { RecipeClient } from "./patterns/context.ts";
+import type { RecipeClient } from "./recipe-client.ts";
 import type { Session } from "./session.ts";
 import { Sweeper } from "./sweeper.ts";
 import { compare, op, type TxnParts } from "./txn.ts";
@@ -189,12 +189,12 @@ export class Contender {
       success: [put, op.get(this.#prefix, OLDEST)],
       failure: [op.get(this.key)],
     };
-    const onDoubt = (): void => {
+    const onUnknownOutcome = (): void => {
       claim.modRevision = undefined;
       claim.isCreator ||= found === undefined;
       if (claim.isCreator) this.#sweep();
     };
-    return await this.#commit(txn, { onDoubt });
+    return await this.#commit(txn, { onUnknownOutcome });
   }
 
   #sweep(): void {

@@ -166,7 +166,7 @@ export class Core implements CallContext {
     return new ClientError(code, text, { detail, endpoint, isUnprocessed });
   }
 
-  /** Prepares for the next stream after one has failed, and returns the failure as a ClientError. */
+  /** Prepares for the next stream after one has failed. Returns the failure as a ClientError. */
   streamFailed(
     error: unknown,
     stream: Pick<DuplexCall<never, unknown>, "endpoint" | "tokenNumber"> | undefined,

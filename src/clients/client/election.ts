@@ -2,7 +2,7 @@ import { Backoff } from "./backoff.ts";
 import { Contender, refusal, unlessCompacted, type WaitOptions } from "./contender.ts";
 import { isTransient } from "./error-table.ts";
 import { valueOf } from "./kv-messages.ts";
-import type { RecipeClient } from "./patterns/context.ts";
+import type { RecipeClient } from "./recipe-client.ts";
 import { type Hold, lead, type LeadOptions } from "./patterns/hold.ts";
 import type { Session } from "./session.ts";
 import { compare, op } from "./txn.ts";

@@ -19,7 +19,7 @@ export type Remedy =
   | "wait"
   /** A call fails, so that it adds no load. Watches and patterns try again after a pause. */
   | "later"
-  /** A call or `withLock` fails. What runs for good tries again, since an operator may cure it. */
+  /** A call or `withLock` fails. What runs for good tries again, since an operator may fix it. */
   | "report"
   /** The request or its user is at fault, or the caller has ended it. Everything gives up. */
   | "stop";

@@ -1,5 +1,5 @@
 import { Contender, failureOf, refusal, type WaitOptions, withSession } from "./contender.ts";
-import type { RecipeClient } from "./patterns/context.ts";
+import type { RecipeClient } from "./recipe-client.ts";
 import type { Session } from "./session.ts";
 import type { Bytes, ResponseHeader } from "./types.ts";
 

@@ -7,7 +7,7 @@
 import { untilAborted } from "./abort.ts";
 import { Backoff } from "./backoff.ts";
 import { isRefusal } from "./error.ts";
-import type { RecipeClient } from "./patterns/context.ts";
+import type { RecipeClient } from "./recipe-client.ts";
 import { compare, op } from "./txn.ts";
 
 export class Sweeper {

@@ -40,7 +40,7 @@ export interface UnaryOptions extends CallOptions {
   /** Called with the monotonic start time of each attempt, including the one that succeeds. */
   readonly onSent?: ((nowMs: number) => void) | undefined;
   /** Called for each attempt that ends without a response, and may take effect all the same. */
-  readonly onDoubt?: (() => void) | undefined;
+  readonly onUnknownOutcome?: (() => void) | undefined;
   /** Receives the cluster's incarnation ID, if the server has one, before the call resolves. */
   readonly onIncarnation?: ((incarnation: string) => void) | undefined;
 }
@@ -67,7 +67,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   readonly #logins = { login: 0, refresh: 0 };
   #tokenNumber = 0;
   /** An attempt may have taken effect, whatever becomes of the later ones. */
-  #isInDoubt = false;
+  #mayBeApplied = false;
   /** Consecutive DATA_LOSS errors. The call fails when there are as many as endpoints. */
   #dataLossCount = 0;
   #isDone = false;
@@ -123,7 +123,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   /** The signal was aborted. */
   handleEvent(): void {
     const call = this.#call;
-    if (call !== undefined) this.#doubt();
+    if (call !== undefined) this.#noteUnknownOutcome();
     this.#fail(cancelled());
     call?.cancel();
   }
@@ -246,7 +246,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
       response = this.#method.decode(bytes);
     } catch (error) {
       const text = `cannot decode the response of ${this.#method.path}: ${String(error)}`;
-      this.#doubt();
+      this.#noteUnknownOutcome();
       this.#fail(new ClientError(Code.INTERNAL, text, { endpoint: this.#lastLink?.endpoint }));
       return;
     }
@@ -254,9 +254,9 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     this.#resolve(response);
   }
 
-  #doubt(): void {
-    this.#isInDoubt = true;
-    this.#options.onDoubt?.();
+  #noteUnknownOutcome(): void {
+    this.#mayBeApplied = true;
+    this.#options.onUnknownOutcome?.();
   }
 
   #refused(code: Code, text: string, isUnprocessed: boolean, link: Link): void {
@@ -267,7 +267,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     const { effect, remedy } = core.meaningOf(error);
     const isTurnedAway = this.#seeksLeader && text === errors.NoLeader.message;
     const hadNoEffect = effect === "none" || isTurnedAway;
-    if (!hadNoEffect) this.#doubt();
+    if (!hadNoEffect) this.#noteUnknownOutcome();
     if (remedy === "failover") core.balancer.suspect(link);
     if (core.isClosed || this.#attempts >= ATTEMPTS_MAX) this.#fail(error);
     else if (needsToken(remedy)) this.#renewToken(error, remedy, link);
@@ -290,7 +290,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
   #failOver(error: ClientError): void {
     const { balancer, clock } = this.#core;
     const width = this.endpoint === undefined ? balancer.size : 1;
-    // Waiting cures neither of these, so only another member can help.
+    // Waiting fixes neither of these, so only another member can help.
     const isOnlyLearner = error.id === "NotSupportedForLearner" && width === 1;
     this.#dataLossCount = error.code === Code.DATA_LOSS ? this.#dataLossCount + 1 : 0;
     const isLate = error.code === Code.DEADLINE_EXCEEDED && clock.monotonicMs() >= this.#deadlineMs;
@@ -366,7 +366,7 @@ export class UnaryCall<Q, R> implements Waiter, Sender {
     if (this.#isDone) return;
     this.#end();
     // That the last attempt was not processed says nothing about the earlier ones.
-    const isMisleading = this.#isInDoubt && error instanceof ClientError && error.isUnprocessed;
+    const isMisleading = this.#mayBeApplied && error instanceof ClientError && error.isUnprocessed;
     if (!isMisleading) return this.#reject(error);
     const { code, message, endpoint, detail } = error;
     this.#reject(new ClientError(code, message, { endpoint, detail }));

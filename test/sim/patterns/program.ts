@@ -1,4 +1,4 @@
-/** One simulated program, which uses every pattern of the client library and records the results. */
+/** A simulated program that uses every pattern of the client library and records the results. */
 import type { Prng } from "#base";
 import {
   type Client,

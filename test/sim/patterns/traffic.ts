@@ -57,7 +57,7 @@ export class PatternTraffic {
     return this.asked - this.answered;
   }
 
-  /** Adds the users and starts the programs, on a cluster without faults. Advances simulated time. */
+  /** Adds the users and starts the programs, before any fault. Advances simulated time. */
   async prepare(): Promise<void> {
     await this.#cluster.settled(this.#administrator.addUsers());
     await this.#cluster.settled(Promise.all(this.#programs.map((program) => program.open())));

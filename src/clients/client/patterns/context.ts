@@ -4,7 +4,6 @@ import type { Entropy } from "#io";
 import { offAbort, onAbort } from "../abort.ts";
 import type { Core } from "../core.ts";
 import { cancelled, closing } from "../error.ts";
-import type { Kv } from "../kv.ts";
 import type { Lease } from "../lease.ts";
 import type { Bytes } from "../types.ts";
 import type { FollowOptions, Subscription } from "../watch.ts";
@@ -15,11 +14,6 @@ export interface PatternContext {
   readonly entropy: Entropy;
   readonly lease: Lease;
   watch(key: Bytes, options?: FollowOptions): Subscription;
-}
-
-/** The part of a client that locks, elections and live maps use. */
-export interface RecipeClient extends PatternContext {
-  readonly kv: Kv;
 }
 
 /**

@@ -14,7 +14,8 @@ import { CLEANUP_MS_MAX, HOLD_MARGIN_TICKS, HOLD_TTL_SECONDS_DEFAULT } from "../
 import { Session } from "../session.ts";
 import { type Compare, compare } from "../txn.ts";
 import type { Bytes, KeyValue } from "../types.ts";
-import { type RecipeClient, scopeOf } from "./context.ts";
+import type { RecipeClient } from "../recipe-client.ts";
+import { scopeOf } from "./context.ts";
 import { checkTtl } from "./expiring-put.ts";
 import { OutcomeUnknownError } from "./outcome.ts";
 

@@ -6,7 +6,8 @@ import { ClusterResetError, SeenHistory } from "../history.ts";
 import { keyOf } from "../kv-messages.ts";
 import { LIST_PAGE_KEYS } from "../limits.ts";
 import type { Bytes, KeySpan, ResponseHeader } from "../types.ts";
-import { type RecipeClient, scopeOf } from "./context.ts";
+import type { RecipeClient } from "../recipe-client.ts";
+import { scopeOf } from "./context.ts";
 
 export interface LiveMapOptions {
   /** Closes the map. During the first listing, it fails the call with "context canceled". */

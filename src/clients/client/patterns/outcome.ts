@@ -33,12 +33,12 @@ export async function write<R>(
   send: (options: UnaryOptions) => Promise<R>,
   isUnchanged?: () => Promise<boolean>,
 ): Promise<{ response: R; wasRepeated: boolean }> {
-  let doubts = 0;
+  let unanswered = 0;
   try {
-    const response = await send({ ...options, onDoubt: () => (doubts += 1) });
-    return { response, wasRepeated: doubts > 0 };
+    const response = await send({ ...options, onUnknownOutcome: () => (unanswered += 1) });
+    return { response, wasRepeated: unanswered > 0 };
   } catch (error) {
-    const isCleared = doubts === 1 && isRefusal(error, "NoSpace") && (await isUnchanged?.());
-    throw failureOf(error, doubts > 0 && isCleared !== true);
+    const isCleared = unanswered === 1 && isRefusal(error, "NoSpace") && (await isUnchanged?.());
+    throw failureOf(error, unanswered > 0 && isCleared !== true);
   }
 }

@@ -1,0 +1,7 @@
+import type { Kv } from "./kv.ts";
+import type { PatternContext } from "./patterns/context.ts";
+
+/** The part of a client that locks, elections and live maps use. */
+export interface RecipeClient extends PatternContext {
+  readonly kv: Kv;
+}
