@@ -65,7 +65,7 @@ for (const loss of ["the snapshot", "the last WAL file"]) {
 }
 
 for (const isCompressed of [false, true]) {
-  for (const loss of ["the snapshot", "a WAL file in the middle"]) {
+  for (const loss of ["the snapshot", "a WAL file in the middle", "the last WAL file"]) {
     test(`ChainCheck: ${loss} is cut short while the member is down, ${isCompressed ? "compressed" : "plain"} → a new snapshot, and reported until it is removed`, async () => {
       const fixture = await Fixture.open();
       fixture.coding = { isCompressed };

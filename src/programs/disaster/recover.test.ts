@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
 import { chownSync, cpSync, existsSync, readdirSync, renameSync, statSync } from "node:fs";
 import { test } from "node:test";
-import { openDataDirectory, pathsOf, REJOIN_NOTE, resumeRejoin, writeRejoin } from "#datadir";
+import { openStoreReadOnly } from "#backend";
+import { closing } from "#base";
+import {
+  formatId,
+  openDataDirectory,
+  pathsOf,
+  readAncestors,
+  REJOIN_NOTE,
+  resumeRejoin,
+  writeRejoin,
+} from "#datadir";
 import { hostDisk } from "#host";
 import type { Disk } from "#io";
 import {
@@ -60,6 +70,11 @@ test("recover: makes a single-member cluster with the whole log, new IDs and a b
   assert.notEqual(after.log.memberId, before.log.memberId);
   assert.notEqual(after.log.clusterId, before.log.clusterId);
   assert.match(after.store.incarnation ?? "", /^[0-9a-f]{16}$/);
+  const ancestors = await closing(
+    openStoreReadOnly(pathsOf(place.directory).store),
+    async (store) => readAncestors(store, after.log.clusterId),
+  );
+  assert.deepEqual(ancestors, [before.store.incarnation ?? formatId(before.log.clusterId)]);
   assert.deepEqual(
     after.members.map(({ name, peerUrls, clientUrls }) => ({ name, peerUrls, clientUrls })),
     [{ name: "m1", peerUrls: ["http://10.0.0.1:2380"], clientUrls: ["http://10.0.0.1:2379"] }],

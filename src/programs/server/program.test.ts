@@ -9,6 +9,7 @@ import {
   openSync,
   renameSync,
   statSync,
+  truncateSync,
   writeSync,
   existsSync,
   mkdirSync,
@@ -410,6 +411,24 @@ test("program: a log file that cannot be written → log-output-failing", async 
   const url = await start(t, directory, [`--log-outputs=stderr,${unread}`]).url();
   const details = await (await fetch(`${url}/health/details`)).text();
   assert.match(details, /"log-output-failing".*no process reads the named pipe/);
+});
+
+test("program: a backup is cut short while the member is down → backup-file-truncated", async (t) => {
+  const directory = temporary(t);
+  const location = join(directory, "backups");
+  const first = start(t, directory, [`--backup-location=${location}`]);
+  await first.line("created and verified a backup");
+  first.child.kill("SIGTERM");
+  assert.equal(await first.exit(), 0);
+  const names = readdirSync(location, { recursive: true, encoding: "utf8" });
+  truncateSync(join(location, names.find((name) => name.endsWith(".db")) ?? ""), 4096);
+  const second = start(t, directory, [`--backup-location=${location}`]);
+  const url = await second.url();
+  await second.line("a backup file is cut short");
+  await poll("the finding", async () => {
+    const details = await (await fetch(`${url}/health/details`)).text();
+    return /"backup-file-truncated".*has only 4096 of its/.test(details);
+  });
 });
 
 test("program: an audit log that cannot be rotated → audit-log-not-rotated", async (t) => {

@@ -182,9 +182,12 @@ test("utl snapshot restore: creates a store and WAL at the bootstrap index, with
     const keys = rows.map(({ key }) => key.toString());
     assert.deepEqual(keys, ids.map(formatId).sort());
     assert.ok(rows.some(({ value }) => value.toString().includes('["http://h:2","http://h:3"]')));
-    for (const table of ["members_removed", "cluster"] as const) {
-      assert.deepEqual(backend.scan(table, Buffer.alloc(0), undefined, 1), [], table);
-    }
+    assert.equal(backend.storedRows("members_removed"), 0);
+    const cluster = backend.scan("cluster", Buffer.alloc(0), undefined, 10);
+    assert.deepEqual(
+      cluster.map(({ key }) => key.toString()),
+      ["ancestry"],
+    );
     assert.equal(backend.storedRows("key"), 28);
     const voters = backend.get("meta", Buffer.from("confState"))?.toString();
     assert.equal(voters, `{"voters":[${ids.join(",")}],"auto_leave":false}`);
