@@ -38,8 +38,10 @@ async function writeCode() {
   const foreign = [...imports, ...dynamicImports].filter((id) => !id.startsWith("node:"));
   if (code.includes("createRequire(")) foreign.push("createRequire");
   if (foreign.length > 0) throw new Error(`the client library must not load ${foreign.join(", ")}`);
+  // A bundler that writes an ES module cannot translate a `require` of a built-in module.
+  const portable = code.replace(/\brequire\((?=["']node:)/g, "process.getBuiltinModule(");
   // This drops the comments, and keeps the code readable in a stack trace.
-  write(join(target, "index.js"), (await transform(code, { target: "node20" })).code);
+  write(join(target, "index.js"), (await transform(portable, { target: "node20" })).code);
   return exports;
 }
 

@@ -18,6 +18,7 @@ const TOOLS = [
   "vitest@5.1.2",
   "yarn@1.22.22",
 ];
+const ESBUILD = join(ROOT, "node_modules", ".bin", "esbuild");
 const NPM_FLAGS = ["--no-audit", "--no-fund", "--loglevel=error", "--prefer-offline"];
 
 /** Uses `connect` and `ClientError`, and is valid as JavaScript and as TypeScript. */
@@ -36,6 +37,13 @@ async function use() {
 const RESULT = "hi 2 LeaseNotFound";
 const PRINT = `${USE}void use().then(console.log);\n`;
 const EXPECT = `${USE}test("use", async () => expect(await use()).toBe("${RESULT}"), 60000);\n`;
+
+const EMBED = `
+import { startMember } from "holdfast";
+const member = await startMember({ dataDirectory: "data" });
+console.log(await (await member.connect()).kv.increment("n"));
+await member.close();
+`;
 
 function filesOf(name: string): Record<string, string> {
   const imported = `import { ClientError, connect } from "${name}";\n`;
@@ -138,6 +146,14 @@ for (const name of ["holdfast-client", "holdfast/client"]) {
     test("TypeScript: commonjs and nodenext compile and run", () =>
       assertCompiles(project, join(ROOT, "node_modules", ".bin", "tsc")));
 
+    test("esbuild: bundles into an ES module and into CommonJS", async () => {
+      for (const [format, file] of Object.entries({ esm: "out.mjs", cjs: "out.cjs" })) {
+        const flags = ["--bundle", "--platform=node", `--format=${format}`, `--outfile=${file}`];
+        await succeeds(project, ESBUILD, ["import.mjs", ...flags]);
+        assert.equal(await succeeds(project, process.execPath, [file]), RESULT);
+      }
+    });
+
     test("TypeScript 5: commonjs and nodenext compile and run", long, () =>
       assertCompiles(project, tool("typescript/bin/tsc")),
     );
@@ -156,6 +172,12 @@ for (const name of ["holdfast-client", "holdfast/client"]) {
       const other = projectFor(name, "pnpm");
       await succeeds(other, tool(".bin/pnpm"), ["add", "--ignore-scripts", tarball()]);
       await assertLoads(other);
+      if (isSmall) return;
+      // As the manual says: without install scripts, and left out of the bundle.
+      writeFileSync(join(other, "embed.mjs"), EMBED);
+      const flags = ["--bundle", "--platform=node", "--format=esm", "--external:holdfast"];
+      await succeeds(other, ESBUILD, ["embed.mjs", ...flags, "--outfile=out.mjs"]);
+      assert.equal(await succeeds(other, process.execPath, ["out.mjs"]), "1");
     });
 
     test("Yarn 1: import and require work", long, async () => {
