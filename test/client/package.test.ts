@@ -189,6 +189,8 @@ for (const name of ["holdfast-client", "holdfast/client"]) {
 
     test("Yarn 4 with Plug'n'Play: import and require work", long, async () => {
       const other = projectFor(name, "berry");
+      // Yarn supports `import` only if the project or a dependency declares this.
+      writeFileSync(join(other, "package.json"), '{ "name": "app", "type": "module" }');
       const yarn = tool("@yarnpkg/cli-dist/bin/yarn.js");
       const registry = await succeeds(other, "npm", ["config", "get", "registry"]);
       await succeeds(other, yarn, ["add", `${packageName}@file:${tarball()}`], {

@@ -13,6 +13,7 @@ const HUNTED = [
   "14370-one-member-ack-before-fsync",
   "18667-compacted-read-in-transaction",
   "lock-waiter-deletes-adopted-key",
+  "client-auth-enable-ends-watches",
 ];
 const SEEDS = 40;
 
