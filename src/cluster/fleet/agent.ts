@@ -96,7 +96,7 @@ export class Agent {
       for (const url of this.#state.peerUrls) this.#neighbors.learn(url);
       // Poll before the member starts: its cluster may have been replaced while the host was down.
       await this.#poll();
-      // A host that remembers no peers polls again, to reach the hosts that the first reports named.
+      // A host that remembers no peers polls again, to reach those that the first reports named.
       if (!this.#hasData || this.#state.peerUrls.length === 0) await this.#poll();
       await this.#act();
     });
@@ -191,7 +191,7 @@ export class Agent {
     throw new FleetRefusal('the leader has no agent; restart it as "holdfast agent" first');
   }
 
-  /** Stops the member, runs `work` on its data, and starts it. If `work` fails, it goes on as before. */
+  /** Stops the member, runs `work` on its data, and starts it. An unchanged copy stays stopped. */
   withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
     return this.#exclusively(async () => {
       await this.#stopMember();
@@ -289,7 +289,10 @@ export class Agent {
     if (this.#running?.end === "removed") await this.#leave("removed");
     if (this.#running?.end === "replaced") await this.#stopMember();
     await this.#remember();
-    this.#originalAt = await this.#findOriginal();
+    const originalAt = await this.#findOriginal();
+    // --join may only just have led to the original. Its report must come before any decision.
+    if (originalAt === undefined && this.#originalAt !== undefined) await this.#poll();
+    this.#originalAt = originalAt;
     const [self, ...others] = this.hosts();
     const decision = decideHost(self, others, this.#state.pledge, this.#state.memberUrls);
     this.#setNote(decision.kind === "wait" ? decision.reason : undefined);
