@@ -1,4 +1,4 @@
-/** All disks of a fleet are copied to hosts at other addresses, whose --join names only each other. */
+/** A fleet's disks are copied to hosts at other addresses, whose --join names only each other. */
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test, type TestContext } from "node:test";

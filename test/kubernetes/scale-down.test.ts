@@ -22,7 +22,7 @@ function group(name: string): object {
   return { name, versions: [version], preferredVersion: version };
 }
 
-/** The API's objects by path. `pods` has an R for each pod that is ready, and a dash for the others. */
+/** The API's objects by path. `pods` has an R for each ready pod, and a dash for the others. */
 function objectsOf(pods: string): Record<string, object> {
   const ready = pods.split("").map((state, ordinal): [string, object] => {
     const conditions = [{ type: "Ready", status: state === "R" ? "True" : "False" }];

@@ -26,7 +26,7 @@ const MEMBER_REPORT = object({
   clusterVersion: string.optional(),
   /** The member serves clients, and is not quarantined. */
   isServing: boolean,
-  /** For how long the member's disk has completed none of its pending writes. Absent up to 0.4.0. */
+  /** For how long the member's pending disk writes have made no progress. Absent up to 0.4.0. */
   diskStalledMs: count.optional(),
   members: array(MEMBER_ROW),
   /** The member ids that other hosts still report, but that the cluster has removed. */
@@ -68,7 +68,7 @@ export const HOST_REPORT = object({
   peerUrls: array(string).assert((urls) => urls.length > 0),
   /** Peer URLs of earlier runs on this data directory, to tell a moved host from a clone. */
   formerUrls: array(string).optional(),
-  /** Peer URLs that the host remembers from another address, and does not use. Absent up to 0.4.0. */
+  /** Peer URLs that the host recorded at another address, and does not use. Absent up to 0.4.0. */
   unconfirmed: array(string).optional(),
   /** The unconfirmed URL at which the host's cluster runs. The host then stays out of service. */
   originalAt: string.optional(),

@@ -27,7 +27,7 @@ export type HostDecision =
       readonly members: readonly MemberRow[];
     };
 
-/** `memberUrls` are the peer URLs of the members of this host's cluster when it last had a leader. */
+/** `memberUrls` are the peer URLs of the members when this standby's cluster last had a leader. */
 export function decideHost(
   self: HostReport,
   others: readonly HostReport[],

@@ -26,7 +26,7 @@ function describe(holders: readonly Holder[]): string {
 
 /**
  * `able` are the hosts that may create the cluster, in an order that all hosts agree on. The first
- * has backups to restore. `all` are all hosts that respond, and `silent` the listed ones that do not.
+ * has backups to restore. `all` are the hosts that respond, and `silent` the other listed ones.
  */
 export function chooseRestorer(
   able: readonly [HostReport, ...HostReport[]],

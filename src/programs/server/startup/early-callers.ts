@@ -30,7 +30,7 @@ export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): () => readon
   return () => [...callers];
 }
 
-/** Whether `url` leads to a member that is starting in this process. Rejects if nothing responds. */
+/** Whether `url` leads to a starting member of this process. Rejects if nothing responds. */
 export async function leadsHere(
   url: string,
   { http, timeoutMs }: { readonly http: HttpClient; readonly timeoutMs: number },

@@ -1,6 +1,6 @@
 /**
- * Keeps a member without an agent out of a cluster that its flags have nothing to do with. A copy of
- * a cluster's disks, started with other addresses, would otherwise find the original through its
+ * Keeps a member without an agent out of a cluster that its flags have nothing to do with. A copy
+ * of a cluster's disks, started with other addresses, would otherwise find the original through its
  * member list, and take the place of a member there as soon as that one is down.
  */
 import { DataDirectoryError, formatId, pathsOf, readPeers } from "#datadir";
@@ -15,8 +15,8 @@ const ANSWER_MS_MAX = 2_000;
 type Flags = Pick<ServerConfig, "dataDirectory" | "initialCluster" | "advertisePeerUrls">;
 
 /**
- * As in etcd, the --initial-* flags may be out of date. So the member still starts if it responds at
- * its listed peer URL, or if its cluster lists it at the new one. Throws DataDirectoryError.
+ * As in etcd, the --initial-* flags may be out of date. So the member still starts if it responds
+ * at its listed peer URL, or if its cluster lists it at the new one. Throws DataDirectoryError.
  */
 export async function refuseForeignData(flags: Flags, disk: Disk, http: HttpClient): Promise<void> {
   const { dataDirectory, initialCluster, advertisePeerUrls } = flags;

@@ -36,7 +36,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   if (isBootstrapped(dataDirectory) && !isUnfinished) return;
   if (await isSnapshotFile(from)) {
     logger.info("restoring a snapshot", { path: from });
-    // The revisions stay as they are, since the file is how a stopped cluster's data is handed over.
+    // The revisions stay as they are, since such a file hands over a stopped cluster's data.
     return restoreWith(config, logger, isUnfinished, (options) =>
       restoreSnapshot({ ...options, snapshotPath: from, skipHashCheck: false, revisionBump: 0 }),
     );
