@@ -31,6 +31,7 @@ const API = ["raft", "storage", "peer", "backup", "fleet"];
 const PROCESS = { usesNode: true, touchesWorld: true };
 
 export const MODULES: Readonly<Record<string, Module>> = {
+  assessment: { uses: ["base", "runbook", "schema"] },
   errors: { uses: ["base"] },
   wire: { uses: ["base", "errors"] },
   io: { uses: ["base", "errors", "wire"] },
@@ -73,8 +74,9 @@ export const MODULES: Readonly<Record<string, Module>> = {
   member: { uses: ["integrity"], never: ["http2", "grpc"] },
   peer: { never: ["backend"] },
   // The backup module compresses, encrypts and verifies backups on threads of its own.
-  backup: { uses: ["integrity"], never: ["protocol"], usesNode: true },
-  fleet: { uses: ["member", "peer"], never: ["storage"] },
+  backup: { uses: ["health", "integrity"], never: ["protocol"], usesNode: true },
+  health: { uses: ["peer"], never: ["storage"] },
+  fleet: { uses: ["health", "member", "peer"], never: ["storage"] },
 
   audit: { never: API },
   rpc: { uses: ["audit"], never: API },
@@ -87,7 +89,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
 
   client: { only: ["base", "errors", "wire", "io", "host", "protocol"] },
   cli: { uses: ["client"], only: ["base", "host"], ...PROCESS },
-  "health-report": { uses: ["client"], only: ["base", "runbook", "schema"] },
+  "health-report": { uses: ["client"], only: ["assessment", "base", "runbook", "schema"] },
   "key-view": { uses: ["client"], only: ["base"] },
   "subnet-store": { uses: ["client"], only: ["base", "errors"], usesNode: true },
   undo: { uses: ["client", "key-view"], only: ["base", "errors"], usesNode: true },
@@ -165,6 +167,11 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/programs/server/agent/start-agent.ts": "the suites under test/fleet/ start it",
   "src/programs/server/agent/process-host.ts": "the suites under test/fleet/ start it",
   "src/programs/server/agent/fleet-service.ts": "test/service/method-policy.test.ts calls it",
+  "src/programs/server/health/host-reporter.ts":
+    "test/e2e/health-picture.test.ts reads its reports",
+  "src/programs/server/health/member-health.ts":
+    "test/e2e/health-picture.test.ts reads its reports",
+  "src/programs/server/health/standby-health.ts": "test/fleet/standby-health.test.ts runs it",
   "src/programs/server/run.ts": "the process tests under test/ start it",
   "src/programs/server/serve.ts": "the process tests under test/ start it",
   "src/programs/server/startup/running-member.ts":
@@ -215,6 +222,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
 export const SUITES: Readonly<Record<string, string>> = {
   // The host module's tests are in its own folders, but import it through its entry point.
   host: "src/foundation/host/*/",
+  assessment: "src/programs/ctl/health/",
   "health-report": "src/programs/ctl/health/",
   "key-view": "src/programs/ctl/keys/",
   pki: "src/programs/pki/",

@@ -481,6 +481,19 @@ tests:
           - { labels: '{alertname="HoldfastBackupFailing", instance="h1"}', value: 1 }
       - { expr: *firing, eval_time: 12m, exp_samples: [] }
 
+  - name: a finding lasts, and a rolling change goes on
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_health_findings{job="a", instance="h1", code="standby-missing"}', values: 0 1x20 0x9 }
+      - { series: 'holdfast_health_findings{job="a", instance="h1", code="settings-changing"}', values: 1x30 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="HoldfastFinding"}', value: 1 }
+      - { expr: *firing, eval_time: 25m, exp_samples: [] }
+
   - name: the audit log cannot be written, or loses lines once
     interval: 1m
     input_series:

@@ -155,7 +155,10 @@ describe("health of three members", { timeout: 120_000 }, () => {
       stdout,
       new RegExp(`^member ${hex} is unreachable: no available published client urls$`, "m"),
     );
-    assert.match(stdout, new RegExp(`^! ${hex}: it was added but has never .* at ${url}$`, "m"));
+    assert.match(
+      stdout,
+      new RegExp(`^! ${hex}: it was added but has never .* at ${url} or, `, "m"),
+    );
   });
 
   test("health: two, one or no members left → degraded, unavailable, cannot list members; exit codes 5, 5, 4", async () => {

@@ -62,6 +62,7 @@ test("fleet pages: start on three hosts, then restore the newest state and an ea
   await onEach(commandsOf("Start the fleet", START_PAGE).join(""));
   await ready();
   assert.match(await first.sh(CHECK), /^cluster is healthy$.*^OK$/ms);
+  await first.until(`${AS_CLIENT}holdfast health --strict`);
   const connected = await first.sh(commandsOf("Connect a client", START_PAGE).join(""));
   assert.match(connected, /^greeting\nhello$/m);
 

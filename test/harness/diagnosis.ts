@@ -8,6 +8,9 @@ import { Background, type CommandResult, holdfastCommand, poll, run } from "./pr
 
 const WAIT_MS = 60_000;
 
+/** These describe the machine that runs the test, not the cluster. */
+export const OF_THE_MACHINE = ["slow-disk", "late-heartbeats", "clock-skew", "timeouts-too-short"];
+
 /** A line of `holdfast health -w json`. */
 interface HealthCheck {
   readonly isHealthy: boolean;

@@ -12,7 +12,7 @@ import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { type Host, hostNetwork } from "../harness/hosts.ts";
 import { commandsUnder } from "../harness/pages.ts";
 import { ROOT } from "../harness/process.ts";
-import { BUSY_MACHINE } from "../lifecycle/checks.ts";
+import { OF_THE_MACHINE } from "../harness/diagnosis.ts";
 import { buildImage, builtImage } from "./images.ts";
 import { importImage, prepareNode, whyNoNode } from "./node.ts";
 
@@ -166,7 +166,7 @@ test("kubeadm.md: a cluster that begins on Holdfast", { skip }, async (t) => {
     const printed = await first.sh(script("in_pod holdfast health -w json"));
     const { findings } = JSON.parse(printed) as { findings: Finding[] };
     assert.deepEqual(
-      findings.filter(({ state }) => !BUSY_MACHINE.includes(state)),
+      findings.filter(({ state }) => !OF_THE_MACHINE.includes(state)),
       [],
     );
   });

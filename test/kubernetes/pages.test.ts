@@ -190,6 +190,7 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
     );
     await node.sh(startPage("Install"));
     assert.equal(await node.sh(startPage("Check it")), "OK\ngreeting\nhello");
+    await node.until(startPage("Check it").replace(/^ctl put.*/ms, "ctl health --strict"));
     await node.sh(startPage("Connect"));
   });
 

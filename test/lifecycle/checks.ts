@@ -9,6 +9,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorText } from "#base";
 import { type Finding, findingText } from "#runbook";
+import { OF_THE_MACHINE } from "../harness/diagnosis.ts";
 import { has } from "./features.ts";
 import { type Marker, PROMISES } from "./promises.ts";
 import { type Health, type Site, Violation, WAIT_MS_MAX } from "./site.ts";
@@ -26,9 +27,6 @@ export interface Mishap {
   readonly byHand?: (naming: readonly Finding[]) => Promise<unknown> | void;
 }
 
-/** These describe the machine that runs the test, not the cluster. */
-export const BUSY_MACHINE = ["slow-disk", "late-heartbeats", "clock-skew", "timeouts-too-short"];
-
 /** Any change of leader can cause these, so their commands are run after every step. */
 const AFTER_ELECTIONS = ["leader-held", "preferred-leader-backoff"];
 
@@ -38,7 +36,11 @@ export const NO_ENDPOINT = "no endpoint responds";
 /** The findings that neither the machine nor the chosen features explain. */
 function findingsOf(site: Site, { findings = [] }: Health) {
   const chosen = site.tls === undefined && has(site, "fleet", "auth");
-  const explained = [...BUSY_MACHINE, ...(chosen ? ["peer-port-plain", "peer-port-open"] : [])];
+  const explained = [
+    ...OF_THE_MACHINE,
+    ...(chosen ? ["peer-port-plain", "peer-port-open"] : []),
+    ...(site.program === "current" ? [] : ["partly-checked"]),
+  ];
   return findings.filter(({ state }) => !explained.includes(state));
 }
 

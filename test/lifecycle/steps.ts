@@ -268,6 +268,37 @@ const MISHAPS: Readonly<Record<string, Step>> = {
       return { codes: REPAIRS_ITSELF };
     },
   },
+  // A clean-up script removes the files of a member that keeps running.
+  "delete-data": {
+    applies: toleratesLoss,
+    async take(site, { host }) {
+      await site.sh(`host may-exit h${host}`, `rm -rf h${host}/disk/data`);
+      const byHand = () => site.sh(`host restart h${host}`);
+      return { codes: ["data-directory-lost"], seconds: 30, byHand };
+    },
+  },
+  "use-up-inodes": {
+    async take(site, { host }) {
+      const disk = `h${host}/disk`;
+      await site.sh(
+        `mount -o remount,nr_inodes=$(df --output=iused ${disk} | tail -n1 | xargs) ${disk}`,
+      );
+      const byHand = () => site.sh(`mount -o remount,nr_inodes=1m ${disk}`);
+      return { codes: ["disk-unwritable"], seconds: 40, byHand };
+    },
+  },
+  // One host is started from an older file.
+  "drift-flag": {
+    applies: ({ members }) => members > 1,
+    async take(site, { host }) {
+      const restart = async (more?: string): Promise<void> => {
+        await site.sh(`host stop h${host}`);
+        await site.start([host], more);
+      };
+      await restart("--max-txn-ops=200");
+      return { codes: ["settings-changing"], seconds: 30, byHand: () => restart() };
+    },
+  },
   "roll-back": {
     applies: toleratesLoss,
     async take(site, { host }) {

@@ -16,6 +16,7 @@ export const READY_CHECKS: Checks = new Map<string, Check>([
   ["data_corruption", dataCorruption],
   ["time_travel", diskRollback],
   ["incarnation", incarnation],
+  ["data_directory", dataDirectory],
   ["serializable_read", serializableRead],
   ["linearizable_read", linearizableRead],
   ["non_learner", nonLearner],
@@ -38,7 +39,7 @@ function dataCorruption({ member }: Probe): string | undefined {
 }
 
 /** Checks that etcd does not have. Responses list them only when they fail. */
-const OWN_CHECKS: ReadonlySet<Check> = new Set([diskRollback, incarnation]);
+const OWN_CHECKS: ReadonlySet<Check> = new Set([diskRollback, incarnation, dataDirectory]);
 
 function diskRollback({ member }: Probe): string | undefined {
   if (member.rollbackEvidence === undefined) return undefined;
@@ -49,6 +50,10 @@ function diskRollback({ member }: Probe): string | undefined {
 
 function incarnation({ member }: Probe): string | undefined {
   return findingsText(member, ["incarnation-conflict", "stranded"]);
+}
+
+function dataDirectory({ member }: Probe): string | undefined {
+  return findingsText(member, ["data-directory-lost"]);
 }
 
 /** Describes, on one line, the problems of the given kinds that keep the member from serving. */

@@ -1,5 +1,6 @@
 /** GET /health (HT-01 to HT-03): the health status and a reason, as JSON. */
 import type { HttpRequest, HttpResponse } from "#io";
+import type { Member } from "#member";
 import { alarmName } from "#wire";
 import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
 
@@ -32,23 +33,37 @@ export class HealthPage {
   }
 }
 
-/** The first problem found, in etcd's wording. */
-async function problem(
-  options: HealthOptions,
-  query: URLSearchParams,
-): Promise<string | undefined> {
-  const { member } = options;
+function problem(probe: Probe, query: URLSearchParams): Promise<string | undefined> {
+  const { member } = probe;
   const excluded = query.getAll("exclude");
-  if (member.rollbackEvidence !== undefined) return `TIME TRAVEL:${member.rollbackEvidence}`;
-  for (const { alarm } of alarmsOf(member)) {
-    const name = alarmName(alarm);
-    if (!excluded.includes(name)) return `ALARM ${name}`;
+  if (query.get("serializable") !== "true") {
+    return healthProblem(member, excluded, () => linearizableRead(probe));
   }
-  const isSerializable = query.get("serializable") === "true";
-  if (!isSerializable && member.status().leader === 0n) return "RAFT NO LEADER";
-  const failure = isSerializable ? serializableRead(options) : await linearizableRead(options);
-  if (failure !== undefined) return `RANGE ERROR:${failure}`;
+  return Promise.resolve(localProblem(member, excluded) ?? rangeError(serializableRead(probe)));
+}
+
+/** The first problem found, in etcd's wording. `excluded` names alarms that do not count. */
+export async function healthProblem(
+  member: Member,
+  excluded: readonly string[],
+  read: () => Promise<string | undefined>,
+): Promise<string | undefined> {
+  const failure =
+    localProblem(member, excluded) ??
+    (member.status().leader === 0n ? "RAFT NO LEADER" : rangeError(await read()));
+  if (failure !== undefined) return failure;
   // A voter that is rejoining as a learner rejects client requests, so report it as unhealthy.
   const isRejoining = member.findings().some(({ state }) => state === "rejoining");
-  return isRejoining && !isSerializable ? "REJOINING AS LEARNER" : undefined;
+  return isRejoining ? "REJOINING AS LEARNER" : undefined;
+}
+
+function localProblem(member: Member, excluded: readonly string[]): string | undefined {
+  if (member.rollbackEvidence !== undefined) return `TIME TRAVEL:${member.rollbackEvidence}`;
+  const names = alarmsOf(member).map(({ alarm }) => alarmName(alarm));
+  const name = names.find((one) => !excluded.includes(one));
+  return name && `ALARM ${name}`;
+}
+
+function rangeError(failure: string | undefined): string | undefined {
+  return failure && `RANGE ERROR:${failure}`;
 }

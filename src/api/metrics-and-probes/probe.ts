@@ -34,13 +34,17 @@ export function serializableRead(probe: Probe): string | undefined {
   }
 }
 
-export function linearizableRead(probe: Probe): Promise<string | undefined> {
+/** Waits until a read would be linearizable, then calls `read`. Gives the reason for a failure. */
+export function confirmedRead(
+  probe: Probe,
+  read?: () => string | undefined,
+): Promise<string | undefined> {
   return new Promise((resolve) => {
     const timer = probe.timers.after(READ_TIMEOUT_MS, () => resolve(errors.Timeout.message));
     probe.member.probe({
       done: () => {
         timer.cancel();
-        resolve(serializableRead(probe));
+        resolve(read?.());
       },
       refused: (error) => {
         timer.cancel();
@@ -48,4 +52,8 @@ export function linearizableRead(probe: Probe): Promise<string | undefined> {
       },
     });
   });
+}
+
+export function linearizableRead(probe: Probe): Promise<string | undefined> {
+  return confirmedRead(probe, () => serializableRead(probe));
 }

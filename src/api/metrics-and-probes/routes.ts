@@ -2,6 +2,7 @@
  * Plain HTTP on the client port: health, checks, version, metrics, variables. List a new route in
  * docs/reference/permissions.md, with what it gives to a client without credentials.
  */
+import { PICTURE_PATH } from "#assessment";
 import { FORMER_DETAILS_PATH } from "#base";
 import type { Finding } from "#runbook";
 import { EtcdError, errors } from "#errors";
@@ -28,6 +29,7 @@ import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
 import { loadPage } from "./load-page.ts";
 import { healthMetrics, memberMetrics } from "./member-metrics.ts";
+import { picturePage, type PictureSource } from "./picture-page.ts";
 
 export interface MonitoringOptions {
   readonly member: Member;
@@ -46,6 +48,8 @@ export interface MonitoringOptions {
   readonly trustsCertificates?: boolean;
   /** Shown to users on /health/details, such as unsafe settings. They do not affect health. */
   readonly warnings?: (isRoot: boolean) => readonly Finding[];
+  /** Served on /health/cluster. */
+  readonly picture?: PictureSource;
   /** Served on /health/load. */
   readonly load?: ClientLoad;
   /** Serves /debug/pprof and all below it. It gets only the requests of root. */
@@ -117,7 +121,13 @@ export function openMonitoring(options: MonitoringOptions): Monitoring {
     ["/health/details", details],
     [FORMER_DETAILS_PATH, details],
   ]);
-  const { load, profiles } = options;
+  const { picture, load, profiles } = options;
+  if (picture !== undefined) {
+    all.set(
+      PICTURE_PATH,
+      byAudience(options, (who, { query }) => picturePage(member, picture, who, query).then(json)),
+    );
+  }
   if (load !== undefined) {
     all.set(
       "/health/load",

@@ -1,21 +1,17 @@
-/** Assesses a cluster through its client URLs: what `holdfast health` prints, for any program. */
-export { type Assessment, assess } from "./assess.ts";
+/** Fetches a cluster's picture through its client URLs: what `holdfast health` prints. */
+export type { MemberRow } from "#assessment";
+export { type Finding, findingText } from "#runbook";
+export { findingsAt } from "./fetch-picture.ts";
+export { HELD_METRIC, PRIORITY_METRIC } from "./fallback.ts";
 export {
-  bytesText,
-  HELD_METRIC,
-  type MemberRow,
-  PRIORITY_METRIC,
-  secondsText,
-} from "./member-row.ts";
-export {
-  type MemberPoll,
-  type ClusterPoll,
   type ClusterReader,
-  pollCluster,
   listByFirst,
   listByMajority,
   waitingMembers,
-} from "./poll.ts";
+} from "./list-members.ts";
+export { type ClusterPoll, pollCluster } from "./poll.ts";
+export type { MemberPoll } from "./poll-member.ts";
+export { type Assessment, assess } from "./verdict.ts";
 export { checkMember, clusterVerdict } from "./member-check.ts";
 export { MetricsPage } from "./metrics-page.ts";
 export { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";

@@ -2,7 +2,7 @@
 import { parseJsonObject } from "#base";
 import type { ClusterMember } from "#client";
 import { array, type Infer, number, object, parseAs, string } from "#schema";
-import { type ClusterReader, listMembers, preferringTls } from "./poll.ts";
+import { type ClusterReader, listMembers, preferringTls } from "./list-members.ts";
 import { LOAD_PATH } from "./self-report.ts";
 
 /** How far back the members remember. */

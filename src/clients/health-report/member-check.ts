@@ -4,9 +4,9 @@
  * timeout, so that a frozen member delays no other.
  */
 import { parseJson } from "#base";
-import type { ClusterMember, StatusResponse } from "#client";
+import type { ClusterMember } from "#client";
 
-export type HealthStatus = "healthy" | "unhealthy" | "unreachable" | "unpublished";
+export type HealthStatus = "healthy" | "unhealthy" | "unreachable" | "unpublished" | "unknown";
 
 export interface MemberHealth {
   readonly member: ClusterMember;
@@ -50,14 +50,9 @@ export async function checkMember(
   return { member, verdict: "unreachable", lines };
 }
 
-/** For a member whose client URLs serve only gRPC: derives its health from Status. */
-export function healthByStatus(
-  member: ClusterMember,
-  { leader, errors }: StatusResponse,
-): MemberHealth {
-  const verdict = leader !== 0n && errors.length === 0 ? "healthy" : "unhealthy";
-  const line = `member ${member.id.toString(16)} is ${verdict}: got ${verdict} result from Status\n`;
-  return { member, verdict, lines: [line] };
+/** A result that does not come from /health. */
+export function healthBy(member: ClusterMember, verdict: HealthStatus, why: string): MemberHealth {
+  return { member, verdict, lines: [`member ${member.id.toString(16)} is ${verdict}: ${why}\n`] };
 }
 
 /** Throws if `body` is not a /health response. Old etcd versions sent a boolean. */

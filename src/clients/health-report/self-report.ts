@@ -1,4 +1,5 @@
 /** The state that a member reports on /health/details, which it serves even without a leader. */
+import { PICTURE_PATH } from "#assessment";
 import { FORMER_DETAILS_PATH, parseJsonObject, stringsOf } from "#base";
 import type { ClusterMember } from "#client";
 import { type Finding, parseFindings } from "#runbook";
@@ -31,8 +32,9 @@ export const LOAD_PATH = "/health/load";
 
 /** Whether the request should carry the user's credentials. */
 export function isDetailsUrl(url: string): boolean {
-  return (
-    url.endsWith(DETAILS_PATH) || url.endsWith(FORMER_DETAILS_PATH) || url.includes(`${LOAD_PATH}?`)
+  const [page = ""] = url.split("?");
+  return [DETAILS_PATH, FORMER_DETAILS_PATH, LOAD_PATH, PICTURE_PATH].some((path) =>
+    page.endsWith(path),
   );
 }
 
@@ -66,8 +68,13 @@ export function parseSelfReport(page: string): SelfReport | undefined {
     findings: parseFindings(findings),
     warnings: parseFindings(warnings),
     needs: needs === "user" || needs === "root" ? needs : undefined,
-    foreign: rowsOf(findings).flatMap(({ peers }) => rowsOf(peers).map(addressOf)),
+    foreign: foreignAddresses(findings),
   };
+}
+
+/** The members of other incarnations, which a finding about a conflict with them lists. */
+export function foreignAddresses(findings: unknown): Address[] {
+  return rowsOf(findings).flatMap(({ peers }) => rowsOf(peers).map(addressOf));
 }
 
 function isId(value: unknown): value is string {

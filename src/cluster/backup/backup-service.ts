@@ -14,10 +14,12 @@ import { ARCHIVE_START, type ArchiveEvent, nextArchiveState, stallOf } from "./a
 import type { Chain } from "./chain.ts";
 import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
+import { encryptionHold } from "./encryption-hold.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { FileSizes } from "./file-sizes.ts";
 import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
 import { CLOSE_MS, collectMsFor } from "./limits.ts";
+import { listIncarnations } from "./locate.ts";
 import { pathIn } from "./location.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { writeAncestorsMarker } from "./marker-files.ts";
@@ -66,6 +68,7 @@ export class BackupService {
     restorable: undefined,
     problem: undefined,
     cutFiles: [],
+    hold: undefined,
     divergence: undefined,
   };
   readonly #parts: BackupParts;
@@ -79,6 +82,8 @@ export class BackupService {
   #place: Place | undefined;
   #lock: { release(): Promise<void> } | undefined;
   #hasWarnedOfPlain = false;
+  /** Of the location, listed once for each period in which some member's flags are unknown. */
+  #endsEncrypted: boolean | undefined;
   /** Changed only by `#archiveEvent`. */
   #archive = ARCHIVE_START;
   /** Changed only by `#snapshotEvent`. */
@@ -192,6 +197,11 @@ export class BackupService {
     if (this.#parts.source.isQuarantined) throw new MemberQuarantined();
     const place = await this.#updatePlace();
     if (place === undefined) return { kind: "skipped" };
+    if (await this.#isHeld()) {
+      this.metrics.isUploading = false;
+      this.#standBy();
+      return { kind: "skipped" };
+    }
     const { own, directory, role } = place;
     const listed = await role?.update(own, directory, this.#archive.error !== undefined);
     this.metrics.isUploading = role?.isUploading ?? true;
@@ -205,6 +215,26 @@ export class BackupService {
       this.#standBy();
     }
     return { kind: "succeeded" };
+  }
+
+  /** Whether this member must not upload, because it would do so in the clear. */
+  async #isHeld(): Promise<boolean> {
+    const { location, logger, peerEncryption } = this.#parts;
+    if (location.encoding.isEncrypted) return false;
+    const peers = peerEncryption();
+    if (peers === undefined) return true;
+    if (peers.unknown.length === 0) this.#endsEncrypted = undefined;
+    else {
+      this.#endsEncrypted ??= endsEncrypted(
+        (await listIncarnations(location)).flatMap(({ chains }) => chains),
+      );
+    }
+    const hold = encryptionHold(peers, this.#endsEncrypted === true);
+    if (hold !== undefined && this.metrics.hold === undefined) {
+      logger.error("writing no backups, since --backup-encrypt-to is not set", { reason: hold });
+    }
+    this.metrics.hold = hold;
+    return hold !== undefined;
   }
 
   #collectFailed(error: unknown): ArchiveEvent {

@@ -73,6 +73,7 @@ class Host {
       },
     };
     this.service = new BackupService({
+      peerEncryption: () => ({ encrypting: [], unknown: [] }),
       ...{ source, settings, location, digests: systemDigests },
       pacer: new MaintenancePacer(this.time, this.time),
       ...{ clock: this.time, timers: this.time, logger: recordingLogger(this.lines) },

@@ -1,6 +1,7 @@
 /** The inputs, settings and metrics of the backup service. */
 import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
+import type { PeerEncryption } from "#health";
 import type { HashOutcome } from "#mvcc";
 import type { Clock, Digests, Disk, Logger, SnapshotSource, Timers } from "#io";
 import type { PacedTask } from "#scheduler";
@@ -60,6 +61,8 @@ export interface BackupSettings extends RetentionPolicy {
 export interface BackupParts {
   readonly source: BackupSource;
   readonly settings: BackupSettings;
+  /** Undefined until the other members have been asked. */
+  readonly peerEncryption: () => PeerEncryption | undefined;
   /** The opened `settings.location`. The service closes it. */
   readonly location: BackupLocation;
   /** Paces snapshots. Archiving the WAL must keep up with the writes, so it is not paced. */
@@ -103,6 +106,8 @@ export interface BackupMetrics {
   problem: string | undefined;
   /** Describes each backup file that is shorter than it was. Empty unless uploading. */
   cutFiles: readonly string[];
+  /** Why this member, which does not encrypt, writes no backups; undefined if it may. */
+  hold: string | undefined;
   /** Set while the location has backups of a copy of the cluster. Each is a pattern of paths. */
   divergence: { readonly own: string; readonly others: readonly string[] } | undefined;
   /** False while another member uploads. The newest snapshot and archived entry are then its. */

@@ -4,6 +4,7 @@
  */
 import { assert, errorText, toError } from "#base";
 import { errors } from "#errors";
+import type { KnownStandby } from "#health";
 import type { Timer } from "#io";
 import type { Finding } from "#runbook";
 import { fleetFindings } from "./findings.ts";
@@ -23,6 +24,7 @@ import { Manager } from "./manager.ts";
 import { Observer, type ObserverInput } from "./observer.ts";
 import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
 import { plan } from "./plan/plan.ts";
+import { missingStandbys } from "./plan/standbys.ts";
 import { type AgentOptions, type HostedMember, NothingToResume, type Start } from "./ports.ts";
 import { type ClusterRef, isSameCluster } from "./record.ts";
 import { type HostReport, leaderAmong, type StoredMember } from "./report.ts";
@@ -140,6 +142,7 @@ export class Agent {
       silent: this.#neighbors.silent(listings),
       unresolved: listings.filter(({ hosts }) => hosts === undefined).map((entry) => entry.name),
       setAside: this.#setAside,
+      unfit: local === undefined ? this.#options.host.unfitness : undefined,
       note: this.#note,
     };
   }
@@ -169,6 +172,22 @@ export class Agent {
   findings(): Finding[] {
     if (this.#running?.local.leaderTerm === undefined) return [];
     return fleetFindings(this.localStatus(), this.hosts(), this.#warnings.texts);
+  }
+
+  /** The hosts without a member whose health counts: those that stand by, or did and are gone. */
+  standbys(): KnownStandby[] {
+    const view = this.#observer.view(this.#observerInput());
+    if (view === undefined) return [];
+    return [
+      ...[...view.standbys, ...view.unfit].map(({ name, peerUrls, version }) => {
+        return { name, peerUrls, release: `Holdfast ${version}` };
+      }),
+      ...missingStandbys(view).map(({ name, peerUrls }) => ({
+        name,
+        peerUrls,
+        release: undefined,
+      })),
+    ];
   }
 
   /** The fleet's status as the leader sees it, if the leader responds. */

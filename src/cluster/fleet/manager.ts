@@ -6,6 +6,7 @@ import type { LocalMember } from "./local-member.ts";
 import { type FleetCommand, planCommand } from "./plan/commands.ts";
 import { assertSafe, assertSafeRestart } from "./plan/invariants.ts";
 import { plan } from "./plan/plan.ts";
+import { recordStandbys } from "./plan/standbys.ts";
 import type { Step } from "./plan/step.ts";
 import type { FleetView } from "./plan/view.ts";
 import { amend } from "./record.ts";
@@ -83,8 +84,10 @@ export class Manager {
     }
     for (let steps = 0; steps < STEPS_MAX; steps += 1) {
       const view = this.#viewIn(term);
-      const next = view && plan(view, initialSize);
-      if (view === undefined || next?.state !== "acting") return;
+      if (view === undefined) return;
+      const planned = plan(view, initialSize);
+      const next = planned.state === "acting" ? planned : recordStandbys(view, planned);
+      if (next === undefined) return;
       assertSafeRestart(next, view);
       if (next.action !== undefined) assertSafe(next.action, view);
       await this.#record(next, view);

@@ -22,6 +22,7 @@ const SAMPLES_MAX = 32;
 export interface ObserverOptions {
   readonly electionTimeoutMs: number;
   readonly deadAfterMs: number;
+  readonly isSizeLimit?: boolean | undefined;
   readonly clock: Clock;
   /** When another host's report was requested. */
   readonly askedMs: (host: HostReport) => number | undefined;
@@ -103,7 +104,7 @@ export class Observer {
     const own = hosts.filter((host) => isSameCluster(host.cluster, self.cluster));
     const source = self.member ?? (leaderAmong(own) ?? own.find((host) => host.member))?.member;
     if (self.cluster === undefined || source === undefined) return undefined;
-    const { clock, deadAfterMs } = this.#options;
+    const { clock, deadAfterMs, isSizeLimit } = this.#options;
     const record = source.record ?? readRecord(undefined, "");
     const nowMs = clock.monotonicMs();
     const restart = this.#restart;
@@ -118,6 +119,7 @@ export class Observer {
       priorityOf: local && ((id) => local.leaderPriority(id)),
       repairing: local?.repairing ?? [],
       deadAfterMs,
+      isSizeLimit,
       standbyMs: ({ boot }) => nowMs - (this.#standbySinceMs.get(boot) ?? nowMs),
       restartWaitedMs: isTimed ? nowMs - restart.sinceMs : 0,
     });

@@ -19,6 +19,8 @@ export interface AgentSettings {
   readonly walDirectory: string | undefined;
   /** The wanted number of voters (--size), or 0 if it was not given. */
   readonly size: number;
+  /** Something else decides how many hosts there are, so fewer than the size is no shortage. */
+  readonly isSizeLimit?: boolean;
   readonly bootstrapExpect: number;
   readonly deadAfterMs: number;
   /** The agent's intervals and timeouts are multiples of the election timeout. */
@@ -73,6 +75,8 @@ export interface MemberHost {
   standBy(): Promise<void>;
   /** What is known now. It does not wait for the backup location. */
   findBackups(): FoundBackups;
+  /** While no member runs: why one could not, if anything is known against it. */
+  readonly unfitness?: string | undefined;
   /** Closes the agent and starts the installed program in its place. */
   restart(): void;
   /** The process has to end. */

@@ -22,6 +22,10 @@ const PLACEMENT = object({
   zone: string,
 });
 
+/** A host that has stood by. It is still known when the host is down. */
+export type RecordedStandby = Infer<typeof RECORDED_STANDBY>;
+const RECORDED_STANDBY = object({ host: string, name: string, peerUrls: array(string) });
+
 /** One run of a host's agent. A different `boot` id means that the agent has restarted. */
 export type HostRun = Infer<typeof HOST_RUN>;
 const HOST_RUN = object({
@@ -54,6 +58,8 @@ export const FLEET_RECORD = object({
   /** The number of voters wanted; 0 until the first leader has set it. */
   size: count,
   placements: array(PLACEMENT),
+  /** Since 0.5.0. */
+  standbys: array(RECORDED_STANDBY).optional(),
   /** Ids of hosts that get no member. */
   drained: array(string),
   /** The host invited to run the newest learner. Valid while it reports this single-use token. */
@@ -125,6 +131,7 @@ export function recordAfterDisaster(
   const changes = {
     incarnation: recovery.incarnation,
     placements: [],
+    standbys: undefined,
     drained: [],
     invited: undefined,
     restart: undefined,

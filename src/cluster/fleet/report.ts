@@ -110,6 +110,8 @@ export const HOST_REPORT = object({
   unresolved: array(string).optional(),
   /** Directories with former member data that the host has moved aside. */
   setAside: array(string),
+  /** Why a host without a member could not run one, as its health report says. Since 0.5.0. */
+  unfit: string.optional(),
   /** What the host is waiting for, if it is neither a member nor a standby. */
   note: string.optional(),
 });

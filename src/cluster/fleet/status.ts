@@ -1,6 +1,7 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
 import { quorumSize, type ZoneTolerance, zoneTolerance } from "#base";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
+import { missingStandbys } from "./plan/standbys.ts";
 import { blocked, type Plan, type Rule } from "./plan/step.ts";
 import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
 import {
@@ -8,6 +9,7 @@ import {
   type FleetEvent,
   isRunOn,
   isSameCluster,
+  type RecordedStandby,
   type Restart,
 } from "./record.ts";
 import { compareText, type HostReport, sharesUrl } from "./report.ts";
@@ -71,6 +73,7 @@ export function statusOf(
   const rows = [
     ...members.map((member) => memberStatus(member, member.agent && lagOf(member.agent))),
     ...hosts.filter((host) => !isListed(host)).map((host) => otherStatus(host, view)),
+    ...missingStandbys(view).map(missingStatus),
   ];
   return {
     cluster,
@@ -150,11 +153,20 @@ function otherStatus(host: HostReport, view: FleetView): HostStatus {
   };
 }
 
+function missingStatus({ host: id, name, peerUrls }: RecordedStandby): HostStatus {
+  const unknown = { zone: "", version: "", setAside: [], isDrained: false };
+  return { id, name, peerUrls, role: "standby", health: "down", ...unknown };
+}
+
 function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStatus {
   const { id, name, zone, version, peerUrls, setAside, note } = host;
   const known = { id, name, zone, version, peerUrls, setAside, isDrained: false } as const;
   if (host.cluster === undefined) return { ...known, role: "waiting", health: "healthy", note };
   if (isSameCluster(host.cluster, cluster)) {
+    if (host.unfit !== undefined) {
+      const unfit = "it could not run a member; `holdfast health` says why";
+      return { ...known, role: "waiting", health: "healthy", note: unfit };
+    }
     return { ...known, role: host.hasData ? "waiting" : "standby", health: "healthy" };
   }
   if (cluster === undefined) {

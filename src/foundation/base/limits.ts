@@ -27,3 +27,5 @@ export function withinBudget(bytesMax: number, budgetBytes: number | undefined):
 
 /** `health` warns from this share of the memory limit, as does deploy/monitoring/alerts.yaml. */
 export const MEMORY_WARNED_SHARE = 0.7;
+/** The same for the storage quota, the memory of the key index, and file descriptors. */
+export const NEARLY_USED_SHARE = 0.8;

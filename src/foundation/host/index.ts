@@ -41,7 +41,7 @@ export { giveOwner } from "./files/owner.ts";
 export { IS_LINUX } from "#native";
 export { openProcessMemory } from "./process/process-memory.ts";
 export { trimAfterGrowth } from "./process/trim-memory.ts";
-export { openDescriptors, virtualMemoryBytes } from "./process/process-stats.ts";
+export { countDescriptors, openDescriptors, virtualMemoryBytes } from "./process/process-stats.ts";
 export { withSocketPath } from "./files/socket-path.ts";
 export { keepSelfSigned } from "./tls/self-signed.ts";
 export { TlsMaterial, type TlsOptions } from "./tls/tls-material.ts";

@@ -23,6 +23,8 @@ export interface TokenRejection {
 
 /** Signs and verifies JSON Web Tokens with the key of `--auth-token`. */
 export interface TokenSigner {
+  /** Equal for two signers exactly if each accepts the other's tokens. It is no secret. */
+  readonly keyId: string;
   readonly ttlMs: number;
   /** False when only a public key is configured. */
   readonly canSign: boolean;

@@ -44,6 +44,11 @@ export interface Disk {
   readFile(path: string): Promise<Buffer>;
   /** Free space (for an unprivileged process) and total size of the file system at `path`. */
   space(path: string): Promise<DiskSpaceFound>;
+  /**
+   * A text that differs between any two files that exist at once, such as device and inode.
+   * Undefined if nothing is at `path`. Absent if no other program can touch the files.
+   */
+  identify?(path: string): Promise<string | undefined>;
   /** Total bytes that this process has read from disk rather than from the page cache. */
   fetchedBytes?(): number;
 }

@@ -1,11 +1,13 @@
 /** Problems that are diagnosed from the cluster's alarms. */
 import {
+  enlargeDisk,
   freeSpace,
   withCommands,
   error,
   type Facts,
   type History,
   RAISE_MEMORY,
+  raiseQuota,
   warning,
 } from "./row.ts";
 
@@ -30,7 +32,7 @@ export const ALARM_STATES = {
     ),
   /** `percent` is the share in use, if that is well below the quota. */
   "quota-exceeded": (facts: Facts<History & { percent?: number }>) => {
-    const { action, commands } = freeSpace(facts, "raise --quota-backend-bytes", DISARM_COMMAND);
+    const { action, commands } = freeSpace(facts, raiseQuota(facts), DISARM_COMMAND);
     const problem =
       facts.percent === undefined
         ? "the storage quota is used up"
@@ -45,12 +47,18 @@ export const ALARM_STATES = {
       "alarm NOSPACE: keys, revisions and leases have used up their share of its memory limit";
     return withCommands(error(problem, "writes are rejected", action), ...commands);
   },
-  "disk-full": (_: Facts) =>
+  "disk-full": ({ place }: Facts) =>
     error(
-      "alarm NOSPACE although the quota is not used up: its disk may be nearly full",
+      "alarm NOSPACE: its disk is nearly full",
       "writes are rejected unless a quorum of the others has space",
-      "check with `df` and free space, and the alarm clears; if there is enough, a write may have " +
-        `been larger than the rest of the quota: raise --quota-backend-bytes, then ${DISARM}`,
+      `${enlargeDisk(place)}, and the alarm clears`,
+    ),
+  /** For a member that does not say why it raised the alarm. */
+  "alarm-unexplained": ({ alarm }: Facts<{ alarm: string }>) =>
+    error(
+      `alarm ${alarm}, and the member does not say why`,
+      "writes may be rejected while it stands",
+      `read its log, check its disk with \`df\`, remove the cause, then ${DISARM}`,
     ),
   "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
     withCommands(

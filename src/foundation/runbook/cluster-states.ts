@@ -1,13 +1,16 @@
 /** Problems that only a comparison of all members reveals. */
-import { error, type Facts, IN_A_FLEET, list, REDUNDANCY, warning } from "./row.ts";
+import { flagsAt, inspection, recovery, replacement } from "./place.ts";
+import { error, type Facts, list, REDUNDANCY, warning } from "./row.ts";
+
+const SEE_MEMBERS = "see the findings about the voters that cannot be reached or have no leader";
 
 export const CLUSTER_STATES = {
-  "no-quorum": ({ missing, voters }: Facts<{ missing: number; voters: number }>) =>
+  "no-quorum": ({ missing, voters, place }: Facts<{ missing: number; voters: number }>) =>
     error(
       `no quorum: ${missing} more of the ${voters} voters must take part`,
       "nothing can be written",
       "check the network between the members, and start any that are stopped; if they are lost " +
-        "for good, see `holdfast disaster --help`",
+        `for good, ${recovery(place)}`,
     ),
   "no-leader": (_: Facts) =>
     warning(
@@ -16,12 +19,7 @@ export const CLUSTER_STATES = {
       "`holdfast health --watch`",
     ),
   "no-fault-tolerance": (_: Facts) =>
-    warning(
-      "no further voter may fail",
-      "the next failure stops all writes",
-      "a voter cannot be reached or has no leader: check the network and its process; if it is " +
-        `lost, ${IN_A_FLEET}, and otherwise run \`holdfast ctl member replace\` for it`,
-    ),
+    warning("no further voter may fail", "the next failure stops all writes", SEE_MEMBERS),
   "zone-holds-quorum": ({ zones }: Facts<{ zones: readonly string[] }>) =>
     warning(
       `there is no quorum without the voters of zone ${zones.join(", or of zone ")}`,
@@ -33,33 +31,44 @@ export const CLUSTER_STATES = {
     warning(
       `while voters are missing, the quorum depends on zone ${zones.join(" and on zone ")}`,
       "the loss of that zone stops all writes",
-      "some voters cannot be reached or have no leader: check the network and their processes; " +
-        `if one is lost, ${IN_A_FLEET}, and otherwise run \`holdfast ctl member replace\` for it`,
+      SEE_MEMBERS,
     ),
-  "zone-missing": ({ members }: Facts<{ members: readonly string[] }>) =>
+  "zone-missing": ({ members, place }: Facts<{ members: readonly string[] }>) =>
     warning(
       `some voters have a zone, but none is known of ${list(members)}`,
       "it is not known whether the cluster survives the loss of a zone",
-      "restart them with --zone, on Holdfast 0.3.0 or later",
+      `restart them with --zone, on Holdfast 0.3.0 or later${flagsAt(place)}`,
     ),
   "never-started": ({
+    id,
     peerUrls,
     isLearner,
-  }: Facts<{ peerUrls: readonly string[]; isLearner: boolean }>) =>
+  }: Facts<{ id: string; peerUrls: readonly string[]; isLearner: boolean }>) =>
     error(
       "it was added but has never started",
       isLearner ? "this learner cannot be promoted" : REDUNDANCY,
-      `start it at ${list(peerUrls)}`,
+      `start it at ${list(peerUrls)} or, if it was added by mistake, run ` +
+        `\`holdfast ctl member remove ${id}\``,
     ),
-  unreachable: ({ id }: Facts<{ id: string }>) =>
-    error(
-      "it does not respond",
-      REDUNDANCY,
-      `check its process and the network; if it is lost, ${IN_A_FLEET}, and ` +
-        `otherwise run \`holdfast ctl member replace ${id}\``,
-    ),
+  /** `isSeenByMembers`: the other members do not reach it either. */
+  unreachable: (facts: Facts<{ id: string; isSeenByMembers: boolean }>) =>
+    facts.isSeenByMembers
+      ? error(
+          "it does not respond",
+          REDUNDANCY,
+          `${inspection(facts)}; if it is lost, ${replacement(facts)}`,
+        )
+      : error(
+          "it cannot be reached from here, and no other member says whether it runs",
+          `if it is down, ${REDUNDANCY}`,
+          `run \`holdfast health\` on its host, and ${inspection(facts)}`,
+        ),
   "tls-rejected": ({ remedy }: Facts<{ remedy: string }>) =>
-    warning("it is running, but the TLS handshake fails", "its health is unknown", remedy),
+    warning(
+      "it is running, but the TLS handshake fails",
+      "clients with these TLS options cannot use it",
+      remedy,
+    ),
   "address-taken": ({ foreignMember }: Facts<{ foreignMember: string }>) =>
     error(
       `${foreignMember} responds at its address`,

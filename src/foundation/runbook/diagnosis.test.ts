@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findingText, parseFindings } from "./finding.ts";
 import type { IncarnationSide } from "./member-states.ts";
+import type { Place } from "./place.ts";
 import { diagnose } from "./states.ts";
 
 test("diagnosis: a cluster bootstrapped twice → both groups of members get the same text and commands", () => {
@@ -11,14 +12,18 @@ test("diagnosis: a cluster bootstrapped twice → both groups of members get the
     diagnose("incarnation-conflict", { name: "", ours: old, theirs: young }),
     diagnose("incarnation-conflict", { name: "", ours: young, theirs: old }),
   ];
-  assert.deepEqual(here, there);
+  assert.equal(findingText(here), findingText(there));
   assert.match(here.problem, /aa \(m2, m3: 0 keys, revision 1\) and \w+ \(m1: 5 keys, revision 6/);
   assert.match(here.action, /data of m1, restart m2, m3 with --join-incarnation=0+bb/);
   assert.match(here.action, /data of m2, m3, restart m1 with --join-incarnation=0+aa/);
 });
 
 test("parseFindings: keeps problem reports of an unknown kind, and drops malformed ones", () => {
-  const known = diagnose("unreachable", { name: "m2", id: "8e9e05c52164694d" });
+  const known = diagnose("unreachable", {
+    name: "m2",
+    id: "8e9e05c52164694d",
+    isSeenByMembers: true,
+  });
   const newer = { ...known, state: "from-a-newer-release" };
   const rows = [{ ...known, extra: 1 }, newer, null, { ...known, risk: 3 }, { state: "empty" }];
   assert.deepEqual(parseFindings(rows), [known, newer]);
@@ -32,10 +37,8 @@ test("parseFindings: keeps problem reports of an unknown kind, and drops malform
 test("diagnosis: a cluster bootstrapped twice → the advice is to keep the members that have data", () => {
   const action = (ours: IncarnationSide, theirs: IncarnationSide): string => {
     const here = diagnose("incarnation-conflict", { name: "", ours, theirs });
-    assert.deepEqual(
-      here,
-      diagnose("incarnation-conflict", { name: "", ours: theirs, theirs: ours }),
-    );
+    const there = diagnose("incarnation-conflict", { name: "", ours: theirs, theirs: ours });
+    assert.equal(findingText(here), findingText(there));
     return here.action;
   };
   const old = { incarnation: "bb", members: ["m1"], keys: 5, revision: 6 };
@@ -50,4 +53,37 @@ test("diagnose: the audit log cannot be written → the advice fits the cause", 
   const actionFor = (cause: string) => diagnose("audit-log-failing", { name: "m", cause }).action;
   assert.match(actionFor("ENOENT: no such file or directory, open '/l/audit.log'"), /^create the/);
   assert.match(actionFor("ENOSPC: no space left on device, write"), /^free space/);
+});
+
+test("diagnose: the members of a lost cluster return after a recovery → the advice is to add them first", () => {
+  const ours = { incarnation: "aa", members: ["m3"], keys: 9, revision: 1e9 };
+  const theirs = { incarnation: "bb", members: ["m1", "m2"], keys: 5, revision: 6 };
+  const { action } = diagnose("incarnation-conflict", {
+    name: "",
+    ours,
+    theirs: { ...theirs, unlisted: ["m1", "m2"] },
+  });
+  assert.match(action, /^to keep the data of m3, stop m1, m2 .* member add .* against m3 .*=aa;/);
+  assert.match(action, /to keep the data of m1, m2, restart m3 with --join-incarnation=bb/);
+});
+
+test("diagnose: a member is lost → the remedy is one that works where the cluster runs", () => {
+  const adviceAt = (runner: Place["runner"], isFleet: boolean): string => {
+    const facts = { name: "m2", id: "b", isSeenByMembers: true, place: { runner, isFleet } };
+    return diagnose("unreachable", facts).action;
+  };
+  assert.match(adviceAt("systemd", false), /systemctl status holdfast.*member replace b`$/);
+  assert.match(adviceAt("systemd", true), /start another host, which the fleet/);
+  assert.match(adviceAt("pod", true), /kubectl describe pod m2.*delete pvc data-m2/);
+  assert.match(adviceAt("kubeadm", false), /crictl.*member remove b.*kubeadm join/);
+  for (const advice of [adviceAt("kubeadm", false), adviceAt("pod", true)]) {
+    assert.doesNotMatch(advice, /member replace/);
+  }
+});
+
+test("diagnose: gives the facts as parameters, without the name and the place", () => {
+  const place = { runner: "process", isFleet: true } as const;
+  const finding = diagnose("faulty-hardware", { name: "m2", place, id: "b", repairs: 3 });
+  assert.deepEqual(finding.parameters, { id: "b", repairs: 3 });
+  assert.deepEqual(finding.commands, ["holdfast ctl fleet drain m2"]);
 });

@@ -17,6 +17,8 @@ export interface Finding {
   readonly action: string;
   /** Shell commands that carry out `action`, in order. Missing if commands cannot do it. */
   readonly commands?: readonly string[];
+  /** The facts that the texts were made from. Missing in the findings of releases before 0.5. */
+  readonly parameters?: Readonly<Record<string, unknown>>;
 }
 
 /** One line, the same in the log, in /readyz and in `holdfast health`. */
@@ -28,7 +30,7 @@ export function findingText({ member, problem, risk, action }: Finding): string 
 export function parseFindings(value: unknown): Finding[] {
   if (!Array.isArray(value)) return [];
   return value.flatMap((row: Partial<Record<keyof Finding, unknown>> | null) => {
-    const { state, severity, member, problem, risk, action, commands } = row ?? {};
+    const { state, severity, member, problem, risk, action, commands, parameters } = row ?? {};
     const isText = [state, problem, risk, action, member ?? ""].every(
       (one) => typeof one === "string",
     );
@@ -36,6 +38,7 @@ export function parseFindings(value: unknown): Finding[] {
     const about = member === undefined ? {} : { member };
     const isList = Array.isArray(commands) && commands.every((one) => typeof one === "string");
     const remedy = isList ? { action, commands } : { action };
-    return [{ state, severity, ...about, problem, risk, ...remedy } as Finding];
+    const facts = typeof parameters === "object" && parameters !== null ? { parameters } : {};
+    return [{ state, severity, ...about, problem, risk, ...remedy, ...facts } as Finding];
   });
 }

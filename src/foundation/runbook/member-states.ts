@@ -1,5 +1,6 @@
 /** Problems that a member detects in itself. */
-import { error, type Facts, list, REDUNDANCY, warning } from "./row.ts";
+import { flagsAt, replacement } from "./place.ts";
+import { error, type Facts, list, REDUNDANCY, warning, withCommands } from "./row.ts";
 
 /** One side of a conflict between two bootstraps (incarnations) of a cluster: members and data. */
 export interface IncarnationSide {
@@ -10,6 +11,8 @@ export interface IncarnationSide {
   readonly revision: number;
   /** These members have never stored a key, lease, user or role. */
   readonly isEmpty?: boolean;
+  /** Those of these members that the other side's member list lacks, as after a recovery. */
+  readonly unlisted?: readonly string[];
 }
 
 function side({ incarnation, members, keys, revision }: IncarnationSide): string {
@@ -23,10 +26,15 @@ function choice(kept: IncarnationSide, other: IncarnationSide): string {
       `directories aside and start them again beside ${list(kept.members)}`
     );
   }
-  return (
-    `to keep the data of ${list(kept.members)}, restart ${list(other.members)} with ` +
-    `--join-incarnation=${kept.incarnation}`
-  );
+  const { unlisted = [] } = other;
+  const flag = `--join-incarnation=${kept.incarnation}`;
+  const steps =
+    unlisted.length === 0
+      ? `restart ${list(other.members)} with ${flag}`
+      : `stop ${list(other.members)} and, one at a time, add ${list(unlisted)} with ` +
+        `\`holdfast ctl member add NAME --peer-urls=ITS_PEER_URLS\` against ${list(kept.members)} ` +
+        `and start it with ${flag}`;
+  return `to keep the data of ${list(kept.members)}, ${steps}`;
 }
 
 /** Advises which of two bootstraps to keep: a restored one, else the larger; an empty one last. */
@@ -49,14 +57,14 @@ export const MEMBER_STATES = {
     return error(
       `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}`,
       "they do not replicate to each other, and each side may hold the only copy of its data",
-      `${choices([a, b])} (their data is moved aside, not deleted)`,
+      `${choices([a, b])} (their data is moved aside, not deleted)${flagsAt(facts.place)}`,
     );
   },
-  stranded: ({ name, incarnation }: Facts<{ incarnation: string }>) =>
+  stranded: ({ name, incarnation, place }: Facts<{ incarnation: string }>) =>
     error(
       `it holds the first writes of a newly bootstrapped cluster, but its peers are of incarnation ${incarnation}`,
       REDUNDANCY,
-      `restart ${name} with --join-incarnation=${incarnation} (its data is moved aside, not deleted)`,
+      `restart ${name} with --join-incarnation=${incarnation} (its data is moved aside, not deleted)${flagsAt(place)}`,
     ),
   "rolled-back": ({ evidence }: Facts<{ evidence: string }>) =>
     warning(
@@ -71,7 +79,7 @@ export const MEMBER_STATES = {
       "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
       `start any stopped members; if there are none, restart ${name} once with ` +
         "--accept-rollback (of several rolled-back members, the one with the highest revision), " +
-        "which may give up acknowledged writes",
+        `which may give up acknowledged writes${flagsAt(facts.place)}`,
     ),
   "rolled-back-forked": (facts: Facts<{ evidence: string; revision: number }>) =>
     error(
@@ -120,12 +128,12 @@ export const MEMBER_STATES = {
       "none, since this process takes no part in the cluster",
       "stop this process; if it is to replace the other, stop that one and restart this one",
     ),
-  "rollback-check-pending": ({ name, missing }: Facts<{ missing: readonly string[] }>) =>
+  "rollback-check-pending": ({ name, missing, place }: Facts<{ missing: readonly string[] }>) =>
     warning(
       `it does not campaign until its disk is confirmed current by ${list(missing) || "its peers"} ` +
         "(--rollback-protection=strict)",
       "no leader may be elected",
-      `start those members; if they are lost, restart ${name} once with --rollback-protection=detect`,
+      `start those members; if they are lost, restart ${name} once with --rollback-protection=detect${flagsAt(place)}`,
     ),
   "store-repair": (_: Facts) =>
     warning(
@@ -134,11 +142,22 @@ export const MEMBER_STATES = {
       "one copy of the data is unusable",
       AUTOMATIC,
     ),
-  "faulty-hardware": ({ id, repairs }: Facts<{ id: string; repairs: number }>) =>
-    error(
+  "faulty-hardware": (facts: Facts<{ id: string; repairs: number }>) => {
+    const { name, place, repairs } = facts;
+    const drain = `holdfast ctl fleet drain ${name}`;
+    const drains = place?.isFleet === true && place.runner !== "pod";
+    const row = error(
       `its store is corrupt again after ${repairs} repairs in a day; memory or disk may be faulty`,
       REDUNDANCY,
-      `move it to another machine: \`holdfast ctl member replace ${id}\`, or in a fleet ` +
-        "`holdfast ctl fleet drain` for its host",
+      `move it to another machine: ${drains ? `run \`${drain}\`` : replacement(facts)}`,
+    );
+    return drains ? withCommands(row, drain) : row;
+  },
+  "data-directory-lost": ({ what }: Facts<{ what: string }>) =>
+    error(
+      `its ${what} was deleted, moved or replaced while it ran, so it takes no more writes`,
+      "its data exists only in this process, which exits by itself once the others have a leader",
+      "if they have one, start it again and it rejoins; otherwise do not stop it before you have " +
+        "saved its data with `holdfast ctl snapshot save FILE` against its endpoint, then restore that",
     ),
 };

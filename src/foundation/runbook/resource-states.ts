@@ -1,7 +1,31 @@
-/** Problems that are diagnosed from a member's metrics. */
-import { freeSpace, withCommands, type Facts, type History, RAISE_MEMORY, warning } from "./row.ts";
+/** Problems of a member's disk, memory, clock, connections and outputs. */
+import { flagsAt, type Place } from "./place.ts";
+import {
+  enlargeDisk,
+  error,
+  raiseQuota,
+  freeSpace,
+  withCommands,
+  type Facts,
+  type History,
+  RAISE_MEMORY,
+  warning,
+} from "./row.ts";
 
 const SIZING_PAGE = "docs/operating/large-stores.md";
+
+function fasterDisk(place: Place | undefined): string {
+  return place?.runner === "pod" || place?.runner === "kubeadm"
+    ? "stop other heavy users of that disk, or move the member to a faster one"
+    : "stop other heavy users of that disk; or stop it, move its member/wal to a faster or " +
+        "dedicated disk, and start it with --wal-dir";
+}
+
+function moreDescriptors(place: Place | undefined): string {
+  if (place?.runner === "process") return "restart it with a higher `ulimit -n`";
+  const unit = place?.runner === "systemd" ? "its unit" : "the container runtime's unit";
+  return `raise LimitNOFILE in ${unit}, and restart it`;
+}
 
 export const RESOURCE_STATES = {
   lagging: ({ entries }: Facts<{ entries: number }>) =>
@@ -11,7 +35,7 @@ export const RESOURCE_STATES = {
       "`holdfast health --watch` should show it catching up",
     ),
   "quota-nearly-used": (facts: Facts<History & { percent: number }>) => {
-    const { action, commands } = freeSpace(facts, "raise --quota-backend-bytes");
+    const { action, commands } = freeSpace(facts, raiseQuota(facts));
     const problem = `${facts.percent} % of the storage quota is in use`;
     return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
   },
@@ -35,23 +59,30 @@ export const RESOURCE_STATES = {
     const problem = `keys, revisions and leases use ${facts.percent} % of their share of its memory limit`;
     return withCommands(warning(problem, "writes are rejected at 100 %", action), ...commands);
   },
-  "disk-nearly-full": ({ free, needed }: Facts<{ free: string; needed: string }>) =>
+  "disk-nearly-full": ({ free, needed, place }: Facts<{ free: string; needed: string }>) =>
     warning(
       `${free} are free on its disk, but a copy of its store and the reserve need ${needed}`,
       "a defragmentation or a snapshot from the leader may fill the disk",
-      "free space or enlarge the disk (docs/operating/disk-space.md)",
+      enlargeDisk(place),
     ),
-  "quota-exceeds-disk": ({ quota, disk }: Facts<{ quota: string; disk: string }>) =>
+  "quota-exceeds-disk": ({ quota, disk, place }: Facts<{ quota: string; disk: string }>) =>
     warning(
       `its storage quota of ${quota} is larger than its disk of ${disk}`,
       "the disk fills up before the quota stops writes",
-      `enlarge the disk, or lower --quota-backend-bytes to 40 % of it (${SIZING_PAGE})`,
+      `enlarge the disk, or lower --quota-backend-bytes to 40 % of it (${SIZING_PAGE})${flagsAt(place)}`,
     ),
-  "slow-disk": ({ p99 }: Facts<{ p99: string }>) =>
+  "slow-disk": ({ p99, place }: Facts<{ p99: string }>) =>
     warning(
       `slow disk: the 99th percentile of WAL fsync latency is ${p99}`,
       "slow writes and leader elections",
-      "stop it, move its member/wal to a faster or dedicated disk, and start it with --wal-dir",
+      fasterDisk(place),
+    ),
+  "disk-unwritable": ({ cause }: Facts<{ cause: string }>) =>
+    error(
+      `it could not write its next file: ${cause}`,
+      "it stops when it needs a new WAL segment or a snapshot, and may not start again",
+      "check the directory's owner and mode, `df -i`, and `dmesg` for a disk that is read-only or " +
+        "hangs; it is checked again every few seconds",
     ),
   "clock-skew": ({ peer, skew }: Facts<{ peer: string; skew: string }>) =>
     warning(
@@ -70,7 +101,7 @@ export const RESOURCE_STATES = {
         `${facts.roundTrip} between ${facts.between}`,
       "needless leader elections, during which writes fail",
       `set \`--heartbeat-interval=${facts.heartbeatMs} --election-timeout=${facts.electionMs}\` ` +
-        "on all members, and restart them one at a time",
+        `on all members, and restart them one at a time${flagsAt(facts.place)}`,
     ),
   "peer-disconnected": ({ peer }: Facts<{ peer: string }>) =>
     warning(
@@ -78,11 +109,11 @@ export const RESOURCE_STATES = {
       "one of the two may fall behind or lose its leader",
       "check the network and the firewall between their peer URLs",
     ),
-  "file-descriptors": ({ used, limit }: Facts<{ used: number; limit: number }>) =>
+  "file-descriptors": ({ used, limit, place }: Facts<{ used: number; limit: number }>) =>
     warning(
       `${used} of ${limit} file descriptors are in use`,
       "new connections are rejected at the limit",
-      "raise LimitNOFILE",
+      `find the client with \`holdfast ctl top --by client\`, or ${moreDescriptors(place)}`,
     ),
   "backup-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(
@@ -137,5 +168,9 @@ export const RESOURCE_STATES = {
         "then fix that client or limit it",
     ),
   "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
-    warning(`${count} heartbeats were sent late`, "leader elections", "give it more CPU time"),
+    warning(
+      `${count} heartbeats were sent late in the last 30 s`,
+      "leader elections",
+      "give it more CPU time",
+    ),
 };

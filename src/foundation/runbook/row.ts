@@ -1,9 +1,16 @@
 /** What the tables of problem states are made of. */
 import type { Finding } from "./finding.ts";
+import { flagsAt, type Place } from "./place.ts";
 
-export type Row = Omit<Finding, "state" | "member">;
-/** The inputs of a state's message templates. They always include the member's name. */
-export type Facts<More = unknown> = { readonly name: string } & Readonly<More>;
+export type Row = Omit<Finding, "state" | "member" | "parameters">;
+/**
+ * The inputs of a state's message templates: the member's name, where it runs if the remedy depends
+ * on that, and the finding's parameters. Those are shown as JSON to whoever may read the finding.
+ */
+export type Facts<More = unknown> = {
+  readonly name: string;
+  readonly place?: Place | undefined;
+} & Readonly<More>;
 
 export function error(problem: string, risk: string, action: string): Row {
   return { severity: "error", problem, risk, action };
@@ -47,5 +54,14 @@ export function freeSpace(
 export const list = (names: readonly string[]): string => names.toSorted().join(", ");
 
 export const REDUNDANCY = "the cluster tolerates one failure fewer";
-export const IN_A_FLEET = "start another host in a fleet";
 export const RAISE_MEMORY = "raise its memory limit and restart it";
+
+export function raiseQuota({ place }: Facts): string {
+  return `raise --quota-backend-bytes${flagsAt(place)}`;
+}
+
+export function enlargeDisk(place: Place | undefined): string {
+  return place?.runner === "pod"
+    ? "enlarge its volume (storage.expandedSize in the chart's values)"
+    : "free space or enlarge the disk (docs/operating/disk-space.md)";
+}

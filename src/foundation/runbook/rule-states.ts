@@ -16,11 +16,14 @@ export const RULE_STATES = {
       ),
       RELEASE,
     ),
-  "leader-ignores-priorities": ({ name }: Facts) =>
-    warning(
-      `${name} leads and ignores priorities, because it runs etcd or an older release`,
-      PRIORITY_RISK,
-      "upgrade it, or use `holdfast ctl move-leader`",
+  "leader-ignores-priorities": ({ name, preferred }: Facts<{ preferred: string }>) =>
+    withCommands(
+      warning(
+        `${name} leads and ignores priorities, because it runs etcd or an older release`,
+        PRIORITY_RISK,
+        `upgrade it, or run \`holdfast ctl move-leader ${preferred}\``,
+      ),
+      `holdfast ctl move-leader ${preferred}`,
     ),
   "preferred-leader-backoff": ({ cause, seconds }: Facts<{ cause: string; seconds: number }>) =>
     withCommands(
@@ -46,8 +49,12 @@ export const RULE_STATES = {
   "fleet-blocked": ({ rule, text }: Facts<{ rule: string; text: string }>) =>
     warning(
       `the fleet waits (rule ${rule}): ${text}`,
-      "until then it replaces and restarts no host",
-      "do what the rule asks, if anything, and follow the fleet with `holdfast ctl fleet plan`",
+      rule === "no-standby"
+        ? "it has fewer working voters than its size"
+        : "until then it replaces and restarts no host",
+      rule === "no-standby"
+        ? "start more hosts, or lower the size with `holdfast ctl fleet resize`"
+        : "do what the rule asks, if anything, and follow the fleet with `holdfast ctl fleet plan`",
     ),
   "fleet-restart-stopped": (facts: Facts<{ reason: string; hosts: readonly string[] }>) =>
     withCommands(

@@ -25,6 +25,12 @@ export const SETTING_STATES = {
       "it runs on the file's last valid contents, misses revocations and rotations, and cannot restart",
       "repair the file, which needs no restart, and check with `holdfast pki status`",
     ),
+  "tls-files-unusable": ({ failure }: Facts<{ failure: string }>) =>
+    warning(
+      failure,
+      "it runs on the files' last valid contents, misses renewals and revocations, and cannot restart",
+      "repair the files, which needs no restart",
+    ),
   "certificate-expiring": ({ file, expiry }: Facts<{ file: string; expiry: string }>) =>
     warning(
       `its certificate ${file} ${expiry}`,

@@ -2,11 +2,13 @@
  * The problem states that can be diagnosed, each with what is wrong, the risk and the next command.
  * A member's log, its /readyz and `holdfast health` all take their text from here.
  */
+import { AGREEMENT_STATES } from "./agreement-states.ts";
 import { ALARM_STATES } from "./alarm-states.ts";
 import { CLUSTER_STATES } from "./cluster-states.ts";
 import { MEMBER_STATES } from "./member-states.ts";
 import { OUTPUT_STATES } from "./output-states.ts";
 import { QUOTA_STATES } from "./quota-states.ts";
+import { REPORT_STATES } from "./report-states.ts";
 import { RESOURCE_STATES } from "./resource-states.ts";
 import { RULE_STATES } from "./rule-states.ts";
 import { SETTING_STATES } from "./setting-states.ts";
@@ -18,6 +20,8 @@ const TABLE = {
   ...SETTING_STATES,
   ...ALARM_STATES,
   ...CLUSTER_STATES,
+  ...REPORT_STATES,
+  ...AGREEMENT_STATES,
   ...RESOURCE_STATES,
   ...OUTPUT_STATES,
   ...QUOTA_STATES,
@@ -28,11 +32,11 @@ export type StateName = keyof typeof TABLE;
 type FactsOf = { [State in StateName]: Parameters<(typeof TABLE)[State]>[0] };
 const STATES: { [State in StateName]: (facts: FactsOf[State]) => Row } = TABLE;
 
-/** Every code, for the check of the reference. */
+/** Every code. */
 export const STATE_NAMES = Object.keys(TABLE) as StateName[];
 
 /** Builds the finding for a state. A `name` of "" makes it a finding about the cluster. */
 export function diagnose<State extends StateName>(state: State, facts: FactsOf[State]): Finding {
-  const { name } = facts;
-  return { state, ...(name === "" ? {} : { member: name }), ...STATES[state](facts) };
+  const { name, place: _, ...parameters } = facts;
+  return { state, ...(name === "" ? {} : { member: name }), ...STATES[state](facts), parameters };
 }

@@ -9,4 +9,5 @@ export {
   oneOf,
   parseAs,
   string,
+  unknown,
 } from "./schema.ts";

@@ -5,7 +5,9 @@
 import * as v from "@badrap/valita";
 import { parseJson } from "#base";
 
-type DeepReadonly<T> = { readonly [Name in keyof T]: DeepReadonly<T[Name]> };
+type DeepReadonly<T> = unknown extends T
+  ? T
+  : { readonly [Name in keyof T]: DeepReadonly<T[Name]> };
 
 /** The type of the values that a schema accepts. */
 export type Infer<S extends v.Type> = DeepReadonly<v.Infer<S>>;
@@ -13,6 +15,7 @@ export type Infer<S extends v.Type> = DeepReadonly<v.Infer<S>>;
 export const string = v.string();
 export const number = v.number();
 export const boolean = v.boolean();
+export const unknown = v.unknown();
 export const count = number.assert((value) => Number.isSafeInteger(value) && value >= 0);
 /** A member or cluster ID. */
 export const hexId = string.assert((value) => /^[0-9a-f]{1,16}$/.test(value));

@@ -14,10 +14,14 @@ function observation(atMs: number, ...pages: string[]): Observation {
       isLearner: false,
     };
     const health = { member, verdict: "healthy", lines: [] } as const;
-    const unknown = { status: undefined, tlsProblem: undefined, notReady: [] };
-    return { member, health, metrics: new MetricsPage(page), ...unknown };
+    return { member, health, metrics: new MetricsPage(page) };
   });
-  const poll = { members, alarms: [] };
+  const rows = members.map(({ member }) => ({ ...member, id: member.id.toString(16) }));
+  const poll = {
+    members,
+    alarms: [],
+    picture: { members: rows, standbys: [], alarms: [], findings: [] },
+  };
   const roundTrips = [{ from: "m0", to: "m1", seconds: 0.04 }];
   const voting = { failureTolerance: -1, voters: 3, answeringVoters: 1 };
   const assessment = {

@@ -1,11 +1,10 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
-import { formerMetricName } from "#base";
+import { formerMetricName, secondsText } from "#base";
 import {
   type Assessment,
   type ClusterPoll,
   type MemberPoll,
   type MetricsPage,
-  secondsText,
 } from "#health-report";
 import type { ClusterView, FleetView, RestorableView, Sample } from "./api.ts";
 
@@ -29,7 +28,10 @@ export function clusterStateOf(
   const backupSeconds = metric(lastBackup, formerMetricName(lastBackup));
   const isDown = failureTolerance < 0 || leader === undefined;
   const hasError = findings.some(({ severity }) => severity === "error");
-  const isHoldfast = poll.members.some(({ report }) => report !== undefined);
+  const isHoldfast = poll.members.some(
+    ({ picture, details }) => (picture ?? details) !== undefined,
+  );
+  const statuses = poll.picture.members.map(({ report }) => report?.member?.status);
   const isGood = isHealthy && findings.length === 0;
   return {
     atMs,
@@ -39,7 +41,8 @@ export function clusterStateOf(
     findings: findings.toSorted((a, b) => a.severity.localeCompare(b.severity)),
     members: rows.map((row, at) => {
       const { id, name, role, version, lagEntries, dbBytes, alarms, zone, leaderPriority } = row;
-      const { status, metrics } = poll.members[at] as MemberPoll;
+      const { metrics } = poll.members[at] as MemberPoll;
+      const status = statuses[at];
       const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
       const known = expiries.filter((seconds) => seconds > 0);
       return {
@@ -49,12 +52,12 @@ export function clusterStateOf(
         roundTrips: assessment.roundTrips
           .filter(({ from }) => from === name)
           .map(({ to, seconds }) => `${to} ${secondsText(seconds)}`),
-        quotaBytes: status?.dbSizeQuotaBytes || metrics?.value("etcd_server_quota_backend_bytes"),
+        quotaBytes: status?.quotaBytes || metrics?.value("etcd_server_quota_backend_bytes"),
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };
     }),
-    alarms: [...new Set(poll.alarms.map(({ alarm }) => alarm.toUpperCase()))],
-    revision: largest(poll.members.map(({ status }) => status?.header.revision)),
+    alarms: [...new Set(poll.picture.alarms.map(({ alarm }) => alarm))],
+    revision: largest(statuses.map((status) => status?.revision)),
     keys: metric("etcd_debugging_mvcc_keys_total"),
     backupAtMs: milliseconds(backupSeconds) ?? (isHoldfast ? 0 : undefined),
     restorable: restorableOf(poll.members),
@@ -81,9 +84,13 @@ function summaryOf({
   voters,
   answeringVoters,
   leader,
+  findings,
 }: Assessment): string {
   const responding = `${answeringVoters} of ${voters} voting members respond`;
-  if (verdict === "unknown") return "The members cannot be queried, so their health is unknown.";
+  if (verdict === "unknown") return "Some members cannot be queried, so their health is unknown.";
+  if (findings.some(({ state }) => state === "quorum-unknown")) {
+    return `The members that can be reached have no leader: ${responding}.`;
+  }
   if (failureTolerance < 0) return `The cluster has lost its quorum: ${responding}.`;
   if (leader === undefined) return `The cluster has no leader: ${responding}.`;
   const failures =

@@ -94,7 +94,7 @@ export class Monitor {
       if (refused !== undefined) throw refusalOf(refused);
     });
     const before = this.#last;
-    const now = { atMs, poll, assessment: assess(poll, ETCDCTL_MINOR, before?.poll) };
+    const now = { atMs, poll, assessment: assess(poll, ETCDCTL_MINOR) };
     for (const { repairEvents = [] } of poll.members) this.timeline.addRepairs(repairEvents);
     this.timeline.observe(now, before);
     await this.#readFleet(now);
@@ -109,8 +109,9 @@ export class Monitor {
   /** Fetches the leader's /fleet/status through any agent. Members without an agent lack it. */
   async #readFleet({ poll }: Observation): Promise<void> {
     const running = poll.members.filter(({ status, report }) => (status ?? report) !== undefined);
-    const pages = running.map(async ({ member }) => {
-      const { status, body } = await this.#get(`${member.clientUrls[0]}/fleet/status`);
+    const urls = running.flatMap(({ member }) => member.clientUrls.slice(0, 1));
+    const pages = (urls.length > 0 ? urls : this.#client.endpoints).map(async (url) => {
+      const { status, body } = await this.#get(`${url}/fleet/status`);
       return status === 200 ? (JSON.parse(body) as FleetView) : undefined;
     });
     this.fleet = (await Promise.allSettled(pages))
@@ -134,6 +135,7 @@ export class Monitor {
     const options = { timeoutMs: MEMBER_TIMEOUT_MS, failFast: true };
     return {
       minor: ETCDCTL_MINOR,
+      timeoutMs: MEMBER_TIMEOUT_MS,
       list: () => listByFirst(client, MEMBER_TIMEOUT_MS).catch(record),
       get: async (url) => (await this.#get(url)).body,
       status: (endpoint) => client.at(endpoint).status(options).catch(record),

@@ -41,6 +41,8 @@ export interface DataDirectory {
   readonly snapshots: string;
   readonly peers: string;
   readonly forced: string;
+  /** The certificates that other hosts revoke. Missing if they revoke none. */
+  readonly revocations: string;
   readonly eventLog: string;
 }
 
@@ -171,6 +173,7 @@ export function pathsOf(root: string, walDirectory?: string): DataDirectory {
     snapshots: `${member}/snap`,
     peers: `${member}/peers.json`,
     forced: `${member}/forced`,
+    revocations: `${member}/revocations.json`,
     eventLog: `${member}/care.jsonl`,
   };
 }

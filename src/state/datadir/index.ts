@@ -67,6 +67,7 @@ export { forceSingle } from "./force-single.ts";
 export { changeMembers, Replay, requestOf } from "./replay.ts";
 export { isOutsideWal } from "./vacancy.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
+export { WriteCheck } from "./write-check.ts";
 export { writeChunks } from "./write-chunks.ts";
 export { copyCompat, settleCompat, writeCompat } from "./etcd/compat-file.ts";
 export { type ConversionPlace, resumeConversion } from "./etcd/conversion.ts";

@@ -5,6 +5,7 @@
 import { ignoring } from "#base";
 import type { Disk } from "#io";
 import { LOST_AND_FOUND } from "./data-directory.ts";
+import { WRITE_CHECK_FILE } from "./write-check.ts";
 
 /** Entries that are not a member's data and always stay in place: the lock, and `lost+found`. */
 export function isPermanentEntry(name: string): boolean {
@@ -26,7 +27,7 @@ export async function isVacant(
   const names = await listIfDirectory(disk, path);
   if (names === undefined) return false;
   for (const name of names) {
-    if (isPermanentEntry(name) || ignored.includes(name)) continue;
+    if (isPermanentEntry(name) || name === WRITE_CHECK_FILE || ignored.includes(name)) continue;
     if (!(await isVacant(disk, `${path}/${name}`))) return false;
   }
   return true;

@@ -8,9 +8,11 @@
  */
 import { fdatasync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate as yieldNow } from "node:timers/promises";
 import { promisify } from "node:util";
 import { assert, AssertionError, BackgroundSync, errorText, type Wait } from "#base";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
+import { snapshotOfView } from "./bbolt-snapshot.ts";
 import { outermostKey } from "./lmdb-cursor.ts";
 import { OpenFile } from "./open-file.ts";
 import { type BinaryDatabase, type EnvironmentSize, keyTableRoot } from "./lmdb-env.ts";
@@ -333,6 +335,8 @@ class LmdbBackend implements Backend {
     while (this.#isDefragmenting) await this.#defragmented;
     assert(!this.#isClosed, "snapshot of a closed backend");
     const file = this.#file;
+    // The thread opens the file by its path. Without one, this may be the last copy of the data.
+    if (!file.isAtPath) return await snapshotOfView(this.openReadView(), yieldNow);
     const started = startSnapshot(file.path);
     file.hold();
     this.#snapshots.add(started);

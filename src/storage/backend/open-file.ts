@@ -80,7 +80,11 @@ export class OpenFile {
 
   /** False while a view reads the file, and if its path no longer leads to it. */
   get canReopen(): boolean {
-    if (this.#readers > 0) return false;
+    return this.#readers === 0 && this.isAtPath;
+  }
+
+  /** False once the file has been deleted, moved or replaced. */
+  get isAtPath(): boolean {
     const opened = fstatSync(this.descriptor);
     try {
       const named = statSync(this.path);

@@ -303,6 +303,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot back up, or shares its backup location with a clone"
           description: Run holdfast health, which shows the error.
+      - alert: HoldfastFinding
+        expr: max by (job, code) (holdfast_health_findings{code!="settings-changing"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has the finding {{ $labels.code }}"
+          description: Run holdfast health, which shows the host and the remedy.
       - alert: HoldfastAuditLogFailing
         expr: holdfast_audit_failing == 1 or increase(holdfast_audit_lost_lines_total[15m]) > 0
         for: 2m

@@ -93,7 +93,7 @@ interface Target {
 /** A `unix://` URL is a socket path followed by the page: one segment, or two below /health. */
 function targetOf(url: string): Target {
   const [, tls, socketPath, page] =
-    /^unix(s?):\/\/(.+?)(\/health\/(?:details|load\?[^/]*)|\/[^/]*)$/.exec(url) ?? [];
+    /^unix(s?):\/\/(.+?)(\/health\/(?:details|(?:load|cluster)\?[^/]*)|\/[^/]*)$/.exec(url) ?? [];
   if (socketPath === undefined) return { page: new URL(url), socketPath };
   return { page: new URL(`http${tls}://localhost${page}`), socketPath };
 }

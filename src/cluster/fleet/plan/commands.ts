@@ -44,7 +44,10 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
   const { record, hosts, standbys } = view;
   const known = [
     ...hosts,
-    ...record.placements.map(({ host, name }) => ({ id: host, name })),
+    ...[...record.placements, ...(record.standbys ?? [])].map(({ host, name }) => ({
+      id: host,
+      name,
+    })),
     ...record.drained.map((id) => ({ id, name: id })),
   ];
   const matches = known.filter(({ id, name }) => id === wanted || name === wanted);

@@ -262,7 +262,7 @@ function explainWait(view: FleetView, voters: Voters): Plan {
     const text = `no standby can replace ${namesOf(dead)}${hungText(dead)}; start another host`;
     return blocked("no-standby", text);
   }
-  if (all.length < size) {
+  if (all.length < size && (view.isSizeLimit !== true || view.unfit.length > 0)) {
     return blocked(
       "no-standby",
       `${all.length} of ${size} voters; start ${size - all.length} more hosts`,
@@ -275,7 +275,7 @@ function explainWait(view: FleetView, voters: Voters): Plan {
   }
   const behind = all.filter((voter) => !isHealthy(voter));
   if (behind.length > 0) return blocked("catching-up", `${namesOf(behind)} is catching up`);
-  const text = `${size} of ${size} voters are healthy`;
+  const text = `${all.length} of ${all.length} voters are healthy`;
   const [next] = view.standbys
     .filter(({ zone }) => improvesSpread(zone, staying))
     .sort((a, b) => view.standbyMs(b) - view.standbyMs(a));

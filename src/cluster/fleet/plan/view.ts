@@ -39,6 +39,7 @@ export interface Observation {
   /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
   readonly repairing: readonly string[];
   readonly deadAfterMs: number;
+  readonly isSizeLimit?: boolean | undefined;
   /** How long the host has been a standby that responds, without a break. */
   readonly standbyMs: (host: HostReport) => number;
   /** How long this host has been waiting for the host that is restarting now. */
@@ -51,6 +52,8 @@ export interface FleetView extends Omit<Observation, "progress"> {
   readonly hosts: readonly HostReport[];
   /** The hosts that could take a member, at most one for each host id. */
   readonly standbys: readonly HostReport[];
+  /** The hosts that would be standbys, but say that they could not run a member. */
+  readonly unfit: readonly HostReport[];
 }
 
 export function viewOf(observation: Observation): FleetView {
@@ -63,8 +66,10 @@ export function viewOf(observation: Observation): FleetView {
     !host.hasData &&
     !record.drained.includes(host.id) &&
     !members.some((member) => isPlaceOf(member, host));
-  const standbys = hosts.filter(isFree).filter((host, at, all) => all[at - 1]?.id !== host.id);
-  return { ...observation, hosts, members, standbys };
+  const free = hosts.filter(isFree).filter((host, at, all) => all[at - 1]?.id !== host.id);
+  const standbys = free.filter((host) => host.unfit === undefined);
+  const unfit = free.filter((host) => host.unfit !== undefined);
+  return { ...observation, hosts, members, standbys, unfit };
 }
 
 /** The member runs, or used to run, on this host or at its address. */

@@ -140,7 +140,7 @@ function openBase(
   const lifecycle = new Lifecycle((error) => {
     later().driver.stop();
     later().cluster.stop();
-    owner.onFatal(error);
+    if (error !== undefined) owner.onFatal(error);
   });
   const repairOrFail = (error: Error): void => {
     if (!ports().repair.faults.tryRepair(error)) lifecycle.fail(error);

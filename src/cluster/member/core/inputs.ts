@@ -15,6 +15,7 @@ import type {
   ProcessMemory,
   Timers,
 } from "#io";
+import type { Place } from "#runbook";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
 import type { Watermark } from "#wire";
@@ -77,6 +78,8 @@ export interface RecoveredMember {
 /** What the member's owner provides, and is notified of. */
 export interface MemberOwner {
   readonly name: string;
+  /** Where the member runs, so that the remedies of its findings work there. */
+  readonly place?: Place | undefined;
   /** Asks peers about their cluster before this member is part of it. If unset, none is asked. */
   readonly discovery?: Discovery;
   /** A hash of --initial-cluster-token, by which empty members recognize their cluster. */

@@ -2,7 +2,9 @@
 import type { Core } from "../core/core.ts";
 import type { Feature, Ports } from "../core/feature.ts";
 import { openAuth } from "./auth/feature.ts";
+import { openCapacity } from "./capacity/feature.ts";
 import { openCompaction } from "./compaction/feature.ts";
+import { openFiles } from "./files/feature.ts";
 import { openFleet } from "./fleet/feature.ts";
 import { openLeases } from "./leases/feature.ts";
 import { openMemory } from "./memory/feature.ts";
@@ -21,6 +23,8 @@ export function openFeatures(core: Core) {
     repair,
     leases,
     priorities,
+    capacity: openCapacity(core, repair.disks, memory.port),
+    files: openFiles(core),
     auth: openAuth(core),
     quotas: openQuotas(core),
     compaction: openCompaction(core),

@@ -1,5 +1,5 @@
 /** JSON Web Tokens with etcd's claims and signing methods (AR-02). */
-import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
+import { createHmac, createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { errorText, userPem } from "#base";
 import type { TokenClaims, TokenRejection, TokenSigner } from "#io";
@@ -51,7 +51,13 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
   await verify(`${header}.e30.AA`).catch((error: unknown) => {
     throw keyError(`the key does not fit sign-method=${method}: ${errorText(error)}`);
   });
-  return { ttlMs, canSign: signing !== undefined, sign, verify };
+  return { ttlMs, keyId: keyIdOf(method, verifying), canSign: signing !== undefined, sign, verify };
+}
+
+/** For a shared secret, this reveals no more than any token that was signed with it. */
+function keyIdOf(method: string, key: Keys["verifying"]): string {
+  const bytes = key instanceof Uint8Array ? key : key.export({ type: "spki", format: "der" });
+  return createHmac("sha256", bytes).update(method).digest("hex");
 }
 
 /**

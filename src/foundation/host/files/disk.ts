@@ -250,6 +250,11 @@ export const hostDisk: Disk = {
     const { bavail, blocks, bsize } = await fs.promises.statfs(path);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   },
+  async identify(path) {
+    const isGone = ignoring("ENOENT", "ENOTDIR", "ESTALE");
+    const file = await fs.promises.stat(path, { bigint: true }).catch(isGone);
+    return file && `${file.dev}.${file.ino}`;
+  },
   // `fsRead` is ru_inblock of getrusage(2), which counts blocks of 512 bytes.
   fetchedBytes: () => 512 * process.resourceUsage().fsRead,
 };

@@ -2,7 +2,7 @@
 import { createPublicKey, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
 import { commonNameOf } from "../credentials/certificate-names.ts";
 import { authorityKeyOf, type Port } from "./derivation.ts";
-import { type SecretFile, secretsIn } from "./secret-format.ts";
+import { type LearnedRevocations, type SecretFile, secretsIn } from "./secret-format.ts";
 import {
   type KeyPair,
   keyPem,
@@ -165,15 +165,18 @@ export class Authority {
   }
 
   /** Says why the holder is no longer accepted, or returns undefined. */
-  refusalOf({ secretId, name, serial, isIssued }: Holder): string | undefined {
+  refusalOf(holder: Holder, learned: readonly LearnedRevocations[] = []): string | undefined {
+    const { secretId, name, serial, isIssued } = holder;
     if (!this.#cas.some((ca) => ca.secretId === secretId)) {
       return `cluster secret ${secretId} is no longer in the secret file`;
     }
     if (!isIssued) return undefined;
-    const { revokedSerials, revokedNames } = this.file;
-    const isNameRevoked = Number.parseInt(serial.slice(2, 6), 16) < (revokedNames.get(name) ?? 0);
-    if (!isNameRevoked && !revokedSerials.has(serial)) return undefined;
-    return `certificate ${serial} of "${name}" is revoked`;
+    const issue = Number.parseInt(serial.slice(2, 6), 16);
+    const lists = [this.file, ...learned.filter(({ secretIds }) => secretIds.includes(secretId))];
+    const isRevoked = lists.some(
+      (list) => issue < (list.revokedNames.get(name) ?? 0) || list.revokedSerials.has(serial),
+    );
+    return isRevoked ? `certificate ${serial} of "${name}" is revoked` : undefined;
   }
 
   /** Explains a certificate of the other port or of another secret. Undefined for all others. */

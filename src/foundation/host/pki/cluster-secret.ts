@@ -2,7 +2,7 @@
 import type { Logger } from "#io";
 import { Callers } from "./callers.ts";
 import { readSecretFile, secretFileStamp } from "./secret-file.ts";
-import { formatSecretFile, type SecretFile } from "./secret-format.ts";
+import { formatSecretFile, type LearnedRevocations, type SecretFile } from "./secret-format.ts";
 
 /** The most names, and the most serial numbers, that a warning of lost revocations lists. */
 const LOST_LOGGED_MAX = 20;
@@ -13,6 +13,8 @@ export class ClusterSecret {
   readonly path: string;
   /** Kept here, because an agent binds its client ports again whenever its role changes. */
   readonly callers = { client: new Callers(), peer: new Callers() };
+  /** Enforced beside the file's own revocations. Replace the list to change it. */
+  learned: readonly LearnedRevocations[] = [];
   readonly #logger: SecretLogger;
   #file: SecretFile;
   #stamp: string;
@@ -84,8 +86,8 @@ export class ClusterSecret {
     const count = serials.length + names.length;
     if (count === 0) return;
     this.#logger.warn(
-      "the new cluster secret file lacks revocations that this host had, so they no longer " +
-        "apply; if an older file was copied here, copy the latest one to every host",
+      "the new cluster secret file lacks revocations that this host had, so they apply only " +
+        "while another host's file has them; if an older file was copied here, copy the latest one to every host",
       {
         path: this.path,
         count,

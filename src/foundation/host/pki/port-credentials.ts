@@ -41,6 +41,7 @@ export class PortCredentials {
   readonly #loggedRefusals = new Set<string>();
   readonly #timer: Timer;
   #authority: Authority;
+  #learned: ClusterSecret["learned"] = [];
   #hosts: readonly string[] = [];
   #hostsAtMs = Number.NEGATIVE_INFINITY;
   #issued: { readonly credentials: Credentials; readonly atMs: number } | undefined;
@@ -72,15 +73,20 @@ export class PortCredentials {
     return this.#issued.credentials;
   }
 
-  /** Follows a change of the secret file, and ends the connections it excludes. Never rejects. */
+  /** Follows the secret file and the learned revocations, and ends refused connections. */
   async refresh(): Promise<void> {
     const { secret, port, logger } = this.#options;
     await secret.refresh();
-    if (secret.file === this.#authority.file) return;
-    this.#authority = new Authority(secret.file, port);
-    this.#issued = undefined;
+    const { file, learned } = secret;
+    if (file === this.#authority.file && learned === this.#learned) return;
+    if (file !== this.#authority.file) {
+      this.#authority = new Authority(file, port);
+      this.#issued = undefined;
+    }
+    this.#learned = learned;
     this.#loggedRefusals.clear();
-    for (const [reason, count] of this.#callers.end((one) => this.#authority.refusalOf(one))) {
+    const ended = this.#callers.end((one) => this.#authority.refusalOf(one, learned));
+    for (const [reason, count] of ended) {
       logger.info(`closed ${port} connections`, { reason, count });
     }
   }
@@ -103,7 +109,7 @@ export class PortCredentials {
     if (holder === undefined) {
       return this.mismatchOf(leaf) ?? "its certificate was not issued from the cluster secret";
     }
-    const refusal = this.#authority.refusalOf(holder);
+    const refusal = this.#authority.refusalOf(holder, this.#options.secret.learned);
     if (refusal === undefined) this.#callers.add(socket, holder, this.#options.clock.wallMs());
     return refusal;
   }

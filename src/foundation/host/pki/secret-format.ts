@@ -27,6 +27,11 @@ export interface SecretFile {
   readonly crossSigned?: readonly string[];
 }
 
+/** What another host's secret file revokes, among the certificates of the secrets in that file. */
+export interface LearnedRevocations extends Pick<SecretFile, "revokedSerials" | "revokedNames"> {
+  readonly secretIds: readonly string[];
+}
+
 export const REVOCATIONS_PER_NAME_MAX = 0xffff;
 const SECRET_DIGITS = 2 * SECRET_BYTES;
 const SECRET = /^(?:([\da-f]{8})-)?([\da-f]+)$/;

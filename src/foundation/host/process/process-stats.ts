@@ -1,6 +1,9 @@
 /** Figures about this process that Node.js does not report. NaN where the system does not tell. */
 import { readdirSync, readFileSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { IS_LINUX } from "#native";
+
+const DESCRIPTORS = IS_LINUX ? "/proc/self/fd" : "/dev/fd";
 
 function orNaN(read: () => number): number {
   try {
@@ -13,7 +16,7 @@ function orNaN(read: () => number): number {
 }
 
 export function openDescriptors(): number {
-  return orNaN(() => readdirSync(IS_LINUX ? "/proc/self/fd" : "/dev/fd").length);
+  return orNaN(() => readdirSync(DESCRIPTORS).length);
 }
 
 export function virtualMemoryBytes(): number {
@@ -22,4 +25,10 @@ export function virtualMemoryBytes(): number {
     const status = readFileSync("/proc/self/status", "latin1");
     return Number(/^VmSize:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024;
   });
+}
+
+/** Like `openDescriptors`, but off the event loop, since there may be very many. */
+export async function countDescriptors(): Promise<number> {
+  // No /proc is mounted, or no descriptor is left to read it with.
+  return (await readdir(DESCRIPTORS).catch(() => undefined))?.length ?? Number.NaN;
 }

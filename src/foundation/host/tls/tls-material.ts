@@ -31,6 +31,8 @@ import { holdingTimers } from "../system/timers.ts";
 /** How long a handshake waits for a slow disk before it uses the files that were read last. */
 const REFRESH_WAIT_MS_MAX = 250;
 
+const NO_SERIALS: ReadonlySet<string> = new Set();
+
 export interface TlsOptions extends TlsProtocol {
   readonly certFile: string;
   readonly keyFile: string;
@@ -77,6 +79,9 @@ export class TlsMaterial {
   #refreshing: Promise<void> | undefined;
   /** The last reload failure that was logged, so that it is not logged at every handshake. */
   #loggedFailure = "";
+  #failure: string | undefined;
+  /** Serial numbers that other hosts' lists revoke. */
+  #alsoRevoked: ReadonlySet<string> = new Set();
 
   private constructor(
     options: TlsOptions,
@@ -133,7 +138,8 @@ export class TlsMaterial {
     if (this.#presented !== undefined) return this.#presented.alsoTrusting(this);
     const loaded = this.#loaded;
     // A resumed session has no certificate chain, so it would escape the revocation check.
-    const secureOptions = this.#options.crlFile || this.secret ? constants.SSL_OP_NO_TICKET : 0;
+    const mayRevoke = this.#options.crlFile || this.secret || this.#alsoRevoked.size > 0;
+    const secureOptions = mayRevoke ? constants.SSL_OP_NO_TICKET : 0;
     loaded.serverContext ??= createSecureContext({
       ...loaded.identity,
       ...(this.asksForCertificate && trusting(loaded.ca)),
@@ -188,6 +194,23 @@ export class TlsMaterial {
     return Boolean(this.#options.crlFile);
   }
 
+  /** The serial numbers in the revocation list. It stays the same object until the files change. */
+  get revokedSerials(): ReadonlySet<string> {
+    return this.#loaded.revokedSerials;
+  }
+
+  /** Refuses these serial numbers too, in place of those of the last call. */
+  alsoRevoke(serials: ReadonlySet<string>): void {
+    // The new context issues no session tickets, and accepts none of the old one's.
+    if (this.#alsoRevoked.size === 0 && serials.size > 0) delete this.#loaded.serverContext;
+    this.#alsoRevoked = serials;
+  }
+
+  /** Why the files cannot be used at present, if so. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
   /** When our own certificate expires, in Unix milliseconds. Undefined if it renews itself. */
   get expiresAtMs(): number | undefined {
     if (this.secret !== undefined) return this.#presented?.expiresAtMs;
@@ -236,8 +259,10 @@ export class TlsMaterial {
         this.warnOfExpiry(Date.now());
       }
       this.#loggedFailure = "";
+      this.#failure = undefined;
     } catch (error) {
       const { message } = error as Error;
+      this.#failure = message;
       const failure = `${stamp} ${message}`;
       if (failure === this.#loggedFailure) return;
       this.#loggedFailure = failure;
@@ -249,8 +274,10 @@ export class TlsMaterial {
 
   /** Says which of the presented certificates is revoked, or returns undefined. */
   revocationIn(chain: readonly X509Certificate[]): string | undefined {
-    const { revokedSerials } = this.#loaded;
-    const revoked = chain.find(({ serialNumber }) => revokedSerials.has(serialKey(serialNumber)));
+    const lists = [this.#loaded.revokedSerials, this.#alsoRevoked];
+    const revoked = chain.find(({ serialNumber }) =>
+      lists.some((serials) => serials.has(serialKey(serialNumber))),
+    );
     return revoked && `certificate serial ${revoked.serialNumber} is revoked`;
   }
 
@@ -333,7 +360,7 @@ function loadedFrom(credentials: Credentials, protocol: SecureContextOptions): L
     ca,
     chain: certificatesIn(cert),
     anchors: certificatesIn(ca),
-    revokedSerials: new Set(),
+    revokedSerials: NO_SERIALS,
   };
 }
 

@@ -19,6 +19,7 @@ import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
 import type { Connection, Logger } from "#io";
 import { addressMismatch, type NameResolver } from "../credentials/certificate-names.ts";
+import { serialKey } from "../credentials/revocations.ts";
 import {
   connect,
   ConnectionGate,
@@ -283,6 +284,21 @@ test("tls: a revoked certificate is refused from the next handshake on, PEM or D
   await assert.rejects(ask(port, client("bob")));
   writeFileSync(crlFile, "no list");
   await assert.rejects(ask(port, client("bob")), "the last good list stays in use");
+});
+
+test("tls: another host's list revokes a certificate → refused here too, until that ends", async () => {
+  const tls = await TlsMaterial.load(
+    { ...serverFiles(), trustedCaFile: pki.path("ca.pem") },
+    logger,
+  );
+  const leaf = new X509Certificate(readFileSync(pki.path("alice.pem")));
+  const withTickets = tls.serverContext;
+  tls.alsoRevoke(new Set([serialKey(leaf.serialNumber)]));
+  assert.match(tls.revocationIn([leaf]) ?? "", /is revoked/);
+  // A session that was resumed from an earlier ticket would skip the check.
+  assert.notEqual(tls.serverContext, withTickets);
+  tls.alsoRevoke(new Set());
+  assert.equal(tls.revocationIn([leaf]), undefined);
 });
 
 test("tls: by default, a client's address is not checked against its certificate (TL-03)", async (t) => {

@@ -1,4 +1,4 @@
-/** The two calls that `ctl fleet` makes: a status page and a gRPC method, both with JSON bodies. */
+/** The calls that `ctl fleet` makes: two pages and a gRPC method, all with JSON bodies. */
 import type { FleetCommand, FleetStatus } from "#fleet";
 import { errorText } from "#base";
 import { CliError } from "#cli";
@@ -6,10 +6,14 @@ import { endpointsOf, tlsOf } from "#cli/open-client";
 import type { UnaryMethod } from "#client";
 import { Code } from "#errors";
 import type { Context } from "../context.ts";
+import { clusterReaderOf } from "../health/cluster-reader.ts";
+import { type Finding, findingsAt } from "#health-report";
 import { httpGet } from "#cli/http-get";
 import { holdingTimers } from "#host";
 import { sleep } from "#io";
 
+/** A host that hangs delays the status by half of this. */
+const FINDINGS_TIMEOUT_MS = 3_000;
 const RETRY_MS = 200;
 const NO_AGENT = 'this server runs without an agent; start it as "holdfast agent"';
 
@@ -67,4 +71,10 @@ export async function readStatus(context: Context): Promise<FleetStatus> {
   }
   if (leaderless !== undefined) return leaderless;
   throw new CliError(`cannot get the fleet's status from ${failures.join("; ")}`);
+}
+
+/** Undefined if no endpoint gives them, as a standby does not, or if they need credentials. */
+export async function readFindings(context: Context): Promise<readonly Finding[] | undefined> {
+  const client = await context.client();
+  return await findingsAt(clusterReaderOf(context, client, FINDINGS_TIMEOUT_MS), client.endpoints);
 }

@@ -6,8 +6,8 @@ import { holdingTimers } from "#host";
 import { sleep } from "#io";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { readStatus, sendCommand } from "./api.ts";
-import { HEADER, hostRow, planLine, planText, statusText } from "./print.ts";
+import { readFindings, readStatus, sendCommand } from "./api.ts";
+import { findingsText, HEADER, hostRow, planLine, planText, statusText } from "./print.ts";
 
 const POLL_MS = 250;
 
@@ -24,11 +24,11 @@ export const status: Command = {
   ],
   flags: [],
   run: async (context) => {
-    const now = await readStatus(context);
+    const [now, findings] = await Promise.all([readStatus(context), readFindings(context)]);
     context.print({
-      simple: () => statusText(now),
+      simple: () => statusText(now) + findingsText(findings),
       table: () => table(HEADER, now.hosts.map(hostRow)),
-      json: () => `${JSON.stringify(now)}\n`,
+      json: () => `${JSON.stringify({ ...now, findings })}\n`,
     });
   },
 };

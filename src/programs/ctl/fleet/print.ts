@@ -2,6 +2,7 @@
 import { fatalZones } from "#base";
 import type { FleetStatus, HostStatus } from "#fleet";
 import { columns } from "#cli";
+import { type Finding, findingText } from "#health-report";
 import { zoneTable } from "../zone-table.ts";
 
 export const HEADER = ["HOST", "ZONE", "ROLE", "HEALTH", "VERSION", "LAG", "MEMBER", "PEER URLS"];
@@ -46,6 +47,13 @@ export function statusText(status: FleetStatus): string {
     restart?.state === "stopped" ? `The last restart stopped: ${restart.reason}\n` : "",
     ...notes,
   ].join("");
+}
+
+/** The findings of `holdfast health`, without the one that repeats the plan. */
+export function findingsText(findings: readonly Finding[] | undefined): string {
+  if (findings === undefined) return "The hosts' health was not read; run `holdfast health`.\n";
+  const others = findings.filter(({ state }) => state !== "fleet-blocked");
+  return others.map((finding) => `! ${findingText(finding)}\n`).join("");
 }
 
 export function planText(status: FleetStatus): string {

@@ -15,6 +15,7 @@ export function clusterReaderOf(
   const options = { timeoutMs, failFast: true };
   return {
     minor: context.minor,
+    timeoutMs,
     list: () => listByFirst(client, timeoutMs),
     get: async (url) => {
       const headers = isDetailsUrl(url) ? client.credentialHeaders(url) : {};

@@ -26,6 +26,7 @@ const EXIT_NOT_HEALTHY = Exit.INTERRUPTED;
 const FLAGS: readonly FlagSpec[] = [
   durationFlag("timeout", "5s", "timeout for each member"),
   switchFlag("brief", "print only the status lines, without the table"),
+  switchFlag("strict", "exit with 5 if there is any finding, even though the members serve"),
   switchFlag("watch", "repeat the check; redraw on a terminal, print changes otherwise"),
   durationFlag("interval", "2s", "interval between checks with --watch"),
 ];
@@ -33,12 +34,14 @@ const FLAGS: readonly FlagSpec[] = [
 export const health: Command = {
   usage: "[options]",
   description:
-    "Checks all members in parallel, found through --endpoints and the member list. LAG is in Raft\n" +
-    "entries, FSYNC is the 99th percentile of WAL fsync latency, CLOCK the largest clock skew to a\n" +
-    "peer. Exit code 0: healthy. 5: not healthy. 4: the members could not be listed.",
+    "Checks all members and standbys. One endpoint is enough, since they pass their reports to each\n" +
+    "other. LAG is in Raft entries, FSYNC is the 99th percentile of recent WAL fsync latency, CLOCK\n" +
+    "the largest clock skew to a peer. Exit code 0: every member serves. 5: not healthy. 4: the\n" +
+    "members could not be listed.",
   examples: [
     { line: "holdfast health", says: "check the cluster of the local member" },
     { line: "holdfast health --endpoints=10.10.1.10:2379 --watch", says: "check continuously" },
+    { line: "holdfast health --strict", says: "fail on any finding, such as failing backups" },
     { line: "holdfast health -w json", says: "machine-readable output" },
   ],
   flags: FLAGS,
@@ -53,10 +56,11 @@ export const health: Command = {
     const poll = await checkOrExit(context, reader, client.endpoints);
     const found = assess(poll, context.minor);
     if (format === "json") context.out(healthJson(found));
-    else printReport(context, flags, poll, found);
+    else printReport(context, flags, found);
     if (flags.on("watch"))
-      return await watch(context, flags, reader, { poll, found, endpoints: client.endpoints });
-    if (!found.isHealthy) throw new CliExit(EXIT_NOT_HEALTHY);
+      return await watch(context, flags, reader, { found, endpoints: client.endpoints });
+    const isFailed = !found.isHealthy || (flags.on("strict") && found.findings.length > 0);
+    if (isFailed) throw new CliExit(EXIT_NOT_HEALTHY);
   },
 };
 
@@ -88,9 +92,8 @@ async function checkOrExit(
   }
 }
 
-function printReport(context: Context, flags: Flags, poll: ClusterPoll, found: Assessment): void {
-  const lines = poll.members.flatMap((one) => one.health.lines).join("");
-  const text = `${lines}cluster is ${found.verdict}\n`;
+function printReport(context: Context, flags: Flags, found: Assessment): void {
+  const text = `${found.lines.join("")}cluster is ${found.verdict}\n`;
   context.out(flags.on("brief") ? text : `${text}\n${styledReport(context, found)}`);
 }
 
@@ -104,7 +107,6 @@ function styledReport({ io }: Context, found: Assessment): string {
 
 interface Seen {
   readonly endpoints: readonly string[];
-  readonly poll: ClusterPoll;
   readonly found: Assessment;
 }
 
@@ -141,13 +143,11 @@ async function watch(
 
 async function checkAgain({ minor }: Context, reader: ClusterReader, before: Seen): Promise<Seen> {
   const poll = await pollCluster(reader, before.endpoints);
-  return { ...before, poll, found: assess(poll, minor, before.poll) };
+  return { ...before, found: assess(poll, minor) };
 }
 
-function redrawn(context: Context, flags: Flags, { poll, found }: Seen): string {
-  const text = flags.on("brief")
-    ? poll.members.flatMap(({ health: { lines } }) => lines).join("")
-    : styledReport(context, found);
+function redrawn(context: Context, flags: Flags, { found }: Seen): string {
+  const text = flags.on("brief") ? found.lines.join("") : styledReport(context, found);
   const head = `${new Date().toISOString()}  cluster is ${found.verdict}`;
   return `${head}\n\n${text}`;
 }

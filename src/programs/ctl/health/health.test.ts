@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClientError, type MemberAlarm, type StatusResponse } from "#client";
+import { ClientError, type MemberAlarm } from "#client";
 import { errors } from "#errors";
-import { diagnose, type Finding } from "#runbook";
+import { diagnose, type Finding, findingText } from "#runbook";
 import {
   type ClusterReader,
   assess,
@@ -11,92 +11,27 @@ import {
   tlsHintOf,
   waitingMembers,
 } from "#health-report";
+import { clusterReaderOf, type Fake, TUNNEL } from "../../../../test/fixtures/health-cluster.ts";
 import { changes, reportText, healthJson } from "./show.ts";
 
-interface Fake {
-  readonly id: bigint;
-  readonly name: string;
-  readonly state?: "up" | "down" | "unstarted" | "alone";
-  readonly isLeader?: boolean;
-  /** The cluster ID reported by the server at this member's address. */
-  readonly clusterId?: bigint;
-  readonly isLearner?: boolean;
-  readonly applied?: number;
-  readonly inUseBytes?: number;
-  readonly errors?: readonly string[];
-  readonly metrics?: string;
-  readonly readyz?: string;
-  /** The member's client URLs serve only gRPC. */
-  readonly hasNoPages?: boolean;
-  /** The member's /health and /readyz block on a read. */
-  readonly isStuck?: boolean;
-  /** The error with which TLS connections to the member fail. */
-  readonly tlsCode?: string;
-}
-
 const PLAIN: readonly Fake[] = [
-  { id: 1n, name: "a", isLeader: true },
+  { id: 1n, name: "a" },
   { id: 2n, name: "b" },
   { id: 3n, name: "c" },
 ];
-
-function statusOf(fake: Fake): StatusResponse {
-  const header = { clusterId: fake.clusterId ?? 9n, memberId: fake.id, revision: 5, raftTerm: 4 };
-  return {
-    header,
-    version: "3.7.1",
-    dbSizeBytes: 20_480,
-    dbSizeInUseBytes: fake.inUseBytes ?? 8_192,
-    dbSizeQuotaBytes: 1_000_000,
-    leader: fake.state === "alone" ? 0n : 1n,
-    raftIndex: 5_000,
-    raftTerm: 4,
-    raftAppliedIndex: fake.applied ?? 5_000,
-    errors: fake.errors ?? [],
-    isLearner: fake.isLearner ?? false,
-    storageVersion: "3.7.0",
-    downgradeEnabled: false,
-    downgradeTargetVersion: "",
-  };
-}
-
-function clusterReaderOf(
-  fakes: readonly Fake[],
-  alarms: readonly MemberAlarm[] = [],
-): ClusterReader {
-  const find = (url: string): Fake => {
-    const fake = fakes.find(({ name }) => url.startsWith(`http://${name}:`));
-    if (fake === undefined || fake.state === "down") throw new Error("refused");
-    if (fake.tlsCode !== undefined) throw Object.assign(new Error("tls"), { code: fake.tlsCode });
-    return fake;
-  };
-  return {
-    minor: 7,
-    list: async () => ({
-      header: { clusterId: 9n, memberId: 1n, revision: 0, raftTerm: 4 },
-      members: fakes.map(({ id, name, state, isLearner }) => ({
-        id,
-        name: state === "unstarted" ? "" : name,
-        peerUrls: [`http://${name}:2380`],
-        clientUrls: state === "unstarted" ? [] : [`http://${name}:2379`],
-        isLearner: isLearner ?? false,
-      })),
-    }),
-    get: async (url) => {
-      const fake = find(url);
-      if (fake.hasNoPages) throw new Error("EOF");
-      if (fake.isStuck && /(health|readyz)$/.test(url)) throw new Error("timeout");
-      if (url.endsWith("/readyz")) return fake.readyz ?? "ok\n";
-      if (url.endsWith("/metrics")) return fake.metrics ?? "os_fd_used 1\n";
-      return `{"health":"${fake.state === "alone" || alarms.length > 0 ? "false" : "true"}"}`;
-    },
-    status: async (endpoint) => statusOf(find(endpoint)),
-    alarms: async (endpoint) => (find(endpoint), alarms),
-  };
-}
+const ETCD = PLAIN.map((fake) => ({ ...fake, isOld: true }));
 
 const found = async (fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []) =>
   assess(await pollCluster(clusterReaderOf(fakes, alarms)), 7);
+
+const codesOf = ({ findings }: { findings: readonly Finding[] }): string[] =>
+  findings.map(({ state }) => state);
+
+/** Member a answers at the tunnel, and no advertised client URL can be reached. */
+const throughTunnel = async (fakes: readonly Fake[]) => {
+  const reader = clusterReaderOf(fakes.map((fake) => ({ ...fake, isOutOfReach: true })));
+  return assess(await pollCluster(reader, [TUNNEL]), 7);
+};
 
 const listedProblems = ({ problems }: { problems: readonly string[] }): string[] =>
   problems.map((problem) => problem.replace(/\. Risk: .*/, ""));
@@ -117,7 +52,7 @@ test("health: asks for credentials if there is no leader and /health/details req
 
 test("pollCluster: falls back to the older /care page if /health/details is missing", async () => {
   const page = JSON.stringify({ clusterId: "9", revision: 5, log: [{ kind: "damage" }] });
-  const reader = clusterReaderOf(PLAIN);
+  const reader = clusterReaderOf(ETCD);
   const pages: Record<string, string> = {
     "http://a:2379/health/details": page,
     "http://b:2379/health/details": "404 page not found\n",
@@ -128,7 +63,7 @@ test("pollCluster: falls back to the older /care page if /health/details is miss
     get: async (url) => pages[url] ?? (await reader.get(url)),
   });
   assert.deepEqual(
-    members.map(({ report, repairEvents }) => [report?.revision, repairEvents?.[0]?.kind]),
+    members.map(({ details, repairEvents }) => [details?.revision, repairEvents?.[0]?.kind]),
     [
       [5, "damage"],
       [5, "damage"],
@@ -212,7 +147,7 @@ test("health: with two of three down, reports unavailable and how many must retu
 
 test("health: an alarm makes the cluster unavailable despite quorum, and gives advice", async () => {
   const alarms = [{ memberId: 2n, alarm: "nospace" }] as const;
-  const full = but("b", { inUseBytes: 1_000_000 });
+  const full = but("b", { inUseBytes: 1_000_000, isOld: true });
   const { verdict, failureTolerance, problems, rows } = await found(full, alarms);
   assert.deepEqual({ verdict, failureTolerance }, { verdict: "unavailable", failureTolerance: 1 });
   assert.deepEqual(rows[1]?.alarms, ["NOSPACE"]);
@@ -220,7 +155,7 @@ test("health: an alarm makes the cluster unavailable despite quorum, and gives a
 });
 
 test("health: NOSPACE at the quota → the commands compact to the current revision and disarm", async () => {
-  const full = but("b", { inUseBytes: 1_000_000 });
+  const full = but("b", { inUseBytes: 1_000_000, isOld: true });
   const { findings } = JSON.parse(
     healthJson(await found(full, [{ memberId: 2n, alarm: "nospace" }])),
   );
@@ -229,37 +164,118 @@ test("health: NOSPACE at the quota → the commands compact to the current revis
     findings.map(({ state, commands }: Finding) => [state, commands]),
     [
       ["quota-exceeded", [compaction, "holdfast ctl alarm disarm"]],
+      ["partly-checked", undefined],
       ["quota-nearly-used", [compaction]],
     ],
   );
 });
 
-test("health: NOSPACE below the quota, on a disk with space → commands that end it, not disk-full", async () => {
-  const adviceAt = async (compacted: number, ...kinds: string[]) => {
-    const metrics =
-      "holdfast_disk_free_bytes 200\nholdfast_disk_reserve_bytes 100\n" +
-      `etcd_debugging_mvcc_compact_revision ${compacted}\n`;
-    const reader = clusterReaderOf(but("b", { metrics }), [{ memberId: 2n, alarm: "nospace" }]);
-    const log = kinds.map((kind) => ({ kind }));
-    const details = JSON.stringify({ clusterId: "9", revision: 5, log });
-    const get = async (url: string) =>
-      url.endsWith("/health/details") ? details : await reader.get(url);
-    const { findings } = assess(await pollCluster({ ...reader, get }), 7);
-    return findings.map(({ state, commands }) => [state, commands]);
-  };
-  const disarm = "holdfast ctl alarm disarm";
-  assert.deepEqual(await adviceAt(4), [
-    ["quota-exceeded", ["holdfast ctl compaction --physical 5", disarm]],
-  ]);
-  assert.deepEqual(await adviceAt(5, "space", "room"), [["quota-exceeded", [disarm]]]);
-  // The disk of --wal-dir is full.
-  assert.deepEqual(await adviceAt(5, "space"), [["disk-full", undefined]]);
+test("health: one client port can be reached → the whole picture, and no finding", async () => {
+  const { verdict, failureTolerance, findings, rows, lines } = await throughTunnel(PLAIN);
+  assert.deepEqual([verdict, failureTolerance, findings], ["healthy", 1, []]);
+  assert.deepEqual(
+    rows.map(({ role }) => role),
+    ["leader", "follower", "follower"],
+  );
+  assert.match(lines[1] ?? "", /^member 2 is healthy: .* its report; .*b:2379. cannot be checked/);
+  const failing = diagnose("backup-failing", { name: "c", cause: "ENOSPC" });
+  assert.deepEqual((await throughTunnel(but("c", { findings: [failing] }))).findings, [failing]);
+  const lost = await throughTunnel(but("b", { state: "down" }));
+  assert.deepEqual(
+    [lost.verdict, codesOf(lost)],
+    ["degraded", ["no-fault-tolerance", "unreachable"]],
+  );
 });
 
-test("health: a voter is down → the advice covers a fleet, which replaces members itself", async () => {
-  const { findings } = await found(but("b", { state: "down" }));
-  assert.equal(findings.length, 2);
-  for (const { action } of findings) assert.match(action, /start another host in a fleet/);
+test("health: a member that --endpoints names runs, but cannot be reached → said so, not down", async () => {
+  const reader = clusterReaderOf(but("b", { isOutOfReach: true }));
+  const named = assess(await pollCluster(reader, ["http://a:2379", "http://b:2379"]), 7);
+  assert.deepEqual([named.verdict, codesOf(named)], ["healthy", ["endpoint-unreachable"]]);
+  assert.deepEqual(codesOf(assess(await pollCluster(reader, ["http://a:2379"]), 7)), []);
+});
+
+test("health: the others are silent, and could have a quorum → no claim that it is lost", async () => {
+  const cutOff = (b: Fake["state"]) =>
+    throughTunnel([
+      { id: 1n, name: "a", state: "alone" },
+      { id: 2n, name: "b", state: b },
+      { id: 3n, name: "c", state: "silent" },
+    ]);
+  const unknown = await cutOff("silent");
+  assert.equal(unknown.findings[0]?.state, "quorum-unknown");
+  const text = reportText(unknown, { hasColours: false, columns: 200 });
+  assert.doesNotMatch(text, /no quorum|holdfast disaster/);
+  assert.equal((await cutOff("down")).findings[0]?.state, "no-quorum");
+});
+
+test("health: etcd or an earlier release → healthy, and it says what was not checked", async () => {
+  const all = await found(ETCD);
+  assert.deepEqual([all.verdict, all.leader], ["healthy", "a"]);
+  assert.deepEqual(codesOf(all), Array(3).fill("partly-checked"));
+  assert.match(all.problems[0] ?? "", /disk, memory, files and settings were not checked/);
+});
+
+test("health: etcd through a tunnel → what its one member knows, and no lost quorum", async () => {
+  const metrics = [2, 3].map((id) => `etcd_network_active_peers{Local="1",Remote="${id}"} 1`);
+  const linked = await throughTunnel(
+    ETCD.map((fake) => ({ ...fake, metrics: metrics.join("\n") })),
+  );
+  assert.deepEqual([linked.verdict, linked.leader, linked.unknownVoters], ["unknown", "a", 2]);
+  assert.deepEqual(codesOf(linked), ["partly-checked", "report-missing", "report-missing"]);
+  const blind = await throughTunnel(ETCD);
+  assert.equal(blind.failureTolerance, 0);
+  assert.match(
+    blind.problems.join("\n"),
+    /^b: it cannot be reached from here, and no other member/m,
+  );
+  assert.doesNotMatch(blind.problems.join("\n"), /no quorum|disaster|member replace/);
+});
+
+test("health: etcd → its round trips are the means of its histogram", async () => {
+  const metrics = [
+    'etcd_network_active_peers{Local="1",Remote="2"} 1',
+    'etcd_network_peer_round_trip_time_seconds_sum{To="2"} 2',
+    'etcd_network_peer_round_trip_time_seconds_count{To="2"} 8',
+  ].join("\n");
+  const { roundTrips } = await found(but("a", { isOld: true, metrics }));
+  assert.deepEqual(roundTrips, [{ from: "a", to: "b", seconds: 0.25 }]);
+});
+
+test("health: a report that cannot be read → a finding, never an empty list", async () => {
+  const reader = clusterReaderOf(PLAIN);
+  for (const page of ["", "<html>", '{"members":7}', '{"needs":"user"}']) {
+    const get = async (url: string) => (url.includes("/health/cluster") ? page : reader.get(url));
+    const assessment = assess(await pollCluster({ ...reader, get }), 7);
+    assert.deepEqual(codesOf(assessment), Array(3).fill("report-missing"), page);
+  }
+});
+
+test("health: several members report one problem of the cluster → it is listed once", async () => {
+  const side = (incarnation: string, revision: number) => ({
+    incarnation,
+    members: ["x"],
+    keys: 1,
+    revision,
+  });
+  const conflict = (ours: string, theirs: string, revision: number) =>
+    diagnose("incarnation-conflict", {
+      name: "",
+      ours: side(ours, revision),
+      theirs: side(theirs, 2),
+    });
+  const { verdict, findings } = await found([
+    { id: 1n, name: "a", faults: [conflict("aa", "bb", 5), conflict("aa", "cc", 5)] },
+    { id: 2n, name: "b", faults: [conflict("bb", "aa", 6)] },
+  ]);
+  assert.deepEqual([verdict, findings.length], ["degraded", 2]);
+});
+
+test("health: a member advertises other peer URLs than the list has → a finding", async () => {
+  const more = { peerUrls: ["http://new:2380"] };
+  const [reached] = (await found(but("b", { more }))).findings;
+  assert.deepEqual([reached?.state, reached?.commands], ["peer-url-differs", undefined]);
+  const [moved] = (await found(but("b", { more, hasMoved: true }))).findings;
+  assert.deepEqual(moved?.commands, ["holdfast ctl member update 2 --peer-urls=http://new:2380"]);
 });
 
 test("health: each cause → its code", async () => {
@@ -274,17 +290,19 @@ test("health: each cause → its code", async () => {
   assert.deepEqual(await codes(but("c", { tlsCode: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" })), [
     "tls-rejected",
   ]);
-  assert.deepEqual(await codes(but("b", { metrics: "holdfast_leader_priority 2\n" })), [
+  assert.deepEqual(await codes(but("b", { more: { leaderPriority: 2 } })), [
     "leader-ignores-priorities",
   ]);
-  assert.deepEqual(await codes(but("b", { metrics: "holdfast_leader_priority 1\n" })), []);
+  assert.deepEqual(await codes(but("b", { more: { leaderPriority: 1 } })), []);
 });
 
 // Regression: other files had filled a member's disk. The advice was to compact and disarm, after
 // which the alarm came back each time.
-test("health: NOSPACE below the quota points to a full disk", async () => {
-  const { problems } = await found(PLAIN, [{ memberId: 2n, alarm: "nospace" }]);
-  assert.match(problems.join("\n"), /^b: alarm NOSPACE although .* its disk may be nearly full/);
+test("health: NOSPACE below the quota, of a member that does not say why → no advice to compact", async () => {
+  const alarms = [{ memberId: 2n, alarm: "nospace" }] as const;
+  const [finding] = (await found(but("b", { isOld: true }), alarms)).findings;
+  assert.deepEqual([finding?.state, finding?.commands], ["alarm-unexplained", undefined]);
+  assert.match(finding?.action ?? "", /check its disk/);
 });
 
 // Regression: without the cluster's certificates, a healthy cluster was reported as having lost
@@ -306,15 +324,15 @@ test("health: a TLS failure names the flag to pass, and is not reported as lost 
     { id: 2n, name: "b", state: "down" },
     { id: 3n, name: "c", tlsCode },
   ]);
-  assert.match(lost.problems[0] ?? "", /^no quorum: 1 more of the 3 voters/);
+  assert.equal(lost.findings[0]?.state, "quorum-unknown");
 });
 
 // Regression: a healthy leader was reported as unreachable because it served HTTP elsewhere
 // (--listen-client-http-urls).
-test("health: uses Status if the client URLs serve no HTTP", async () => {
+test("health: uses Status if the client URLs serve no HTTP, and says that the reports are missing", async () => {
   const hasNoPages = true;
-  const { verdict, problems } = await found(PLAIN.map((fake) => ({ ...fake, hasNoPages })));
-  assert.deepEqual({ verdict, problems }, { verdict: "healthy", problems: [] });
+  const all = await found(ETCD.map((fake) => ({ ...fake, hasNoPages })));
+  assert.deepEqual([all.verdict, codesOf(all)], ["healthy", Array(3).fill("report-missing")]);
   const alone = await found(but("b", { hasNoPages, state: "alone" }));
   assert.equal(alone.verdict, "degraded");
   assert.deepEqual(listedProblems(alone).slice(1), ["b: it has no leader"]);
@@ -324,7 +342,7 @@ test("health: a member is unhealthy if /health hangs while Status responds", asy
   const stuck = await found(but("b", { isStuck: true }));
   assert.equal(stuck.verdict, "degraded");
   assert.deepEqual(listedProblems(stuck), [
-    "b: it has a leader, but its reads fail (linearizable_read: no response from /health)",
+    "b: it has a leader, but its reads fail (no response from /health)",
   ]);
 });
 
@@ -361,7 +379,7 @@ test("health: says where to start a member that was added but never started", as
   assert.equal(rows[2]?.role, "unstarted");
   assert.match(
     problems.join("\n"),
-    /^3: it was added but has never .* start it at http:..c:2380$/m,
+    /^3: it was added but has never .* start it at http:..c:2380 or, .* member remove 3`$/m,
   );
 });
 
@@ -376,58 +394,39 @@ test("health: a learner does not count towards quorum", async () => {
   );
 });
 
-test("health: reports a member's lag and the errors in its status", async () => {
-  const { problems, rows } = await found(but("b", { applied: 10, errors: ["memory is low"] }));
+test("health: reports a member's lag", async () => {
+  const { problems, rows } = await found(but("b", { applied: 10 }));
   assert.equal(rows[1]?.lagEntries, 4_990);
-  assert.deepEqual(listedProblems({ problems }), [
-    "b: memory is low",
-    "b: 4990 entries behind the leader",
-  ]);
+  assert.deepEqual(listedProblems({ problems }), ["b: 4990 entries behind the leader"]);
 });
 
-test("health: reports a disk rollback with its alarm and the member's reason", async () => {
-  const why = "it acknowledged index 31, and its log ends at 18";
-  const readyz = `[-]time_travel failed: ${why}\n[-]linearizable_read failed: no leader\n[+]x ok\n`;
-  const { problems } = await found(but("b", { readyz }), [{ memberId: 2n, alarm: "time_travel" }]);
-  assert.match(
-    problems[0] ?? "",
-    /^b: disk rollback .* \(alarm TIME_TRAVEL\); it is being replaced/,
-  );
-  assert.deepEqual(listedProblems({ problems }).slice(1), [`b: not ready: time_travel: ${why}`]);
+test("health: a disk rollback → the member's own reason, or else its alarm", async () => {
+  const alarms = [{ memberId: 2n, alarm: "time_travel" }] as const;
+  const { problems } = await found(PLAIN, alarms);
+  assert.match(problems.join(), /^b: disk rollback .* \(alarm TIME_TRAVEL\); it is being replaced/);
+  const own = diagnose("rolled-back", { name: "b", evidence: "its log ends at 18" });
+  const { findings, rows } = await found(but("b", { faults: [own] }), alarms);
+  assert.deepEqual([findings.slice(1), rows[1]?.role], [[own], "recovering"]);
 });
 
 // Regression: with one wrong clock, every member or a correct one was blamed.
-test("health: reports quota use, slow disk, clock skew, a lost peer and descriptor use", async () => {
-  const metrics = [
-    'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 1',
-    'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.5"} 100',
-    'holdfast_peer_clock_difference_seconds{To="1"} -2.5',
-    'etcd_network_active_peers{Local="2",Remote="3"} 0',
-    "os_fd_used 900",
-    "os_fd_limit 1000",
-  ].join("\n");
-  const { problems } = await found(but("b", { metrics, inUseBytes: 900_000 }));
+test("health: reports quota use, clock skew and a lost peer", async () => {
+  const links = [
+    { id: "1", isConnected: true, clockSeconds: -2.5 },
+    { id: "3", isConnected: false },
+  ];
+  const { problems } = await found(but("b", { more: { links }, inUseBytes: 900_000 }));
   assert.deepEqual(listedProblems({ problems }), [
     "b: 90 % of the storage quota is in use",
-    "b: slow disk: the 99th percentile of WAL fsync latency is 500 ms",
     "b: its clock differs from that of a by 2.5 s",
     "b: it has no connection to c",
-    "b: 900 of 1000 file descriptors are in use",
   ]);
 });
 
 test("health: a member that is down is not also reported as a lost peer connection", async () => {
-  const metrics = 'etcd_network_active_peers{Local="1",Remote="2"} 0\n';
-  const fakes = but("b", { state: "down" }).map((fake) => ({ ...fake, metrics }));
+  const more = { links: [{ id: "2", isConnected: false }] };
+  const fakes = but("b", { state: "down" }).map((fake) => ({ ...fake, more }));
   assert.ok((await found(fakes)).problems.every((problem) => !problem.includes("no connection")));
-});
-
-test("health: reports heartbeats that were sent late since the previous check", async () => {
-  const name = "etcd_server_heartbeat_send_failures_total";
-  const before = await pollCluster(clusterReaderOf(but("a", { metrics: `${name} 5\n` })));
-  const now = await pollCluster(clusterReaderOf(but("a", { metrics: `${name} 8\n` })));
-  assert.deepEqual(assess(now, 7).problems, []);
-  assert.match(assess(now, 7, before).problems[0] ?? "", /^a: 3 heartbeats were sent late/);
 });
 
 test("reportText: prints one row per member, cut at the terminal's width", async () => {
@@ -444,9 +443,12 @@ test("reportText: prints one row per member, cut at the terminal's width", async
 });
 
 test("reportText: distant members → their round-trip times, and the timeouts to set", async () => {
-  const page = (to: number): string =>
-    `holdfast_election_timeout_seconds 1\nholdfast_peer_round_trip_seconds{To="${to}"} 0.15`;
-  const fakes = PLAIN.map((fake) => ({ ...fake, metrics: page(fake.name === "c" ? 1 : 3) }));
+  const fakes = PLAIN.map((fake) => {
+    const links = [
+      { id: fake.name === "c" ? "1" : "3", isConnected: true, roundTripSeconds: 0.15 },
+    ];
+    return { ...fake, more: { links, electionTimeoutMs: 1_000 } };
+  });
   const lines = reportText(await found(fakes), { hasColours: false, columns: 200 }).split("\n");
   assert.deepEqual(lines.slice(5, 10), [
     "ROUND TRIP  to a    to b  to c",
@@ -458,9 +460,8 @@ test("reportText: distant members → their round-trip times, and the timeouts t
   assert.match(lines[11] ?? "", /^! the election timeout of 1000 ms is too short for the round/);
 });
 
-test("healthJson: lists the members, and replaces Infinity with a finite number", async () => {
-  const metrics = 'etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 3\n';
-  const text = healthJson(await found(but("b", { metrics })));
+test("healthJson: lists the members with their roles and figures", async () => {
+  const text = healthJson(await found(but("b", { more: { fsyncSeconds: Number.MAX_VALUE } })));
   const { members, verdict } = JSON.parse(text) as {
     verdict: string;
     members: { name: string; role: string; fsyncSeconds?: number }[];
@@ -488,14 +489,7 @@ async function zoned(layout: string) {
     zone: word.replace(/[-?]/g, "") || undefined,
     state: word.endsWith("-") ? ("down" as const) : ("up" as const),
   }));
-  const members = fakes.map(({ id, zone }) => ({ id: id.toString(16), zone }));
-  const details = JSON.stringify({ clusterId: "9", revision: 5, members });
-  const reader = clusterReaderOf(fakes);
-  const get = async (url: string): Promise<string> => {
-    const page = await reader.get(url);
-    return url.endsWith("/health/details") ? details : page;
-  };
-  return assess(await pollCluster({ ...reader, get }), 7);
+  return await found(fakes);
 }
 
 test("health: warns if the quorum depends on one of several zones, or only some voters have a zone", async () => {
@@ -585,7 +579,9 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
 
 test("health: a leaderless member of another cluster at a member's address → reported as such", async () => {
   const withDetails = async (page: object) => {
-    const reader = clusterReaderOf(but("b", { state: "alone" }));
+    const reader = clusterReaderOf(
+      ETCD.map((one) => (one.name === "b" ? { ...one, state: "alone" } : one)),
+    );
     const isB = (url: string): boolean => url.startsWith("http://b:");
     const details = JSON.stringify({ revision: 1, findings: [], ...page });
     const poll = await pollCluster({
@@ -595,7 +591,9 @@ test("health: a leaderless member of another cluster at a member's address → r
       get: async (url) =>
         isB(url) && url.endsWith("/health/details") ? details : await reader.get(url),
     });
-    return assess(poll, 7);
+    const { findings, ...assessment } = assess(poll, 7);
+    const problems = findings.filter(({ state }) => state !== "partly-checked").map(findingText);
+    return { ...assessment, problems };
   };
   const foreign = await withDetails({ clusterId: "bad" });
   assert.equal(foreign.answeringVoters, 2);
@@ -640,42 +638,6 @@ test("health: endpoints of different clusters → not healthy, and each cluster 
   assert.match(String(problem), /\(cluster 9\); http:..d:2379 \(cluster 7\)$/);
   // A server that is down, or has no incarnation ID (a proxy, etcd), is not another cluster.
   assert.deepEqual(await check([twin, { id: 5n, name: "e", state: "down" }], { a: "aa" }), [true]);
-});
-
-test("health: memory or disk run short → a warning for each, and none just before", async () => {
-  const statesOf = async (values: Record<string, number>, alarms: MemberAlarm[] = []) => {
-    const metrics = Object.entries({
-      holdfast_memory_limit_bytes: 1_000,
-      holdfast_memory_used_bytes: 700,
-      holdfast_memory_state_limit_bytes: 100,
-      holdfast_memory_state_bytes: 80,
-      holdfast_disk_size_bytes: 5_000,
-      holdfast_disk_free_bytes: 1_200,
-      holdfast_disk_reserve_bytes: 100,
-      etcd_mvcc_db_total_size_in_bytes: 1_000,
-      etcd_server_quota_backend_bytes: 5_000,
-      ...values,
-    }).map((sample) => `${sample.join(" ")}\n`);
-    const { findings } = await found(but("b", { metrics: metrics.join("") }), alarms);
-    return findings.filter(({ member }) => member === "b").map(({ state }) => state);
-  };
-  assert.deepEqual(await statesOf({}), []);
-  assert.deepEqual(await statesOf({ holdfast_memory_used_bytes: 701 }), ["memory-nearly-used"]);
-  assert.deepEqual(await statesOf({ holdfast_memory_state_bytes: 81 }), ["key-index-nearly-full"]);
-  assert.deepEqual(await statesOf({ holdfast_disk_free_bytes: 1_199 }), ["disk-nearly-full"]);
-  assert.deepEqual(await statesOf({ holdfast_disk_size_bytes: 4_999 }), ["quota-exceeds-disk"]);
-  const alarms = [{ memberId: 2n, alarm: "nospace" }];
-  assert.deepEqual(await statesOf({ holdfast_memory_state_bytes: 100 }, alarms), [
-    "key-index-full",
-  ]);
-  assert.deepEqual(await statesOf({ holdfast_disk_free_bytes: 1 }, alarms), ["disk-full"]);
-});
-
-test("health: a voter is cut off → the advice is to check the network, not to start it", async () => {
-  for (const state of ["down", "alone"] as const) {
-    const [first] = (await found(but("b", { state }))).findings;
-    assert.match(first.action, /cannot be reached.*check the network and its process/);
-  }
 });
 
 test("listByFirst: an endpoint refuses the password → that error, not that none responds", async () => {

@@ -1,7 +1,14 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
-import { formerHealthFields, PRIORITY_DEFAULT, styled, type TextStyle } from "#base";
+import {
+  bytesText,
+  formerHealthFields,
+  PRIORITY_DEFAULT,
+  secondsText,
+  styled,
+  type TextStyle,
+} from "#base";
 import { columnBlock, columns } from "#cli";
-import { type Assessment, bytesText, type MemberRow, secondsText } from "#health-report";
+import { type Assessment, type MemberRow } from "#health-report";
 import { zoneTable } from "../zone-table.ts";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
@@ -90,6 +97,9 @@ function summaryOf(found: Assessment): string {
     const known = leader === undefined ? "" : `; ${lead}`;
     return `${answer}, ${unknownVoters} could not be checked${known}; ${toDo}`;
   }
+  if (found.findings.some(({ state }) => state === "quorum-unknown")) {
+    return `${answer}, and have no leader; ${toDo}`;
+  }
   const tolerance =
     failureTolerance < 0
       ? "no quorum"
@@ -99,11 +109,7 @@ function summaryOf(found: Assessment): string {
 
 /** The assessment as one line of JSON. Unknown numbers are left out. */
 export function healthJson(found: Assessment): string {
-  const finite = (value: number | undefined): number | undefined => {
-    return value === undefined || Number.isFinite(value) ? value : Number.MAX_VALUE;
-  };
-  const members = found.rows.map((row) => ({ ...row, fsyncSeconds: finite(row.fsyncSeconds) }));
-  const { rows: _, ...rest } = found;
+  const { rows: members, lines: _, ...rest } = found;
   return `${JSON.stringify({ ...rest, members, ...formerHealthFields(found) })}\n`;
 }
 

@@ -53,22 +53,28 @@ export const top: Command = {
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }
-    const reader = clusterReaderOf(context, await context.client(), POLL_TIMEOUT_MS);
-    await show(context, flags, reader);
+    const client = await context.client();
+    const reader = clusterReaderOf(context, client, POLL_TIMEOUT_MS);
+    await show(context, flags, () => takeSample(reader, client.endpoints));
   },
 };
 
-async function show(context: Context, flags: Flags, reader: ClusterReader): Promise<void> {
+interface Sample {
+  readonly poll: ClusterPoll;
+  readonly atMs: number;
+}
+
+async function show(context: Context, flags: Flags, sample: () => Promise<Sample>): Promise<void> {
   const { io, minor } = context;
   const isLive = io.isTerminal && !flags.on("once");
   const stop = new AbortController();
   const unhook = io.onInterrupt(() => stop.abort());
   const stopReading = isLive ? io.onTyped((text) => isQuitKey(text) && stop.abort()) : undefined;
   try {
-    let before = await takeSample(reader);
+    let before = await sample();
     do {
       if (!(await sleep(holdingTimers, flags.durationMs("interval"), stop.signal))) return;
-      const now = await takeSample(reader).catch((error: unknown) => {
+      const now = await sample().catch((error: unknown) => {
         if (!isLive) throw error;
         context.out(`${CLEAR_SCREEN}${errorText(error)}\n`);
       });
@@ -90,9 +96,7 @@ async function show(context: Context, flags: Flags, reader: ClusterReader): Prom
   }
 }
 
-async function takeSample(
-  reader: ClusterReader,
-): Promise<{ readonly poll: ClusterPoll; readonly atMs: number }> {
-  const poll = await pollCluster(reader);
+async function takeSample(reader: ClusterReader, endpoints: readonly string[]): Promise<Sample> {
+  const poll = await pollCluster(reader, endpoints);
   return { poll, atMs: performance.now() };
 }

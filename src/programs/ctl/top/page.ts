@@ -1,13 +1,7 @@
 /** Renders the `top` page from two samples of the cluster. No I/O. */
+import { bytesText, secondsText } from "#base";
 import { columns } from "#cli";
-import {
-  assess,
-  bytesText,
-  type ClusterPoll,
-  type MemberRow,
-  type MetricsPage,
-  secondsText,
-} from "#health-report";
+import { assess, type ClusterPoll, type MemberRow, type MetricsPage } from "#health-report";
 
 export interface TopPage {
   readonly now: ClusterPoll;
@@ -34,23 +28,32 @@ const HEAD = [
   "MEMORY",
   "ALARMS",
 ];
+const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 const HANDLED = "grpc_server_handled_total";
 const WATCHERS = "etcd_debugging_mvcc_watcher_total";
 const MEMORY = "process_resident_memory_bytes";
 
 export function topPage({ now, before, seconds, minor, title, columns }: TopPage): string {
-  const found = assess(now, minor, before);
+  const found = assess(now, minor);
   const earlier = new Map(before.members.map(({ member, metrics }) => [member.id, metrics]));
   const rates = now.members.map(({ member, metrics }) =>
     ["Put", "Range", "Txn"].map((method) =>
       rateOf(method, metrics, earlier.get(member.id), seconds),
     ),
   );
-  const rows = found.rows.map((row, at) => cellsOf(row, rates[at] ?? [], now.members[at]?.metrics));
+  const rows = now.members.map(({ member, metrics }, at) => {
+    const row = found.rows[at] as MemberRow;
+    // etcd and earlier releases report no recent latency, but their histogram gives it.
+    const fsyncSeconds = row.fsyncSeconds ?? metrics?.quantile(FSYNC, 0.99, earlier.get(member.id));
+    return cellsOf({ ...row, fsyncSeconds }, rates[at] ?? [], metrics);
+  });
   const total = (column: number): string =>
     String(rates.reduce((sum, of) => sum + (of[column] ?? 0), 0));
   const term = Math.max(0, ...found.rows.map((row) => row.term ?? 0));
-  const revision = Math.max(0, ...now.members.map(({ status }) => status?.header.revision ?? 0));
+  const revision = Math.max(
+    0,
+    ...now.picture.members.map(({ report }) => report?.member?.status?.revision ?? 0),
+  );
   const lead = found.leader === undefined ? "no leader" : `${found.leader} leads`;
   const head = `${title}  cluster is ${found.verdict}; ${lead}; term ${term}, revision ${revision}`;
   const sums = `all: ${total(0)} puts/s, ${total(1)} ranges/s, ${total(2)} txns/s`;

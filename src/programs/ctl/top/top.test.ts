@@ -14,6 +14,7 @@ function poll(puts: readonly (number | undefined)[]): Promise<ClusterPoll> {
   const at = (url: string): number => Number(url.split("/")[2]);
   return pollCluster({
     minor: 7,
+    timeoutMs: 1_000,
     list: async () => ({ header, members }),
     alarms: async () => [{ memberId: 2n, alarm: "nospace" }],
     get: async (url) => {

@@ -12,6 +12,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { readBool, readList } from "../config/flag-value.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
+import { placeOf } from "../health/place.ts";
 import { hostIdentityOf, readMachineId } from "./host-id.ts";
 import { hostOf, isLoopback, type JoinEntry, parseJoinEntry, urlOf } from "./join-addresses.ts";
 import { addressToward, SYSTEM_NETWORK } from "./own-address.ts";
@@ -115,6 +116,8 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
     dataDirectory: resolve(dataDirectory),
     walDirectory: walDirectory && resolve(walDirectory),
     size: flags.size,
+    // The chart asks for the most voters that make sense, and its replicas give the number.
+    isSizeLimit: placeOf(config, true).runner === "pod",
     bootstrapExpect: bootstrapExpectOf(config),
     deadAfterMs: flags["dead-after"],
     electionTimeoutMs,

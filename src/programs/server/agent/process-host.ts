@@ -14,11 +14,13 @@ import {
 import { withLocation } from "#backup";
 import { isRestoreUnfinished } from "#datadir";
 import { withAccessControl } from "#gateway";
+import { reportRoutes } from "#health";
 import { hostDisk, systemClock, systemEntropy } from "#host";
 import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { StartMode } from "#member";
 import type { ServerConfig } from "../config/config.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
+import { StandbyHealth } from "../health/standby-health.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { backupAccess } from "../startup/backup-access.ts";
@@ -49,6 +51,7 @@ export class ProcessHost implements MemberHost {
   readonly #options: ProcessHostOptions;
   readonly #backupProbe: BackupProbe;
   #standbyPorts: ClientPorts | undefined;
+  #standbyHealth: StandbyHealth | undefined;
   #serving: Promise<void> = Promise.resolve();
 
   constructor(options: ProcessHostOptions) {
@@ -101,6 +104,7 @@ export class ProcessHost implements MemberHost {
       services: [fleetService(agent)],
       metrics: fleetMetrics(agent),
       findings: () => agent.findings(),
+      standbys: () => agent.standbys(),
     });
     this.#serving = running.serving.then(onServing);
     const ended = running.failed.then((error) => {
@@ -134,7 +138,11 @@ export class ProcessHost implements MemberHost {
       secret: peerPorts.secret,
       prefersHttp1: true,
     });
-    const { clientListener, metricsListener } = this.#standbyPorts;
+    const clusterId = (): string | undefined => agent().report().cluster?.id;
+    const ports = this.#standbyPorts;
+    this.#standbyHealth = new StandbyHealth({ config, ports, peerPorts, clusterId });
+    this.answerPeers(reportRoutes(this.#standbyHealth.reporter, NO_MEMBER));
+    const { clientListener, metricsListener } = ports;
     const etcdserver = serverVersionOf(config.minorVersion);
     const routes = standbyRoutes(agent(), publicHostId, { etcdserver, holdfast: HOLDFAST_VERSION });
     const { cors: corsOrigins, "host-whitelist": hostWhitelist } = config.flags;
@@ -144,7 +152,13 @@ export class ProcessHost implements MemberHost {
       listener.open((connection) => connection.destroy());
   }
 
+  get unfitness(): string | undefined {
+    return this.#standbyHealth?.unfitness;
+  }
+
   async releaseClientPorts(): Promise<void> {
+    await this.#standbyHealth?.close();
+    this.#standbyHealth = undefined;
     await this.#standbyPorts?.close();
     this.#standbyPorts = undefined;
   }

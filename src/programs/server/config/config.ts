@@ -37,7 +37,7 @@ export interface ServerConfig {
   readonly walDirectory: string | undefined;
 
   readonly listenClientUrls: readonly string[];
-  /** If any of these HTTP listen URLs is set, the client URLs serve only gRPC. */
+  /** If any of these is set, the client URLs serve only gRPC and health reports. */
   readonly listenClientHttpUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
   /** If undefined, the listen URLs are advertised, with the ports that were actually bound. */

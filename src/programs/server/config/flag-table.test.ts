@@ -16,12 +16,13 @@ function row(flag: Flag): string {
     .replaceAll("* ", "`*` ");
   const until = flag.untilMinor === undefined ? "" : ` Removed in etcd 3.${flag.untilMinor + 1}.`;
   const shownDefault = flag.default === "" ? "" : `\`${flag.default}\``;
-  return `| \`--${flag.name}\` | ${flag.kind} | ${shownDefault} | ${text}${until} |\n`;
+  const agreement = flag.agreement === "none" ? "" : flag.agreement;
+  return `| \`--${flag.name}\` | ${flag.kind} | ${shownDefault} | ${agreement} | ${text}${until} |\n`;
 }
 
 function generated(): string {
   const sections = Map.groupBy(FLAGS, ({ section }) => section ?? "Old spellings");
-  const head = "| Flag | Type | Default | Description |\n|---|---|---|---|\n";
+  const head = "| Flag | Type | Default | Agree on | Description |\n|---|---|---|---|---|\n";
   return [...sections]
     .map(([name, flags]) => `\n## ${name}\n\n${head}${flags.map(row).join("")}`)
     .join("");

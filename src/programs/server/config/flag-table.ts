@@ -49,6 +49,11 @@ type ValueOf<Spec> = Spec extends { readonly choices: readonly (infer Choice)[] 
 
 export type FlagName = keyof Specs;
 
+/** The flags on whose effect the hosts must agree. */
+export type EffectFlagName = {
+  [Name in FlagName]: Specs[Name] extends { readonly agreement: "effect" } ? Name : never;
+}[FlagName];
+
 /** The parsed and validated value of every flag, by its name on the command line. */
 export type Flags = { readonly [Name in FlagName]: ValueOf<Specs[Name]> };
 
@@ -79,7 +84,14 @@ export function declaredSettings(flags: Flags): DeclaredSettings {
 function experimentalSpelling(current: FlagName): Flag {
   const { kind, default: text } = DECLARED.find(({ name }) => name === current) as Flag;
   const help = `Old name of --${current}.`;
-  return { name: `experimental-${current}`, kind, default: text, help, replacedBy: current };
+  return {
+    name: `experimental-${current}`,
+    kind,
+    agreement: "none",
+    default: text,
+    help,
+    replacedBy: current,
+  };
 }
 
 /** Feature gates of etcd 3.7 and their defaults. */
@@ -104,6 +116,7 @@ export const FLAGS: readonly Flag[] = [
     ([name, gate]): Flag => ({
       name,
       kind: "bool",
+      agreement: "none",
       default: String(FEATURE_GATES[gate]),
       help: `Old name of the feature gate ${gate}.`,
       ignored: MAINTENANCE_FLAGS["feature-gates"].ignored,
@@ -113,6 +126,7 @@ export const FLAGS: readonly Flag[] = [
     (name): Flag => ({
       name,
       kind: "bool",
+      agreement: "none",
       default: "false",
       help: "A flag of etcd 0.4.",
       ignored: "etcd ignores it too",

@@ -10,7 +10,7 @@ import {
   type TlsMaterial,
 } from "#host";
 import type { ClusterSecret } from "#host/pki";
-import type { Listener, Logger } from "#io";
+import type { HttpHandler, HttpResponse, Listener, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
 import { admissionOf, type ClientMemories, clientMemoriesOf } from "./client-memory.ts";
@@ -95,8 +95,8 @@ export async function bindClientPorts(
   };
   try {
     const { onConnection, http } = clientListener;
-    const handlers = listenClientHttpUrls.length > 0 ? { onConnection } : { onConnection, http };
-    const clientUrls = await bind(listenClientUrls, handlers);
+    const beside = listenClientHttpUrls.length > 0 ? onlyReports(http) : http;
+    const clientUrls = await bind(listenClientUrls, { onConnection, http: beside });
     await bind(listenClientHttpUrls, { http });
     const metricsUrls = await bind(listenMetricsUrls, {
       http: metricsListener.http,
@@ -110,6 +110,16 @@ export async function bindClientPorts(
     await close();
     throw error;
   }
+}
+
+/**
+ * For a port that is meant for gRPC alone. The tools know only that port, and must read the reports
+ * below /health/ while there is no leader, and so no gRPC.
+ */
+function onlyReports(http: HttpHandler): HttpHandler {
+  const hangUp: HttpResponse = { status: 404, headers: {}, body: "", hangsUp: true };
+  return (request) =>
+    request.path.startsWith("/health/") ? http(request) : Promise.resolve(hangUp);
 }
 
 /** The client URLs to advertise, with port 0 replaced by the bound port. */

@@ -53,7 +53,7 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
     ),
     now("log_index", "Index of the last archived entry.", () => metrics.archivedIndex),
     now("failing", "1 if backups fail or stall, or if a clone writes to their location.", () =>
-      Number(metrics.problem !== undefined || metrics.divergence !== undefined),
+      Number((metrics.problem ?? metrics.divergence ?? metrics.hold) !== undefined),
     ),
     now("uploading", "1 if this member uploads backups, 0 if it stands by.", () =>
       Number(metrics.isUploading),

@@ -11,6 +11,7 @@ import type { Peers } from "#peer";
 import { openRpc, type Rpc, type Service } from "#rpc";
 import { type HttpHandler, type Logger, waitAtMost } from "#io";
 import { openV2Api, type V2Api } from "#v2http";
+import type { MemberHealth } from "../health/member-health.ts";
 import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import { clientMemoryWarnings } from "../listeners/client-memory.ts";
 import { gunzip } from "../listeners/gunzip.ts";
@@ -59,6 +60,7 @@ export interface ClientApi {
 
 interface ServedParts extends Diagnostics {
   readonly peers: Peers | undefined;
+  readonly health: MemberHealth;
   readonly warnings: () => Finding[];
   readonly backups: BackupService | undefined;
   readonly audit: Audit | undefined;
@@ -74,7 +76,7 @@ export function serveClientApi(
   parts: ServedParts,
 ): ClientApi {
   const { clientListener, metricsListener } = ports;
-  const { audit, extension, profiles, tracing } = parts;
+  const { audit, extension, health, profiles, tracing } = parts;
   const { minorVersion, flags } = config;
   const rpc = startRpc(config, logger, member, parts, ports);
   const http = config.listenClientHttpUrls.length > 0 ? undefined : clientListener.http;
@@ -91,6 +93,7 @@ export function serveClientApi(
   member.timeApplies(applies);
   const grpc = serveGrpc(config, logger, methods, calls, http);
   const v2 = startV2Api(config, logger, member, parts, ports, load);
+  health.serverFindings = (isRoot) => warningsOf(member, ports, { ...parts, load, logger }, isRoot);
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
@@ -110,7 +113,8 @@ export function serveClientApi(
     ],
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
-    warnings: (isRoot) => warningsOf(member, ports, { ...parts, load, logger }, isRoot),
+    warnings: (isRoot) => health.warnings(isRoot),
+    picture: health.picture,
     load,
     profiles: profiles?.answer,
   });
@@ -150,7 +154,7 @@ function warningsOf(
 /** Not findings of the member: those would show on /readyz, and the errors name paths. */
 function outputWarnings(
   name: string,
-  { backups, audit, tracing, threads, logger }: ServedParts & { readonly logger: Logger },
+  { health, backups, audit, tracing, threads, logger }: ServedParts & { readonly logger: Logger },
 ): Finding[] {
   const causes = [
     ["backup-failing", backups?.metrics.problem],
@@ -159,10 +163,10 @@ function outputWarnings(
     ["log-output-failing", logger.outputProblem],
     ["tracing-failing", tracing?.problem],
   ] as const;
-  const divergence = backups?.metrics.divergence;
-  const files = backups?.metrics.cutFiles ?? [];
+  const { divergence, hold, cutFiles: files = [] } = backups?.metrics ?? {};
   return [
     ...causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : [])),
+    ...(hold ? [diagnose("backup-unencrypted", { name, place: health.place, cause: hold })] : []),
     ...(divergence ? [diagnose("backup-diverged", { name, ...divergence })] : []),
     ...(files.length > 0 ? [diagnose("backup-file-truncated", { name, files })] : []),
     ...threads.problems.map((problem) => diagnose("thread-failed", { name, ...problem })),
@@ -172,7 +176,7 @@ function outputWarnings(
 function processMetrics(
   member: RaftMember,
   { gate, tls, certificates }: ClientPorts,
-  { peers, backups, audit, extension }: ServedParts,
+  { peers, health, backups, audit, extension }: ServedParts,
 ): MetricSource[] {
   return [
     ...hostMetrics(),
@@ -180,6 +184,7 @@ function processMetrics(
     ...tlsMetrics(tls),
     ...(tls === undefined ? [] : clientCertificateMetrics(certificates)),
     ...peerMetrics(member.id, () => peers?.metrics() ?? []),
+    ...health.metrics(),
     ...backupMetrics(backups?.metrics),
     ...(audit?.log.metrics() ?? []),
     ...(extension?.metrics ?? []),

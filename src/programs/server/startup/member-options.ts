@@ -15,6 +15,7 @@ import {
 import type { MemberSettings, OpenMemberOptions } from "#member";
 import { openPeers, type Peers } from "#peer";
 import type { Logger, PeerHandler } from "#io";
+import type { Place } from "#runbook";
 import type { ThreadMonitor } from "#thread";
 import { adoptKeptVersion } from "./etcd-import.ts";
 import { decideStartMode, discoveryOf } from "./start-mode.ts";
@@ -59,6 +60,7 @@ export function memberOptions(
     readonly peers: PeerPorts;
     readonly callers: () => readonly string[];
     readonly threads: ThreadMonitor;
+    readonly place: Place;
   },
   ends: MemberEnds,
 ): { readonly options: Omit<OpenMemberOptions, "auth">; readonly network: { peers?: Peers } } {
@@ -69,6 +71,7 @@ export function memberOptions(
     dataDirectory: config.dataDirectory,
     walDirectory: config.walDirectory,
     name: config.name,
+    place: ports.place,
     clientUrls: advertised(config.advertiseClientUrls, ports.clients.clientUrls),
     startMode: () =>
       decideStartMode({

@@ -15,8 +15,10 @@ import {
   systemDigests,
   systemTimers,
 } from "#host";
+import { type KnownStandby, reportRoutes } from "#health";
 import { openMember, type RaftMember, type StartMode } from "#member";
 import type { Logger } from "#io";
+import type { Peers } from "#peer";
 import { ThreadMonitor } from "#thread";
 import { openAuditOutput } from "./audit-log.ts";
 import { backupAccess } from "./backup-access.ts";
@@ -29,6 +31,7 @@ import {
   refuseDiscoveryService,
 } from "../config/bootstrap-checks.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
+import { MemberHealth, type PreparedHealth, prepareHealth } from "../health/member-health.ts";
 import { adoptEtcdData, VersionAdopted } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { type MemberEnds, memberOptions } from "./member-options.ts";
@@ -81,6 +84,7 @@ export interface RunningMember {
 /** What an agent gives the member that it runs. The agent holds the directories' locks. */
 export interface SupervisingAgent extends ApiExtension {
   readonly peerPorts: PeerPorts;
+  readonly standbys: () => readonly KnownStandby[];
   /** Decides whether the member bootstraps or joins, in place of the --initial-cluster flags. */
   readonly startMode: () => Promise<StartMode>;
 }
@@ -133,28 +137,26 @@ async function start(
   const ports = await bindClientPorts(config, logger, { secret: peerPorts.secret });
   undo.push(() => ports.close());
 
+  const isAgent = supervisor !== undefined;
+  const prepared = await prepareHealth({ config, isAgent, ports, peerPorts, auth, logger });
   const failure = Promise.withResolvers<Error>();
   const { options, network } = memberOptions(
     config,
     logger,
-    { clients: ports, peers: peerPorts, callers, threads },
+    { clients: ports, peers: peerPorts, callers, threads, place: prepared.place },
     endsOf(config, failure.resolve),
   );
   const startMode = supervisor?.startMode ?? options.startMode;
   const member = await openMember({ ...options, startMode, auth });
   const audit = auditOutput?.attach(member);
-  if (network.peers !== undefined) peerPorts.open(network.peers.handle);
-  const isAgent = supervisor !== undefined;
-  const backups = startBackups(config, logger, member, location);
+  const health = servePeers(prepared, peerPorts, { member, ...network, supervisor, failure });
+  const backups = startBackups(config, logger, { member, health }, location);
   const warnings = checkSettings({ config, logger, member, ports, peerPorts, isAgent });
-  const parts = { peers: network.peers, warnings, backups, audit, extension: supervisor };
+  const parts = { peers: network.peers, health, warnings, backups, audit, extension: supervisor };
   const api = serveClientApi(config, logger, member, ports, { ...parts, ...diagnostics });
   const version = announceVersion(member, systemTimers, logger);
   // In a fleet, the leader's agent updates the peer URLs.
-  const scheme =
-    isAgent || peerSecretUseOf(config) === undefined
-      ? undefined
-      : followPeerScheme(member, config.advertisePeerUrls, { timers: systemTimers, logger });
+  const scheme = isAgent ? undefined : followScheme(config, logger, member);
   return {
     member,
     clientUrls: ports.clientUrls,
@@ -176,12 +178,41 @@ async function start(
       await api.close();
       await ports.close();
       await backups?.close();
+      await health.close();
       await closeMember(member, audit);
       version.close();
       await peerPorts.close();
       await lock?.release();
     },
   };
+}
+
+/** Opens the peer ports for Raft and for health reports. */
+function servePeers(
+  prepared: PreparedHealth,
+  ports: PeerPorts,
+  parts: {
+    readonly member: RaftMember;
+    readonly peers?: Peers;
+    readonly supervisor: SupervisingAgent | undefined;
+    readonly failure: PromiseWithResolvers<Error>;
+  },
+): MemberHealth {
+  const { member, peers, supervisor, failure } = parts;
+  const health = new MemberHealth({
+    ...prepared,
+    member,
+    peers: () => peers?.metrics() ?? [],
+    standbys: () => supervisor?.standbys() ?? [],
+    onFatal: failure.resolve,
+  });
+  if (peers !== undefined) ports.open(reportRoutes(health.reporter, peers.handle));
+  return health;
+}
+
+function followScheme(config: ServerConfig, logger: Logger, member: RaftMember) {
+  if (peerSecretUseOf(config) === undefined) return undefined;
+  return followPeerScheme(member, config.advertisePeerUrls, { timers: systemTimers, logger });
 }
 
 function endsOf({ dataDirectory }: ServerConfig, fail: (error: Error) => void): MemberEnds {
@@ -246,12 +277,13 @@ async function openBackupLocation(
 function startBackups(
   config: ServerConfig,
   logger: Logger,
-  member: RaftMember,
+  { member, health }: { readonly member: RaftMember; readonly health: MemberHealth },
   location: BackupLocation | undefined,
 ): BackupService | undefined {
   if (config.backup === undefined || location === undefined) return undefined;
   return new BackupService({
     source: member,
+    peerEncryption: () => health.encryption,
     settings: { ...config.backup, ...(config.memory && { budgetBytes: config.memory.cache }) },
     location,
     pacer: member.maintenancePacer,

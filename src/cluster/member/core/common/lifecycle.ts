@@ -2,12 +2,12 @@
 export class Lifecycle {
   /** The cluster has applied this member's attributes, so the member has caught up once. */
   isPublished = false;
-  readonly #onFailed: (error: Error) => void;
+  readonly #onFailed: (error: Error | undefined) => void;
   #hasFailed = false;
   #isClosing = false;
 
-  /** `onFailed` is called once, for the first fatal error. */
-  constructor(onFailed: (error: Error) => void) {
+  /** `onFailed` is called once: for the first fatal error, or without one for `halt`. */
+  constructor(onFailed: (error: Error | undefined) => void) {
     this.#onFailed = onFailed;
   }
 
@@ -25,6 +25,15 @@ export class Lifecycle {
   }
 
   fail(error: Error): void {
+    this.#end(error);
+  }
+
+  /** Stops Raft for good, as a failure does, but lets the process live to serve local reads. */
+  halt(): void {
+    this.#end(undefined);
+  }
+
+  #end(error: Error | undefined): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     this.#onFailed(error);

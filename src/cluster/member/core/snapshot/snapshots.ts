@@ -126,6 +126,11 @@ export class Snapshots {
     this.#options = options;
   }
 
+  /** The store's files are being exchanged for a snapshot's, also by a repair. */
+  get isSwapping(): boolean {
+    return this.#swapping !== undefined;
+  }
+
   get isInstalling(): boolean {
     return this.#installing !== undefined;
   }

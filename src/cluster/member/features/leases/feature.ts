@@ -2,10 +2,15 @@
 import { STORED_FEATURES } from "#apply";
 import { exponentialBounds, Histogram } from "#base";
 import { counter, histogramOf } from "#prometheus";
+import { diagnose, type Finding } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature, LeasePort } from "../../core/feature.ts";
 import { LeaseService, type MemberLeases } from "./lease-service.ts";
-import { StallDetector } from "./stall-detector.ts";
+import { type LateTick, StallDetector } from "./stall-detector.ts";
+
+/** Fewer late heartbeats, or less delay in all, happen on any busy host. */
+const LATE_HEARTBEATS_MIN = 3;
+const LATE_MS_MIN = 3_000;
 
 export function openLeases(core: Core): Feature<MemberLeases> & { readonly port: LeasePort } {
   const { heartbeatMs, electionTimeoutMs } = core.settings;
@@ -25,7 +30,7 @@ export function openLeases(core: Core): Feature<MemberLeases> & { readonly port:
     tick: undefined,
     storeReplaced: undefined,
     close: () => leases.close(),
-    findings: undefined,
+    findings: { shownTo: "user", list: () => lateHeartbeats(core, stalls.recentlyLate) },
     metrics: () => [
       counter("etcd_debugging_lease_granted_total", "Leases granted.", () => granted.count),
       counter("etcd_debugging_lease_revoked_total", "Leases revoked.", () => revoked),
@@ -48,4 +53,12 @@ export function openLeases(core: Core): Feature<MemberLeases> & { readonly port:
       else if (operation.kind === "leaseRevoke") revoked += 1;
     },
   };
+}
+
+function lateHeartbeats({ cluster, owner }: Core, late: readonly LateTick[]): Finding[] {
+  const lateMs = late.reduce((sum, { byMs }) => sum + byMs, 0);
+  const isStarved = late.length >= LATE_HEARTBEATS_MIN && lateMs >= LATE_MS_MIN;
+  // A single voter sends no heartbeats.
+  if (!isStarved || cluster.voters.length < 2) return [];
+  return [diagnose("late-heartbeats", { name: owner.name, count: late.length })];
 }

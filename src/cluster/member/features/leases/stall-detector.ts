@@ -16,6 +16,14 @@ export interface StallDetectorOptions {
 /** Heartbeat intervals without a tick after which another member may lead, as in etcd. */
 const STALL_HEARTBEATS = 3;
 
+export interface LateTick {
+  readonly atMs: number;
+  readonly byMs: number;
+}
+
+/** How long a late heartbeat counts as recent. */
+const RECENT_MS = 30_000;
+
 export class StallDetector {
   readonly #options: StallDetectorOptions;
   #tickedAtMs: number;
@@ -25,6 +33,7 @@ export class StallDetector {
   #isConfirming = false;
   /** Heartbeats of this leader that went out late: etcd_server_heartbeat_send_failures_total. */
   lateTicks = 0;
+  #late: readonly LateTick[] = [];
 
   constructor(options: StallDetectorOptions) {
     this.#options = options;
@@ -41,9 +50,18 @@ export class StallDetector {
       this.#confirmedStalls = this.#stalls;
       return;
     }
-    if (passedMs > 2 * heartbeatMs) this.lateTicks += 1;
+    if (passedMs > 2 * heartbeatMs) {
+      this.lateTicks += 1;
+      this.#late = [...this.recentlyLate, { atMs: nowMs, byMs: passedMs - heartbeatMs }];
+    }
     if (passedMs > STALL_HEARTBEATS * heartbeatMs) this.#stalls += 1;
     if (this.#confirmedStalls < this.#stalls && !this.#isConfirming) this.#confirm();
+  }
+
+  /** Those of `lateTicks` that were in the last 30 seconds. */
+  get recentlyLate(): LateTick[] {
+    const nowMs = this.#options.clock.monotonicMs();
+    return this.#late.filter(({ atMs }) => nowMs - atMs < RECENT_MS);
   }
 
   /** Another member may lead by now. */

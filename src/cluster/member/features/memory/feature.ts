@@ -1,4 +1,4 @@
-/** The memory limit. `health` derives its findings from the metrics, which the server reports. */
+/** The memory limit. The feature `capacity` makes its findings, and the server its metrics. */
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
 import { type MemberMemory, MemoryGuard } from "./memory-guard.ts";

@@ -66,6 +66,10 @@ export class DiskMonitor {
     });
   }
 
+  get isLow(): boolean {
+    return this.#isLow;
+  }
+
   /** Called several times a second. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;

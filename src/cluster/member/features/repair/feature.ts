@@ -17,7 +17,11 @@ import { StateRepair } from "./state-repair.ts";
 export function openRepair(
   core: Core,
   memory: MemberRepairOptions["memory"],
-): Feature<undefined> & { readonly port: RepairPort; readonly detector: RollbackDetector } {
+): Feature<undefined> & {
+  readonly port: RepairPort;
+  readonly detector: RollbackDetector;
+  readonly disks: Pick<MemberRepair, "isDiskLow" | "storeDiskSpace">;
+} {
   const { id, clusterId, disk, recovered, snapshots } = core;
   const { paths, wal, eventLog } = recovered;
   const { filter, rollback, incarnations, peers } = openPeerChecks(core);
@@ -43,13 +47,14 @@ export function openRepair(
     },
     onFatal: core.repairOrFail,
   });
-  const diagnosis = new SelfDiagnosis(parts);
+  const diagnosis = new SelfDiagnosis({ ...parts, place: core.owner.place });
   const { consistency: digests } = stateRepair;
   return {
     service: undefined,
     stored: STORED_FEATURES.alarms,
     port: { faults, store: stateRepair, digests, rollback, ...peers },
     detector: rollback.detector,
+    disks: faults,
     tick: (nowMs) => {
       faults.tick(nowMs);
       rollback.tick(nowMs);

@@ -274,11 +274,12 @@ export class IncarnationMonitor {
       return members.filter(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
     };
     const away = rowsOf(foreign);
+    const here = members
+      .filter((row) => row.id === id || (row.name !== "" && !away.includes(row)))
+      .map((row) => (row.id === id ? { ...row, name } : row));
     const ours = {
       incarnation: own(),
-      members: members
-        .filter((row) => row.id === id || (row.name !== "" && !away.includes(row)))
-        .map((row) => (row.id === id ? name : row.name)),
+      members: here.map((row) => row.name),
       keys: store.keyCount,
       revision: store.currentRevision,
       isEmpty: !machine.holdsData,
@@ -288,13 +289,17 @@ export class IncarnationMonitor {
       this.#isRelated(one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
     const groups = Map.groupBy(foreign, (report) => report.incarnation);
     return [...groups].map(([other, reports]) => ({
-      ours,
+      ours: { ...ours, unlisted: unlisted(here, bestReport(reports)?.members ?? here) },
       theirs: {
         incarnation: other,
         members: [...new Set(reports.map((one) => ownRow(one)?.name || formatId(one.id)))],
         keys: bestReport(reports)?.data?.keys ?? 0,
         revision: bestReport(reports)?.data?.revision ?? 0,
         isEmpty: !reports.some(holdsData),
+        unlisted: unlisted(
+          reports.flatMap((one) => ownRow(one) ?? []),
+          members,
+        ),
       },
       peers: reports.flatMap((one) => ownRow(one) ?? []),
       isBlocking:
@@ -305,6 +310,13 @@ export class IncarnationMonitor {
   close(): void {
     this.#isDone = true;
   }
+}
+
+/** The names of those `rows` whose peer URLs are not in `list`. */
+function unlisted(rows: readonly PeerMember[], list: readonly PeerMember[]): string[] {
+  const urls = list.flatMap(({ peerUrls }) => peerUrls);
+  const missing = rows.filter(({ peerUrls }) => !peerUrls.some((url) => urls.includes(url)));
+  return [...new Set(missing.map(({ id, name }) => name || formatId(id)))];
 }
 
 function ownRow({ id, members }: PeerReport): PeerMember | undefined {

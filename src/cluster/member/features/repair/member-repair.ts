@@ -181,6 +181,11 @@ export class MemberRepair {
     });
   }
 
+  /** The disk of the WAL or of the store has less free space than its reserve. */
+  get isDiskLow(): boolean {
+    return this.#disk.isLow;
+  }
+
   get storeDiskSpace(): DiskSpaceFound | undefined {
     return this.#disk.spaceAt(this.#options.diskPaths[1]);
   }

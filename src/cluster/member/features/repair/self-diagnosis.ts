@@ -1,6 +1,6 @@
 /** Names this member's state in the terms of runbook/, for its log and its status pages. */
 import { formatId } from "#datadir";
-import { diagnose, type Finding, findingText } from "#runbook";
+import { diagnose, type Finding, findingText, type Place } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
 import { BLOCKED_REPEAT_MS } from "../../core/common/limits.ts";
@@ -13,6 +13,7 @@ import type { MemberFinding } from "../../core/common/types.ts";
 export interface SelfDiagnosisOptions {
   readonly id: bigint;
   readonly name: string;
+  readonly place?: Place | undefined;
   readonly state: CurrentState<"backend" | "machine" | "store">;
   readonly incarnations: Pick<IncarnationMonitor, "conflicts" | "strandedFrom">;
   readonly filter: Pick<IncarnationFilter, "of" | "others">;
@@ -34,9 +35,9 @@ export class SelfDiagnosis {
   }
 
   findings(): MemberFinding[] {
-    const { incarnations } = this.#options;
+    const { incarnations, place } = this.#options;
     const conflicts = incarnations.conflicts().map(({ ours, theirs, isBlocking, peers }) => ({
-      ...diagnose("incarnation-conflict", { name: "", ours, theirs }),
+      ...diagnose("incarnation-conflict", { name: "", place, ours, theirs }),
       isBlocking,
       peers: peers.map((row) => ({
         name: row.name,
@@ -52,17 +53,17 @@ export class SelfDiagnosis {
   }
 
   #waiting(): Finding | undefined {
-    const { name, rollback } = this.#options;
+    const { name, place, rollback } = this.#options;
     if (rollback.state.name !== "healthy") return undefined;
     if (rollback.awaitsPromotion) return diagnose("rejoining", { name });
     const missing = rollback.awaited?.map((id) => this.#nameOf(id));
-    return missing && diagnose("rollback-check-pending", { name, missing });
+    return missing && diagnose("rollback-check-pending", { name, place, missing });
   }
 
   #lostData(): Finding | undefined {
-    const { name, rollback, state, filter, incarnations } = this.#options;
+    const { name, place, rollback, state, filter, incarnations } = this.#options;
     const incarnation = incarnations.strandedFrom;
-    if (incarnation !== undefined) return diagnose("stranded", { name, incarnation });
+    if (incarnation !== undefined) return diagnose("stranded", { name, place, incarnation });
     const { state: recovery, blockage } = rollback;
     if (recovery.name === "healthy") return undefined;
     if (recovery.name === "duplicate" || blockage === "duplicate") {
@@ -70,7 +71,7 @@ export class SelfDiagnosis {
     }
     const { machine, store } = state.current;
     const { reason, evidence } = recovery.loss;
-    const facts = { name, evidence, revision: store.currentRevision };
+    const facts = { name, place, evidence, revision: store.currentRevision };
     if (reason === "diverged") return diagnose("diverged", facts);
     if (blockage === undefined)
       return diagnose(reason === "empty" ? "empty" : "rolled-back", facts);
@@ -83,10 +84,10 @@ export class SelfDiagnosis {
   }
 
   #badStore(): Finding | undefined {
-    const { id, name, stateRepair } = this.#options;
+    const { id, name, place, stateRepair } = this.#options;
     if (!stateRepair.isQuarantined) return undefined;
     return stateRepair.hasGivenUp
-      ? diagnose("faulty-hardware", { name, id: formatId(id), repairs: REPAIRS_PER_DAY_MAX })
+      ? diagnose("faulty-hardware", { name, place, id: formatId(id), repairs: REPAIRS_PER_DAY_MAX })
       : diagnose("store-repair", { name });
   }
 

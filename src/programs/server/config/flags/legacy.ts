@@ -6,23 +6,27 @@ const NO_PROXY = "the v2 proxy is not implemented";
 export const LEGACY_FLAGS = {
   "enable-v2": {
     kind: "bool",
+    agreement: "value",
     default: "false",
     help: "Serve the v2 API under /v2/. Unlike in etcd, this works with every --compat.",
   },
   "experimental-enable-v2v3": {
     kind: "string",
+    agreement: "none",
     help: "Serve the v2 API from the v3 keys under this prefix.",
     unsupported: "v2 emulation on v3 keys is not implemented",
     untilMinor: 5,
   },
   "v2-deprecation": {
     kind: "string",
+    agreement: "none",
     default: "write-only",
     help: "Deprecation stage of the v2 store.",
     ignored: "etcd ignores it too",
   },
   proxy: {
     kind: "string",
+    agreement: "none",
     default: "off",
     help: "Run as a v2 proxy instead of a member: off, readonly or on.",
     unsupported: NO_PROXY,
@@ -30,6 +34,7 @@ export const LEGACY_FLAGS = {
   },
   "proxy-failure-wait": {
     kind: "uint",
+    agreement: "none",
     default: "5000",
     help: "Milliseconds for which the v2 proxy avoids a failed endpoint.",
     ignored: NO_PROXY,
@@ -37,6 +42,7 @@ export const LEGACY_FLAGS = {
   },
   "proxy-refresh-interval": {
     kind: "uint",
+    agreement: "none",
     default: "30000",
     help: "Milliseconds between refreshes of the v2 proxy's endpoints.",
     ignored: NO_PROXY,
@@ -44,6 +50,7 @@ export const LEGACY_FLAGS = {
   },
   "proxy-dial-timeout": {
     kind: "uint",
+    agreement: "none",
     default: "1000",
     help: "Dial timeout of the v2 proxy in milliseconds.",
     ignored: NO_PROXY,
@@ -51,6 +58,7 @@ export const LEGACY_FLAGS = {
   },
   "proxy-write-timeout": {
     kind: "uint",
+    agreement: "none",
     default: "5000",
     help: "Write timeout of the v2 proxy in milliseconds.",
     ignored: NO_PROXY,
@@ -58,6 +66,7 @@ export const LEGACY_FLAGS = {
   },
   "proxy-read-timeout": {
     kind: "uint",
+    agreement: "none",
     default: "0",
     help: "Read timeout of the v2 proxy in milliseconds.",
     ignored: NO_PROXY,
@@ -65,6 +74,7 @@ export const LEGACY_FLAGS = {
   },
   debug: {
     kind: "bool",
+    agreement: "none",
     default: "false",
     help: "Enable debug logging.",
     ignored: "use --log-level=debug",
@@ -72,6 +82,7 @@ export const LEGACY_FLAGS = {
   },
   "log-output": {
     kind: "string",
+    agreement: "none",
     default: "default",
     help: "Where to log.",
     ignored: "use --log-outputs",
@@ -79,6 +90,7 @@ export const LEGACY_FLAGS = {
   },
   "log-package-levels": {
     kind: "string",
+    agreement: "none",
     help: "Log levels of individual packages.",
     ignored: "use --log-level",
     untilMinor: 4,

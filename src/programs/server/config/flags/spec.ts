@@ -14,6 +14,12 @@ export interface FlagValues {
 
 export interface FlagSpec {
   readonly kind: keyof FlagValues;
+  /**
+   * What the hosts of a cluster must agree on, which `holdfast health` checks: nothing, the value,
+   * whether it is set, or its effect, such as the content of a file. health/fingerprints.ts says
+   * what each effect is.
+   */
+  readonly agreement: "none" | "value" | "presence" | "effect";
   /** As typed on a command line. Omit it for an empty string or list. */
   readonly default?: string;
   /** Full sentences, shown by --help and in docs/reference/flags.md. */

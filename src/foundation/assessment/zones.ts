@@ -2,7 +2,6 @@
 import { fatalZones, type ZonedVoter, type ZoneTolerance, zoneTolerance } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import type { MemberRow, Role } from "./member-row.ts";
-import type { ClusterPoll, MemberPoll } from "./poll.ts";
 
 export interface ZoneAssessment {
   readonly zones: readonly ZoneTolerance[];
@@ -11,15 +10,6 @@ export interface ZoneAssessment {
 
 /** The roles that count toward the failure tolerance while the cluster has a leader. */
 const AVAILABLE: ReadonlySet<Role> = new Set(["leader", "follower", "learner", "unknown"]);
-
-/** A member's zone by its own report or, while it is down, by the others'. Undefined if none. */
-export function zoneOf(
-  { member, report }: MemberPoll,
-  { members }: ClusterPoll,
-): string | undefined {
-  const reports = report?.zones.has(member.id) ? [report] : members.map((one) => one.report);
-  return reports.map((one) => one?.zones.get(member.id)).find(Boolean);
-}
 
 /** `voting` has the rows of the voters. */
 export function assessZones(

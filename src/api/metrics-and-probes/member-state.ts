@@ -1,0 +1,64 @@
+/** A member's part of its host's health report. */
+import type { MemberState } from "#assessment";
+import { type PeerMetrics, waitAtMost } from "#io";
+import { healthProblem } from "./health.ts";
+import { confirmedRead, type Probe } from "./probe.ts";
+
+/** A report waits this long for its probe, and then has the result of the one before. */
+const PROBE_WAIT_MS = 1_000;
+
+export interface MemberStateOptions extends Probe {
+  readonly serverVersion: string;
+  readonly electionTimeoutMs: number;
+  readonly peers: () => readonly PeerMetrics[];
+}
+
+export class MemberStateReader {
+  readonly #options: MemberStateOptions;
+  #failure: string | undefined = "it has not served a read yet";
+  #probing: Promise<void> | undefined;
+
+  constructor(options: MemberStateOptions) {
+    this.#options = options;
+  }
+
+  async read(): Promise<MemberState> {
+    const options = this.#options;
+    const { member, timers, serverVersion, electionTimeoutMs, peers } = options;
+    // It reads no key, which would count as a client's request.
+    this.#probing ??= healthProblem(member, [], () => confirmedRead(options))
+      .then((failure) => void (this.#failure = failure))
+      .finally(() => (this.#probing = undefined));
+    await waitAtMost(timers, PROBE_WAIT_MS, this.#probing);
+    const status = member.status();
+    const { fsyncSeconds, history } = member.capacity;
+    return {
+      id: member.id.toString(16),
+      failure: this.#failure,
+      status: {
+        version: serverVersion,
+        leader: status.leader === 0n ? undefined : status.leader.toString(16),
+        isLearner: status.isLearner,
+        term: status.raftTerm,
+        committed: status.raftIndex,
+        applied: status.raftAppliedIndex,
+        ...history,
+        dbBytes: status.dbSizeBytes,
+        inUseBytes: status.dbSizeInUseBytes,
+        quotaBytes: status.quotaBytes,
+      },
+      links: peers().map(({ id, isActive, baseRoundTripMs, clockDifferenceSeconds }) => ({
+        id: id.toString(16),
+        isConnected: isActive,
+        roundTripSeconds: baseRoundTripMs && baseRoundTripMs / 1000,
+        // The last measurement of a peer that is gone says nothing about the present.
+        clockSeconds: isActive ? clockDifferenceSeconds : undefined,
+      })),
+      // JSON has no Infinity.
+      fsyncSeconds: fsyncSeconds && Math.min(fsyncSeconds, Number.MAX_VALUE),
+      electionTimeoutMs,
+      leaderPriority: member.priorities.of(member.id),
+      isLeaderHeld: status.leader === member.id && member.priorities.isHeld,
+    };
+  }
+}

@@ -1,0 +1,28 @@
+/** GET /health/cluster: the reports of all hosts, as far as the caller may read them. */
+import type { Picture } from "#assessment";
+import type { Member } from "#member";
+import type { Audience } from "./audience.ts";
+
+/** How long the other hosts get to respond, unless `?wait=` gives the milliseconds. */
+const WAIT_MS_DEFAULT = 2_500;
+const WAIT_MS_MAX = 10_000;
+
+export type PictureSource = (waitMs: number, isRoot: boolean) => Promise<Picture>;
+
+/** As over gRPC, the members need a user. A stranger causes no request to any peer. */
+export async function picturePage(
+  member: Member,
+  source: PictureSource,
+  audience: Audience,
+  query: URLSearchParams,
+): Promise<object> {
+  if (audience === "stranger") return { needs: "user" };
+  const asked = query.get("wait") ?? "";
+  const waitMs = /^\d+$/.test(asked) ? Math.min(Number(asked), WAIT_MS_MAX) : WAIT_MS_DEFAULT;
+  return {
+    clusterId: member.clusterId.toString(16),
+    collector: member.id.toString(16),
+    ...(await source(waitMs, audience === "root")),
+    ...(audience === "root" && { log: member.repairEvents }),
+  };
+}

@@ -1,0 +1,77 @@
+/** Stands in for the report of a member that makes none: etcd, or a Holdfast before 0.5. */
+import type { HealthReport, Link, MemberState } from "#assessment";
+import type { StatusResponse } from "#client";
+import type { MetricsPage } from "./metrics-page.ts";
+import type { SelfReport } from "./self-report.ts";
+
+export const PRIORITY_METRIC = "holdfast_leader_priority";
+export const HELD_METRIC = "holdfast_leader_held";
+const ELECTION_TIMEOUT = "holdfast_election_timeout_seconds";
+const ETCD_ROUND_TRIPS = "etcd_network_peer_round_trip_time_seconds";
+const ACTIVE_PEERS = "etcd_network_active_peers";
+
+export interface Pages {
+  readonly id: bigint;
+  readonly status: StatusResponse | undefined;
+  readonly metrics: MetricsPage | undefined;
+  readonly details: SelfReport | undefined;
+  /** Why its /health fails, if it does. */
+  readonly failure: string | undefined;
+}
+
+/** It copies facts, and draws no conclusions from them. Undefined if the member gave none. */
+export function fallbackReport(pages: Pages): HealthReport | undefined {
+  const { id, status, metrics, details, failure } = pages;
+  if (status === undefined && details === undefined) return undefined;
+  const timeoutSeconds = metrics?.value(ELECTION_TIMEOUT);
+  const member: MemberState = {
+    id: id.toString(16),
+    failure,
+    status: status && statusOf(status, metrics),
+    links: metrics === undefined ? [] : linksOf(metrics),
+    electionTimeoutMs: timeoutSeconds && timeoutSeconds * 1000,
+    leaderPriority: metrics?.value(PRIORITY_METRIC),
+    isLeaderHeld: metrics?.value(HELD_METRIC) === 1,
+  };
+  const { findings: faults = [], warnings: findings = [] } = details ?? {};
+  return { isPartial: true, member, faults, findings };
+}
+
+function statusOf(status: StatusResponse, metrics: MetricsPage | undefined): MemberState["status"] {
+  const { revision } = status.header;
+  return {
+    version: status.version,
+    leader: status.leader === 0n ? undefined : status.leader.toString(16),
+    isLearner: status.isLearner,
+    term: status.raftTerm,
+    committed: status.raftIndex,
+    applied: status.raftAppliedIndex,
+    revision,
+    isCompacted: (metrics?.value("etcd_debugging_mvcc_compact_revision") ?? -1) >= revision,
+    dbBytes: status.dbSizeBytes,
+    inUseBytes: status.dbSizeInUseBytes,
+    quotaBytes: status.dbSizeQuotaBytes,
+  };
+}
+
+function linksOf(metrics: MetricsPage): Link[] {
+  return [1, 0].flatMap((value) =>
+    metrics.labelsWhere(ACTIVE_PEERS, "Remote", value).map((id) => ({
+      id,
+      isConnected: value === 1,
+      roundTripSeconds: roundTripOf(metrics, id),
+      clockSeconds:
+        metrics.sumWhere("holdfast_peer_clock_difference_seconds", "To", id) || undefined,
+    })),
+  );
+}
+
+/** etcd and Holdfast up to 0.2.0 have only a histogram, which gives the mean since their start. */
+function roundTripOf(metrics: MetricsPage, id: string): number | undefined {
+  const of = (name: string): number => metrics.sumWhere(name, "To", id);
+  const seconds =
+    metrics.value(ELECTION_TIMEOUT) === undefined
+      ? of(`${ETCD_ROUND_TRIPS}_sum`) / of(`${ETCD_ROUND_TRIPS}_count`)
+      : of("holdfast_peer_round_trip_seconds");
+  return seconds > 0 && Number.isFinite(seconds) ? seconds : undefined;
+}

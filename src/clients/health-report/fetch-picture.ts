@@ -1,0 +1,49 @@
+/** Fetches the picture of the cluster that one member has collected from its peers. */
+import { type Absence, assess, PICTURE, PICTURE_PATH } from "#assessment";
+import { parseJsonObject } from "#base";
+import type { Finding } from "#runbook";
+import { hexId, type Infer, parseAs } from "#schema";
+import type { ClusterReader } from "./list-members.ts";
+
+/** `collector` is the member that answered. */
+const PAGE = PICTURE.extend({ clusterId: hexId, collector: hexId });
+
+export type PicturePage = Infer<typeof PAGE>;
+
+export type Fetched =
+  | { readonly picture: PicturePage; readonly text: string }
+  | { readonly picture?: undefined; readonly absence: Absence; readonly error?: Error };
+
+/** Never rejects. The member waits for its peers for half of the time that the reader allows. */
+export async function fetchPicture(reader: ClusterReader, url: string): Promise<Fetched> {
+  let text: string;
+  try {
+    text = await reader.get(`${url}${PICTURE_PATH}?wait=${Math.ceil(reader.timeoutMs / 2)}`);
+  } catch (thrown) {
+    const error = thrown as Error;
+    return { absence: { kind: "silent", text: `${url}: ${error.message}` }, error };
+  }
+  const picture = parseAs(PAGE, text);
+  if (picture !== undefined) return { picture, text };
+  if (text.startsWith("404")) {
+    return { absence: { kind: "old", text: "etcd or a Holdfast before 0.5" } };
+  }
+  const why =
+    parseJsonObject(text)?.["needs"] === "user"
+      ? "needs credentials"
+      : `responds with ${JSON.stringify(text.trim().slice(0, 100))}`;
+  return { absence: { kind: "unreadable", text: `${url} ${why}` } };
+}
+
+/** The findings in the picture of the first endpoint that gives one. Undefined if none does. */
+export function findingsAt(
+  reader: ClusterReader,
+  endpoints: readonly string[],
+): Promise<readonly Finding[] | undefined> {
+  const asked = endpoints.map(async (url) => {
+    const fetched = await fetchPicture(reader, url);
+    if (fetched.picture === undefined) throw new Error(fetched.absence.text);
+    return assess(fetched.picture).findings;
+  });
+  return Promise.any(asked).catch(() => undefined);
+}

@@ -1,0 +1,135 @@
+/** Lists a cluster's members through its endpoints, even while it has no leader. */
+import {
+  type Client,
+  type ClusterMember,
+  isRefusal,
+  type MemberAlarm,
+  type MemberListResponse,
+  type StatusResponse,
+} from "#client";
+import { findingText } from "#runbook";
+import { fetchDetails, parseSelfReport, type SelfReport } from "./self-report.ts";
+
+class CredentialsNeeded extends Error {
+  constructor() {
+    super(
+      "authentication is enabled, and listing the members needs credentials; pass --user " +
+        "(or ETCDCTL_USER), --auth-jwt-token, or a user's --cert and --key",
+    );
+    this.name = "CredentialsNeeded";
+  }
+}
+
+/** The requests that `pollCluster` makes. Tests supply their own implementation. */
+export interface ClusterReader {
+  readonly minor: number;
+  /** The time limit of each request. */
+  readonly timeoutMs: number;
+  /** The member list from the first endpoint that responds. Rejects if none does. */
+  list(): Promise<MemberListResponse>;
+  /** The response body. Rejects with Go's error text if the request fails or times out. */
+  readonly get: (url: string) => Promise<string>;
+  status(endpoint: string): Promise<StatusResponse>;
+  alarms(endpoint: string): Promise<readonly MemberAlarm[]>;
+}
+
+/** A member with --tls-transition advertises http, but an https endpoint for it wins. */
+export function preferringTls(member: ClusterMember, endpoints: readonly string[]): ClusterMember {
+  const clientUrls = member.clientUrls.map((url) => {
+    const secure = url.replace(/^http:/, "https:");
+    return endpoints.includes(secure) ? secure : url;
+  });
+  return { ...member, clientUrls };
+}
+
+/**
+ * A member that has had no leader since it started serves no gRPC. The list then comes from the
+ * status pages of `endpoints`.
+ */
+export async function listMembers(
+  reader: ClusterReader,
+  endpoints: readonly string[],
+): Promise<Pick<SelfReport, "clusterId" | "members">> {
+  try {
+    const { header, members } = await reader.list();
+    return { clusterId: header.clusterId, members };
+  } catch (error) {
+    const failures: unknown[] = error instanceof AggregateError ? error.errors : [error];
+    if (failures.some((failure) => isRefusal(failure, "UserEmpty"))) throw new CredentialsNeeded();
+    // Fail on wrong credentials: all calls would be refused, and members would seem leaderless.
+    if (failures.some(isOfWrongCredentials)) throw error;
+    const pages = endpoints.map((url) =>
+      fetchDetails(reader.get, url).then(parseSelfReport, () => undefined),
+    );
+    const reports = (await Promise.all(pages)).flatMap((report) => report ?? []);
+    const [newest] = reports
+      .filter(({ members }) => members.some(({ clientUrls }) => clientUrls.length > 0))
+      .sort((a, b) => b.revision - a.revision);
+    if (newest !== undefined) return newest;
+    throw reports.some(({ needs }) => needs === "user") ? new CredentialsNeeded() : error;
+  }
+}
+
+function isOfWrongCredentials(error: unknown): boolean {
+  return isRefusal(error, "AuthFailed") || isRefusal(error, "InvalidAuthToken");
+}
+
+function isOfCredentials(error: unknown): boolean {
+  return isOfWrongCredentials(error) || isRefusal(error, "UserEmpty");
+}
+
+/**
+ * Asks all endpoints concurrently for the member list, so that an unresponsive one causes no delay.
+ * Rejects with an AggregateError whose message has the reasons.
+ */
+export async function listByFirst(client: Client, timeoutMs: number): Promise<MemberListResponse> {
+  const asked = client.endpoints.map((endpoint) =>
+    client.cluster.memberList({ endpoint, timeoutMs, failFast: true, linearizable: false }),
+  );
+  return await Promise.any(asked).catch(({ errors }: AggregateError) => {
+    const reasons = new Set((errors as Error[]).map(({ message }) => message));
+    // An endpoint that refuses the credentials has responded.
+    const refusal = (errors as Error[]).find(isOfCredentials);
+    const message = refusal?.message ?? `no endpoint responds: ${[...reasons].join("; ")}`;
+    throw new AggregateError(errors, message);
+  });
+}
+
+/**
+ * Lists the members with a linearizable read, because a partitioned member may respond first with a
+ * stale list. Falls back to `listByFirst` without a quorum.
+ */
+export async function listByMajority(
+  client: Client,
+  timeoutMs: number,
+): Promise<MemberListResponse> {
+  const known = listByFirst(client, timeoutMs);
+  known.catch(() => undefined);
+  const asked = client.endpoints.map((endpoint) =>
+    client.cluster.memberList({ endpoint, timeoutMs, failFast: true, linearizable: true }),
+  );
+  return await Promise.any(asked).catch(() => known);
+}
+
+/** Describes members that are running but cannot list the cluster because they lack a quorum. */
+export async function waitingMembers(
+  reader: ClusterReader,
+  endpoints: readonly string[],
+): Promise<string[]> {
+  const messages = endpoints.map(async (url) => {
+    const page = await reader.get(`${url}/health`).catch(() => "");
+    const reason = /"reason":"([^"]+)"/.exec(page)?.[1];
+    if (reason === undefined) return [];
+    if (reason.startsWith("this host is a standby")) {
+      const next = "add the voters to --endpoints (`holdfast ctl fleet status` lists them)";
+      return [`${url} is a standby and serves no clients; ${next}`];
+    }
+    const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
+    const findings = report?.findings.map(findingText) ?? [];
+    if (findings.length > 0) return findings;
+    // After a disk rollback, starting other members may not help: they may all be running already.
+    const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";
+    return [`${url} is running and waiting for a quorum: ${reason}; ${next}`];
+  });
+  return (await Promise.all(messages)).flat();
+}

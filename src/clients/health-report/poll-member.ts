@@ -1,0 +1,134 @@
+/** Asks one member at its client URLs, which may be out of the caller's reach. Never rejects. */
+import type { Absence, HealthReport } from "#assessment";
+import { codeOf } from "#base";
+import type { ClusterMember, StatusResponse } from "#client";
+import { fallbackReport } from "./fallback.ts";
+import { type Fetched, fetchPicture, type PicturePage } from "./fetch-picture.ts";
+import type { ClusterReader } from "./list-members.ts";
+import { checkMember, healthBy, type MemberHealth } from "./member-check.ts";
+import { MetricsPage } from "./metrics-page.ts";
+import { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
+import { fetchDetails, parseSelfReport, type SelfReport } from "./self-report.ts";
+import { tlsProblemOf } from "./tls-problem.ts";
+
+export interface MemberPoll {
+  readonly member: ClusterMember;
+  readonly health: MemberHealth;
+  /** Undefined if the member did not respond. */
+  readonly status?: StatusResponse | undefined;
+  readonly metrics?: MetricsPage | undefined;
+  readonly picture?: PicturePage | undefined;
+  /** The page of a release that makes no report. */
+  readonly details?: SelfReport | undefined;
+  /** The member's own report, or the fallback. */
+  readonly report?: HealthReport | undefined;
+  /** Why the member gave no report of its own. */
+  readonly absence?: Absence | undefined;
+  /** Undefined unless the caller may read them. */
+  readonly repairEvents?: readonly RepairEventRow[] | undefined;
+}
+
+const NO_RESPONSE = "no response from /health";
+
+export async function pollMember(
+  reader: ClusterReader,
+  member: ClusterMember,
+  clusterId: bigint,
+): Promise<MemberPoll> {
+  let isTimedOut = false;
+  const get = (url: string): Promise<string> =>
+    reader.get(url).catch((error: unknown) => {
+      isTimedOut ||= codeOf(error) === "ETIMEDOUT";
+      throw error;
+    });
+  const first = <T>(ask: (url: string) => Promise<T>): Promise<T | undefined> =>
+    Promise.any(member.clientUrls.map(ask)).catch(() => undefined);
+  const [checked, status, metrics, fetched] = await Promise.all([
+    checkMember(member, { minor: reader.minor, get }),
+    first((url) => reader.status(url)),
+    first(async (url) => new MetricsPage(await reader.get(`${url}/metrics`))),
+    firstPicture(reader, member),
+  ]);
+  const { picture } = fetched;
+  const isAnswered = fetched.picture === undefined && fetched.error === undefined;
+  const text = isAnswered ? await first((url) => fetchDetails(reader.get, url)) : undefined;
+  const details = parseSelfReport(text ?? "");
+  const own = picture?.members.find(({ id }) => id === picture.collector)?.report;
+  const foreign = foreignMember(clusterId, status, {
+    id: picture === undefined ? details?.clusterId : BigInt(`0x${picture.clusterId}`),
+    hasFaults: (own?.faults ?? details?.findings ?? []).length > 0,
+  });
+  if (foreign !== undefined) {
+    const health = healthBy(member, "unreachable", `${foreign} answers in its place`);
+    return { member, health, absence: { kind: "foreign", text: foreign } };
+  }
+  const health =
+    checked.verdict === "unreachable" ? withoutPage(checked, status, isTimedOut) : checked;
+  const why = checked.verdict === "unreachable" ? NO_RESPONSE : "its /health fails";
+  const failure = health.verdict === "unhealthy" ? (status?.errors[0] ?? why) : undefined;
+  return {
+    ...{ member, health, status, metrics, picture, details },
+    report: own
+      ? failing(own, failure)
+      : fallbackReport({ ...member, status, metrics, details, failure }),
+    absence: fetched.picture === undefined ? absenceOf(fetched, status) : undefined,
+    repairEvents: parseRepairEvents(fetched.picture ? fetched.text : (text ?? ""), member.name),
+  };
+}
+
+/** A report does not wait for a read that hangs, but /health does. */
+function failing(report: HealthReport, failure: string | undefined): HealthReport {
+  const { member } = report;
+  return { ...report, member: member && { ...member, failure: member.failure ?? failure } };
+}
+
+/** The first URL that responds decides. */
+async function firstPicture(reader: ClusterReader, member: ClusterMember): Promise<Fetched> {
+  const all = member.clientUrls.map((url) => fetchPicture(reader, url));
+  const answers = all.map(async (one) => {
+    const fetched = await one;
+    if (fetched.picture === undefined && fetched.error !== undefined) throw fetched.error;
+    return fetched;
+  });
+  const unpublished: Fetched = { absence: { kind: "silent", text: "it has no client URL" } };
+  return await Promise.any(answers).catch(() => all[0] ?? unpublished);
+}
+
+/** Describes the responder if it belongs to another cluster, and does not say so itself. */
+function foreignMember(
+  clusterId: bigint,
+  status: StatusResponse | undefined,
+  page: { readonly id: bigint | undefined; readonly hasFaults: boolean },
+): string | undefined {
+  const { clusterId: id = page.id ?? clusterId, memberId } = status?.header ?? {};
+  if (id === clusterId) return undefined;
+  if (memberId !== undefined)
+    return `member ${memberId.toString(16)} of cluster ${id.toString(16)}`;
+  // A member that has never had a leader serves no gRPC.
+  return page.hasFaults ? undefined : `a member of cluster ${id.toString(16)}`;
+}
+
+/** The member's health if /health gave no result: it hangs, or the port serves only gRPC. */
+function withoutPage(
+  checked: MemberHealth,
+  status: StatusResponse | undefined,
+  isTimedOut: boolean,
+): MemberHealth {
+  if (status === undefined) return checked;
+  if (isTimedOut) return healthBy(checked.member, "unhealthy", NO_RESPONSE);
+  const verdict = status.leader !== 0n && status.errors.length === 0 ? "healthy" : "unhealthy";
+  return healthBy(checked.member, verdict, `got ${verdict} result from Status`);
+}
+
+function absenceOf(
+  { absence, error }: Fetched & { picture?: undefined },
+  status: StatusResponse | undefined,
+): Absence {
+  if (error === undefined) return absence;
+  if (status !== undefined) {
+    const text = `its client URL serves gRPC, but not the report (${absence.text})`;
+    return { kind: "unreadable", text };
+  }
+  const remedy = tlsProblemOf(error);
+  return remedy === undefined ? absence : { kind: "tls", text: remedy };
+}

@@ -1,0 +1,45 @@
+/** Adds the verdict to the assessment of a poll: whether every member serves. */
+import { assess as assessPicture, type MemberRow, type Assessment as Pictured } from "#assessment";
+import { clusterVerdict, healthBy, type MemberHealth } from "./member-check.ts";
+import type { ClusterPoll } from "./poll.ts";
+
+export interface Assessment extends Pictured {
+  /** "healthy", "degraded", "unavailable", "unhealthy", or "unknown" if that is not known. */
+  readonly verdict: string;
+  readonly isHealthy: boolean;
+  /** What etcd's `cluster-health` prints for the members. */
+  readonly lines: readonly string[];
+}
+
+/** Members of different clusters each pass /health while they have a leader. */
+const SPLITS: ReadonlySet<string> = new Set(["incarnation-conflict", "different-clusters"]);
+
+export function assess(poll: ClusterPoll, minor: number): Assessment {
+  const found = assessPicture(poll.picture);
+  const healths = found.rows.map((row, at) => healthOf(poll, row, at));
+  const lines = healths.flatMap((one) => one.lines);
+  const verdicts = healths.map(({ verdict }) => verdict);
+  const { line, isHealthy } = clusterVerdict(verdicts, minor);
+  const isSplit = found.findings.some(({ state }) => SPLITS.has(state));
+  if (isHealthy && isSplit) return { verdict: "degraded", isHealthy: false, ...found, lines };
+  const isUnknown = !isHealthy && verdicts.every((one) => one === "healthy" || one === "unknown");
+  const verdict = isUnknown ? "unknown" : line.trimEnd().replace("cluster is ", "");
+  return { verdict, isHealthy, ...found, lines };
+}
+
+/** A member that the caller cannot reach is as healthy as it has told its peers. */
+function healthOf(
+  { members, picture }: ClusterPoll,
+  { role }: MemberRow,
+  at: number,
+): MemberHealth {
+  const { member, health } = members[at] as ClusterPoll["members"][number];
+  if (health.verdict !== "unreachable") return health;
+  const unreached = `[${member.clientUrls.join(" ")}] cannot be checked from here`;
+  const state = picture.members[at]?.report?.member;
+  if (state !== undefined) {
+    const verdict = state.failure === undefined ? "healthy" : "unhealthy";
+    return healthBy(member, verdict, `got ${verdict} result from its report; ${unreached}`);
+  }
+  return role === "unknown" ? healthBy(member, "unknown", `it runs, but ${unreached}`) : health;
+}

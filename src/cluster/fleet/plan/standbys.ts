@@ -1,0 +1,35 @@
+/** Records which hosts stand by, so that it is noticed when one vanishes. Pure. */
+import type { RecordedStandby } from "../record.ts";
+import type { HostReport } from "../report.ts";
+import { type Plan, type Step, step } from "./step.ts";
+import type { FleetView } from "./view.ts";
+
+function recordOf({ id: host, name, peerUrls }: HostReport): RecordedStandby {
+  return { host, name, peerUrls };
+}
+
+/** The recorded standbys that do not respond, and have neither a member nor been drained. */
+export function missingStandbys({ record, hosts, members }: FleetView): RecordedStandby[] {
+  return (record.standbys ?? []).filter(
+    ({ host }) =>
+      !hosts.some(({ id }) => id === host) &&
+      !members.some(({ hostId }) => hostId === host) &&
+      !record.drained.includes(host),
+  );
+}
+
+/**
+ * The step that brings the record up to date, if `plan` has converged: until then, a host may be
+ * about to get a member. Each new standby takes the place of one that is missing.
+ */
+export function recordStandbys(view: FleetView, plan: Plan): Step | undefined {
+  if (plan.state !== "converged") return undefined;
+  const recorded = view.record.standbys ?? [];
+  const present = [...view.standbys, ...view.unfit].map(recordOf);
+  const arrived = present.filter((one) => !recorded.some(({ host }) => host === one.host));
+  const standbys = [...present, ...missingStandbys(view).slice(arrived.length)].sort((a, b) =>
+    a.host < b.host ? -1 : 1,
+  );
+  if (JSON.stringify(standbys) === JSON.stringify(recorded)) return undefined;
+  return { ...step("record the standbys", undefined, { standbys }), isQuiet: true };
+}

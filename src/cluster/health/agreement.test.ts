@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { agreementFindings } from "./agreement.ts";
+
+/** Hosts a, b, c and so on, each with its value and the minutes since it changed: "x:5". */
+function compare(layout: string): string[] {
+  const hosts = layout.split(" ").map((word, at) => {
+    const [value = "", minutes] = word.split(":");
+    const settings: Record<string, string> = value === "-" ? {} : { "--flag": value };
+    return { name: "abcde".charAt(at), settings, unchangedSeconds: 60 * Number(minutes) };
+  });
+  return agreementFindings(hosts).map(({ state, problem }) => `${state}: ${problem}`);
+}
+
+test("agreement: equal values, or a host that does not know the setting → no finding", () => {
+  assert.deepEqual([compare("x:1 x:90 x:90"), compare("-:1 x:90 x:90")], [[], []]);
+});
+
+test("agreement: the hosts that changed last have the new value → in progress, for ten minutes", () => {
+  assert.deepEqual(compare("y:1 x:90 x:90"), [
+    "settings-changing: a change of --flag is in progress: it differs between (b, c) and (a)",
+  ]);
+  assert.match(compare("y:15 y:9 x:90").join(), /^settings-changing/);
+  assert.deepEqual(compare("y:20 y:10 x:90"), [
+    "settings-differ: --flag differs between (a, b) and (c)",
+  ]);
+});
+
+test("agreement: a host restarts and keeps its value → the difference does not look like a change", () => {
+  assert.equal(compare("x:1 x:90 y:60")[0]?.split(":")[0], "settings-differ");
+});

@@ -1,0 +1,175 @@
+/**
+ * Collects the reports of all hosts into the picture. It does so whenever a client asks, and every
+ * ten seconds for the metrics and for what hosts must learn from each other.
+ */
+import type { Absence, HealthReport, Picture, PictureMember, PictureStandby } from "#assessment";
+import { errorText } from "#base";
+import { type Clock, type Logger, type Timer, type Timers, waitAtMost } from "#io";
+import { diagnose } from "#runbook";
+import { agreementFindings } from "./agreement.ts";
+import type { Exchange, Outcome } from "./exchange.ts";
+import type { HostHealth } from "./report-routes.ts";
+
+const PERIOD_MS = 10_000;
+/** In the background picture, a report counts as missing at this age. */
+const AGE_MS_MAX = 3 * PERIOD_MS;
+
+export interface KnownMember extends Omit<PictureMember, "report" | "absence"> {
+  /** What it ran when it was last connected, such as "Holdfast 0.4.0". */
+  readonly release: string | undefined;
+}
+
+export interface KnownStandby {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  /** What its agent runs. Undefined if the agent does not respond. */
+  readonly release: string | undefined;
+}
+
+/** The other members, by name, that encrypt their backups or that have never said. */
+export interface PeerEncryption {
+  readonly encrypting: readonly string[];
+  readonly unknown: readonly string[];
+}
+
+export interface CollectorOptions {
+  /** The ID of this host's member, in hex. */
+  readonly id: string;
+  readonly own: () => Promise<HostHealth>;
+  readonly members: () => readonly KnownMember[];
+  readonly standbys: () => readonly KnownStandby[];
+  readonly alarms: () => Picture["alarms"];
+  readonly exchange: Pick<Exchange, "close" | "lastReportOf" | "outcomeOf" | "refresh">;
+  /** Called with the picture after each background round. */
+  readonly onRound: (picture: Picture) => void;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly timers: Timers;
+  readonly logger: Pick<Logger, "warn">;
+}
+
+export class Collector {
+  readonly #options: CollectorOptions;
+  readonly #timer: Timer;
+  #hasAsked = false;
+  #isClosed = false;
+
+  constructor(options: CollectorOptions) {
+    this.#options = options;
+    this.#timer = options.timers.every(PERIOD_MS, () => void this.round());
+  }
+
+  /** Asks all hosts, and leaves out those that take longer than `waitMs`. */
+  async picture(waitMs: number, isRoot: boolean): Promise<Picture> {
+    const { own, clock, timers } = this.#options;
+    const sinceMs = clock.monotonicMs();
+    const [health] = await Promise.all([own(), waitAtMost(timers, waitMs, this.#refresh())]);
+    return this.#compose(health, sinceMs, isRoot);
+  }
+
+  /** A background round. Never rejects: health reports must not stop the store. */
+  async round(): Promise<void> {
+    const { own, clock, onRound, logger } = this.#options;
+    try {
+      const [health] = await Promise.all([own(), this.#refresh()]);
+      if (this.#isClosed) return;
+      this.#hasAsked = true;
+      onRound(this.#compose(health, clock.monotonicMs() - AGE_MS_MAX, true));
+    } catch (error) {
+      logger.warn("cannot collect the health reports", { error: errorText(error) });
+    }
+  }
+
+  /** Undefined until every member has been asked once. */
+  get encryption(): PeerEncryption | undefined {
+    if (!this.#hasAsked) return undefined;
+    const { exchange } = this.#options;
+    const namesWhere = (encrypts: boolean | undefined): string[] =>
+      this.#others()
+        .filter(({ peerUrls }) => exchange.lastReportOf(peerUrls)?.encryptsBackups === encrypts)
+        .map(({ id, name }) => name || id);
+    return { encrypting: namesWhere(true), unknown: namesWhere(undefined) };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer.cancel();
+    this.#options.exchange.close();
+  }
+
+  #others(): KnownMember[] {
+    return this.#options.members().filter(({ id }) => id !== this.#options.id);
+  }
+
+  #refresh(): Promise<void> {
+    const hosts = [...this.#others(), ...this.#options.standbys()];
+    return this.#options.exchange.refresh(hosts.map(({ peerUrls }) => peerUrls));
+  }
+
+  #compose(own: HostHealth, sinceMs: number, isRoot: boolean): Picture {
+    const { id: self, exchange, alarms } = this.#options;
+    const healths: HostHealth[] = [];
+    const shown = ({ health, absence }: Outcome): Omit<PictureStandby, "name"> => {
+      if (health === undefined) return { absence };
+      healths.push(health);
+      return { report: reportFor(health, isRoot) };
+    };
+    const members = this.#options.members().map(({ release, ...row }) => {
+      if (row.id === self) return { ...row, ...shown({ health: own }) };
+      return {
+        ...row,
+        ...shown(ofMember(exchange.outcomeOf(row.peerUrls, sinceMs), row.id, release)),
+      };
+    });
+    const standbys = this.#options.standbys().map(({ name, peerUrls, release }) => ({
+      name,
+      ...shown(ofStandby(exchange.outcomeOf(peerUrls, sinceMs), release)),
+    }));
+    const ofThisCluster = healths.filter((health) => isSameIncarnation(health, own));
+    const count = isRoot ? 0 : hiddenCount(healths);
+    const hidden = count === 0 ? [] : [diagnose("findings-hidden", { name: "", count })];
+    return {
+      members,
+      standbys,
+      alarms: alarms(),
+      findings: [...agreementFindings(ofThisCluster), ...hidden],
+    };
+  }
+}
+
+/** A member that has just joined has no incarnation yet, and a standby has none. */
+export function isSameIncarnation(
+  a: Pick<HostHealth, "incarnation">,
+  b: Pick<HostHealth, "incarnation">,
+): boolean {
+  return a.incarnation === undefined || (b.incarnation ?? a.incarnation) === a.incarnation;
+}
+
+function ofMember(outcome: Outcome, id: string, release: string | undefined): Outcome {
+  if (outcome.health === undefined) return { absence: named(outcome.absence, release) };
+  if (outcome.health.member?.id === id) return outcome;
+  return { absence: { kind: "down", text: "the host at its peer URL does not run it" } };
+}
+
+function ofStandby(outcome: Outcome, release: string | undefined): Outcome {
+  // The agent of an earlier release answers all but its own paths as if its member were starting.
+  const isOld = outcome.absence?.kind === "down" && /^Holdfast 0\.[1-4]\./.test(release ?? "");
+  return isOld ? { absence: { kind: "old", text: release ?? "" } } : outcome;
+}
+
+function named(absence: Absence, release: string | undefined): Absence {
+  return absence.kind === "old" && release !== undefined ? { ...absence, text: release } : absence;
+}
+
+/** Leaves out the fingerprints, which are for hosts alone. */
+function reportFor(health: HostHealth, isRoot: boolean): HealthReport {
+  const { place, member, faults, findings, findingsForUsers } = health;
+  return { place, member, faults, findings: isRoot ? findings : findingsForUsers };
+}
+
+/** The number of codes that only root is shown. */
+function hiddenCount(healths: readonly HostHealth[]): number {
+  const hidden = healths.flatMap(({ findings, findingsForUsers }) =>
+    findings.filter(({ state }) => !findingsForUsers.some((shown) => shown.state === state)),
+  );
+  return new Set(hidden.map(({ state }) => state)).size;
+}

@@ -1,0 +1,151 @@
+/**
+ * Fetches the reports of other hosts, and keeps the last outcome for each. Reports are never
+ * pushed, so one counts only if this host has reached its sender and trusts its certificate.
+ */
+import type { Absence } from "#assessment";
+import { codeOf, errorText } from "#base";
+import type { Clock, HttpClient } from "#io";
+import { readAll } from "#peer";
+import { parseAs } from "#schema";
+import {
+  CLUSTER_HEADER,
+  HOST_HEALTH,
+  type HostHealth,
+  OTHER_CLUSTER,
+  REPORT_PATH,
+} from "./report-routes.ts";
+
+/** Enough for the revocations of the largest secret file. A larger response is unreadable. */
+const BODY_BYTES_MAX = 16 * 1024 * 1024;
+/** Nothing listens at the address, so the host is up and the process is not. */
+const REFUSALS: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOENT"]);
+
+export type Outcome =
+  | { readonly health: HostHealth; readonly absence?: undefined }
+  | { readonly health?: undefined; readonly absence: Absence };
+
+export interface ExchangeOptions {
+  /** In hex. */
+  readonly clusterId: string;
+  readonly http: HttpClient;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly timeoutMs: number;
+  /** Called with each report before it counts. `get` fetches another path from its sender. */
+  readonly onReport: (health: HostHealth, get: (path: string) => Promise<string>) => Promise<void>;
+}
+
+class Unanswered extends Error {
+  readonly absence: Absence;
+
+  constructor(absence: Absence) {
+    super(absence.text);
+    this.absence = absence;
+  }
+}
+
+interface Entry {
+  last?: { readonly outcome: Outcome; readonly atMs: number };
+  /** The last report, which outlasts later failures. */
+  known?: HostHealth;
+  asking?: Promise<void> | undefined;
+}
+
+type PeerUrls = readonly string[];
+
+export class Exchange {
+  readonly #options: ExchangeOptions;
+  readonly #stop = new AbortController();
+  #entries = new Map<string, Entry>();
+
+  constructor(options: ExchangeOptions) {
+    this.#options = options;
+  }
+
+  /** Asks each host that has no request in flight, and forgets all others. Never rejects. */
+  async refresh(hosts: readonly PeerUrls[]): Promise<void> {
+    const before = this.#entries;
+    this.#entries = new Map(hosts.map((urls) => [urls.join(), before.get(urls.join()) ?? {}]));
+    await Promise.all(hosts.map((urls) => this.#ask(urls)));
+  }
+
+  /** The outcome of the last request, if it ended at `sinceMs` or later. */
+  outcomeOf(urls: PeerUrls, sinceMs: number): Outcome {
+    const { last } = this.#entries.get(urls.join()) ?? {};
+    if (last !== undefined && last.atMs >= sinceMs) return last.outcome;
+    return { absence: { kind: "silent", text: `${urls.join()} did not respond in time` } };
+  }
+
+  lastReportOf(urls: PeerUrls): HostHealth | undefined {
+    return this.#entries.get(urls.join())?.known;
+  }
+
+  close(): void {
+    this.#stop.abort();
+  }
+
+  #ask(urls: PeerUrls): Promise<void> {
+    const entry = this.#entries.get(urls.join()) as Entry;
+    entry.asking ??= this.#outcomeAt(urls).then((outcome) => {
+      entry.asking = undefined;
+      entry.last = { outcome, atMs: this.#options.clock.monotonicMs() };
+      if (outcome.health !== undefined) entry.known = outcome.health;
+      // The host has gone back to an earlier release.
+      else if (outcome.absence.kind === "old") delete entry.known;
+    });
+    return entry.asking;
+  }
+
+  /** The first URL that gives a report counts. Otherwise the failure that tells the most. */
+  async #outcomeAt(urls: PeerUrls): Promise<Outcome> {
+    try {
+      return { health: await Promise.any(urls.map((url) => this.#reportAt(url))) };
+    } catch (thrown) {
+      const absences = ((thrown as AggregateError).errors as unknown[]).map(
+        (error): Absence =>
+          error instanceof Unanswered
+            ? error.absence
+            : { kind: "unreadable", text: errorText(error) },
+      );
+      const [first = { kind: "silent", text: "it has no peer URL" }] = absences;
+      return { absence: absences.find(({ kind }) => kind !== "silent") ?? first };
+    }
+  }
+
+  async #reportAt(url: string): Promise<HostHealth> {
+    const health = parseAs(HOST_HEALTH, await this.#get(url, REPORT_PATH));
+    if (health === undefined) throw new Error(`the response of ${url} is not a health report`);
+    await this.#options.onReport(health, (path) => this.#get(url, path));
+    return health;
+  }
+
+  async #get(url: string, target: string): Promise<string> {
+    const { clusterId, http, timeoutMs } = this.#options;
+    let status: number;
+    let text: string;
+    try {
+      const response = await http.request({
+        method: "GET",
+        url,
+        target,
+        headers: { [CLUSTER_HEADER]: clusterId },
+        connectTimeoutMs: timeoutMs,
+        answerTimeoutMs: timeoutMs,
+        signal: this.#stop.signal,
+      });
+      status = response.status;
+      text = (await readAll(response.body, BODY_BYTES_MAX, timeoutMs)).toString();
+    } catch (error) {
+      const kind = REFUSALS.has(codeOf(error)) ? "down" : "silent";
+      throw new Unanswered({ kind, text: `${url}: ${codeOf(error) ?? errorText(error)}` });
+    }
+    if (status === 200) return text;
+    throw new Unanswered(absenceOf(url, status, text.trim().slice(0, 100)));
+  }
+}
+
+function absenceOf(url: string, status: number, text: string): Absence {
+  if (status === 404) return { kind: "old", text: "etcd or a Holdfast before 0.5" };
+  if (status === OTHER_CLUSTER) return { kind: "foreign", text: `a member of cluster ${text}` };
+  // A process answers so while its member starts, and an earlier agent while it has none.
+  return { kind: status === 503 ? "down" : "unreadable", text: `${url} responds with: ${text}` };
+}

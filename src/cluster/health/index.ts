@@ -1,0 +1,9 @@
+/** Hosts pass their health reports over the peer port, and any member collects them. */
+export {
+  Collector,
+  isSameIncarnation,
+  type KnownStandby,
+  type PeerEncryption,
+} from "./collector.ts";
+export { Exchange } from "./exchange.ts";
+export { type HostHealth, type Reporter, reportRoutes, REVOCATIONS_PATH } from "./report-routes.ts";

@@ -1,0 +1,63 @@
+/**
+ * What a host tells the other hosts about its health. The routes are on the peer port, whose users
+ * may read everything anyway, and no log entry is involved, so they work without a leader.
+ */
+import { FINDING, HEALTH_REPORT } from "#assessment";
+import { errorText } from "#base";
+import type { HttpStreamHandler } from "#io";
+import { array, boolean, type Infer, number, object, record, string } from "#schema";
+
+export const REPORT_PATH = "/health/report";
+export const REVOCATIONS_PATH = "/health/revocations";
+/** The caller's cluster ID. A browser cannot send this header to another origin. */
+export const CLUSTER_HEADER = "x-holdfast-health";
+export const OTHER_CLUSTER = 412;
+
+/** A report, and what only other hosts may see. */
+export type HostHealth = Infer<typeof HOST_HEALTH>;
+export const HOST_HEALTH = object({
+  ...HEALTH_REPORT,
+  name: string,
+  incarnation: string.optional(),
+  /** `findings` without what only root may read. */
+  findingsForUsers: array(FINDING),
+  /** A fingerprint of each setting on which hosts must agree, by its name. */
+  settings: record(string),
+  /** The time since the host started, or since a file changed one of `settings`. */
+  unchangedSeconds: number,
+  encryptsBackups: boolean,
+  /** Changes with what REVOCATIONS_PATH returns. Empty if the host revokes nothing. */
+  revocations: string,
+});
+
+export interface Reporter {
+  /** In hex. Undefined for a host that has no cluster yet. */
+  clusterId(): string | undefined;
+  /** Resolves within about a second, whatever hangs. */
+  report(): Promise<HostHealth>;
+  revocations(): object;
+}
+
+const TEXT = { "content-type": "text/plain; charset=utf-8" };
+
+/** Answers the two paths, and passes the others on. */
+export function reportRoutes(reporter: Reporter, next: HttpStreamHandler): HttpStreamHandler {
+  const answer: HttpStreamHandler = async ({ method, path, headers }, response) => {
+    const caller = headers[CLUSTER_HEADER];
+    if (caller === undefined || method !== "GET") {
+      return response.send(400, TEXT, "400 this path is for members; use the client URL\n");
+    }
+    const own = reporter.clusterId() ?? caller;
+    if (own !== caller) return response.send(OTHER_CLUSTER, TEXT, own);
+    try {
+      const body = path === REPORT_PATH ? await reporter.report() : reporter.revocations();
+      response.send(200, { "content-type": "application/json" }, JSON.stringify(body));
+    } catch (error) {
+      response.send(500, TEXT, `${errorText(error)}\n`);
+    }
+  };
+  return (request, response) => {
+    const isOwn = request.path === REPORT_PATH || request.path === REVOCATIONS_PATH;
+    return (isOwn ? answer : next)(request, response);
+  };
+}

@@ -1,0 +1,71 @@
+/** What a member says about its space, its memory and the speed of its disk. */
+import { diskReserveOf } from "#integrity";
+import type { DiskSpaceFound } from "#io";
+import type { History } from "#runbook";
+import type { Core } from "../../core/core.ts";
+import type { Feature } from "../../core/feature.ts";
+import { type CapacityFacts, capacityFindings } from "./findings.ts";
+import { RecentSyncs } from "./recent-syncs.ts";
+
+export interface MemberCapacity {
+  /** The 99th percentile of recent WAL syncs; undefined if there were none. */
+  readonly fsyncSeconds: number | undefined;
+  readonly history: Required<History>;
+}
+
+interface Disks {
+  readonly isDiskLow: boolean;
+  readonly storeDiskSpace: DiskSpaceFound | undefined;
+}
+
+interface Memory {
+  readonly usedBytes: number;
+  readonly stateBytes: number;
+  readonly budgets: { readonly limit: number; readonly state: number };
+}
+
+export function openCapacity(
+  core: Core,
+  disks: Disks,
+  memory: Memory | undefined,
+): Feature<MemberCapacity> {
+  const { state, alarms, owner, recovered } = core;
+  const syncs = new RecentSyncs(recovered.wal.metrics.fsyncSeconds);
+  const service: MemberCapacity = {
+    get fsyncSeconds() {
+      return syncs.p99Seconds;
+    },
+    get history() {
+      const { currentRevision: revision, compactRevision } = state.current.store;
+      return { revision, isCompacted: compactRevision >= revision };
+    },
+  };
+  const facts = (): CapacityFacts => {
+    const space = disks.storeDiskSpace;
+    const size = state.current.backend.sizeBytes();
+    return {
+      name: owner.name,
+      place: owner.place,
+      history: service.history,
+      hasNoSpace: alarms.hasNoSpace,
+      store: { ...size, quotaBytes: state.current.quota.limitBytes },
+      isDiskLow: disks.isDiskLow,
+      disk: space && { ...space, reserveBytes: diskReserveOf(space.totalBytes) },
+      memory: memory && {
+        limitBytes: memory.budgets.limit,
+        usedBytes: memory.usedBytes,
+        stateShare: memory.stateBytes / memory.budgets.state,
+      },
+      slowSyncSeconds: syncs.isSlow ? syncs.p99Seconds : undefined,
+    };
+  };
+  return {
+    service,
+    stored: undefined,
+    tick: (nowMs) => syncs.tick(nowMs),
+    storeReplaced: undefined,
+    close: undefined,
+    findings: { shownTo: "user", list: () => capacityFindings(facts()) },
+    metrics: undefined,
+  };
+}

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type CapacityFacts, capacityFindings } from "./findings.ts";
+
+const STORE = { total: 1_000, inUse: 500, quotaBytes: 5_000 };
+const DISK = { totalBytes: 5_000, freeBytes: 1_200, reserveBytes: 100 };
+const MEMORY = { limitBytes: 1_000, usedBytes: 700, stateShare: 0.8 };
+
+function findingsWith(changes: Partial<CapacityFacts>) {
+  return capacityFindings({
+    ...{ name: "m1", place: undefined, history: { revision: 5 }, store: STORE, disk: DISK },
+    ...{ memory: MEMORY, hasNoSpace: false, isDiskLow: false, slowSyncSeconds: undefined },
+    ...changes,
+  });
+}
+
+const codesWith = (changes: Partial<CapacityFacts>) =>
+  findingsWith(changes).map(({ state }) => state);
+
+test("capacity: memory or disk run short → a warning for each, and none just before", () => {
+  assert.deepEqual(codesWith({}), []);
+  assert.deepEqual(codesWith({ memory: undefined, disk: undefined }), []);
+  assert.deepEqual(codesWith({ memory: { ...MEMORY, usedBytes: 701 } }), ["memory-nearly-used"]);
+  assert.deepEqual(codesWith({ memory: { ...MEMORY, stateShare: 0.81 } }), [
+    "key-index-nearly-full",
+  ]);
+  assert.deepEqual(codesWith({ disk: { ...DISK, freeBytes: 1_199 } }), ["disk-nearly-full"]);
+  assert.deepEqual(codesWith({ disk: { ...DISK, totalBytes: 4_999 } }), ["quota-exceeds-disk"]);
+  assert.deepEqual(codesWith({ slowSyncSeconds: 0.256 }), ["slow-disk"]);
+});
+
+test("capacity: NOSPACE → every limit that is reached, and not the warnings before them", () => {
+  const hasNoSpace = true;
+  const [memory, store] = [
+    { ...MEMORY, stateShare: 1 },
+    { ...STORE, inUse: 5_000 },
+  ];
+  assert.deepEqual(codesWith({ hasNoSpace, memory }), ["key-index-full"]);
+  assert.deepEqual(codesWith({ hasNoSpace, store }), ["quota-exceeded"]);
+  const full = { hasNoSpace, isDiskLow: true, disk: { ...DISK, freeBytes: 1 } };
+  assert.deepEqual(codesWith(full), ["disk-full"]);
+  assert.deepEqual(codesWith({ ...full, store }), ["quota-exceeded", "disk-full"]);
+});
+
+test("capacity: NOSPACE although no limit is reached → commands that end it", () => {
+  const commandsAt = (isCompacted: boolean) =>
+    findingsWith({ hasNoSpace: true, history: { revision: 5, isCompacted } })[0]?.commands;
+  const disarm = "holdfast ctl alarm disarm";
+  assert.deepEqual(commandsAt(false), ["holdfast ctl compaction --physical 5", disarm]);
+  assert.deepEqual(commandsAt(true), [disarm]);
+});

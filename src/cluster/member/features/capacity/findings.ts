@@ -1,0 +1,76 @@
+/** Which limit a member has reached or is near. Pure. */
+import { humanBytes, MEMORY_WARNED_SHARE, NEARLY_USED_SHARE, secondsText } from "#base";
+import type { DiskSpaceFound } from "#io";
+import { diagnose, type Finding, type History, type Place } from "#runbook";
+
+/** One reserve is where NOSPACE begins. The second gives the operator time. */
+const DISK_RESERVES = 2;
+
+export interface CapacityFacts {
+  readonly name: string;
+  readonly place: Place | undefined;
+  readonly history: History;
+  /** The member's own NOSPACE alarm is active. */
+  readonly hasNoSpace: boolean;
+  /** In bytes. A quota of 0 is none. */
+  readonly store: { readonly total: number; readonly inUse: number; readonly quotaBytes: number };
+  /** The disk of the WAL or of the store is below its reserve. */
+  readonly isDiskLow: boolean;
+  /** The store's disk; undefined until it has been measured. */
+  readonly disk: (DiskSpaceFound & { readonly reserveBytes: number }) | undefined;
+  /** Undefined without a limit. `stateShare` is that of keys, revisions and leases in theirs. */
+  readonly memory:
+    | { readonly limitBytes: number; readonly usedBytes: number; readonly stateShare: number }
+    | undefined;
+  readonly slowSyncSeconds: number | undefined;
+}
+
+export function capacityFindings(facts: CapacityFacts): Finding[] {
+  const { name, place, hasNoSpace, store, disk, memory, slowSyncSeconds } = facts;
+  const found = hasNoSpace ? causesOfNoSpace(facts) : nearLimits(facts);
+  if (memory !== undefined && memory.usedBytes > MEMORY_WARNED_SHARE * memory.limitBytes) {
+    const percent = percentOf(memory.usedBytes / memory.limitBytes);
+    const limit = humanBytes(memory.limitBytes);
+    found.push(diagnose("memory-nearly-used", { name, percent, limit }));
+  }
+  if (disk !== undefined && store.quotaBytes > disk.totalBytes) {
+    const sizes = { quota: humanBytes(store.quotaBytes), disk: humanBytes(disk.totalBytes) };
+    found.push(diagnose("quota-exceeds-disk", { name, place, ...sizes }));
+  }
+  if (slowSyncSeconds !== undefined) {
+    found.push(diagnose("slow-disk", { name, place, p99: secondsText(slowSyncSeconds) }));
+  }
+  return found;
+}
+
+/** Every limit that would raise the alarm again, or else that it only needs to be disarmed. */
+function causesOfNoSpace(facts: CapacityFacts): Finding[] {
+  const { name, place, history, store, isDiskLow, memory } = facts;
+  const about = { name, place, ...history };
+  const share = store.quotaBytes === 0 ? 0 : store.inUse / store.quotaBytes;
+  const found = [
+    ...((memory?.stateShare ?? 0) > NEARLY_USED_SHARE ? [diagnose("key-index-full", about)] : []),
+    ...(share >= NEARLY_USED_SHARE ? [diagnose("quota-exceeded", about)] : []),
+    ...(isDiskLow ? [diagnose("disk-full", { name, place })] : []),
+  ];
+  if (found.length > 0) return found;
+  return [diagnose("quota-exceeded", { ...about, percent: percentOf(share) })];
+}
+
+function nearLimits({ name, place, history, store, disk, memory }: CapacityFacts): Finding[] {
+  const found: Finding[] = [];
+  if (memory !== undefined && memory.stateShare > NEARLY_USED_SHARE) {
+    const percent = percentOf(memory.stateShare);
+    found.push(diagnose("key-index-nearly-full", { name, percent, ...history }));
+  }
+  const neededBytes = store.total + DISK_RESERVES * (disk?.reserveBytes ?? 0);
+  if (disk !== undefined && disk.freeBytes < neededBytes) {
+    const sizes = { free: humanBytes(disk.freeBytes), needed: humanBytes(neededBytes) };
+    found.push(diagnose("disk-nearly-full", { name, place, ...sizes }));
+  }
+  return found;
+}
+
+function percentOf(share: number): number {
+  return Math.round(share * 100);
+}

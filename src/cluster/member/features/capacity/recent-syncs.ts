@@ -1,0 +1,61 @@
+/**
+ * The latency of the WAL's syncs in the last 20 to 30 seconds. A slow disk completes few syncs, so
+ * the window is cut into slices, and the fast syncs of one cannot hide the slow ones of the next.
+ */
+import type { Histogram } from "#base";
+
+const SLICE_MS = 10_000;
+const SLICES = 3;
+/** The first bucket bound above the alert threshold of 0.1 s. */
+const SLOW_SECONDS = 0.128;
+/** Fewer slow syncs happen on any disk, unless one of them takes longer than `STALL_SECONDS`. */
+const SLOW_SYNCS_MIN = 3;
+const STALL_SECONDS = 1.024;
+
+export class RecentSyncs {
+  readonly #histogram: Pick<Histogram, "bounds" | "counts">;
+  /** The histogram's counts at the start of each slice, oldest first. */
+  #starts: readonly Float64Array[];
+  #nextSliceMs: number | undefined;
+
+  constructor(histogram: Pick<Histogram, "bounds" | "counts">) {
+    this.#histogram = histogram;
+    this.#starts = [histogram.counts.slice()];
+  }
+
+  tick(nowMs: number): void {
+    this.#nextSliceMs ??= nowMs + SLICE_MS;
+    if (nowMs < this.#nextSliceMs) return;
+    this.#nextSliceMs = nowMs + SLICE_MS;
+    this.#starts = [...this.#starts, this.#histogram.counts.slice()].slice(-SLICES);
+  }
+
+  /** The highest 99th percentile of a slice, as a bucket's bound. Undefined without syncs. */
+  get p99Seconds(): number | undefined {
+    const all = this.#slices().flatMap((counts) => {
+      let left = 0.99 * counts.reduce((sum, count) => sum + count, 0);
+      return left === 0 ? [] : this.#boundOf(counts.findIndex((count) => (left -= count) <= 0));
+    });
+    return all.length === 0 ? undefined : Math.max(...all);
+  }
+
+  get isSlow(): boolean {
+    const p99Seconds = this.p99Seconds ?? 0;
+    if (p99Seconds < SLOW_SECONDS) return false;
+    const slow = this.#slices().flatMap((counts) =>
+      counts.filter((_, at) => this.#boundOf(at) >= SLOW_SECONDS),
+    );
+    return p99Seconds > STALL_SECONDS || slow.reduce((sum, one) => sum + one) >= SLOW_SYNCS_MIN;
+  }
+
+  #slices(): number[][] {
+    return this.#starts.map((start, at) => {
+      const end = this.#starts[at + 1] ?? this.#histogram.counts;
+      return Array.from(end, (count, bucket) => count - (start[bucket] as number));
+    });
+  }
+
+  #boundOf(bucket: number): number {
+    return this.#histogram.bounds[bucket] ?? Number.POSITIVE_INFINITY;
+  }
+}

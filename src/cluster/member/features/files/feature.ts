@@ -1,0 +1,72 @@
+/**
+ * Checks that the member's files are still where it writes them, and that it could write the next.
+ *
+ * A process keeps writing to files that were deleted under it, and loses all of that at its next
+ * start. So the member halts. It does not exit, since its open files may be the last copy.
+ */
+import { STORE_FILE_NAME } from "#backend";
+import { parentOf } from "#base";
+import { WriteCheck } from "#datadir";
+import { waitAtMost } from "#io";
+import { diagnose, type Finding, findingText } from "#runbook";
+import type { Core } from "../../core/core.ts";
+import type { Feature } from "../../core/feature.ts";
+import { type OpenPath, PresenceCheck } from "./presence-check.ts";
+
+/** A start has just written files. */
+const FIRST_WRITE_CHECK_MS = 5_000;
+/** A stop waits this long for a check, so that it leaves no file behind. */
+const CLOSE_MS = 500;
+
+export interface MemberFiles {
+  /** The member has halted because its files are gone. */
+  readonly isLost: boolean;
+  /** Not among the member's findings, which anyone may read, because these name paths. */
+  warnings(): Finding[];
+}
+
+export function openFiles(core: Core): Feature<MemberFiles> {
+  const { disk, clock, timers, lifecycle, logger, owner, recovered } = core;
+  const { name } = owner;
+  const { identify } = disk;
+  const directories = [recovered.paths.wal, parentOf(recovered.paths.store)];
+  const writes = new WriteCheck(disk, directories, clock.monotonicMs() + FIRST_WRITE_CHECK_MS);
+  let lost: Finding | undefined;
+  const onLost = ({ what, path }: OpenPath): void => {
+    if (lifecycle.isStopped) return;
+    lost = diagnose("data-directory-lost", { name, what });
+    logger.error(findingText(lost), { state: lost.state, path });
+    lifecycle.halt();
+  };
+  const presence =
+    identify && new PresenceCheck({ identify, paths: () => openPaths(core), onLost, logger });
+  return {
+    service: {
+      get isLost() {
+        return lost !== undefined;
+      },
+      warnings: () => {
+        const cause = lost === undefined ? writes.problem(clock.monotonicMs()) : undefined;
+        return cause === undefined ? [] : [diagnose("disk-unwritable", { name, cause })];
+      },
+    },
+    stored: undefined,
+    tick:
+      presence &&
+      ((nowMs) => {
+        if (lifecycle.isStopped) return;
+        presence.tick(nowMs);
+        writes.tick(nowMs);
+      }),
+    storeReplaced: undefined,
+    close: presence && (() => waitAtMost(timers, CLOSE_MS, writes.idle())),
+    findings: { shownTo: "anyone", list: () => (lost ? [{ ...lost, isBlocking: true }] : []) },
+    metrics: undefined,
+  };
+}
+
+function openPaths({ recovered: { wal, paths }, snapshots, state }: Core): OpenPath[] {
+  const segment = wal.segments.slice(-1).map(({ path }) => ({ what: "WAL", path, isFixed: true }));
+  if (snapshots.isSwapping || state.current.isDefragmenting) return segment;
+  return [...segment, { what: "store", path: `${paths.store}/${STORE_FILE_NAME}`, isFixed: false }];
+}

@@ -1,0 +1,37 @@
+/** The alarms that no member explains in its own report. */
+import { NEARLY_USED_SHARE } from "#base";
+import { diagnose, type Finding, type History } from "#runbook";
+import { type MemberRow, placeOf } from "./member-row.ts";
+import type { Picture } from "./picture.ts";
+
+export function alarmFindings(picture: Picture, rows: readonly MemberRow[]): Finding[] {
+  const about = { place: placeOf(picture), ...historyOf(picture) };
+  return picture.alarms.flatMap(({ memberId: id, alarm }) => {
+    const row = rows.find((one) => one.id === id);
+    if (row === undefined) {
+      const name = "";
+      if (id === "0" && alarm === "CORRUPT") return diagnose("corrupt-cluster", { name });
+      if (id === "0" && alarm === "NOSPACE") return diagnose("quota-exceeded", { name, ...about });
+      return diagnose("alarm-of-removed-member", { name, alarm, id });
+    }
+    const { name } = row;
+    const { report } = picture.members.find((one) => one.id === id) ?? {};
+    if (alarm === "NOSPACE") {
+      if (report !== undefined && report.isPartial !== true) return [];
+      // The members hold the same data, so the others' use stands in for that of one that is down.
+      const share = row.quotaShare ?? rows.find((one) => one.quotaShare)?.quotaShare ?? 1;
+      if (share >= NEARLY_USED_SHARE) return diagnose("quota-exceeded", { name, ...about });
+    } else if (report?.faults.some(({ member }) => member !== undefined)) return [];
+    if (alarm === "CORRUPT") return diagnose("corrupt-member", { name });
+    if (alarm !== "TIME_TRAVEL") return diagnose("alarm-unexplained", { name, alarm });
+    return diagnose("rolled-back", { name, evidence: `alarm ${alarm}` });
+  });
+}
+
+/** That of the member with the highest revision. */
+function historyOf({ members }: Picture): History {
+  const all = members.flatMap(({ report }) => report?.member?.status ?? []);
+  const { revision = 0, isCompacted = false } =
+    all.sort((a, b) => b.revision - a.revision)[0] ?? {};
+  return { revision, isCompacted };
+}

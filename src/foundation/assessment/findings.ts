@@ -1,0 +1,205 @@
+/** The hosts' own findings, and those that only a comparison of their reports reveals. */
+import { NEARLY_USED_SHARE, PRIORITY_DEFAULT, quorumSize, secondsText } from "#base";
+import { diagnose, type Finding, type IncarnationSide, type StateName } from "#runbook";
+import { isSeenByMembers, type MemberRow, nameOf, placeOf } from "./member-row.ts";
+import type { Absence, Picture, PictureMember, PictureStandby } from "./picture.ts";
+
+/** The alert threshold of docs/operating/monitoring.md. */
+const CLOCK_SECONDS_MAX = 1;
+/** A member lags if it is this many entries behind: more than commit between two reports. */
+const LAG_ENTRIES_MAX = 1_000;
+
+const EXPLAINS_NO_QUORUM: ReadonlySet<string> = new Set([
+  "rolled-back-no-quorum",
+  "diverged-no-quorum",
+  "empty-no-quorum",
+  "data-directory-lost",
+] satisfies StateName[]);
+
+export interface Voting {
+  readonly failureTolerance: number;
+  /** The names of the voters that nobody reaches, and that are not known to be down. */
+  readonly outOfSight: readonly string[];
+  readonly hasMissing: boolean;
+  readonly hasLeader: boolean;
+}
+
+/** The findings that concern no single host. */
+export function clusterFindings(
+  picture: Picture,
+  rows: readonly MemberRow[],
+  voting: Voting,
+): Finding[] {
+  const faults = picture.members.flatMap(({ report }) => report?.faults ?? []);
+  // If members report why there is no quorum, their advice replaces the generic advice.
+  const isExplained = faults.some(
+    ({ state, member }) => member === undefined || EXPLAINS_NO_QUORUM.has(state),
+  );
+  return [
+    ...reportedOnce(picture),
+    ...(isExplained ? [] : quorumFindings(picture, voting)),
+    ...ignoredPriorities(rows),
+  ];
+}
+
+/** Several members report the same problem of the cluster. The highest revision counts. */
+function reportedOnce({ members }: Picture): Finding[] {
+  const revisionOf = ({ report }: PictureMember): number => report?.member?.status?.revision ?? 0;
+  const all = members
+    .toSorted((a, b) => revisionOf(b) - revisionOf(a))
+    .flatMap(({ report }) => [...(report?.faults ?? []), ...(report?.findings ?? [])])
+    .filter(({ member }) => member === undefined);
+  return [...Map.groupBy(all, subjectOf).values()].flatMap((same) => same.slice(0, 1));
+}
+
+/** What a finding is about: a conflict between two incarnations, a quota, or else its text. */
+function subjectOf({ state, problem, parameters }: Finding): string {
+  const { ours, theirs, quota = problem } = parameters ?? {};
+  const sides = [ours, theirs] as (IncarnationSide | undefined)[];
+  const incarnations = sides.map((side) => side?.incarnation ?? "").sort();
+  return JSON.stringify([state, ours === undefined ? quota : incarnations]);
+}
+
+function quorumFindings(picture: Picture, voting: Voting): Finding[] {
+  const { failureTolerance, outOfSight, hasMissing, hasLeader } = voting;
+  const name = "";
+  if (failureTolerance >= 0) {
+    return [
+      ...(hasLeader ? [] : [diagnose("no-leader", { name })]),
+      // Warn only if a voter is missing: a healthy cluster of two tolerates no failure by design.
+      ...(failureTolerance === 0 && hasMissing ? [diagnose("no-fault-tolerance", { name })] : []),
+    ];
+  }
+  const voters = picture.members.filter(({ isLearner }) => !isLearner);
+  if (outOfSight.length >= quorumSize(voters.length)) {
+    return [diagnose("quorum-unknown", { name, silent: outOfSight })];
+  }
+  const counts = { missing: -failureTolerance, voters: voters.length };
+  return [diagnose("no-quorum", { name, place: placeOf(picture), ...counts })];
+}
+
+/** A leader that reports no priority cannot say itself why a preferred member does not lead. */
+function ignoredPriorities(rows: readonly MemberRow[]): Finding[] {
+  const leader = rows.find(({ role }) => role === "leader");
+  if (leader === undefined || leader.leaderPriority !== undefined) return [];
+  const [best] = rows
+    .filter(
+      ({ role, leaderPriority = 0 }) => role === "follower" && leaderPriority > PRIORITY_DEFAULT,
+    )
+    .sort((a, b) => (b.leaderPriority ?? 0) - (a.leaderPriority ?? 0));
+  if (best === undefined) return [];
+  return [diagnose("leader-ignores-priorities", { name: leader.name, preferred: best.id })];
+}
+
+/** The steps of a move to the cluster secret, in order. Each member reports the one it is at. */
+const TRANSITION_STEPS: readonly string[] = [
+  "tls-transition-hosts",
+  "tls-transition-clients",
+  "tls-transition-done",
+] satisfies StateName[];
+
+/** Drops the advice to take a step while another member still needs an earlier one. */
+export function withoutLaterSteps(findings: readonly Finding[]): Finding[] {
+  const next = TRANSITION_STEPS.find((step) => findings.some(({ state }) => state === step));
+  return findings.filter(({ state }) => state === next || !TRANSITION_STEPS.includes(state));
+}
+
+/** The findings about each member, then about each standby. */
+export function hostFindings(picture: Picture, rows: readonly MemberRow[]): Finding[] {
+  const isOwn = ({ member }: Finding): boolean => member !== undefined;
+  const ofMembers = picture.members.flatMap((member, at) => {
+    const row = rows[at] as MemberRow;
+    return [
+      ...(member.report?.faults.filter(isOwn) ?? []),
+      ...presenceFindings(picture, member, row),
+      ...progressFindings(member, row),
+      ...linkFindings(picture, member),
+      ...addressFindings(member),
+      ...(member.report?.findings.filter(isOwn) ?? []),
+    ];
+  });
+  return [...ofMembers, ...picture.standbys.flatMap((one) => standbyFindings(picture, one))];
+}
+
+function presenceFindings(picture: Picture, member: PictureMember, row: MemberRow): Finding[] {
+  const { id, name, role } = row;
+  const { report, absence, peerUrls, isLearner } = member;
+  if (role === "unstarted") return [diagnose("never-started", { name, id, peerUrls, isLearner })];
+  if (role === "silent") {
+    if (absence?.kind === "foreign") {
+      return [diagnose("address-taken", { name, foreignMember: absence.text })];
+    }
+    const facts = { name, id, place: placeOf(picture) };
+    return [
+      diagnose("unreachable", { ...facts, isSeenByMembers: isSeenByMembers(picture, member) }),
+    ];
+  }
+  const found = report === undefined || report.isPartial === true ? unchecked(name, absence) : [];
+  if (report === undefined || report.faults.length > 0) return found;
+  if (role === "no leader") return [diagnose("isolated", { name }), ...found];
+  // Reads are expected to fail on a learner and under an alarm.
+  const failure = report.member?.failure;
+  if (failure === undefined || role === "learner" || picture.alarms.length > 0) return found;
+  const detail = `it has a leader, but its reads fail (${failure})`;
+  return [diagnose("check-failed", { name, detail }), ...found];
+}
+
+/** The host runs, and its own report is missing. */
+function unchecked(name: string, absence: Absence | undefined): Finding[] {
+  const { kind, text = "it cannot be reached from here, but other members reach it" } =
+    absence ?? {};
+  // The reader of the picture reports its own TLS failures.
+  if (kind === "tls") return [];
+  if (kind === "old") return [diagnose("partly-checked", { name, release: text })];
+  return [diagnose("report-missing", { name, cause: text })];
+}
+
+function progressFindings({ report }: PictureMember, row: MemberRow): Finding[] {
+  const { name, lagEntries: entries = 0, quotaShare = 0 } = row;
+  const { revision = 0, isCompacted = false } = report?.member?.status ?? {};
+  const percent = Math.round(quotaShare * 100);
+  const use = { name, place: report?.place, percent, revision, isCompacted };
+  return [
+    ...(entries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries })] : []),
+    ...(quotaShare > NEARLY_USED_SHARE ? [diagnose("quota-nearly-used", use)] : []),
+  ];
+}
+
+function linkFindings({ members }: Picture, member: PictureMember): Finding[] {
+  const name = nameOf(member);
+  const links = (member.report?.member?.links ?? []).flatMap((link) => {
+    const other = members.find(({ id }) => id === link.id);
+    return other === undefined ? [] : { ...link, other, skew: Math.abs(link.clockSeconds ?? 0) };
+  });
+  const skewed = links
+    .filter(({ skew }) => skew > CLOCK_SECONDS_MAX)
+    .sort((a, b) => b.skew - a.skew)
+    .slice(0, 1);
+  // A member that is down, or of another incarnation, has a finding of its own.
+  const isConnectable = ({ report }: PictureMember): boolean =>
+    report?.member?.status !== undefined && report.faults.every((one) => one.member !== undefined);
+  return [
+    ...skewed.map(({ other, skew }) =>
+      diagnose("clock-skew", { name, peer: nameOf(other), skew: secondsText(skew) }),
+    ),
+    ...links
+      .filter(({ isConnected, other }) => !isConnected && isConnectable(other))
+      .map(({ other }) => diagnose("peer-disconnected", { name, peer: nameOf(other) })),
+  ];
+}
+
+function addressFindings(member: PictureMember): Finding[] {
+  const { id, report, absence } = member;
+  const listed = member.peerUrls.toSorted().join();
+  const advertised = report?.member?.peerUrls?.toSorted().join() ?? listed;
+  if (advertised === listed || report?.member?.id !== id) return [];
+  const facts = { id, advertised, listed, isListWrong: absence !== undefined };
+  return [diagnose("peer-url-differs", { name: nameOf(member), ...facts })];
+}
+
+function standbyFindings(picture: Picture, { name, report, absence }: PictureStandby): Finding[] {
+  if (report !== undefined) return [...report.findings];
+  if (absence?.kind === "old" || absence?.kind === "unreadable") return unchecked(name, absence);
+  const cause = absence?.text ?? "no report";
+  return [diagnose("standby-missing", { name, place: placeOf(picture), cause })];
+}

@@ -1,0 +1,16 @@
+/** What hosts report about their health, and what follows for the cluster. Pure. */
+export { type Assessment, assess } from "./assess.ts";
+export { type MemberRow, nameOf } from "./member-row.ts";
+export {
+  type Absence,
+  FINDING,
+  HEALTH_REPORT,
+  type HealthReport,
+  type Link,
+  type MemberState,
+  PICTURE,
+  PICTURE_PATH,
+  type Picture,
+  type PictureMember,
+  type PictureStandby,
+} from "./picture.ts";

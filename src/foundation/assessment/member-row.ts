@@ -1,0 +1,120 @@
+/** One member's line in the table that `holdfast health` prints. */
+import type { Place, StateName } from "#runbook";
+import type { Link, MemberState, Picture, PictureMember } from "./picture.ts";
+
+export type Role =
+  | "leader"
+  | "follower"
+  | "learner"
+  | "no leader"
+  | "unstarted"
+  /** The member runs, but takes no part in Raft until it has been repaired. */
+  | "recovering"
+  /** The member does not respond. */
+  | "silent"
+  /** The member runs, but gives no report. */
+  | "unknown";
+
+export interface MemberRow {
+  readonly id: string;
+  readonly name: string;
+  readonly role: Role;
+  /** The member's --zone; undefined if it has none. */
+  readonly zone?: string | undefined;
+  readonly version: string | undefined;
+  readonly term: number | undefined;
+  /** Entries that the leader has committed and this member has not applied. */
+  readonly lagEntries: number | undefined;
+  readonly dbBytes: number | undefined;
+  /** The fraction of the quota in use, from 0 to 1. */
+  readonly quotaShare: number | undefined;
+  /** The 99th percentile of recent WAL fsync latency. */
+  readonly fsyncSeconds: number | undefined;
+  /** The largest difference to another member's clock. */
+  readonly clockSeconds: number | undefined;
+  readonly alarms: readonly string[];
+  /** Missing if the member reports none. */
+  readonly leaderPriority?: number;
+  /** The member leads because of move-leader, and priorities do not move it. */
+  readonly isLeaderHeld?: true;
+}
+
+const RECOVERING: ReadonlySet<string> = new Set([
+  "rolled-back",
+  "rolled-back-no-quorum",
+  "rolled-back-forked",
+  "diverged",
+  "diverged-no-quorum",
+  "empty",
+  "empty-no-quorum",
+  "duplicate-member",
+  "data-directory-lost",
+] satisfies StateName[]);
+
+export function nameOf({ id, name }: Pick<PictureMember, "id" | "name">): string {
+  return name === "" ? id : name;
+}
+
+/** Where the members run, for advice about one that cannot say so itself. */
+export function placeOf({ members }: Pick<Picture, "members">): Place | undefined {
+  return members.find(({ report }) => report?.place !== undefined)?.report?.place;
+}
+
+/** In the order of `picture.members`. */
+export function rowsOf(picture: Picture): MemberRow[] {
+  const leaders = picture.members.flatMap(({ report }) => {
+    const { id, status } = report?.member ?? {};
+    return status !== undefined && status.leader === id ? status : [];
+  });
+  const committed = leaders.sort((a, b) => b.term - a.term)[0]?.committed;
+  return picture.members.map((member) => rowOf(picture, member, committed));
+}
+
+function rowOf(picture: Picture, member: PictureMember, committed: number | undefined): MemberRow {
+  const { status, links = [], ...state } = member.report?.member ?? {};
+  const { fsyncSeconds, leaderPriority, isLeaderHeld }: Partial<MemberState> = state;
+  const clocks = links.flatMap(({ clockSeconds }) => clockSeconds ?? []).map(Math.abs);
+  return {
+    id: member.id,
+    name: nameOf(member),
+    role: roleOf(picture, member),
+    zone: member.zone,
+    version: status?.version,
+    term: status?.term,
+    lagEntries:
+      status === undefined || committed === undefined
+        ? undefined
+        : Math.max(0, committed - status.applied),
+    dbBytes: status?.dbBytes,
+    quotaShare: status?.quotaBytes ? status.inUseBytes / status.quotaBytes : undefined,
+    fsyncSeconds,
+    clockSeconds: clocks.length === 0 ? undefined : Math.max(...clocks),
+    alarms: picture.alarms.filter((one) => one.memberId === member.id).map(({ alarm }) => alarm),
+    ...(leaderPriority !== undefined && { leaderPriority }),
+    ...(isLeaderHeld === true && { isLeaderHeld }),
+  };
+}
+
+function roleOf(picture: Picture, member: PictureMember): Role {
+  const { report, absence, clientUrls } = member;
+  if (report === undefined) {
+    if (clientUrls.length === 0) return "unstarted";
+    if (absence?.kind === "down" || absence?.kind === "foreign") return "silent";
+    const isConnected = linksTo(picture, member).some((link) => link.isConnected);
+    return isConnected || (absence?.kind ?? "silent") !== "silent" ? "unknown" : "silent";
+  }
+  if (report.faults.some(({ state }) => RECOVERING.has(state))) return "recovering";
+  const { id, status } = report.member ?? {};
+  if (status?.isLearner === true) return "learner";
+  if (status?.leader === undefined) return "no leader";
+  return status.leader === id ? "leader" : "follower";
+}
+
+function linksTo({ members }: Picture, { id }: PictureMember): Link[] {
+  return members.flatMap(({ report }) => report?.member?.links ?? []).filter((to) => to.id === id);
+}
+
+/** Whether another member has tried to reach this one, and not only the picture's reader. */
+export function isSeenByMembers(picture: Picture, member: PictureMember): boolean {
+  return member.absence !== undefined || linksTo(picture, member).length > 0;
+}

@@ -1,0 +1,118 @@
+/**
+ * A host's report on its own health, and the picture: the reports of all hosts, as one member has
+ * collected them. Both travel as JSON between releases, so fields may only be added, as optional.
+ */
+import { type Finding, parseFindings, RUNNERS } from "#runbook";
+import {
+  array,
+  boolean,
+  count,
+  hexId,
+  type Infer,
+  number,
+  object,
+  oneOf,
+  string,
+  unknown,
+} from "#schema";
+
+/** On the client port. It is below /health, where a member without a leader responds too. */
+export const PICTURE_PATH = "/health/cluster";
+
+export const FINDING = unknown.assert<Finding>((value) => parseFindings([value]).length === 1);
+
+/** What a member knows of its connection to another. */
+export type Link = Infer<typeof LINK>;
+const LINK = object({
+  id: hexId,
+  isConnected: boolean,
+  roundTripSeconds: number.optional(),
+  /** The other member's clock minus this one's. */
+  clockSeconds: number.optional(),
+});
+
+export type MemberState = Infer<typeof MEMBER_STATE>;
+const MEMBER_STATE = object({
+  id: hexId,
+  /** Why its /health fails. Missing if it passes. */
+  failure: string.optional(),
+  /** Missing for an earlier release that has had no leader since its start. */
+  status: object({
+    /** The etcd version that it reports. */
+    version: string,
+    /** Missing if it knows no leader. */
+    leader: hexId.optional(),
+    isLearner: boolean,
+    term: count,
+    committed: count,
+    applied: count,
+    revision: count,
+    isCompacted: boolean,
+    dbBytes: count,
+    inUseBytes: count,
+    /** 0 if there is none, or if it is not known. */
+    quotaBytes: count,
+  }).optional(),
+  links: array(LINK),
+  fsyncSeconds: number.optional(),
+  electionTimeoutMs: number.optional(),
+  leaderPriority: number.optional(),
+  isLeaderHeld: boolean.optional(),
+  /** The peer URLs that its flags advertise, unless it keeps the member list up to date itself. */
+  peerUrls: array(string).optional(),
+});
+
+export const HEALTH_REPORT = {
+  /** It was put together from outside, for a member that makes none. */
+  isPartial: boolean.optional(),
+  place: object({ runner: oneOf(...RUNNERS), isFleet: boolean }).optional(),
+  /** Missing on a standby. */
+  member: MEMBER_STATE.optional(),
+  /** Why the member does not take part in the cluster as it should. Anyone may read these. */
+  faults: array(FINDING),
+  /** All its other findings. */
+  findings: array(FINDING),
+};
+export type HealthReport = Infer<typeof REPORT>;
+const REPORT = object(HEALTH_REPORT);
+
+/**
+ * Why a host's own report is missing.
+ *
+ * - down: the host said that the member does not run, as by refusing the connection.
+ * - silent: nothing answered, so the host may be down or only cut off.
+ * - foreign: a member of another cluster answered. `text` names it.
+ * - old: it runs a release that makes no report. `text` names it.
+ * - unreadable: it runs, but its report could not be fetched or understood.
+ * - tls: it runs, but the TLS handshake with the reader of the picture fails.
+ */
+export type Absence = Infer<typeof ABSENCE>;
+const ABSENCE = object({
+  kind: oneOf("down", "silent", "foreign", "old", "unreadable", "tls"),
+  text: string,
+});
+
+const HOST = { name: string, report: REPORT.optional(), absence: ABSENCE.optional() };
+
+export type PictureMember = Infer<typeof PICTURE_MEMBER>;
+const PICTURE_MEMBER = object({
+  ...HOST,
+  id: hexId,
+  peerUrls: array(string),
+  clientUrls: array(string),
+  isLearner: boolean,
+  zone: string.optional(),
+});
+
+export type PictureStandby = Infer<typeof PICTURE_STANDBY>;
+const PICTURE_STANDBY = object(HOST);
+
+export type Picture = Infer<typeof PICTURE>;
+export const PICTURE = object({
+  members: array(PICTURE_MEMBER),
+  standbys: array(PICTURE_STANDBY),
+  /** `memberId` is "0" for all members, and `alarm` a name such as NOSPACE. */
+  alarms: array(object({ memberId: hexId, alarm: string })),
+  /** What the collector found by comparing things that the picture leaves out, such as settings. */
+  findings: array(FINDING),
+});

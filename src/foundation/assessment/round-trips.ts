@@ -1,0 +1,49 @@
+/** The round-trip times between members, and whether their timeouts suit them. */
+import { ELECTION_MS_MAX, secondsText } from "#base";
+import { diagnose, type Finding } from "#runbook";
+import { nameOf, placeOf } from "./member-row.ts";
+import type { Picture, PictureMember } from "./picture.ts";
+
+/** etcd's tuning guide: a heartbeat about every round trip, an election after ten or more. */
+const ELECTION_ROUND_TRIPS = 10;
+/** The advice leaves a margin and is rounded up, so that jitter does not bring the warning back. */
+const MARGIN = 1.2;
+const HEARTBEAT_STEP_MS = 50;
+
+/** The round-trip time that the member named `from` has measured to the member named `to`. */
+export interface RoundTrip {
+  readonly from: string;
+  readonly to: string;
+  readonly seconds: number;
+}
+
+export function roundTripsOf(members: readonly PictureMember[]): RoundTrip[] {
+  return members.flatMap((from) =>
+    members.flatMap((to) => {
+      const seconds = from.report?.member?.links.find(({ id }) => id === to.id)?.roundTripSeconds;
+      return seconds === undefined ? [] : { from: nameOf(from), to: nameOf(to), seconds };
+    }),
+  );
+}
+
+/** Considers the voters that report their election timeout. Learners take no part in elections. */
+export function timeoutFindings(picture: Pick<Picture, "members">): Finding[] {
+  const timeoutOf = ({ report }: PictureMember) => report?.member?.electionTimeoutMs;
+  const voters = picture.members.filter((one) => !one.isLearner && timeoutOf(one) !== undefined);
+  const [longest] = roundTripsOf(voters).sort((a, b) => b.seconds - a.seconds);
+  const timeoutSeconds = Math.min(...voters.flatMap((one) => timeoutOf(one) ?? [])) / 1000;
+  if (longest === undefined || timeoutSeconds >= ELECTION_ROUND_TRIPS * longest.seconds) return [];
+  const steps = Math.ceil((longest.seconds * 1000 * MARGIN) / HEARTBEAT_STEP_MS);
+  const electionMs = Math.min(ELECTION_ROUND_TRIPS * steps * HEARTBEAT_STEP_MS, ELECTION_MS_MAX);
+  return [
+    diagnose("timeouts-too-short", {
+      name: "",
+      place: placeOf(picture),
+      between: [longest.from, longest.to].sort().join(" and "),
+      roundTrip: secondsText(longest.seconds),
+      currentMs: Math.round(timeoutSeconds * 1000),
+      heartbeatMs: electionMs / ELECTION_ROUND_TRIPS,
+      electionMs,
+    }),
+  ];
+}

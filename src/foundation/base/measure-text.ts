@@ -1,0 +1,13 @@
+/** Measured sizes and times as text for tables. One that is not known is "-". */
+import { humanBytes } from "./human-bytes.ts";
+
+/** JSON has no Infinity, so the largest number stands for it too. */
+export function secondsText(seconds: number | undefined): string {
+  if (seconds === undefined) return "-";
+  if (seconds >= Number.MAX_VALUE) return "very long";
+  return seconds < 1 ? `${Number((seconds * 1000).toPrecision(2))} ms` : `${seconds.toFixed(1)} s`;
+}
+
+export function bytesText(bytes: number | undefined): string {
+  return bytes === undefined ? "-" : humanBytes(bytes);
+}

@@ -1,0 +1,72 @@
+/** Where a host runs, and the parts of a remedy that depend on it. */
+
+export const RUNNERS = ["process", "systemd", "pod", "kubeadm"] as const;
+
+export interface Place {
+  /** What starts the process. "kubeadm" is a static pod, and "pod" any other. */
+  readonly runner: (typeof RUNNERS)[number];
+  /** The host runs `holdfast agent`. */
+  readonly isFleet: boolean;
+}
+
+interface Subject {
+  readonly name: string;
+  readonly id: string;
+  /** Undefined if no member has said where it runs, as etcd does not. */
+  readonly place?: Place | undefined;
+}
+
+/** How to see whether the member's process runs. */
+export function inspection({ name, place }: Omit<Subject, "id">): string {
+  switch (place?.runner) {
+    case "systemd":
+      return "check the network, and `systemctl status holdfast` on its host";
+    case "pod":
+      return `check the network, and \`kubectl describe pod ${name}\``;
+    case "kubeadm":
+      return "check the network, and `crictl ps -a --name etcd` on its node";
+    default:
+      return "check its process and the network";
+  }
+}
+
+/** How to replace a member whose host or disk is lost. */
+export function replacement({ name, id, place }: Subject): string {
+  const byCommand = `run \`holdfast ctl member replace ${id}\``;
+  if (place === undefined) return `start another host in a fleet, and otherwise ${byCommand}`;
+  if (place.runner === "kubeadm") {
+    return (
+      `run \`holdfast ctl member remove ${id}\`, and add a node with ` +
+      "`kubeadm join --control-plane`"
+    );
+  }
+  if (!place.isFleet) return byCommand;
+  return place.runner === "pod"
+    ? `run \`kubectl delete pvc data-${name} --wait=false\` and \`kubectl delete pod ${name}\``
+    : "start another host, which the fleet then puts in its place";
+}
+
+/** Where the server's flags are set, to append to advice that changes one. */
+export function flagsAt(place: Place | undefined): string {
+  switch (place?.runner) {
+    case "systemd":
+      return " (flags are set in the unit's environment file, such as /etc/holdfast/holdfast.env)";
+    case "pod":
+      return " (flags are set in the chart's values or the pod's arguments)";
+    case "kubeadm":
+      return " (flags are set in /etc/kubernetes/manifests/etcd.yaml on each node)";
+    default:
+      return "";
+  }
+}
+
+/** How to go on after a majority is lost for good. */
+export function recovery(place: Place | undefined): string {
+  if (place?.runner === "kubeadm") {
+    return "restore a snapshot (docs/operating/kubeadm-restore.md)";
+  }
+  if (place?.runner === "pod" && place.isFleet) {
+    return "recover with `holdfast disaster` in a surviving pod (docs/operating/kubernetes.md)";
+  }
+  return "see `holdfast disaster --help`";
+}

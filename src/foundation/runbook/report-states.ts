@@ -1,0 +1,67 @@
+/** Something could not be checked: a report is missing, or this caller cannot reach or read it. */
+import { inspection } from "./place.ts";
+import { error, type Facts, list, warning, withCommands } from "./row.ts";
+
+const UNKNOWN = "its problems go unnoticed";
+
+export const REPORT_STATES = {
+  "quorum-unknown": ({ silent }: Facts<{ silent: readonly string[] }>) =>
+    error(
+      `no member that responds has a leader, and nothing is known of ${list(silent)}`,
+      "nothing can be written here; the others may be stopped, or have a quorum among themselves",
+      "check the network, run `holdfast health` on those hosts, and start any that are stopped; " +
+        "only if they are lost for good, see docs/operating/quorum-loss.md",
+    ),
+  "report-missing": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its health report is missing: ${cause}`,
+      UNKNOWN,
+      "run `holdfast health` where its client URL can be reached, and read its log",
+    ),
+  "partly-checked": ({ release }: Facts<{ release: string }>) =>
+    warning(
+      `it runs ${release}, which makes no health report, so its disk, memory, files and settings ` +
+        "were not checked",
+      UNKNOWN,
+      "watch its metrics, or upgrade it (docs/operating/upgrade.md)",
+    ),
+  "endpoint-unreachable": ({ url }: Facts<{ url: string }>) =>
+    warning(
+      `it runs, but its endpoint ${url} cannot be reached from here`,
+      "clients on this network cannot use it",
+      "check the firewall and its --listen-client-urls, or leave it out of --endpoints",
+    ),
+  "findings-hidden": ({ count }: Facts<{ count: number }>) =>
+    warning(
+      `${count === 1 ? "1 finding names" : `${count} findings name`} keys or users, and only root ` +
+        "may read them",
+      "a problem goes unnoticed",
+      "run `holdfast health` as a user with the role root",
+    ),
+  "standby-missing": ({ name, place, cause }: Facts<{ cause: string }>) =>
+    warning(
+      `this standby does not respond: ${cause}`,
+      "it cannot take the place of a voter that fails",
+      `${inspection({ name, place })}; if it is gone for good, start another host, or run ` +
+        `\`holdfast ctl fleet drain ${name}\` to do without it`,
+    ),
+  "standby-unfit": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `this standby could not run a member: ${cause}`,
+      "the fleet does not use it when a voter fails",
+      "fix that on its host; it is checked again every few seconds",
+    ),
+  "peer-url-differs": (
+    facts: Facts<{ id: string; advertised: string; listed: string; isListWrong: boolean }>,
+  ) => {
+    const update = `holdfast ctl member update ${facts.id} --peer-urls=${facts.advertised}`;
+    const row = warning(
+      `it advertises the peer URLs ${facts.advertised}, but the member list has ${facts.listed}`,
+      "the other members use the list, and a replacement would be started with the wrong URLs",
+      facts.isListWrong
+        ? `the others do not reach it at the listed URLs; run \`${update}\``
+        : `correct its --initial-advertise-peer-urls or, if it is moving, run \`${update}\``,
+    );
+    return facts.isListWrong ? withCommands(row, update) : row;
+  },
+};

@@ -1,0 +1,66 @@
+/** The fingerprints of the settings on which hosts must agree, as the flags' declarations say. */
+import { createHash } from "node:crypto";
+import { QUOTA_BYTES_DEFAULT } from "#base";
+import type { TlsMaterial } from "#host";
+import type { ClusterSecret } from "#host/pki";
+import type { TokenSigner } from "#io";
+import type { ServerConfig } from "../config/config.ts";
+import { type EffectFlagName, FLAGS, type FlagName } from "../config/flag-table.ts";
+import { HOLDFAST_VERSION } from "../config/versions.ts";
+
+/** What a host has made of its flags, and has read from the files that they name. */
+export interface InEffect {
+  readonly config: ServerConfig;
+  readonly isAgent: boolean;
+  readonly secret: ClusterSecret | undefined;
+  readonly clientTls: TlsMaterial | undefined;
+  readonly peerTls: TlsMaterial | undefined;
+  readonly signer: TokenSigner | undefined;
+}
+
+/** Hosts may spell these flags differently, or keep files at other paths. None gives a secret. */
+const EFFECTS: Readonly<Record<EffectFlagName, (host: InEffect) => unknown>> = {
+  "quota-backend-bytes": ({ config }) =>
+    Math.max(0, config.flags["quota-backend-bytes"] || QUOTA_BYTES_DEFAULT),
+  "auto-compaction-retention": ({ config }) => config.retention,
+  "auth-token": ({ signer }) => signer && [signer.keyId, signer.ttlMs, signer.canSign],
+  // The revocations in the file have a finding of their own.
+  "cluster-secret-file": ({ secret }) => {
+    const { current, next, previous } = secret?.file ?? {};
+    return [current?.id, next?.id, previous?.id];
+  },
+  "trusted-ca-file": ({ config, clientTls }) =>
+    config.flags["trusted-ca-file"] && anchorsOf(clientTls),
+  "peer-trusted-ca-file": ({ config, peerTls }) =>
+    config.flags["peer-trusted-ca-file"] && anchorsOf(peerTls),
+  // A bucket is shared, but each host may have a directory of its own.
+  "backup-location": ({ config: { flags } }) => {
+    const location = flags["backup-location"];
+    return location.startsWith("s3:") ? location.replace(/\/+$/, "") : location !== "";
+  },
+};
+
+function anchorsOf(tls: TlsMaterial | undefined): string[] {
+  return [...new Set(tls?.anchors.map(({ fingerprint256 }) => fingerprint256))].sort();
+}
+
+export function fingerprintsOf(host: InEffect): Record<string, string> {
+  const compared = FLAGS.filter(
+    ({ agreement, section }) => agreement !== "none" && (host.isAgent || section !== "Agent"),
+  );
+  const rows = compared.map(({ name, agreement }) => {
+    const value = host.config.flags[name as FlagName];
+    if (agreement === "effect") return [`--${name}`, EFFECTS[name as EffectFlagName](host)];
+    if (agreement === "presence") return [`--${name}`, value !== ""];
+    return [`--${name}`, Array.isArray(value) ? [...new Set(value as string[])].sort() : value];
+  });
+  rows.push(["the Holdfast version", HOLDFAST_VERSION]);
+  return Object.fromEntries(rows.map(([name, value]) => [name, fingerprint(value)]));
+}
+
+export function fingerprint(value: unknown): string {
+  return createHash("sha256")
+    .update(JSON.stringify([value]))
+    .digest("hex")
+    .slice(0, 16);
+}

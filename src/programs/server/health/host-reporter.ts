@@ -1,0 +1,88 @@
+/** Puts together the health report of a host, whether it runs a member or stands by. */
+import type { HealthReport } from "#assessment";
+import { NEARLY_USED_SHARE } from "#base";
+import type { HostHealth, Reporter } from "#health";
+import { countDescriptors, descriptorLimit, systemClock, systemTimers } from "#host";
+import { waitAtMost } from "#io";
+import { diagnose, type Finding, type Place } from "#runbook";
+import { fingerprint, fingerprintsOf, type InEffect } from "./fingerprints.ts";
+import { OwnRevocations } from "./revocations.ts";
+
+/** A hung disk can use up the thread pool, and the report must still be sent. */
+const DESCRIPTORS_WAIT_MS = 250;
+
+/** The part of the report that comes from the member, or from the standby. */
+export interface RoleState extends Pick<HealthReport, "member" | "faults"> {
+  readonly incarnation?: string | undefined;
+  readonly findings: (isRoot: boolean) => readonly Finding[];
+}
+
+export interface HostReporterOptions {
+  readonly host: InEffect;
+  readonly place: Place;
+  readonly clusterId: () => string | undefined;
+  readonly role: () => Promise<RoleState>;
+}
+
+export class HostReporter implements Reporter {
+  readonly clusterId: () => string | undefined;
+  readonly #options: HostReporterOptions;
+  readonly #revocations: OwnRevocations;
+  #settings: { readonly digest: string; readonly sinceMs: number } | undefined;
+  /** Shared by the callers that ask at the same time. */
+  #reporting: Promise<HostHealth> | undefined;
+
+  constructor(options: HostReporterOptions) {
+    this.#options = options;
+    this.clusterId = options.clusterId;
+    this.#revocations = new OwnRevocations(options.host);
+  }
+
+  report(): Promise<HostHealth> {
+    this.#reporting ??= this.#report().finally(() => (this.#reporting = undefined));
+    return this.#reporting;
+  }
+
+  revocations(): object {
+    return this.#revocations.current.lists;
+  }
+
+  async #report(): Promise<HostHealth> {
+    const { host, place, role } = this.#options;
+    const { name, flags } = host.config;
+    // Files are reread at a handshake, and a port can go without one for months.
+    const ofFiles = [host.clientTls, host.peerTls].filter((tls) => tls?.secret === undefined);
+    const [{ findings, ...state }, used = 0] = await Promise.all([
+      role(),
+      waitAtMost(systemTimers, DESCRIPTORS_WAIT_MS, countDescriptors()),
+      ...ofFiles.map(async (tls) => tls?.refresh()),
+    ]);
+    const limit = descriptorLimit();
+    const failures = new Set(ofFiles.flatMap((tls) => tls?.failure ?? []));
+    const ofHost = [
+      ...Array.from(failures, (failure) => diagnose("tls-files-unusable", { name, failure })),
+      ...(used > NEARLY_USED_SHARE * limit
+        ? [diagnose("file-descriptors", { name, place, used, limit })]
+        : []),
+    ];
+    const settings = fingerprintsOf(host);
+    return {
+      ...state,
+      name,
+      place,
+      findings: [...findings(true), ...ofHost],
+      findingsForUsers: [...findings(false), ...ofHost],
+      settings,
+      unchangedSeconds: this.#unchangedMs(fingerprint(settings)) / 1000,
+      encryptsBackups: flags["backup-location"] !== "" && flags["backup-encrypt-to"].length > 0,
+      revocations: this.#revocations.current.digest,
+    };
+  }
+
+  #unchangedMs(digest: string): number {
+    const nowMs = systemClock.monotonicMs();
+    this.#settings ??= { digest, sinceMs: nowMs - process.uptime() * 1000 };
+    if (this.#settings.digest !== digest) this.#settings = { digest, sinceMs: nowMs };
+    return nowMs - this.#settings.sinceMs;
+  }
+}

@@ -1,0 +1,212 @@
+/** Connects a running member to the exchange of health reports. */
+import { assess, type Picture } from "#assessment";
+import { scaledTimeoutMs } from "#base";
+import { DataDirectoryError, formatId, pathsOf } from "#datadir";
+import {
+  Collector,
+  Exchange,
+  isSameIncarnation,
+  type KnownStandby,
+  type PeerEncryption,
+  type Reporter,
+} from "#health";
+import { hostDisk, systemClock, systemTimers } from "#host";
+import { type HttpClient, type Logger, type PeerMetrics, releaseText, waitAtMost } from "#io";
+import type { AuthSettings, RaftMember } from "#member";
+import { MemberStateReader } from "#metrics-and-probes";
+import type { MetricSource } from "#prometheus";
+import { type Finding, type Place, STATE_NAMES } from "#runbook";
+import { alarmName } from "#wire";
+import type { ServerConfig } from "../config/config.ts";
+import { FLAG_BY_NAME } from "../config/flag-table.ts";
+import { peerSecretUseOf } from "../config/tls-config.ts";
+import { serverVersionOf } from "../config/versions.ts";
+import type { ClientPorts } from "../listeners/client-ports.ts";
+import type { PeerPorts } from "../listeners/peer-ports.ts";
+import type { InEffect } from "./fingerprints.ts";
+import { HostReporter, type RoleState } from "./host-reporter.ts";
+import { placeOf } from "./place.ts";
+import { SharedRevocations } from "./revocations.ts";
+
+const REQUEST_TIMEOUT_MS = 5_000;
+/** A stop waits this long for the revocations to be saved. */
+const CLOSE_MS = 500;
+
+export interface MemberHealthOptions {
+  readonly host: InEffect;
+  readonly place: Place;
+  readonly member: RaftMember;
+  readonly http: HttpClient;
+  readonly peers: () => readonly PeerMetrics[];
+  readonly standbys: () => readonly KnownStandby[];
+  readonly revocations: SharedRevocations;
+  /** The member has lost its files, and the cluster goes on without it. */
+  readonly onFatal: (error: Error) => void;
+  readonly logger: Logger;
+}
+
+interface StartingHost {
+  readonly config: ServerConfig;
+  readonly isAgent: boolean;
+  readonly ports: ClientPorts;
+  readonly peerPorts: PeerPorts;
+  readonly auth: AuthSettings;
+  readonly logger: Logger;
+}
+
+/** The options that need no member. */
+export type PreparedHealth = Omit<MemberHealthOptions, "member" | "peers" | "standbys" | "onFatal">;
+
+/** From here on, the other hosts' revocations apply. */
+export async function prepareHealth(starting: StartingHost): Promise<PreparedHealth> {
+  const { config, isAgent, ports, peerPorts, auth } = starting;
+  const logger = starting.logger.child("health");
+  const tls = { secret: peerPorts.secret, clientTls: ports.tls, peerTls: peerPorts.tls };
+  const path = pathsOf(config.dataDirectory).revocations;
+  return {
+    host: { config, isAgent, signer: auth.signer, ...tls },
+    place: placeOf(config, isAgent),
+    http: peerPorts.http,
+    revocations: await SharedRevocations.open({ ...tls, path, disk: hostDisk, logger }),
+    logger,
+  };
+}
+
+export class MemberHealth {
+  readonly reporter: Reporter;
+  readonly place: Place;
+  /** The findings of the server's other parts, which are built after this one. */
+  serverFindings: (isRoot: boolean) => readonly Finding[] = () => [];
+  readonly #options: MemberHealthOptions;
+  readonly #collector: Collector;
+  /** Of the last background round; undefined before the first. */
+  #findings: readonly Finding[] | undefined;
+  #wasLost = false;
+
+  constructor(options: MemberHealthOptions) {
+    this.#options = options;
+    const { host, place, member, standbys, peers, logger } = options;
+    this.place = place;
+    const electionTimeoutMs = host.config.flags["election-timeout"];
+    const serverVersion = serverVersionOf(host.config.minorVersion);
+    const timers = systemTimers;
+    const state = new MemberStateReader({
+      member,
+      timers,
+      serverVersion,
+      electionTimeoutMs,
+      peers,
+    });
+    const clusterId = formatId(member.clusterId);
+    const role = (): Promise<RoleState> => this.#roleState(state);
+    this.reporter = new HostReporter({ host, place, clusterId: () => clusterId, role });
+    this.#collector = new Collector({
+      id: formatId(member.id),
+      own: () => this.reporter.report(),
+      members: () =>
+        member.members().map((row) => {
+          const release = member.negotiation.releaseOf(row.id);
+          const known = { zone: release?.zone, release: release && releaseText(release) };
+          const { name, peerUrls, clientUrls, isLearner } = row;
+          return { id: formatId(row.id), name, peerUrls, clientUrls, isLearner, ...known };
+        }),
+      standbys,
+      alarms: () =>
+        member
+          .alarms()
+          .map((row) => ({ memberId: formatId(row.memberId), alarm: alarmName(row.alarm) })),
+      exchange: new Exchange({
+        clusterId,
+        http: options.http,
+        clock: systemClock,
+        timeoutMs: scaledTimeoutMs(REQUEST_TIMEOUT_MS, electionTimeoutMs),
+        onReport: async (health, get) => {
+          if (!isSameIncarnation(health, member)) return;
+          await options.revocations.learn(health.name, health.revocations, get);
+        },
+      }),
+      onRound: (picture) => this.#onRound(picture),
+      clock: systemClock,
+      timers,
+      logger,
+    });
+    void member.published.then(() => this.#collector.round());
+  }
+
+  readonly picture = (waitMs: number, isRoot: boolean): Promise<Picture> =>
+    this.#collector.picture(waitMs, isRoot);
+
+  get encryption(): PeerEncryption | undefined {
+    return this.#collector.encryption;
+  }
+
+  /** What `/health/details` shows beside the member's own warnings. */
+  warnings(isRoot: boolean): Finding[] {
+    const { member, revocations } = this.#options;
+    const own = [...member.files.warnings(), ...revocations.findings(member.name)];
+    return [...this.serverFindings(isRoot), ...own];
+  }
+
+  /** Every code has a sample, so that an alert does not depend on a series that comes and goes. */
+  metrics(): MetricSource[] {
+    const samples = () => {
+      if (this.#findings === undefined) return [];
+      const byCode = Map.groupBy(this.#findings, ({ state }) => state);
+      const codes = new Set<string>([...STATE_NAMES, ...byCode.keys()]);
+      return Array.from(codes, (code) => ({
+        labels: { code },
+        value: byCode.get(code)?.length ?? 0,
+      }));
+    };
+    const help = "Findings of holdfast health in the whole cluster, by code.";
+    return [{ name: "holdfast_health_findings", help, type: "gauge", samples }];
+  }
+
+  async close(): Promise<void> {
+    this.#collector.close();
+    await waitAtMost(systemTimers, CLOSE_MS, this.#options.revocations.saved());
+  }
+
+  async #roleState(state: MemberStateReader): Promise<RoleState> {
+    const { member } = this.#options;
+    return {
+      member: { ...(await state.read()), peerUrls: advertisedPeerUrls(this.#options) },
+      incarnation: member.incarnation,
+      faults: member.findings(),
+      findings: (isRoot) => [...this.warnings(isRoot), ...member.warnings(isRoot)],
+    };
+  }
+
+  #onRound(picture: Picture): void {
+    const { member, revocations, onFatal } = this.#options;
+    this.#findings = assess(picture).findings;
+    revocations.keepOnly([...picture.members, ...picture.standbys].map(({ name }) => name));
+    // One round later, the others have noticed if their files were deleted at the same time.
+    const isReplaceable =
+      this.#wasLost &&
+      picture.members.some(({ report }) => report?.member && report.member.failure === undefined);
+    this.#wasLost = member.files.isLost;
+    if (!isReplaceable) return;
+    const text = "the data directory was deleted, moved or replaced while the member ran";
+    onFatal(new DataDirectoryError(`${text}; start it again, and it rejoins the cluster`));
+  }
+}
+
+/** Undefined if they are not to be compared with the member list. */
+function advertisedPeerUrls({ host, member }: MemberHealthOptions): readonly string[] | undefined {
+  const { config, isAgent } = host;
+  const urls = config.advertisePeerUrls;
+  // The flag is needed only at the first start, and a fleet keeps the list up to date.
+  const isDefault = urls.join() === FLAG_BY_NAME.get("initial-advertise-peer-urls")?.default;
+  if (isAgent || isDefault) return undefined;
+  const listed = member.members().find(({ id }) => id === member.id)?.peerUrls ?? [];
+  const addresses = (all: readonly string[]): string =>
+    all
+      .map((url) => url.replace(/^\w+:/, ""))
+      .sort()
+      .join();
+  // With the cluster secret, the member changes the scheme in the list itself.
+  const isFollowing =
+    peerSecretUseOf(config) !== undefined && addresses(listed) === addresses(urls);
+  return isFollowing ? undefined : urls;
+}

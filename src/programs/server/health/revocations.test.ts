@@ -1,0 +1,85 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { fakeLogger } from "#fakes";
+import { hostDisk } from "#host";
+import { newSecretFile, type SecretFile } from "#host/pki";
+import { OwnRevocations, type RevokingParts, SharedRevocations } from "./revocations.ts";
+
+const FILE = newSecretFile();
+const REVOKING = { ...FILE, revokedNames: new Map([["app", 1]]) };
+
+function hostWith(file: SecretFile, crl: string[] = []) {
+  const clientTls = {
+    revokedSerials: new Set(crl),
+    also: [] as string[],
+    alsoRevoke: (serials: ReadonlySet<string>) => void (clientTls.also = [...serials]),
+  };
+  return { secret: { file, learned: [] }, clientTls, peerTls: undefined };
+}
+
+function opener(t: TestContext) {
+  const directory = mkdtempSync(join(tmpdir(), "revocations-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const [path, logger] = [join(directory, "revocations.json"), fakeLogger()];
+  return {
+    path,
+    open: (parts: RevokingParts) =>
+      SharedRevocations.open({ ...parts, path, disk: hostDisk, logger }),
+  };
+}
+
+async function learn(shared: SharedRevocations, from: RevokingParts): Promise<void> {
+  const { digest, lists } = new OwnRevocations(from).current;
+  await shared.learn("m1", digest, async () => JSON.stringify(lists));
+  await shared.saved();
+}
+
+test("revocations: another host's are enforced, also after a restart, until it has lifted them", async (t) => {
+  const { open } = opener(t);
+  await learn(await open(hostWith(FILE)), hostWith(REVOKING, ["2a"]));
+  const restarted = hostWith(FILE);
+  const shared = await open(restarted);
+  assert.deepEqual(restarted.clientTls.also, ["2a"]);
+  assert.deepEqual(restarted.secret.learned, [
+    {
+      secretIds: [FILE.current.id],
+      revokedSerials: new Set(),
+      revokedNames: REVOKING.revokedNames,
+    },
+  ]);
+  assert.deepEqual(
+    shared.findings("m2").map(({ state, parameters }) => [state, parameters]),
+    ["--cluster-secret-file", "--client-crl-file"].map((file) => [
+      "revocations-missing",
+      { file, count: 1, hosts: ["m1"] },
+    ]),
+  );
+  await learn(shared, hostWith(FILE));
+  assert.deepEqual(
+    [restarted.secret.learned, restarted.clientTls.also, shared.findings("m2")],
+    [[], [], []],
+  );
+});
+
+test("revocations: their host has left → they stay until this host's file has them", async (t) => {
+  const own = hostWith(FILE);
+  const shared = await opener(t).open(own);
+  await learn(shared, hostWith(REVOKING));
+  shared.keepOnly(["m2"]);
+  assert.equal(own.secret.learned.length, 1);
+  own.secret.file = REVOKING;
+  shared.keepOnly(["m2"]);
+  await shared.saved();
+  assert.deepEqual([own.secret.learned, shared.findings("m2")], [[], []]);
+});
+
+test("revocations: the saved file is corrupt → the member starts, and learns them again", async (t) => {
+  const { path, open } = opener(t);
+  writeFileSync(path, "{");
+  const own = hostWith(FILE);
+  await learn(await open(own), hostWith(REVOKING));
+  assert.equal(own.secret.learned.length, 1);
+});

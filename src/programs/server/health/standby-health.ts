@@ -1,0 +1,105 @@
+/** The health of a host without a member: whether it could run one. */
+import { errorText } from "#base";
+import { requireSpaceForStore, WriteCheck } from "#datadir";
+import type { Reporter } from "#health";
+import { hostDisk, openJwtSigner, systemClock, systemTimers } from "#host";
+import { type Timer, type TokenSigner, waitAtMost } from "#io";
+import { diagnose, type Finding } from "#runbook";
+import { parseAuthToken } from "../config/auth-token.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
+import type { ClientPorts } from "../listeners/client-ports.ts";
+import type { PeerPorts } from "../listeners/peer-ports.ts";
+import { agentWarnings, secretFileWarnings } from "../startup/setting-warnings.ts";
+import { HostReporter } from "./host-reporter.ts";
+import { placeOf } from "./place.ts";
+
+const PERIOD_MS = 5_000;
+/** Neither the first report nor the start of a member waits longer for a disk that hangs. */
+const WAIT_MS = 1_000;
+
+export interface StandbyHealthOptions {
+  readonly config: ServerConfig;
+  readonly ports: Pick<ClientPorts, "tls">;
+  readonly peerPorts: Pick<PeerPorts, "secret" | "tls">;
+  readonly clusterId: () => string | undefined;
+}
+
+export class StandbyHealth {
+  readonly reporter: Reporter;
+  readonly #options: StandbyHealthOptions;
+  readonly #writes: WriteCheck;
+  readonly #timer: Timer;
+  #checking: Promise<void> | undefined;
+  #startFailure: string | undefined;
+  /** As a member would read it now. */
+  #signer: TokenSigner | undefined;
+
+  constructor(options: StandbyHealthOptions) {
+    this.#options = options;
+    const { config, ports, peerPorts, clusterId } = options;
+    const { dataDirectory, walDirectory } = config;
+    this.#writes = new WriteCheck(hostDisk, [dataDirectory, walDirectory ?? []].flat(), 0);
+    this.#timer = systemTimers.every(PERIOD_MS, () => this.#tick());
+    this.#tick();
+    const signer = (): TokenSigner | undefined => this.#signer;
+    const isChecked = waitAtMost(systemTimers, WAIT_MS, this.#checking);
+    this.reporter = new HostReporter({
+      host: {
+        ...{ config, isAgent: true, secret: peerPorts.secret },
+        ...{ clientTls: ports.tls, peerTls: peerPorts.tls },
+        get signer() {
+          return signer();
+        },
+      },
+      place: placeOf(config, true),
+      clusterId,
+      role: () => isChecked.then(() => ({ faults: [], findings: () => this.#findings() })),
+    });
+  }
+
+  /** Why a member could not start here; undefined if nothing is known against it. */
+  get unfitness(): string | undefined {
+    return (
+      this.#writes.problem(systemClock.monotonicMs()) ??
+      this.#startFailure ??
+      this.#options.ports.tls?.failure
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#timer.cancel();
+    await waitAtMost(systemTimers, WAIT_MS, this.#writes.idle());
+  }
+
+  #tick(): void {
+    this.#writes.tick(systemClock.monotonicMs());
+    this.#checking ??= this.#checkStart().finally(() => (this.#checking = undefined));
+  }
+
+  /** What a member's start needs, and an agent does not. */
+  async #checkStart(): Promise<void> {
+    const { dataDirectory, flags } = this.#options.config;
+    try {
+      const jwt = parseAuthToken(flags["auth-token"], () => undefined);
+      this.#signer = jwt && (await openJwtSigner(jwt));
+      await requireSpaceForStore(hostDisk, dataDirectory);
+      this.#startFailure = undefined;
+    } catch (error) {
+      this.#startFailure = errorText(error);
+    }
+  }
+
+  #findings(): Finding[] {
+    const { config, ports, peerPorts } = this.#options;
+    const { name } = config;
+    const cause = this.unfitness;
+    return [
+      ...(cause === undefined ? [] : [diagnose("standby-unfit", { name, cause })]),
+      ...agentWarnings(config),
+      ...secretFileWarnings(name, peerPorts.secret),
+      ...ownCertificateWarnings(name, config.clientTls.files && ports.tls, Date.now()),
+      ...ownCertificateWarnings(name, config.peerTls.files && peerPorts.tls, Date.now()),
+    ];
+  }
+}

@@ -1,0 +1,75 @@
+/** Finds out regularly whether a file could be created and synced in some directories. */
+import { errorText } from "#base";
+import type { Disk } from "#io";
+
+/** Each check costs a sync in each directory, so an idle host makes few. */
+const PERIOD_MS = 15_000;
+/** After a failure, so that the finding ends soon after its cause. */
+const RETRY_MS = 2_000;
+/** A check that takes this long counts as failed while it lasts. */
+const HUNG_MS = 10_000;
+/** A crash may leave this file behind. The next check removes it. */
+export const WRITE_CHECK_FILE = "write-check.tmp";
+const CONTENT = Buffer.alloc(512);
+
+export class WriteCheck {
+  readonly #disk: Disk;
+  readonly #directories: readonly string[];
+  #dueAtMs: number;
+  #failure: string | undefined;
+  #running: { directory: string; readonly sinceMs: number } | undefined;
+  #done: Promise<void> = Promise.resolve();
+
+  /** The first check is made at the first tick from `dueAtMs` on. */
+  constructor(disk: Disk, directories: readonly string[], dueAtMs: number) {
+    this.#disk = disk;
+    this.#directories = directories;
+    this.#dueAtMs = dueAtMs;
+  }
+
+  /** Why the last check failed, or that the present one hangs. */
+  problem(nowMs: number): string | undefined {
+    const { directory, sinceMs = nowMs } = this.#running ?? {};
+    if (nowMs - sinceMs < HUNG_MS) return this.#failure;
+    return `a write in ${directory} has not completed in ${HUNG_MS / 1000} s`;
+  }
+
+  /** Starts a check if one is due. Only one runs at a time, so a hung disk holds one thread. */
+  tick(nowMs: number): void {
+    if (this.#running === undefined && nowMs >= this.#dueAtMs) this.#done = this.#check(nowMs);
+  }
+
+  /** Resolves when no check is running. */
+  idle(): Promise<void> {
+    return this.#done;
+  }
+
+  async #check(nowMs: number): Promise<void> {
+    const running = { directory: "", sinceMs: nowMs };
+    this.#running = running;
+    try {
+      for (const directory of this.#directories) {
+        running.directory = directory;
+        await this.#write(`${directory}/${WRITE_CHECK_FILE}`);
+      }
+      this.#failure = undefined;
+    } catch (error) {
+      this.#failure = errorText(error);
+    }
+    this.#dueAtMs = nowMs + (this.#failure === undefined ? PERIOD_MS : RETRY_MS);
+    this.#running = undefined;
+  }
+
+  async #write(path: string): Promise<void> {
+    const disk = this.#disk;
+    if (await disk.exists(path)) await disk.remove(path);
+    const file = await disk.open(path, "create");
+    try {
+      await file.write(CONTENT, 0);
+      await file.sync();
+    } finally {
+      await file.close();
+      await disk.remove(path);
+    }
+  }
+}
