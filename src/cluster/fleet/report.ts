@@ -47,7 +47,7 @@ const STORED_MEMBER = object({
 export type HostBackups = Infer<typeof HOST_BACKUPS>;
 const HOST_BACKUPS = object({
   incarnation: string,
-  /** The incarnations before it in the same location. */
+  /** The incarnations that it records as its ancestors, or that precede it in the location. */
   earlier: array(string),
   /** The name of the directory with that state. Hosts that report the same one share a location. */
   directory: string,

@@ -86,7 +86,7 @@ export function chooseRestorer(
   };
 }
 
-/** Whether each host's newest incarnation is this one, or lies in a location that ends with it. */
+/** Whether each host's newest incarnation is this one, or is known to have come before it. */
 function hasSeenAll(incarnation: string, sources: readonly Holder[]): boolean {
   const seen = sources
     .filter(({ newest }) => newest.incarnation === incarnation)

@@ -13,7 +13,7 @@ import type { HostBackups } from "#fleet";
 import { hostDisk } from "#host";
 import { checksumIn } from "#snapshot";
 
-/** Most earlier incarnations that a report names, the newest ones. */
+/** Most earlier incarnations that a report names. */
 const EARLIER_MAX = 32;
 
 /** Undefined if the location holds no backups. Rejects if it cannot be read. */
@@ -23,14 +23,15 @@ export async function describeBackups(location: BackupLocation): Promise<HostBac
   // An incarnation without a snapshot cannot be restored, so a restore gives the one before it.
   const at = all.findLastIndex(({ chains }) => chains.some((one) => one.snapshots.length > 0));
   const last = all.at(at);
+  const before = all
+    .slice(0, at)
+    .map(({ id }) => id)
+    .reverse();
   const chains = last?.chains ?? [];
   const files = chains.flatMap(({ snapshots, segments }) => [...snapshots, ...segments]);
   const found = {
     incarnation: last?.id ?? "",
-    earlier: all
-      .slice(0, at)
-      .slice(-EARLIER_MAX)
-      .map(({ id }) => id),
+    earlier: [...new Set([...(last?.ancestors ?? []), ...before])].slice(0, EARLIER_MAX),
     directory: basename(chains[0]?.directory ?? ""),
     revision: last?.lastRevision ?? 0,
     index: files.reduce((most, file) => Math.max(most, endOf(file)), 0),
