@@ -124,7 +124,7 @@ test("files: the disk has no inode left, or a key file breaks → reported befor
   const disk = temporaryDirectory("inodes");
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=20G,nr_inodes=100", "tmpfs", disk]);
   const { certFile, keyFile } = new Pki().issue("server");
-  const flags = [`--cert-file=${certFile}`, `--key-file=${keyFile}`];
+  const flags = [`--cert-file=${certFile}`, `--key-file=${keyFile}`, `--witness-dir=${disk}/w`];
   t.after(() => execFileSync("umount", ["--lazy", disk]));
   const one = await Cluster.start("holdfast", { members: 1, flags, directoryOf: () => disk });
   t.after(() => one.dispose());
@@ -133,13 +133,15 @@ test("files: the disk has no inode left, or a key file breaks → reported befor
   assert.throws(() => {
     for (let at = 0; ; at += 1) writeFileSync(join(disk, `file-${at}`), "");
   }, /ENOSPC/);
+  await put(member, "k");
   const key = readFileSync(keyFile);
   writeFileSync(keyFile, "");
   assert.match(await watch.shows(member, "tls-files-unusable"), /server.key/);
   assert.match(await watch.shows(member, "disk-unwritable"), /ENOSPC.*df -i/);
+  assert.match(await watch.shows(member, "witness-failing"), /ENOSPC/);
   execFileSync("mount", ["-o", "remount,nr_inodes=1000", disk]);
   writeFileSync(keyFile, key);
-  await watch.clears("disk-unwritable", "tls-files-unusable");
+  await watch.clears("disk-unwritable", "tls-files-unusable", "witness-failing");
 });
 
 test("backups: one member lacks --backup-encrypt-to → it writes none, until no member has the flag", async (t) => {

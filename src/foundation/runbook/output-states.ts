@@ -9,6 +9,12 @@ export const OUTPUT_STATES = {
       "check the storage of the backup location; then put back a whole copy of each file, or delete " +
         "it and see with `holdfast utl backup list` what can still be restored",
     ),
+  "witness-failing": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `its rollback witness cannot be written: ${cause}`,
+      "a rollback of its disk to a later time than the last write may go unnoticed",
+      "check the mount, free space and permissions of --witness-dir; writing resumes by itself",
+    ),
   "log-output-failing": ({ cause }: Facts<{ cause: string }>) =>
     warning(
       `its log output ${cause}`,

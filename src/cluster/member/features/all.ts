@@ -24,7 +24,7 @@ export function openFeatures(core: Core) {
     leases,
     priorities,
     capacity: openCapacity(core, repair.disks, memory.port),
-    files: openFiles(core),
+    files: openFiles(core, repair.witness),
     auth: openAuth(core),
     quotas: openQuotas(core),
     compaction: openCompaction(core),

@@ -140,7 +140,7 @@ export class ProcessHost implements MemberHost {
     });
     const clusterId = (): string | undefined => agent().report().cluster?.id;
     const ports = this.#standbyPorts;
-    this.#standbyHealth = new StandbyHealth({ config, ports, peerPorts, clusterId });
+    this.#standbyHealth = new StandbyHealth({ config, ports, peerPorts, clusterId, logger });
     this.answerPeers(reportRoutes(this.#standbyHealth.reporter, NO_MEMBER));
     const { clientListener, metricsListener } = ports;
     const etcdserver = serverVersionOf(config.minorVersion);

@@ -3,7 +3,7 @@ import { errorText } from "#base";
 import { requireSpaceForStore, WriteCheck } from "#datadir";
 import type { Reporter } from "#health";
 import { hostDisk, openJwtSigner, systemClock, systemTimers } from "#host";
-import { type Timer, type TokenSigner, waitAtMost } from "#io";
+import { type Logger, type Timer, type TokenSigner, waitAtMost } from "#io";
 import { diagnose, type Finding } from "#runbook";
 import { parseAuthToken } from "../config/auth-token.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -23,6 +23,7 @@ export interface StandbyHealthOptions {
   readonly ports: Pick<ClientPorts, "tls">;
   readonly peerPorts: Pick<PeerPorts, "secret" | "tls">;
   readonly clusterId: () => string | undefined;
+  readonly logger: Pick<Logger, "outputProblem">;
 }
 
 export class StandbyHealth {
@@ -91,11 +92,14 @@ export class StandbyHealth {
   }
 
   #findings(): Finding[] {
-    const { config, ports, peerPorts } = this.#options;
+    const { config, ports, peerPorts, logger } = this.#options;
     const { name } = config;
-    const cause = this.unfitness;
+    const causes = [
+      ["standby-unfit", this.unfitness],
+      ["log-output-failing", logger.outputProblem],
+    ] as const;
     return [
-      ...(cause === undefined ? [] : [diagnose("standby-unfit", { name, cause })]),
+      ...causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : [])),
       ...agentWarnings(config),
       ...secretFileWarnings(name, peerPorts.secret),
       ...ownCertificateWarnings(name, config.clientTls.files && ports.tls, Date.now()),

@@ -25,7 +25,10 @@ export interface MemberFiles {
   warnings(): Finding[];
 }
 
-export function openFiles(core: Core): Feature<MemberFiles> {
+export function openFiles(
+  core: Core,
+  witness: Pick<WriteCheck, "problem"> | undefined,
+): Feature<MemberFiles> {
   const { disk, clock, timers, lifecycle, logger, owner, recovered } = core;
   const { name } = owner;
   const { identify } = disk;
@@ -46,8 +49,12 @@ export function openFiles(core: Core): Feature<MemberFiles> {
         return lost !== undefined;
       },
       warnings: () => {
-        const cause = lost === undefined ? writes.problem(clock.monotonicMs()) : undefined;
-        return cause === undefined ? [] : [diagnose("disk-unwritable", { name, cause })];
+        const nowMs = clock.monotonicMs();
+        const causes = [
+          ["disk-unwritable", lost === undefined && writes.problem(nowMs)],
+          ["witness-failing", witness?.problem(nowMs)],
+        ] as const;
+        return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
       },
     },
     stored: undefined,

@@ -13,6 +13,7 @@ import { Replacements } from "./replacements.ts";
 import { RollbackRecovery } from "./rollback-recovery.ts";
 import { SelfDiagnosis } from "./self-diagnosis.ts";
 import { StateRepair } from "./state-repair.ts";
+import type { WitnessFile } from "./watermark-files.ts";
 
 export function openRepair(
   core: Core,
@@ -20,6 +21,7 @@ export function openRepair(
 ): Feature<undefined> & {
   readonly port: RepairPort;
   readonly detector: RollbackDetector;
+  readonly witness: Pick<WitnessFile, "problem"> | undefined;
   readonly disks: Pick<MemberRepair, "isDiskLow" | "storeDiskSpace">;
 } {
   const { id, clusterId, disk, recovered, snapshots } = core;
@@ -54,6 +56,7 @@ export function openRepair(
     stored: STORED_FEATURES.alarms,
     port: { faults, store: stateRepair, digests, rollback, ...peers },
     detector: rollback.detector,
+    witness: rollback.witness,
     disks: faults,
     tick: (nowMs) => {
       faults.tick(nowMs);

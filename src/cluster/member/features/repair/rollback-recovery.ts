@@ -66,7 +66,7 @@ export class RollbackRecovery {
   /** The boot epoch file's content as written at this startup, without any loss found later. */
   readonly #bootEpoch: StoredBootEpoch;
   readonly #watermarks: PeerWatermarkFile;
-  readonly #witness: WitnessFile | undefined;
+  readonly witness: WitnessFile | undefined;
   readonly #rejoin: RejoinCompletion;
   readonly #startedAtMs: number;
   #state: RecoveryState = { name: "healthy" };
@@ -104,7 +104,7 @@ export class RollbackRecovery {
     const path = bootEpochPaths(boot.paths).watermarks;
     this.#watermarks = new PeerWatermarkFile({ path, disk, logger, detector, nowMs });
     const own = { id, bootEpoch: boot.stored, view, isDurable: () => driver.isDurable };
-    this.#witness = boot.witness && new WitnessFile({ ...own, ...boot.witness, disk, logger });
+    this.witness = boot.witness && new WitnessFile({ ...own, ...boot.witness, disk, logger });
     const rejoining = { rejoin: boot.rejoin, dataDirectory: boot.paths.root };
     this.#rejoin = new RejoinCompletion({ ...options, ...rejoining });
   }
@@ -234,7 +234,7 @@ export class RollbackRecovery {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.detector.tick(nowMs);
-    if (this.#state.name === "healthy" && !this.#isClosed) this.#witness?.tick(nowMs);
+    if (this.#state.name === "healthy" && !this.#isClosed) this.witness?.tick(nowMs);
     this.#watermarks.tick(nowMs);
     if (nowMs - this.#steppedAtMs < REPLACE_RETRY_MS || this.#isStepping) return;
     this.#steppedAtMs = nowMs;

@@ -6,6 +6,8 @@ import type { Disk, Logger } from "#io";
 import type { BootEpoch, Watermark } from "#wire";
 import { WATERMARKS_SAVE_MS } from "../../core/common/limits.ts";
 
+const WITNESS_HUNG_MS = 10_000;
+
 interface FileOptions {
   readonly path: string;
   readonly disk: Disk;
@@ -81,9 +83,16 @@ export class WitnessFile {
   #written: Watermark | undefined;
   #writtenAtMs = Number.NEGATIVE_INFINITY;
   #isWriting = false;
+  #failure: string | undefined;
 
   constructor(options: WitnessFileOptions) {
     this.#options = options;
+  }
+
+  /** Why the last write failed, or that the present one hangs. */
+  problem(nowMs: number): string | undefined {
+    if (!this.#isWriting || nowMs - this.#writtenAtMs < WITNESS_HUNG_MS) return this.#failure;
+    return `a write to ${this.#options.path} has not completed in ${WITNESS_HUNG_MS / 1000} s`;
   }
 
   tick(nowMs: number): void {
@@ -105,7 +114,9 @@ export class WitnessFile {
     try {
       await writeWatermarks(disk, path, [watermark]);
       this.#written = watermark;
+      this.#failure = undefined;
     } catch (error) {
+      this.#failure = errorText(error);
       logger.warn("cannot write the rollback witness file", { path, error: errorText(error) });
     } finally {
       this.#isWriting = false;
