@@ -34,6 +34,9 @@ test("fleet: one host's backups are stale, and a standby keeps running → the n
   await Promise.all([stale, second, third].map((host) => host.destroy()));
 
   for (const host of [stale, second, third]) start(host);
+  // The stale host joins as a learner, which refuses reads, so it is not healthy until it votes.
+  await poll("h1 is healthy", async () => (await stale.page("/health")).status === 200, 120_000);
+  assert.equal((await stale.page("/readyz/non_learner")).status, 200);
   await fleet.settled(3, 1);
   using reader = fleet.client();
   assert.equal((await reader.kv.get("k")).kvs[0]?.value.toString(), "new");

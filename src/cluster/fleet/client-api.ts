@@ -23,11 +23,8 @@ export function plain(status: number, line: string): HttpResponse {
 export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler): HttpHandler {
   return async (request) => {
     const { path, method } = request;
-    // A load balancer must not take a host for healthy between its time as a standby and its vote.
-    if (path === "/health" && !request.query.has("serializable") && isLearning(agent)) {
-      const reason = "this host's member is a learner, and serves no clients yet";
-      return respond(503, "application/json", JSON.stringify({ health: "false", reason }));
-    }
+    if (path === "/health" && !request.query.has("serializable"))
+      return unlessLearner(await next(request), agent);
     if (path !== "/fleet/status" && path !== "/fleet/safe-to-stop") return next(request);
     if (method !== "GET" && method !== "HEAD") return plain(405, "Method Not Allowed");
     const status = await agent.status();
@@ -39,9 +36,16 @@ export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler
   };
 }
 
-function isLearning(agent: Agent): boolean {
+/**
+ * A load balancer must not send clients to a host before its member votes. A new member knows its
+ * role only once it has caught up, which a passed health check has waited for.
+ */
+function unlessLearner(health: HttpResponse, agent: Agent): HttpResponse {
   const { member } = agent.report();
-  return member?.members.some(({ id, isLearner }) => id === member.id && isLearner) === true;
+  const isLearner = member?.members.some((row) => row.id === member.id && row.isLearner);
+  if (health.status !== 200 || isLearner !== true) return health;
+  const reason = "this host's member is a learner, and serves no clients yet";
+  return respond(503, "application/json", JSON.stringify({ health: "false", reason }));
 }
 
 /** Handles the fleet's gRPC method. The caller must have been authorized. */
