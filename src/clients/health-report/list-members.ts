@@ -1,4 +1,5 @@
 /** Lists a cluster's members through its endpoints, even while it has no leader. */
+import { parseJsonObject } from "#base";
 import {
   type Client,
   type ClusterMember,
@@ -118,8 +119,8 @@ export async function waitingMembers(
 ): Promise<string[]> {
   const messages = endpoints.map(async (url) => {
     const page = await reader.get(`${url}/health`).catch(() => "");
-    const reason = /"reason":"([^"]+)"/.exec(page)?.[1];
-    if (reason === undefined) return [];
+    const reason = parseJsonObject(page)?.["reason"];
+    if (typeof reason !== "string" || reason === "") return [];
     if (reason.startsWith("this host is a standby")) {
       const next = "add the voters to --endpoints (`holdfast ctl fleet status` lists them)";
       return [`${url} is a standby and serves no clients; ${next}`];
@@ -127,6 +128,8 @@ export async function waitingMembers(
     const report = await fetchDetails(reader.get, url).then(parseSelfReport, () => undefined);
     const findings = report?.findings.map(findingText) ?? [];
     if (findings.length > 0) return findings;
+    // A member's reasons are in capitals, as etcd's. An agent's is a sentence with its own advice.
+    if (/^[a-z]/.test(reason)) return [`${url} serves no clients: ${reason}`];
     // After a disk rollback, starting other members may not help: they may all be running already.
     const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";
     return [`${url} is running and waiting for a quorum: ${reason}; ${next}`];

@@ -564,16 +564,18 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
     "http://a:1/health": '{"health":"false","reason":"RAFT NO LEADER"}',
     "http://b:1/health": '{"health":"true"}',
     "http://d:1/health": '{"health":"false","reason":"TIME TRAVEL:it was started 3 times"}',
+    "http://e:1/health": JSON.stringify({ reason: 'it is a copy; run "holdfast disaster"' }),
   };
   const get = (url: string): Promise<string> =>
     pages[url] === undefined ? Promise.reject(new Error("refused")) : Promise.resolve(pages[url]);
   const reader = { ...clusterReaderOf([]), get };
-  const urls = ["http://a:1", "http://b:1", "http://c:1", "http://d:1"];
+  const urls = ["http://a:1", "http://b:1", "http://c:1", "http://d:1", "http://e:1"];
   assert.deepEqual(await waitingMembers(reader, urls), [
     "http://a:1 is running and waiting for a quorum: RAFT NO LEADER; start the other members",
     // As if all members had been restored from old disk copies and started.
     "http://d:1 is running and waiting for a quorum: " +
       "TIME TRAVEL:it was started 3 times; see its log",
+    'http://e:1 serves no clients: it is a copy; run "holdfast disaster"',
   ]);
 });
 
