@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { httpGet } from "#cli/http-get";
 import type { Finding } from "#runbook";
 import { startMember } from "../../src/index.ts";
@@ -52,7 +53,7 @@ async function untilCodes(member: ClusterMember, codes: readonly string[]): Prom
 test("health: one gRPC-only port is in reach → all members' findings, in the metric too, and --strict fails on them", async (t) => {
   const [nowhere, http] = [await freePort(), await freePort()];
   const flagsOf = (name: string): string[] =>
-    name === "m1" ? [] : [`--advertise-client-urls=http://127.0.0.1:${nowhere}`];
+    name === "m1" ? [] : [`--advertise-client-urls=http://127.0.0.${name.slice(1)}:${nowhere}`];
   const three = await Cluster.start("holdfast", { members: 3, flagsOf });
   t.after(() => three.dispose());
   const [m1, m2, m3] = three.members as Three;
@@ -91,14 +92,23 @@ test("files: the only member's data directory is deleted → it takes no write, 
   t.after(() => one.dispose());
   const member = one.member(0);
   await put(member, "before");
+  // The store is then another file than at the start.
+  const tool = (...words: string[]) => ctl([`--endpoints=${member.address}`, ...words]);
+  assert.equal((await tool("defrag")).code, 0);
+  await sleep(2_500);
+  await put(member, "still");
+  for (const words of ["user add root:pw", "user grant-role root root", "auth enable"]) {
+    assert.equal((await tool(...words.split(" "))).code, 0, words);
+  }
   rmSync(member.dataDirectory, { recursive: true });
   assert.match(await advice(member, "data-directory-lost"), /snapshot save/);
-  await assert.rejects(put(member, "after"));
+  assert.match((await tool("--user=root:pw", "put", "after", "v")).stderr, /server stopped/);
   assert.equal((await page(member, "/readyz")).status, 503);
-  await untilCodes(member, ["m1 data-directory-lost"]);
+  const { stdout } = await health([member], "--user=root:pw", "-w", "json");
+  assert.deepEqual(codesIn(stdout), ["m1 data-directory-lost"]);
 
   const file = join(temporaryDirectory("rescue"), "snapshot.db");
-  const saved = await ctl([`--endpoints=${member.address}`, "snapshot", "save", file]);
+  const saved = await tool("--user=root:pw", "snapshot", "save", file);
   assert.equal(saved.code, 0, saved.stderr);
   assert.ok(readFileSync(file).includes("before"));
 });
@@ -133,11 +143,11 @@ test("files: the disk has no inode left, or a key file breaks → reported befor
   assert.throws(() => {
     for (let at = 0; ; at += 1) writeFileSync(join(disk, `file-${at}`), "");
   }, /ENOSPC/);
-  await put(member, "k");
   const key = readFileSync(keyFile);
   writeFileSync(keyFile, "");
   assert.match(await watch.shows(member, "tls-files-unusable"), /server.key/);
   assert.match(await watch.shows(member, "disk-unwritable"), /ENOSPC.*df -i/);
+  await put(member, "k");
   assert.match(await watch.shows(member, "witness-failing"), /ENOSPC/);
   execFileSync("mount", ["-o", "remount,nr_inodes=1000", disk]);
   writeFileSync(keyFile, key);

@@ -50,7 +50,7 @@ function statusOf(status: StatusResponse, metrics: MetricsPage | undefined): Mem
     isCompacted: (metrics?.value("etcd_debugging_mvcc_compact_revision") ?? -1) >= revision,
     dbBytes: status.dbSizeBytes,
     inUseBytes: status.dbSizeInUseBytes,
-    quotaBytes: status.dbSizeQuotaBytes,
+    quotaBytes: status.dbSizeQuotaBytes || (metrics?.value("etcd_server_quota_backend_bytes") ?? 0),
   };
 }
 

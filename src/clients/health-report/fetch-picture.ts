@@ -35,15 +35,18 @@ export async function fetchPicture(reader: ClusterReader, url: string): Promise<
   return { absence: { kind: "unreadable", text: `${url} ${why}` } };
 }
 
-/** The findings in the picture of the first endpoint that gives one. Undefined if none does. */
-export function findingsAt(
+/** The findings in the picture of a member that has a leader, or else of any. Undefined if none. */
+export async function findingsAt(
   reader: ClusterReader,
   endpoints: readonly string[],
 ): Promise<readonly Finding[] | undefined> {
+  let leaderless: readonly Finding[] | undefined;
   const asked = endpoints.map(async (url) => {
-    const fetched = await fetchPicture(reader, url);
-    if (fetched.picture === undefined) throw new Error(fetched.absence.text);
-    return assess(fetched.picture).findings;
+    const { picture } = await fetchPicture(reader, url);
+    const found = picture && assess(picture);
+    if (found?.leader !== undefined) return found.findings;
+    leaderless ??= found?.findings;
+    throw new Error(`${url} gives no picture with a leader`);
   });
-  return Promise.any(asked).catch(() => undefined);
+  return await Promise.any(asked).catch(() => leaderless);
 }

@@ -21,6 +21,8 @@ class CredentialsNeeded extends Error {
   }
 }
 
+export type Listed = Pick<SelfReport, "clusterId" | "members">;
+
 /** The requests that `pollCluster` makes. Tests supply their own implementation. */
 export interface ClusterReader {
   readonly minor: number;
@@ -50,7 +52,7 @@ export function preferringTls(member: ClusterMember, endpoints: readonly string[
 export async function listMembers(
   reader: ClusterReader,
   endpoints: readonly string[],
-): Promise<Pick<SelfReport, "clusterId" | "members">> {
+): Promise<Listed> {
   try {
     const { header, members } = await reader.list();
     return { clusterId: header.clusterId, members };

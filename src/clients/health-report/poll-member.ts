@@ -4,7 +4,7 @@ import { codeOf } from "#base";
 import type { ClusterMember, StatusResponse } from "#client";
 import { fallbackReport } from "./fallback.ts";
 import { type Fetched, fetchPicture, type PicturePage } from "./fetch-picture.ts";
-import type { ClusterReader } from "./list-members.ts";
+import type { ClusterReader, Listed } from "./list-members.ts";
 import { checkMember, healthBy, type MemberHealth } from "./member-check.ts";
 import { MetricsPage } from "./metrics-page.ts";
 import { parseRepairEvents, type RepairEventRow } from "./repair-events.ts";
@@ -33,7 +33,7 @@ const NO_RESPONSE = "no response from /health";
 export async function pollMember(
   reader: ClusterReader,
   member: ClusterMember,
-  clusterId: bigint,
+  { clusterId, members }: Listed,
 ): Promise<MemberPoll> {
   let isTimedOut = false;
   const get = (url: string): Promise<string> =>
@@ -61,6 +61,13 @@ export async function pollMember(
   if (foreign !== undefined) {
     const health = healthBy(member, "unreachable", `${foreign} answers in its place`);
     return { member, health, absence: { kind: "foreign", text: foreign } };
+  }
+  const responder = status?.header.memberId ?? (picture && BigInt(`0x${picture.collector}`));
+  const other = members.find(({ id }) => id === responder && id !== member.id);
+  if (other !== undefined) {
+    const text = `member ${other.id.toString(16)} answers at its client URL`;
+    const absence = { kind: "silent", text } as const;
+    return { member, health: healthBy(member, "unreachable", text), picture, absence };
   }
   const health =
     checked.verdict === "unreachable" ? withoutPage(checked, status, isTimedOut) : checked;

@@ -7,7 +7,7 @@ import type { MemberAlarm } from "#client";
 import { diagnose, type Finding } from "#runbook";
 import { clusterAt, differentClusters } from "./endpoint-clusters.ts";
 import { fetchPicture, type PicturePage } from "./fetch-picture.ts";
-import { type ClusterReader, listMembers, preferringTls } from "./list-members.ts";
+import { type ClusterReader, type Listed, listMembers, preferringTls } from "./list-members.ts";
 import { type MemberPoll, pollMember } from "./poll-member.ts";
 import { foreignAddresses } from "./self-report.ts";
 
@@ -24,12 +24,13 @@ export async function pollCluster(
   reader: ClusterReader,
   endpoints: readonly string[] = [],
 ): Promise<ClusterPoll> {
-  const { clusterId, members: listed } = await listMembers(reader, endpoints);
-  const members = listed.map((member) => preferringTls(member, endpoints));
+  const listed = await listMembers(reader, endpoints);
+  const { clusterId } = listed;
+  const members = listed.members.map((member) => preferringTls(member, endpoints));
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
   const others = endpoints.filter((url) => !urls.includes(url));
   const [first, fetched, clusters, alarms] = await Promise.all([
-    Promise.all(members.map((member) => pollMember(reader, member, clusterId))),
+    Promise.all(members.map((member) => pollMember(reader, member, listed))),
     Promise.all(others.map((url) => fetchPicture(reader, url))),
     Promise.all(endpoints.length > 1 ? endpoints.map((url) => clusterAt(reader, url)) : []),
     Promise.any([...urls, ...others].map((url) => reader.alarms(url))).catch(() => undefined),
@@ -39,12 +40,17 @@ export async function pollCluster(
     .filter((picture) => picture.clusterId === clusterId.toString(16))
     .sort((a, b) => reportsIn(b) - reportsIn(a));
   const polls = await Promise.all(
-    first.map((poll) => pollElsewhere(reader, poll, { clusterId, first, pictures, others })),
+    first.map((poll) => pollElsewhere(reader, poll, { listed, first, pictures, others })),
   );
   const merged = polls.map((poll) => mergedMember(poll, polls, pictures));
   const faults = merged.flatMap(({ report }) => report?.faults ?? []);
   const isSplitKnown = faults.some(({ state }) => state === "incarnation-conflict");
   const split = isSplitKnown ? [] : differentClusters(clusters);
+  // A caller that reaches a member beyond its endpoints is behind no tunnel, and should reach all.
+  const isInside = first.some(
+    ({ member, status }) => status && !member.clientUrls.some((url) => endpoints.includes(url)),
+  );
+  const expected = isInside ? urls : endpoints;
   const picture = {
     members: merged,
     standbys: mergedStandbys(pictures),
@@ -52,14 +58,14 @@ export async function pollCluster(
     findings: [
       ...(split.length > 0 ? [diagnose("different-clusters", { name: "", clusters: split })] : []),
       ...(pictures[0]?.findings ?? []),
-      ...polls.flatMap((poll, at) => reachFindings(poll, merged[at] as PictureMember, endpoints)),
+      ...polls.flatMap((poll, at) => reachFindings(poll, merged[at] as PictureMember, expected)),
     ],
   };
   return { members: polls, alarms: alarms ?? [], picture };
 }
 
 interface FirstRound {
-  readonly clusterId: bigint;
+  readonly listed: Listed;
   readonly first: readonly MemberPoll[];
   readonly pictures: readonly PicturePage[];
   /** The endpoints that no member advertises, such as the near end of a tunnel. */
@@ -70,7 +76,7 @@ interface FirstRound {
 async function pollElsewhere(
   reader: ClusterReader,
   poll: MemberPoll,
-  { clusterId, first, pictures, others }: FirstRound,
+  { listed, first, pictures, others }: FirstRound,
 ): Promise<MemberPoll> {
   const { member } = poll;
   if (poll.report !== undefined) return poll;
@@ -79,9 +85,7 @@ async function pollElsewhere(
     const known = first
       .flatMap(({ report, details }) => details?.foreign ?? foreignAddresses(report?.faults))
       .find(({ peerUrls }) => peerUrls.some((url) => member.peerUrls.includes(url)));
-    return known === undefined
-      ? poll
-      : await pollMember(reader, { ...member, ...known }, clusterId);
+    return known === undefined ? poll : await pollMember(reader, { ...member, ...known }, listed);
   }
   // Without a picture, only its Status says which member is at the far end of a tunnel.
   if (pictures.length > 0 || poll.absence?.kind !== "silent") return poll;
@@ -91,7 +95,7 @@ async function pollElsewhere(
   });
   const url = await Promise.any(asked).catch(() => undefined);
   if (url === undefined) return poll;
-  return await pollMember(reader, { ...member, clientUrls: [url] }, clusterId);
+  return await pollMember(reader, { ...member, clientUrls: [url] }, listed);
 }
 
 function reportsIn({ members, standbys }: Picture): number {
@@ -142,16 +146,17 @@ function mergedStandbys(pictures: readonly Picture[]): PictureStandby[] {
 
 /** What is wrong between the caller and a member's client URL, whatever the member's health. */
 function reachFindings(
-  { member, health, absence }: MemberPoll,
+  { member, health, absence, picture }: MemberPoll,
   { report }: PictureMember,
-  endpoints: readonly string[],
+  expected: readonly string[],
 ): Finding[] {
   const name = member.name;
   if (absence?.kind === "tls") return [diagnose("tls-rejected", { name, remedy: absence.text })];
   // Without a report, the assessment says what is wrong.
   if (report === undefined || health.verdict !== "unreachable") return [];
-  const url = member.clientUrls.find((one) => endpoints.includes(one));
-  if (url === undefined) return [];
+  const url = member.clientUrls.find((one) => expected.includes(one));
+  // With a picture, another member has answered at that URL, which has a finding of its own.
+  if (url === undefined || picture !== undefined) return [];
   return absence?.kind === "foreign"
     ? [diagnose("address-taken", { name, foreignMember: absence.text })]
     : [diagnose("endpoint-unreachable", { name, url })];

@@ -14,6 +14,7 @@ import { ARCHIVE_START, type ArchiveEvent, nextArchiveState, stallOf } from "./a
 import type { Chain } from "./chain.ts";
 import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
+import { memberIdOf } from "./directory-names.ts";
 import { encryptionHold } from "./encryption-hold.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { FileSizes } from "./file-sizes.ts";
@@ -37,6 +38,9 @@ import { SnapshotUploader } from "./snapshot-upload.ts";
 import { Timeline } from "./timeline.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 import { UploadRole } from "./upload-role.ts";
+
+/** While a member's flags are unknown, the location is listed this often for encrypted files. */
+const RELIST_MS = 60_000;
 
 /** Where the member's backups go. It is replaced when the member moves to another directory. */
 interface Place {
@@ -82,8 +86,8 @@ export class BackupService {
   #place: Place | undefined;
   #lock: { release(): Promise<void> } | undefined;
   #hasWarnedOfPlain = false;
-  /** Of the location, listed once for each period in which some member's flags are unknown. */
-  #endsEncrypted: boolean | undefined;
+  /** The last result of `#othersEncrypt`. */
+  #listed: { readonly atMs: number; readonly isEncrypted: boolean } | undefined;
   /** Changed only by `#archiveEvent`. */
   #archive = ARCHIVE_START;
   /** Changed only by `#snapshotEvent`. */
@@ -223,18 +227,24 @@ export class BackupService {
     if (location.encoding.isEncrypted) return false;
     const peers = peerEncryption();
     if (peers === undefined) return true;
-    if (peers.unknown.length === 0) this.#endsEncrypted = undefined;
-    else {
-      this.#endsEncrypted ??= endsEncrypted(
-        (await listIncarnations(location)).flatMap(({ chains }) => chains),
-      );
-    }
-    const hold = encryptionHold(peers, this.#endsEncrypted === true);
+    const hold = encryptionHold(peers, peers.unknown.length > 0 && (await this.#othersEncrypt()));
     if (hold !== undefined && this.metrics.hold === undefined) {
       logger.error("writing no backups, since --backup-encrypt-to is not set", { reason: hold });
     }
     this.metrics.hold = hold;
     return hold !== undefined;
+  }
+
+  /** Whether the newest backup of the other members is encrypted, or else this member's. */
+  async #othersEncrypt(): Promise<boolean> {
+    const { location, clock, source } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    if (this.#listed === undefined || nowMs - this.#listed.atMs >= RELIST_MS) {
+      const all = (await listIncarnations(location)).flatMap(({ chains }) => chains);
+      const others = all.filter(({ directory }) => memberIdOf(directory) !== source.id);
+      this.#listed = { atMs: nowMs, isEncrypted: endsEncrypted(others.length > 0 ? others : all) };
+    }
+    return this.#listed.isEncrypted;
   }
 
   #collectFailed(error: unknown): ArchiveEvent {

@@ -24,6 +24,7 @@ export function agreementFindings(hosts: readonly Host[]): Finding[] {
       .map((group) => group.map(({ name }) => name).sort())
       .sort((a, b) => b.length - a.length || (a.join() < b.join() ? -1 : 1));
     const facts = { name: "", place: changed[0]?.place, setting, groups };
-    return diagnose(isRolling ? "settings-changing" : "settings-differ", facts);
+    if (!isRolling) return diagnose("settings-differ", facts);
+    return diagnose("settings-changing", { ...facts, changed: changed.map(({ name }) => name) });
   });
 }

@@ -62,7 +62,8 @@ async function collectorOf(
     own: async () => healthOf("1"),
     members: () =>
       urls.map((url, at) => ({
-        ...{ id: `${at + 1}`, name: `m${at + 1}`, peerUrls: [url], clientUrls: ["http://x"] },
+        ...{ id: `${at + 1}`, name: `m${at + 1}`, peerUrls: [url] },
+        clientUrls: [`http://m${at + 1}`],
         ...{ isLearner: false, release: "Holdfast 0.4.0" },
       })),
     standbys: () => standbys,

@@ -30,8 +30,14 @@ export interface ExchangeOptions {
   readonly http: HttpClient;
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly timeoutMs: number;
-  /** Called with each report before it counts. `get` fetches another path from its sender. */
-  readonly onReport: (health: HostHealth, get: (path: string) => Promise<string>) => Promise<void>;
+  /** Called with each report before it counts. */
+  readonly onReport: (health: HostHealth, sender: Sender) => Promise<void>;
+}
+
+export interface Sender {
+  readonly peerUrls: readonly string[];
+  /** Fetches another path from it. */
+  readonly get: (path: string) => Promise<string>;
 }
 
 class Unanswered extends Error {
@@ -98,7 +104,7 @@ export class Exchange {
   /** The first URL that gives a report counts. Otherwise the failure that tells the most. */
   async #outcomeAt(urls: PeerUrls): Promise<Outcome> {
     try {
-      return { health: await Promise.any(urls.map((url) => this.#reportAt(url))) };
+      return { health: await Promise.any(urls.map((url) => this.#reportAt(url, urls))) };
     } catch (thrown) {
       const absences = ((thrown as AggregateError).errors as unknown[]).map(
         (error): Absence =>
@@ -111,10 +117,10 @@ export class Exchange {
     }
   }
 
-  async #reportAt(url: string): Promise<HostHealth> {
+  async #reportAt(url: string, peerUrls: PeerUrls): Promise<HostHealth> {
     const health = parseAs(HOST_HEALTH, await this.#get(url, REPORT_PATH));
     if (health === undefined) throw new Error(`the response of ${url} is not a health report`);
-    await this.#options.onReport(health, (path) => this.#get(url, path));
+    await this.#options.onReport(health, { peerUrls, get: (path) => this.#get(url, path) });
     return health;
   }
 
@@ -146,6 +152,9 @@ export class Exchange {
 function absenceOf(url: string, status: number, text: string): Absence {
   if (status === 404) return { kind: "old", text: "etcd or a Holdfast before 0.5" };
   if (status === OTHER_CLUSTER) return { kind: "foreign", text: `a member of cluster ${text}` };
-  // A process answers so while its member starts, and an earlier agent while it has none.
-  return { kind: status === 503 ? "down" : "unreadable", text: `${url} responds with: ${text}` };
+  // Holdfast answers so while its member starts, and an earlier agent while it has none. Any other
+  // 5xx but its own 500 is from a proxy, which knows no more than this host.
+  const isOwn = status === 503 && /^503 (the member is starting|no member runs)/.test(text);
+  const kind = isOwn ? "down" : status > 500 ? "silent" : "unreadable";
+  return { kind, text: `${url} responds with: ${text}` };
 }

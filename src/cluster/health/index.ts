@@ -5,5 +5,5 @@ export {
   type KnownStandby,
   type PeerEncryption,
 } from "./collector.ts";
-export { Exchange } from "./exchange.ts";
+export { Exchange, type Sender } from "./exchange.ts";
 export { type HostHealth, type Reporter, reportRoutes, REVOCATIONS_PATH } from "./report-routes.ts";

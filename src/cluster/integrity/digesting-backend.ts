@@ -73,6 +73,10 @@ export class DigestingBackend implements Backend {
     return this.#inner.compression;
   }
 
+  get filePath(): string | undefined {
+    return this.#inner.filePath;
+  }
+
   get isCold(): boolean {
     return this.#inner.isCold;
   }

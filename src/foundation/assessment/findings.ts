@@ -33,12 +33,14 @@ export function clusterFindings(
   const faults = picture.members.flatMap(({ report }) => report?.faults ?? []);
   // If members report why there is no quorum, their advice replaces the generic advice.
   const isExplained = faults.some(
-    ({ state, member }) => member === undefined || EXPLAINS_NO_QUORUM.has(state),
+    ({ state, member }) =>
+      member === undefined || (voting.failureTolerance < 0 && EXPLAINS_NO_QUORUM.has(state)),
   );
   return [
     ...reportedOnce(picture),
     ...(isExplained ? [] : quorumFindings(picture, voting)),
     ...ignoredPriorities(rows),
+    ...sharedClientUrls(picture),
   ];
 }
 
@@ -75,7 +77,19 @@ function quorumFindings(picture: Picture, voting: Voting): Finding[] {
     return [diagnose("quorum-unknown", { name, silent: outOfSight })];
   }
   const counts = { missing: -failureTolerance, voters: voters.length };
-  return [diagnose("no-quorum", { name, place: placeOf(picture), ...counts })];
+  const unheard = voters.filter(({ report }) => report === undefined);
+  const mayBeCutOff = unheard.length >= quorumSize(voters.length);
+  return [diagnose("no-quorum", { name, place: placeOf(picture), ...counts, mayBeCutOff })];
+}
+
+function sharedClientUrls({ members }: Picture): Finding[] {
+  const urls = new Set(members.flatMap(({ clientUrls }) => clientUrls));
+  return [...urls].flatMap((url) => {
+    const sharing = members.filter(({ clientUrls }) => clientUrls.includes(url));
+    const facts = { name: "", place: placeOf({ members }), url, members: sharing.map(nameOf) };
+    // Each host has its own Unix sockets.
+    return sharing.length < 2 || url.startsWith("unix") ? [] : diagnose("client-url-shared", facts);
+  });
 }
 
 /** A leader that reports no priority cannot say itself why a preferred member does not lead. */

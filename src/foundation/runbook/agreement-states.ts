@@ -1,9 +1,12 @@
 /** Hosts disagree on something that they must agree on. */
 import { flagsAt } from "./place.ts";
-import { error, type Facts, list, warning } from "./row.ts";
+import { type Facts, list, warning } from "./row.ts";
 
 /** `groups` has the names of the hosts that agree with each other, one list for each value. */
 type Difference = Facts<{ setting: string; groups: readonly (readonly string[])[] }>;
+
+const DEPENDS =
+  "what the cluster does depends on which member leads, or on which one a client reaches";
 
 const between = ({ groups }: Difference): string =>
   groups.map((names) => `(${list(names)})`).join(" and ");
@@ -12,26 +15,37 @@ export const AGREEMENT_STATES = {
   "settings-differ": (facts: Difference) =>
     warning(
       `${facts.setting} differs between ${between(facts)}`,
-      "what the cluster does depends on which member leads, or on which one a client reaches",
+      DEPENDS,
       `make it the same on all hosts, restarting one at a time if it is a flag${flagsAt(facts.place)}`,
     ),
-  "settings-changing": (facts: Difference) =>
+  /** `changed` has the hosts that started last, with the value that seems to be the new one. */
+  "settings-changing": (facts: Difference & { readonly changed: readonly string[] }) =>
     warning(
       `a change of ${facts.setting} is in progress: it differs between ${between(facts)}`,
-      "none, if the change is completed",
-      "go on until all hosts have it",
+      `until it is the same everywhere, ${DEPENDS}`,
+      `if this change is intended, complete it; otherwise correct ${list(facts.changed)}`,
     ),
+  /** `revoked` has the first few names and serial numbers. Only root is told. */
   "revocations-missing": (
-    facts: Facts<{ file: string; count: number; hosts: readonly string[] }>,
-  ) =>
-    warning(
-      `its ${facts.file} lacks ${facts.count === 1 ? "1 revocation" : `${facts.count} revocations`} ` +
-        `that it has learned from ${list(facts.hosts)}`,
-      "it refuses those certificates too, but a host that is set up from this file may not",
-      `copy the file from ${list(facts.hosts)} to this host, which needs no restart`,
-    ),
+    facts: Facts<{
+      file: string;
+      count: number;
+      hosts: readonly string[];
+      revoked: readonly string[];
+    }>,
+  ) => {
+    const { file, count, hosts, revoked } = facts;
+    const which =
+      revoked.length === 0 ? "" : ` (${list(revoked)}${count > revoked.length ? ", ..." : ""})`;
+    return warning(
+      `its ${file} lacks ${count === 1 ? "1 revocation" : `${count} revocations`} of ${list(hosts)}${which}`,
+      "it refuses those certificates too, but a restored cluster that has this file would not",
+      `copy the file from ${list(hosts)} to this host, which needs no restart; if that file is ` +
+        "lost, revoke them again in this one",
+    );
+  },
   "backup-unencrypted": ({ cause, place }: Facts<{ cause: string }>) =>
-    error(
+    warning(
       `it has no --backup-encrypt-to, and writes no backups because ${cause}`,
       "backups stop if the members that encrypt fail",
       "restart it with the same --backup-encrypt-to; to turn encryption off, remove that flag " +

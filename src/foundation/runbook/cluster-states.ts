@@ -5,12 +5,16 @@ import { error, type Facts, list, REDUNDANCY, warning } from "./row.ts";
 const SEE_MEMBERS = "see the findings about the voters that cannot be reached or have no leader";
 
 export const CLUSTER_STATES = {
-  "no-quorum": ({ missing, voters, place }: Facts<{ missing: number; voters: number }>) =>
+  /** `mayBeCutOff`: those that refuse connections could have a quorum behind a firewall. */
+  "no-quorum": (facts: Facts<{ missing: number; voters: number; mayBeCutOff: boolean }>) =>
     error(
-      `no quorum: ${missing} more of the ${voters} voters must take part`,
-      "nothing can be written",
-      "check the network between the members, and start any that are stopped; if they are lost " +
-        `for good, ${recovery(place)}`,
+      `no quorum: ${facts.missing} more of the ${facts.voters} voters must take part`,
+      "nothing can be written through the members that respond",
+      "check the network between the members, and start any that are stopped; " +
+        (facts.mayBeCutOff
+          ? "a firewall that rejects connections looks the same, so check on their hosts; only " +
+            "if their data is lost for good, see docs/operating/quorum-loss.md"
+          : `if they are lost for good, ${recovery(facts.place)}`),
     ),
   "no-leader": (_: Facts) =>
     warning(

@@ -156,8 +156,8 @@ export const MEMBER_STATES = {
   "data-directory-lost": ({ what }: Facts<{ what: string }>) =>
     error(
       `its ${what} was deleted, moved or replaced while it ran, so it takes no more writes`,
-      "its data exists only in this process, which exits by itself once the others have a leader",
-      "if they have one, start it again and it rejoins; otherwise do not stop it before you have " +
+      "its data exists only in this process, which may hold the last copy",
+      "if the others have a leader, restart it unless it has exited, and it rejoins; otherwise do not stop it before you have " +
         "saved its data with `holdfast ctl snapshot save FILE` against its endpoint, then restore that",
     ),
 };

@@ -1,5 +1,5 @@
 /** Something could not be checked: a report is missing, or this caller cannot reach or read it. */
-import { inspection } from "./place.ts";
+import { flagsAt, inspection } from "./place.ts";
 import { error, type Facts, list, warning, withCommands } from "./row.ts";
 
 const UNKNOWN = "its problems go unnoticed";
@@ -29,7 +29,7 @@ export const REPORT_STATES = {
     warning(
       `it runs, but its endpoint ${url} cannot be reached from here`,
       "clients on this network cannot use it",
-      "check the firewall and its --listen-client-urls, or leave it out of --endpoints",
+      "check the firewall, and its --listen-client-urls and --advertise-client-urls",
     ),
   "findings-hidden": ({ count }: Facts<{ count: number }>) =>
     warning(
@@ -50,6 +50,12 @@ export const REPORT_STATES = {
       `this standby could not run a member: ${cause}`,
       "the fleet does not use it when a voter fails",
       "fix that on its host; it is checked again every few seconds",
+    ),
+  "client-url-shared": (facts: Facts<{ url: string; members: readonly string[] }>) =>
+    warning(
+      `${list(facts.members)} advertise the same client URL, ${facts.url}`,
+      "clients that follow the member list, and commands with --cluster, reach the wrong member",
+      `give each its own address in --advertise-client-urls, one at a time${flagsAt(facts.place)}`,
     ),
   "peer-url-differs": (
     facts: Facts<{ id: string; advertised: string; listed: string; isListWrong: boolean }>,

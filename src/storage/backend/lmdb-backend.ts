@@ -331,6 +331,10 @@ class LmdbBackend implements Backend {
     };
   }
 
+  get filePath(): string {
+    return this.#file.path;
+  }
+
   async openBboltSnapshot(): Promise<BboltSnapshot> {
     while (this.#isDefragmenting) await this.#defragmented;
     assert(!this.#isClosed, "snapshot of a closed backend");

@@ -200,6 +200,8 @@ export interface Backend {
    * applied. Must be closed. For backends without this method, use `snapshotOfView`.
    */
   openBboltSnapshot?(): Promise<BboltSnapshot>;
+  /** The path of the open store file, which a defragmentation changes. Absent without a file. */
+  readonly filePath?: string | undefined;
   /**
    * Opens the raw store file at its durable state; `commit()` first to include everything applied.
    * A copy saved alone in a directory as STORE_FILE_NAME opens as a store, including the source's

@@ -140,7 +140,7 @@ function openBase(
   const lifecycle = new Lifecycle((error) => {
     later().driver.stop();
     later().cluster.stop();
-    if (error !== undefined) owner.onFatal(error);
+    if (error !== undefined) ports().files.failed(error);
   });
   const repairOrFail = (error: Error): void => {
     if (!ports().repair.faults.tryRepair(error)) lifecycle.fail(error);

@@ -55,6 +55,8 @@ export interface Ports {
   readonly repair: RepairPort;
   readonly leases: LeasePort;
   readonly leaderChoice: LeaderChoice;
+  /** Passes a fatal error on to the owner, unless the member's files are gone: then it halts. */
+  readonly files: { failed(error: Error): void };
   /** Undefined without a memory limit. */
   readonly memory: { refusalOf(bytes: number): EtcdError | undefined } | undefined;
 }

@@ -18,13 +18,14 @@ export function openFeatures(core: Core) {
   const repair = openRepair(core, memory.port);
   const leases = openLeases(core);
   const priorities = openPriorities(core, repair.port.digests);
+  const files = openFiles(core, repair.witness);
   const features = {
     memory,
     repair,
     leases,
     priorities,
     capacity: openCapacity(core, repair.disks, memory.port),
-    files: openFiles(core, repair.witness),
+    files,
     auth: openAuth(core),
     quotas: openQuotas(core),
     compaction: openCompaction(core),
@@ -35,6 +36,7 @@ export function openFeatures(core: Core) {
     repair: repair.port,
     leases: leases.port,
     leaderChoice: priorities.port,
+    files: files.port,
   };
   return { features, ports };
 }

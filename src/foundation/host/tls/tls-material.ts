@@ -206,9 +206,14 @@ export class TlsMaterial {
     this.#alsoRevoked = serials;
   }
 
+  /** Like `refresh`, but it leaves the cluster secret alone, which has a timer of its own. */
+  async refreshFiles(): Promise<void> {
+    await (this.secret === undefined ? this : this.#presented)?.refresh();
+  }
+
   /** Why the files cannot be used at present, if so. */
   get failure(): string | undefined {
-    return this.#failure;
+    return this.#failure ?? this.#presented?.failure;
   }
 
   /** When our own certificate expires, in Unix milliseconds. Undefined if it renews itself. */

@@ -191,7 +191,25 @@ test("health: a member that --endpoints names runs, but cannot be reached → sa
   const reader = clusterReaderOf(but("b", { isOutOfReach: true }));
   const named = assess(await pollCluster(reader, ["http://a:2379", "http://b:2379"]), 7);
   assert.deepEqual([named.verdict, codesOf(named)], ["healthy", ["endpoint-unreachable"]]);
-  assert.deepEqual(codesOf(assess(await pollCluster(reader, ["http://a:2379"]), 7)), []);
+  // Member c can be reached too, so the caller is behind no tunnel.
+  assert.deepEqual(codesOf(assess(await pollCluster(reader, ["http://a:2379"]), 7)), [
+    "endpoint-unreachable",
+  ]);
+});
+
+test("health: all members advertise one client URL → each keeps its own report", async () => {
+  const failing = diagnose("disk-unwritable", { name: "b", cause: "EROFS" });
+  const reader = clusterReaderOf(but("b", { findings: [failing] }));
+  const list = async () => {
+    const { header, members } = await reader.list();
+    return { header, members: members.map((one) => ({ ...one, clientUrls: ["http://a:2379"] })) };
+  };
+  const assessment = assess(await pollCluster({ ...reader, list }, ["http://a:2379"]), 7);
+  assert.deepEqual(codesOf(assessment), ["client-url-shared", "disk-unwritable"]);
+  assert.deepEqual(
+    assessment.rows.map(({ role }) => role),
+    ["leader", "follower", "follower"],
+  );
 });
 
 test("health: the others are silent, and could have a quorum → no claim that it is lost", async () => {
@@ -205,7 +223,16 @@ test("health: the others are silent, and could have a quorum → no claim that i
   assert.equal(unknown.findings[0]?.state, "quorum-unknown");
   const text = reportText(unknown, { hasColours: false, columns: 200 });
   assert.doesNotMatch(text, /no quorum|holdfast disaster/);
-  assert.equal((await cutOff("down")).findings[0]?.state, "no-quorum");
+  const [refused] = (await cutOff("down")).findings;
+  assert.equal(refused?.state, "no-quorum");
+  assert.doesNotMatch(refused?.action ?? "", /holdfast disaster/);
+  const [ofTwo] = (
+    await found([
+      { ...PLAIN[0], state: "alone" },
+      { ...PLAIN[1], state: "down" },
+    ])
+  ).findings;
+  assert.match(ofTwo?.action ?? "", /holdfast disaster/);
 });
 
 test("health: etcd or an earlier release → healthy, and it says what was not checked", async () => {

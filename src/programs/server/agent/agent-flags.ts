@@ -117,7 +117,9 @@ export function agentSettingsOf(config: ServerConfig, usedMachineId = false): Ag
     walDirectory: walDirectory && resolve(walDirectory),
     size: flags.size,
     // The chart asks for the most voters that make sense, and its replicas give the number.
-    isSizeLimit: placeOf(config, true).runner === "pod",
+    isSizeLimit:
+      placeOf(config, true).runner === "pod" &&
+      flags.join.some((entry) => entry.startsWith("srv+")),
     bootstrapExpect: bootstrapExpectOf(config),
     deadAfterMs: flags["dead-after"],
     electionTimeoutMs,

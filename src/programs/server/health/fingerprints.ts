@@ -15,6 +15,8 @@ export interface InEffect {
   readonly secret: ClusterSecret | undefined;
   readonly clientTls: TlsMaterial | undefined;
   readonly peerTls: TlsMaterial | undefined;
+  /** For connections to peers, which may present another certificate. */
+  readonly diallingTls?: TlsMaterial | undefined;
   readonly signer: TokenSigner | undefined;
 }
 

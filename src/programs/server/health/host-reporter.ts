@@ -6,7 +6,7 @@ import { countDescriptors, descriptorLimit, systemClock, systemTimers } from "#h
 import { waitAtMost } from "#io";
 import { diagnose, type Finding, type Place } from "#runbook";
 import { fingerprint, fingerprintsOf, type InEffect } from "./fingerprints.ts";
-import { OwnRevocations } from "./revocations.ts";
+import type { Published } from "./revocations.ts";
 
 /** A hung disk can use up the thread pool, and the report must still be sent. */
 const DESCRIPTORS_WAIT_MS = 250;
@@ -20,6 +20,7 @@ export interface RoleState extends Pick<HealthReport, "member" | "faults"> {
 export interface HostReporterOptions {
   readonly host: InEffect;
   readonly place: Place;
+  readonly revocations: { readonly published: Published };
   readonly clusterId: () => string | undefined;
   readonly role: () => Promise<RoleState>;
 }
@@ -27,7 +28,6 @@ export interface HostReporterOptions {
 export class HostReporter implements Reporter {
   readonly clusterId: () => string | undefined;
   readonly #options: HostReporterOptions;
-  readonly #revocations: OwnRevocations;
   #settings: { readonly digest: string; readonly sinceMs: number } | undefined;
   /** Shared by the callers that ask at the same time. */
   #reporting: Promise<HostHealth> | undefined;
@@ -35,7 +35,6 @@ export class HostReporter implements Reporter {
   constructor(options: HostReporterOptions) {
     this.#options = options;
     this.clusterId = options.clusterId;
-    this.#revocations = new OwnRevocations(options.host);
   }
 
   report(): Promise<HostHealth> {
@@ -44,18 +43,18 @@ export class HostReporter implements Reporter {
   }
 
   revocations(): object {
-    return this.#revocations.current.lists;
+    return this.#options.revocations.published.lists;
   }
 
   async #report(): Promise<HostHealth> {
     const { host, place, role } = this.#options;
     const { name, flags } = host.config;
     // Files are reread at a handshake, and a port can go without one for months.
-    const ofFiles = [host.clientTls, host.peerTls].filter((tls) => tls?.secret === undefined);
+    const ofFiles = [host.clientTls, host.peerTls, host.diallingTls];
     const [{ findings, ...state }, used = 0] = await Promise.all([
       role(),
       waitAtMost(systemTimers, DESCRIPTORS_WAIT_MS, countDescriptors()),
-      ...ofFiles.map(async (tls) => tls?.refresh()),
+      ...ofFiles.map(async (tls) => tls?.refreshFiles()),
     ]);
     const limit = descriptorLimit();
     const failures = new Set(ofFiles.flatMap((tls) => tls?.failure ?? []));
@@ -75,7 +74,7 @@ export class HostReporter implements Reporter {
       settings,
       unchangedSeconds: this.#unchangedMs(fingerprint(settings)) / 1000,
       encryptsBackups: flags["backup-location"] !== "" && flags["backup-encrypt-to"].length > 0,
-      revocations: this.#revocations.current.digest,
+      revocations: this.#options.revocations.published.digest,
     };
   }
 

@@ -64,10 +64,16 @@ export async function prepareHealth(starting: StartingHost): Promise<PreparedHea
   const tls = { secret: peerPorts.secret, clientTls: ports.tls, peerTls: peerPorts.tls };
   const path = pathsOf(config.dataDirectory).revocations;
   return {
-    host: { config, isAgent, signer: auth.signer, ...tls },
+    host: { config, isAgent, signer: auth.signer, diallingTls: peerPorts.diallingTls, ...tls },
     place: placeOf(config, isAgent),
     http: peerPorts.http,
-    revocations: await SharedRevocations.open({ ...tls, path, disk: hostDisk, logger }),
+    revocations: await SharedRevocations.open({
+      ...tls,
+      name: config.name,
+      path,
+      disk: hostDisk,
+      logger,
+    }),
     logger,
   };
 }
@@ -85,7 +91,7 @@ export class MemberHealth {
 
   constructor(options: MemberHealthOptions) {
     this.#options = options;
-    const { host, place, member, standbys, peers, logger } = options;
+    const { host, place, member, standbys, peers, revocations, logger } = options;
     this.place = place;
     const electionTimeoutMs = host.config.flags["election-timeout"];
     const serverVersion = serverVersionOf(host.config.minorVersion);
@@ -99,7 +105,13 @@ export class MemberHealth {
     });
     const clusterId = formatId(member.clusterId);
     const role = (): Promise<RoleState> => this.#roleState(state);
-    this.reporter = new HostReporter({ host, place, clusterId: () => clusterId, role });
+    this.reporter = new HostReporter({
+      host,
+      place,
+      revocations,
+      clusterId: () => clusterId,
+      role,
+    });
     this.#collector = new Collector({
       id: formatId(member.id),
       own: () => this.reporter.report(),
@@ -120,9 +132,9 @@ export class MemberHealth {
         http: options.http,
         clock: systemClock,
         timeoutMs: scaledTimeoutMs(REQUEST_TIMEOUT_MS, electionTimeoutMs),
-        onReport: async (health, get) => {
+        onReport: async (health, sender) => {
           if (!isSameIncarnation(health, member)) return;
-          await options.revocations.learn(health.name, health.revocations, get);
+          await revocations.learn(health.revocations, sender);
         },
       }),
       onRound: (picture) => this.#onRound(picture),
@@ -143,7 +155,7 @@ export class MemberHealth {
   /** What `/health/details` shows beside the member's own warnings. */
   warnings(isRoot: boolean): Finding[] {
     const { member, revocations } = this.#options;
-    const own = [...member.files.warnings(), ...revocations.findings(member.name)];
+    const own = [...member.files.warnings(), ...revocations.findings(isRoot)];
     return [...this.serverFindings(isRoot), ...own];
   }
 
@@ -178,13 +190,14 @@ export class MemberHealth {
   }
 
   #onRound(picture: Picture): void {
-    const { member, revocations, onFatal } = this.#options;
+    const { member, standbys, revocations, onFatal } = this.#options;
     this.#findings = assess(picture).findings;
-    revocations.keepOnly([...picture.members, ...picture.standbys].map(({ name }) => name));
+    revocations.setHosts([...picture.members, ...standbys()].map(({ peerUrls }) => peerUrls));
+    const self = formatId(member.id);
     // One round later, the others have noticed if their files were deleted at the same time.
     const isReplaceable =
       this.#wasLost &&
-      picture.members.some(({ report }) => report?.member && report.member.failure === undefined);
+      picture.members.some(({ report }) => (report?.member?.status?.leader ?? self) !== self);
     this.#wasLost = member.files.isLost;
     if (!isReplaceable) return;
     const text = "the data directory was deleted, moved or replaced while the member ran";

@@ -17,7 +17,7 @@ function hostWith(file: SecretFile, crl: string[] = []) {
     also: [] as string[],
     alsoRevoke: (serials: ReadonlySet<string>) => void (clientTls.also = [...serials]),
   };
-  return { secret: { file, learned: [] }, clientTls, peerTls: undefined };
+  return { name: "m1", secret: { file, learned: [] }, clientTls, peerTls: undefined };
 }
 
 function opener(t: TestContext) {
@@ -31,9 +31,13 @@ function opener(t: TestContext) {
   };
 }
 
-async function learn(shared: SharedRevocations, from: RevokingParts): Promise<void> {
-  const { digest, lists } = new OwnRevocations(from).current;
-  await shared.learn("m1", digest, async () => JSON.stringify(lists));
+async function learn(
+  shared: SharedRevocations,
+  from: RevokingParts | SharedRevocations,
+  url = "http://h1",
+): Promise<void> {
+  const { digest, lists } = ("published" in from ? from : new OwnRevocations(from)).published;
+  await shared.learn(digest, { peerUrls: [url], get: async () => JSON.stringify(lists) });
   await shared.saved();
 }
 
@@ -51,29 +55,32 @@ test("revocations: another host's are enforced, also after a restart, until it h
     },
   ]);
   assert.deepEqual(
-    shared.findings("m2").map(({ state, parameters }) => [state, parameters]),
+    shared.findings(false).map(({ state, parameters }) => [state, parameters]),
     ["--cluster-secret-file", "--client-crl-file"].map((file) => [
       "revocations-missing",
-      { file, count: 1, hosts: ["m1"] },
+      { file, count: 1, hosts: ["m1"], revoked: [] },
     ]),
   );
   await learn(shared, hostWith(FILE));
   assert.deepEqual(
-    [restarted.secret.learned, restarted.clientTls.also, shared.findings("m2")],
+    [restarted.secret.learned, restarted.clientTls.also, shared.findings(false)],
     [[], [], []],
   );
 });
 
-test("revocations: their host has left → they stay until this host's file has them", async (t) => {
+test("revocations: their host has left → they stay, and reach new hosts, until this host's file has them", async (t) => {
   const own = hostWith(FILE);
   const shared = await opener(t).open(own);
   await learn(shared, hostWith(REVOKING));
-  shared.keepOnly(["m2"]);
+  shared.setHosts([["http://h2"]]);
   assert.equal(own.secret.learned.length, 1);
+  const joined = await opener(t).open(hostWith(FILE));
+  await learn(joined, shared, "http://h2");
+  assert.match(joined.findings(true)[0]?.problem ?? "", /lacks 1 revocation of m1 \(app\)/);
   own.secret.file = REVOKING;
-  shared.keepOnly(["m2"]);
+  shared.setHosts([["http://h2"]]);
   await shared.saved();
-  assert.deepEqual([own.secret.learned, shared.findings("m2")], [[], []]);
+  assert.deepEqual([own.secret.learned, shared.findings(false)], [[], []]);
 });
 
 test("revocations: the saved file is corrupt → the member starts, and learns them again", async (t) => {
@@ -81,5 +88,13 @@ test("revocations: the saved file is corrupt → the member starts, and learns t
   writeFileSync(path, "{");
   const own = hostWith(FILE);
   await learn(await open(own), hostWith(REVOKING));
+  assert.equal(own.secret.learned.length, 1);
+});
+
+test("revocations: two hosts have the same name → one's empty list does not replace the other's", async (t) => {
+  const own = hostWith(FILE);
+  const shared = await opener(t).open(own);
+  await learn(shared, hostWith(REVOKING));
+  await learn(shared, hostWith(FILE), "http://h3");
   assert.equal(own.secret.learned.length, 1);
 });

@@ -1,11 +1,12 @@
 /**
  * Makes a revocation on one host take effect on all. Each member keeps the lists that it last got
  * from each other host, also across restarts, and refuses what any of them revokes. It passes on
- * only its own files' lists, so a revocation ends when it has been taken out of every file.
+ * its own files' lists and those of hosts that have left, but no others. So a revocation ends when
+ * it has been taken out of every file, and does not end when its host is lost.
  */
 import { errorText, ignoring } from "#base";
 import { readWhole, writeWhole } from "#datadir";
-import { REVOCATIONS_PATH } from "#health";
+import { REVOCATIONS_PATH, type Sender } from "#health";
 import type { TlsMaterial } from "#host";
 import type { ClusterSecret } from "#host/pki";
 import type { Disk, Logger } from "#io";
@@ -13,8 +14,14 @@ import { diagnose, type Finding } from "#runbook";
 import { array, count, type Infer, object, parseAs, string } from "#schema";
 import { fingerprint } from "./fingerprints.ts";
 
-export type RevocationLists = Infer<typeof LISTS>;
+/** Most names and serial numbers that a finding lists. */
+const NAMED_MAX = 5;
+const FILES = ["--cluster-secret-file", "--client-crl-file", "--peer-crl-file"] as const;
+
+/** What the files of the host with the name `host` revoke. */
+type Lists = Infer<typeof LISTS>;
 const LISTS = object({
+  host: string,
   /** The secrets in the secret file, to whose certificates `serials` and `names` apply. */
   secretIds: array(string),
   serials: array(string),
@@ -23,10 +30,18 @@ const LISTS = object({
   client: array(string),
   peer: array(string),
 });
-const SAVED = array(object({ host: string, digest: string, lists: LISTS }));
+/** `sender` is a host's peer URLs, since names need not be unique. */
+const SAVED = array(object({ sender: string, digest: string, lists: array(LISTS) }));
 type Learned = Infer<typeof SAVED>[number];
 
+/** What a host tells the others. `digest` is empty if there are no lists. */
+export interface Published {
+  readonly lists: readonly Lists[];
+  readonly digest: string;
+}
+
 export interface RevokingParts {
+  readonly name: string;
   readonly secret: Pick<ClusterSecret, "file" | "learned"> | undefined;
   readonly clientTls: Pick<TlsMaterial, "revokedSerials" | "alsoRevoke"> | undefined;
   readonly peerTls: Pick<TlsMaterial, "revokedSerials" | "alsoRevoke"> | undefined;
@@ -35,15 +50,14 @@ export interface RevokingParts {
 /** The revocations in a host's own files. */
 export class OwnRevocations {
   readonly #parts: RevokingParts;
-  #last: { sources: readonly unknown[]; lists: RevocationLists; digest: string } | undefined;
+  #last: (Published & { readonly sources: readonly unknown[] }) | undefined;
 
   constructor(parts: RevokingParts) {
     this.#parts = parts;
   }
 
-  /** `digest` is empty if there are none. */
-  get current(): { readonly lists: RevocationLists; readonly digest: string } {
-    const { secret, clientTls, peerTls } = this.#parts;
+  get published(): Published {
+    const { name: host, secret, clientTls, peerTls } = this.#parts;
     const sources = [secret?.file, clientTls?.revokedSerials, peerTls?.revokedSerials];
     if (this.#last?.sources.every((source, at) => source === sources[at])) return this.#last;
     const { current, next, previous, revokedSerials = [], revokedNames = [] } = secret?.file ?? {};
@@ -54,8 +68,8 @@ export class OwnRevocations {
       peer: [...(peerTls?.revokedSerials ?? [])],
     };
     const secretIds = [current, next, previous].flatMap((one) => one?.id ?? []);
-    const lists = { secretIds, ...revoked };
     const isEmpty = Object.values(revoked).every((list) => list.length === 0);
+    const lists = isEmpty ? [] : [{ host, secretIds, ...revoked }];
     this.#last = { sources, lists, digest: isEmpty ? "" : fingerprint(lists) };
     return this.#last;
   }
@@ -69,11 +83,15 @@ export interface SharedRevocationsOptions extends RevokingParts {
 
 export class SharedRevocations {
   readonly #options: SharedRevocationsOptions;
+  readonly #own: OwnRevocations;
   #learned: readonly Learned[] = [];
+  /** The senders that are still in the cluster; undefined until that is known. */
+  #present: readonly string[] | undefined;
   #saving: Promise<void> = Promise.resolve();
 
   private constructor(options: SharedRevocationsOptions) {
     this.#options = options;
+    this.#own = new OwnRevocations(options);
   }
 
   /** Enforces the lists that an earlier run saved. Never rejects: the peers send them again. */
@@ -90,35 +108,50 @@ export class SharedRevocations {
     return shared;
   }
 
-  /** Fetches the lists of `host` if `digest` says that they have changed. */
-  async learn(host: string, digest: string, get: (path: string) => Promise<string>): Promise<void> {
-    if (digest === (this.#learned.find((one) => one.host === host)?.digest ?? "")) return;
-    const lists = digest === "" ? undefined : parseAs(LISTS, await get(REVOCATIONS_PATH));
-    if (digest !== "" && lists === undefined) throw new Error("its revocations cannot be read");
-    const others = this.#learned.filter((one) => one.host !== host);
-    this.#change(lists === undefined ? others : [...others, { host, digest, lists }]);
-    this.#options.logger.info("enforcing the revocations of another host", { host });
+  get published(): Published {
+    const own = this.#own.published;
+    const left = this.#learned.filter((one) => this.#hasLeft(one));
+    if (left.length === 0) return own;
+    const all = [own, ...left];
+    return {
+      lists: all.flatMap(({ lists }) => lists),
+      digest: fingerprint(all.map((one) => one.digest)),
+    };
+  }
+
+  /** Fetches a host's lists if `digest` says that they have changed. */
+  async learn(digest: string, { peerUrls, get }: Sender): Promise<void> {
+    const sender = peerUrls.join();
+    if (digest === (this.#learned.find((one) => one.sender === sender)?.digest ?? "")) return;
+    const lists = digest === "" ? [] : parseAs(array(LISTS), await get(REVOCATIONS_PATH));
+    if (lists === undefined) throw new Error("its revocations cannot be read");
+    const others = this.#learned.filter((one) => one.sender !== sender);
+    this.#change(digest === "" ? others : [...others, { sender, digest, lists }]);
+    this.#options.logger.info("another host's revocations have changed", { "peer-urls": peerUrls });
   }
 
   /** Drops the lists of hosts that have left, once this host's own files have all of them. */
-  keepOnly(hosts: readonly string[]): void {
-    const kept = this.#learned.filter(
-      ({ host, lists }) =>
-        hosts.includes(host) || Object.values(this.#lacking(lists)).flat().length > 0,
-    );
+  setHosts(peerUrls: readonly (readonly string[])[]): void {
+    this.#present = peerUrls.map((urls) => urls.join());
+    const isLacking = (lists: Lists): boolean =>
+      Object.values(this.#lacking(lists)).flat().length > 0;
+    const kept = this.#learned.filter((one) => !this.#hasLeft(one) || one.lists.some(isLacking));
     if (kept.length < this.#learned.length) this.#change(kept);
   }
 
-  findings(name: string): Finding[] {
-    const lacking = this.#learned.map(({ host, lists }) => ({ host, by: this.#lacking(lists) }));
-    return (["--cluster-secret-file", "--client-crl-file", "--peer-crl-file"] as const).flatMap(
-      (file) => {
-        const from = lacking.filter(({ by }) => by[file].length > 0);
-        const { size: count } = new Set(from.flatMap(({ by }) => by[file]));
-        const hosts = from.map(({ host }) => host);
-        return count === 0 ? [] : diagnose("revocations-missing", { name, file, count, hosts });
-      },
-    );
+  /** Only root learns which certificates they are. */
+  findings(isRoot: boolean): Finding[] {
+    const { name } = this.#options;
+    const all = this.#learned.flatMap(({ lists }) => lists);
+    const lacking = all.map((lists) => ({ host: lists.host, by: this.#lacking(lists) }));
+    return FILES.flatMap((file) => {
+      const from = lacking.filter(({ by }) => by[file].length > 0);
+      const missing = [...new Set(from.flatMap(({ by }) => by[file]))];
+      if (missing.length === 0) return [];
+      const hosts = [...new Set(from.map(({ host }) => host))];
+      const revoked = missing.slice(0, isRoot ? NAMED_MAX : 0);
+      return diagnose("revocations-missing", { name, file, count: missing.length, hosts, revoked });
+    });
   }
 
   /** Resolves when the last change is on disk. */
@@ -126,8 +159,13 @@ export class SharedRevocations {
     return this.#saving;
   }
 
+  #hasLeft({ sender }: Learned): boolean {
+    return this.#present?.includes(sender) === false;
+  }
+
   /** The revocations of `lists` that each of this host's files lacks. */
-  #lacking({ secretIds, serials, names, client, peer }: RevocationLists) {
+  #lacking(lists: Lists): Record<(typeof FILES)[number], string[]> {
+    const { secretIds, serials, names, client, peer } = lists;
     const { secret, clientTls, peerTls } = this.#options;
     const { file } = secret ?? {};
     const ofSecret =
@@ -161,7 +199,7 @@ export class SharedRevocations {
   #enforce(learned: readonly Learned[]): void {
     const { secret, clientTls, peerTls } = this.#options;
     this.#learned = learned;
-    const all = learned.map(({ lists }) => lists);
+    const all = learned.flatMap(({ lists }) => lists);
     clientTls?.alsoRevoke(new Set(all.flatMap(({ client }) => client)));
     peerTls?.alsoRevoke(new Set(all.flatMap(({ peer }) => peer)));
     if (secret === undefined) return;

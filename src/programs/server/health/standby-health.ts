@@ -13,6 +13,7 @@ import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { agentWarnings, secretFileWarnings } from "../startup/setting-warnings.ts";
 import { HostReporter } from "./host-reporter.ts";
 import { placeOf } from "./place.ts";
+import { OwnRevocations } from "./revocations.ts";
 
 const PERIOD_MS = 5_000;
 /** Neither the first report nor the start of a member waits longer for a disk that hangs. */
@@ -21,7 +22,7 @@ const WAIT_MS = 1_000;
 export interface StandbyHealthOptions {
   readonly config: ServerConfig;
   readonly ports: Pick<ClientPorts, "tls">;
-  readonly peerPorts: Pick<PeerPorts, "secret" | "tls">;
+  readonly peerPorts: Pick<PeerPorts, "diallingTls" | "secret" | "tls">;
   readonly clusterId: () => string | undefined;
   readonly logger: Pick<Logger, "outputProblem">;
 }
@@ -45,14 +46,15 @@ export class StandbyHealth {
     this.#tick();
     const signer = (): TokenSigner | undefined => this.#signer;
     const isChecked = waitAtMost(systemTimers, WAIT_MS, this.#checking);
+    const tls = { secret: peerPorts.secret, clientTls: ports.tls, peerTls: peerPorts.tls };
     this.reporter = new HostReporter({
       host: {
-        ...{ config, isAgent: true, secret: peerPorts.secret },
-        ...{ clientTls: ports.tls, peerTls: peerPorts.tls },
+        ...{ config, isAgent: true, diallingTls: peerPorts.diallingTls, ...tls },
         get signer() {
           return signer();
         },
       },
+      revocations: new OwnRevocations({ ...tls, name: config.name }),
       place: placeOf(config, true),
       clusterId,
       role: () => isChecked.then(() => ({ faults: [], findings: () => this.#findings() })),

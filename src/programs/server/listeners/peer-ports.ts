@@ -30,6 +30,7 @@ export interface PeerPorts {
   /** Opens another HTTP client with the peer certificates. The caller must close it. */
   openClient(): HttpClient;
   readonly tls: TlsMaterial | undefined;
+  readonly diallingTls: TlsMaterial | undefined;
   /** The client ports use it too. It is kept here because the peer ports outlive them. */
   readonly secret: ClusterSecret | undefined;
   /** In transition, by `addressOf`: whether the last connection to a peer used the secret. */
@@ -95,6 +96,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     http,
     openClient,
     tls: pair?.listening,
+    diallingTls: pair?.dialling,
     secret,
     dialled: dialled.outcomes,
     open: (opened) => {

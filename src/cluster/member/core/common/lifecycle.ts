@@ -5,6 +5,7 @@ export class Lifecycle {
   readonly #onFailed: (error: Error | undefined) => void;
   #hasFailed = false;
   #isClosing = false;
+  #isHalted = false;
 
   /** `onFailed` is called once: for the first fatal error, or without one for `halt`. */
   constructor(onFailed: (error: Error | undefined) => void) {
@@ -13,6 +14,10 @@ export class Lifecycle {
 
   get hasFailed(): boolean {
     return this.#hasFailed;
+  }
+
+  get isHalted(): boolean {
+    return this.#isHalted;
   }
 
   /** New requests are rejected with `server stopped`. */
@@ -30,6 +35,7 @@ export class Lifecycle {
 
   /** Stops Raft for good, as a failure does, but lets the process live to serve local reads. */
   halt(): void {
+    this.#isHalted = true;
     this.#end(undefined);
   }
 

@@ -28,6 +28,7 @@ function setUp() {
     auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 1_000 },
     state: { current: { machine } },
     driver: world,
+    lifecycle: { isHalted: false },
     proposer: {
       propose: (operation, waiter) => {
         assert.ok(operation.kind === "auth");

@@ -58,6 +58,7 @@ export interface MemberAuth {
 export interface AuthServiceOptions {
   readonly id: bigint;
   readonly auth: AuthSettings;
+  readonly lifecycle: { readonly isHalted: boolean };
   readonly state: {
     readonly current: { readonly machine: Pick<Machine, "appliedIndex" | "auth" | "authorizer"> };
   };
@@ -166,12 +167,16 @@ export class AuthService implements MemberAuth {
     isAbandoned: () => boolean,
     requester?: Requester,
   ): Promise<string> {
-    await this.#catchUp(requester);
+    // A halted member has no log, and may hold the last copy, which root must be able to save.
+    const { isHalted } = this.#options.lifecycle;
+    if (!isHalted) await this.#catchUp(requester);
     for (;;) {
       const caller = await this.checkPassword(name, password, isAbandoned, requester);
+      if (isHalted && !this.store.isRoot(name)) throw errors.Stopped;
       if (this.#signed !== undefined) return this.#signed.issue(caller);
       const checked = this.store.user(name)?.passwordHash;
       const simpleToken = newTokenPrefix(this.#options.entropy);
+      if (isHalted) return this.#localToken(simpleToken, name);
       const index = await this.#propose(
         { type: "authenticate", name, simpleToken },
         ANONYMOUS,
@@ -180,6 +185,14 @@ export class AuthService implements MemberAuth {
       // Recheck the password: a change applied just before this login would not revoke the token.
       if (this.#hasPassword(name, checked)) return simpleTokenOf(simpleToken, index);
     }
+  }
+
+  /** A simple token that only this member knows. */
+  #localToken(prefix: string, name: string): string {
+    const { state, driver } = this.#options;
+    const token = simpleTokenOf(prefix, state.current.machine.appliedIndex);
+    this.#simple.add(token, name, driver.nowMs);
+    return token;
   }
 
   /* Passwords */

@@ -4,18 +4,17 @@
  * A process keeps writing to files that were deleted under it, and loses all of that at its next
  * start. So the member halts. It does not exit, since its open files may be the last copy.
  */
-import { STORE_FILE_NAME } from "#backend";
 import { parentOf } from "#base";
 import { WriteCheck } from "#datadir";
 import { waitAtMost } from "#io";
 import { diagnose, type Finding, findingText } from "#runbook";
 import type { Core } from "../../core/core.ts";
-import type { Feature } from "../../core/feature.ts";
+import type { Feature, Ports } from "../../core/feature.ts";
 import { type OpenPath, PresenceCheck } from "./presence-check.ts";
 
 /** A start has just written files. */
 const FIRST_WRITE_CHECK_MS = 5_000;
-/** A stop waits this long for a check, so that it leaves no file behind. */
+/** A stop waits this long for a check. */
 const CLOSE_MS = 500;
 
 export interface MemberFiles {
@@ -28,7 +27,7 @@ export interface MemberFiles {
 export function openFiles(
   core: Core,
   witness: Pick<WriteCheck, "problem"> | undefined,
-): Feature<MemberFiles> {
+): Feature<MemberFiles> & { readonly port: Ports["files"] } {
   const { disk, clock, timers, lifecycle, logger, owner, recovered } = core;
   const { name } = owner;
   const { identify } = disk;
@@ -36,7 +35,7 @@ export function openFiles(
   const writes = new WriteCheck(disk, directories, clock.monotonicMs() + FIRST_WRITE_CHECK_MS);
   let lost: Finding | undefined;
   const onLost = ({ what, path }: OpenPath): void => {
-    if (lifecycle.isStopped) return;
+    if (lost !== undefined || (lifecycle.isStopped && !lifecycle.hasFailed)) return;
     lost = diagnose("data-directory-lost", { name, what });
     logger.error(findingText(lost), { state: lost.state, path });
     lifecycle.halt();
@@ -44,6 +43,16 @@ export function openFiles(
   const presence =
     identify && new PresenceCheck({ identify, paths: () => openPaths(core), onLost, logger });
   return {
+    port: {
+      // Creating a file may fail before the regular check has noticed that the directory is gone.
+      failed: (error) => {
+        if (presence === undefined) return owner.onFatal(error);
+        void waitAtMost(timers, CLOSE_MS, presence.checkNow()).then(() => {
+          if (lost === undefined) owner.onFatal(error);
+          else logger.warn("halting instead of exiting after an error", { error: error.message });
+        });
+      },
+    },
     service: {
       get isLost() {
         return lost !== undefined;
@@ -72,8 +81,10 @@ export function openFiles(
   };
 }
 
-function openPaths({ recovered: { wal, paths }, snapshots, state }: Core): OpenPath[] {
-  const segment = wal.segments.slice(-1).map(({ path }) => ({ what: "WAL", path, isFixed: true }));
-  if (snapshots.isSwapping || state.current.isDefragmenting) return segment;
-  return [...segment, { what: "store", path: `${paths.store}/${STORE_FILE_NAME}`, isFixed: false }];
+function openPaths({ recovered: { wal }, snapshots, state }: Core): OpenPath[] {
+  const segment = wal.segments.slice(-1).map(({ path }) => ({ what: "WAL", path, owner: wal }));
+  const { backend, isDefragmenting } = state.current;
+  const { filePath: path } = backend;
+  if (path === undefined || snapshots.isSwapping || isDefragmenting) return segment;
+  return [...segment, { what: "store", path, owner: backend }];
 }

@@ -4,8 +4,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { fakeLogger } from "#fakes";
 import { type OpenPath, PresenceCheck } from "./presence-check.ts";
 
-const WAL = { what: "WAL", path: "wal/1", isFixed: true };
-const STORE = { what: "store", path: "store", isFixed: false };
+const OWNERS: Record<string, object> = { first: {}, second: {} };
 
 /** Makes one check for each state of the disk, and returns what was reported as lost. */
 async function lostAfter(...states: Record<string, string>[]): Promise<string[]> {
@@ -13,7 +12,10 @@ async function lostAfter(...states: Record<string, string>[]): Promise<string[]>
   let files: Record<string, string> = {};
   const check = new PresenceCheck({
     identify: async (path) => files[path],
-    paths: () => [{ ...WAL, path: files["tail"] ?? WAL.path }, STORE],
+    paths: () => [
+      { what: "WAL", path: files["tail"] ?? "wal/1", owner: OWNERS },
+      { what: "store", path: "store", owner: OWNERS[files["backend"] ?? "first"] },
+    ],
     onLost: (file) => lost.push(file),
     logger: fakeLogger(),
   });
@@ -27,15 +29,17 @@ async function lostAfter(...states: Record<string, string>[]): Promise<string[]>
 
 const WHOLE = { "wal/1": "a", store: "s" };
 
-test("presence check: a file is deleted, or the WAL is replaced by a copy → lost", async () => {
+test("presence check: a file is deleted, or replaced by a copy → lost", async () => {
   assert.deepEqual(await lostAfter(WHOLE, {}, {}), ["WAL"]);
   assert.deepEqual(await lostAfter(WHOLE, { "wal/1": "a" }, { "wal/1": "a" }), ["store"]);
   const copied = { ...WHOLE, "wal/1": "b" };
   assert.deepEqual(await lostAfter(WHOLE, copied, copied), ["WAL"]);
+  const other = { ...WHOLE, store: "t" };
+  assert.deepEqual(await lostAfter(WHOLE, other, other), ["store"]);
 });
 
 test("presence check: the member replaces its store or starts a segment → nothing is lost", async () => {
-  const swapped = { ...WHOLE, store: "t" };
+  const swapped = { ...WHOLE, store: "t", backend: "second" };
   assert.deepEqual(await lostAfter(WHOLE, { "wal/1": "a" }, swapped, swapped), []);
   const next = { tail: "wal/2", "wal/2": "b", store: "s" };
   assert.deepEqual(await lostAfter(WHOLE, next, next), []);

@@ -8,8 +8,8 @@ export interface OpenPath {
   /** What the file is, for an operator: "WAL" or "store". */
   readonly what: string;
   readonly path: string;
-  /** The member never puts another file at this path. */
-  readonly isFixed: boolean;
+  /** What has the file open. The member puts another file at the path only for another owner. */
+  readonly owner: object;
 }
 
 export interface PresenceCheckOptions {
@@ -20,10 +20,15 @@ export interface PresenceCheckOptions {
   readonly logger: Pick<Logger, "debug">;
 }
 
+interface Identity {
+  readonly owner: object;
+  readonly id: string;
+}
+
 export class PresenceCheck {
   readonly #options: PresenceCheckOptions;
-  /** The identity of each fixed file when it was first seen. */
-  #identities = new Map<string, string>();
+  /** The identity of each file when it was first seen. */
+  #identities = new Map<string, Identity>();
   /** The paths that the last check did not find. */
   #missing = new Set<string>();
   #dueAtMs = Number.NEGATIVE_INFINITY;
@@ -35,26 +40,36 @@ export class PresenceCheck {
   tick(nowMs: number): void {
     if (nowMs < this.#dueAtMs) return;
     this.#dueAtMs = Number.POSITIVE_INFINITY;
-    void this.#check()
-      // The write check reports a directory that cannot be read.
-      .catch((error: unknown) =>
-        this.#options.logger.debug("cannot check the member's files", { error: errorText(error) }),
-      )
-      .finally(() => (this.#dueAtMs = nowMs + PERIOD_MS));
+    void this.#tryCheck().then(() => (this.#dueAtMs = nowMs + PERIOD_MS));
+  }
+
+  /** For a member that has stopped, and so replaces no file. */
+  async checkNow(): Promise<void> {
+    await this.#tryCheck();
+    await this.#tryCheck();
+  }
+
+  #tryCheck(): Promise<void> {
+    // The write check reports a directory that cannot be read.
+    return this.#check().catch((error: unknown) =>
+      this.#options.logger.debug("cannot check the member's files", { error: errorText(error) }),
+    );
   }
 
   /** A file counts as lost at the second check, since the member may have been replacing it. */
   async #check(): Promise<void> {
     const { identify, paths, onLost } = this.#options;
-    const identities = new Map<string, string>();
+    const identities = new Map<string, Identity>();
     const missing = new Set<string>();
     for (const file of paths()) {
-      const { path, isFixed } = file;
+      const { path, owner } = file;
       const found = await identify(path);
-      const expected = (isFixed ? this.#identities.get(path) : undefined) ?? found;
-      if (expected !== undefined) identities.set(path, expected);
+      const known = this.#identities.get(path);
+      const expected = known?.owner === owner ? known.id : found;
+      if (expected !== undefined) identities.set(path, { owner, id: expected });
       if (found !== undefined && found === expected) continue;
-      if (this.#missing.has(path)) return onLost(file);
+      const isStillOpen = paths().some((open) => open.path === path && open.owner === owner);
+      if (this.#missing.has(path) && isStillOpen) return onLost(file);
       missing.add(path);
     }
     this.#identities = identities;
