@@ -15,7 +15,7 @@ import { type HttpClient, type Logger, type PeerMetrics, releaseText, waitAtMost
 import type { AuthSettings, RaftMember } from "#member";
 import { MemberStateReader } from "#metrics-and-probes";
 import type { MetricSource } from "#prometheus";
-import { type Finding, type Place, STATE_NAMES } from "#runbook";
+import type { Finding, Place } from "#runbook";
 import { alarmName } from "#wire";
 import type { ServerConfig } from "../config/config.ts";
 import { FLAG_BY_NAME } from "../config/flag-table.ts";
@@ -23,6 +23,7 @@ import { peerSecretUseOf } from "../config/tls-config.ts";
 import { serverVersionOf } from "../config/versions.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
+import { healthMetrics } from "../metrics/health-metrics.ts";
 import type { InEffect } from "./fingerprints.ts";
 import { HostReporter, type RoleState } from "./host-reporter.ts";
 import { placeOf } from "./place.ts";
@@ -159,19 +160,8 @@ export class MemberHealth {
     return [...this.serverFindings(isRoot), ...own];
   }
 
-  /** Every code has a sample, so that an alert does not depend on a series that comes and goes. */
   metrics(): MetricSource[] {
-    const samples = () => {
-      if (this.#findings === undefined) return [];
-      const byCode = Map.groupBy(this.#findings, ({ state }) => state);
-      const codes = new Set<string>([...STATE_NAMES, ...byCode.keys()]);
-      return Array.from(codes, (code) => ({
-        labels: { code },
-        value: byCode.get(code)?.length ?? 0,
-      }));
-    };
-    const help = "Findings of holdfast health in the whole cluster, by code.";
-    return [{ name: "holdfast_health_findings", help, type: "gauge", samples }];
+    return healthMetrics(() => this.#findings);
   }
 
   async close(): Promise<void> {

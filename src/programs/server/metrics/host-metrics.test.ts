@@ -11,6 +11,7 @@ import { ManualTime } from "#fakes";
 import type { BackupMetrics } from "#backup";
 import { Service } from "../../../../test/service/harness.ts";
 import { backupMetrics } from "./backup-metrics.ts";
+import { healthMetrics } from "./health-metrics.ts";
 import {
   clientCertificateMetrics,
   connectionMetrics,
@@ -104,6 +105,7 @@ async function metricsPage(): Promise<string> {
     ...connectionMetrics({ refused: 3 }),
     ...peerMetrics(1n, () => [peerAtRest()]),
     ...timingMetrics(1_000),
+    ...healthMetrics(() => []),
     ...tracingMetrics({ droppedSpans: 0 }),
     ...memoryMetrics(
       { memory: { budgets: { limit: 2, state: 1 }, usedBytes: 1, refused: 0, reclaims: 0 } },
