@@ -5,7 +5,7 @@ import { type Line, recordingLogger } from "../../../test/fixtures/backup.ts";
 import { snapshotAt } from "../../../test/fixtures/backup-files.ts";
 import { Pruner } from "./prune.ts";
 
-const chain = { directory: "aa-1", snapshots: [snapshotAt(1), snapshotAt(2)], segments: [] };
+const chain = { directory: "aa-1", snapshots: [1, 2, 3].map((at) => snapshotAt(at)), segments: [] };
 const OWNER = {
   read: () => Promise.resolve({ found: [{ memberId: 1n, name: "aa-1", chain }], chain }),
 };
@@ -27,7 +27,7 @@ function failingWith(code: string): { pruner: Pruner; warnings: Line[] } {
 test("Pruner: removal is denied → the file stays in the chain, with one warning", async () => {
   const { pruner, warnings } = failingWith("EACCES");
   await pruner.prune(OWNER, "aa-1", 1_000);
-  assert.equal((await pruner.prune(OWNER, "aa-1", 1_000))?.snapshots.length, 2);
+  assert.equal((await pruner.prune(OWNER, "aa-1", 1_000))?.snapshots.length, 3);
   assert.equal(warnings.length, 1);
 });
 

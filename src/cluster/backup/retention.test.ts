@@ -22,13 +22,15 @@ const SEEDS = randomRuns(8, 300);
 
 /** The time for a member that has just started. */
 const atTime = (wallMs: number): Now => ({ wallMs, knownMs: () => 0 });
+/** The time for a member that has run for a period, with a correct clock. */
+const running = (wallMs: number): Now => ({ wallMs, knownMs: () => 900_000 });
 
 /** Regression: with retention equal to the period, each new snapshot removed all earlier files. */
 test("expiredFiles: keeps the newest snapshot that is at least retentionMs old, and expires all earlier files", () => {
   const snapshots = [snapshotAt(100), snapshotAt(200)];
   const segments = [segmentAt(90, 120), segmentAt(121, 190), segmentAt(191, 230)];
   const expired = (nowMs: number) => [
-    ...expiredFiles([{ snapshots, segments }], { ...DAY, retentionMs: 60_000 }, atTime(nowMs)),
+    ...expiredFiles([{ snapshots, segments }], { ...DAY, retentionMs: 60_000 }, running(nowMs)),
   ];
   // The state at time 199 s must still be restorable, which needs the first snapshot.
   assert.deepEqual(expired(259_999), []);
@@ -40,7 +42,7 @@ test("expiredFiles: keeps the newest snapshot that is at least retentionMs old, 
 function keptOf(timeMsOf: (at: number) => number): number[] {
   const snapshots = Array.from({ length: 960 }, (_, at) => snapshotAt(at + 1, timeMsOf(at)));
   const segments = snapshots.map(({ index }) => segmentAt(index, index));
-  const gone = expiredFiles([{ snapshots, segments }], DAY, atTime(960 * 900_000));
+  const gone = expiredFiles([{ snapshots, segments }], DAY, running(960 * 900_000));
   const isGone = (file: SnapshotFile | SegmentFile): boolean => gone.has(file);
   assert.equal(segments.filter(isGone).length, snapshots.filter(isGone).length + 1);
   return snapshots.filter((file) => !isGone(file)).map(({ index }) => index);
@@ -183,6 +185,12 @@ test("expiredFiles: the clock is wrong for a few periods → no snapshot goes ea
       assert.deepEqual(lost, [], `step ${step} after a jump of ${jumpMs} ms`);
     }
   }
+});
+
+test("expiredFiles: the clock jumps by a period just after a snapshot → the one before is kept", () => {
+  const chain = { snapshots: [snapshotAt(1, 0), snapshotAt(2, DAY_MS)], segments: [] };
+  const now = { wallMs: 9 * DAY_MS, knownMs: () => 60_000 };
+  assert.equal(expiredFiles([chain], { ...DAY, periodMs: DAY_MS }, now).size, 0);
 });
 
 test("expiredFiles: no snapshot succeeds → files expire once both clocks say so", () => {

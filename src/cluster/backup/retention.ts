@@ -101,7 +101,12 @@ function windowStart(
   { retentionMs, periodMs }: RetentionPolicy,
   { wallMs, knownMs }: Now,
 ): number {
-  const ages = agesOf(snapshots, wallMs, (stepMs) => Math.max(0, Math.min(periodMs, stepMs)));
+  // The last step ends now, so no later snapshot shows that a period has passed.
+  const limitMs = (at: number): number =>
+    at < snapshots.length - 1 ? periodMs : knownMs(snapshots[at] as SnapshotFile);
+  const ages = agesOf(snapshots, wallMs, (stepMs, at) =>
+    Math.max(0, Math.min(periodMs, limitMs(at), stepMs)),
+  );
   // Files must also expire while no snapshot succeeds, as on a full disk. Both clocks must agree.
   const isOld = (snapshot: SnapshotFile, at: number): boolean =>
     (ages[at] as number) >= retentionMs ||

@@ -271,8 +271,9 @@ export class Agent {
   async #findOriginal(): Promise<string | undefined> {
     const [self, ...others] = this.hosts();
     const { unconfirmed = [], copyOf } = this.#state;
-    if (!mayBeCopy(self, others)) return undefined;
+    // Proof stands even if another copy, which could not reach the original, runs its member.
     if (copyOf !== undefined) return copyOf;
+    if (!mayBeCopy(self, others)) return undefined;
     const original = originalAmong(self, await this.#neighbors.peek(unconfirmed));
     if (original?.isProof) await this.#save({ copyOf: original.url });
     return original?.url;

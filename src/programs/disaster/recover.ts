@@ -236,7 +236,8 @@ async function makeSingleMemberCluster(
   );
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   const earlier = ancestorsIn(backend.get("cluster", CLUSTER_ANCESTRY));
-  writeAncestors(backend, clusterId, [lost.incarnation ?? lost.id, ...earlier]);
+  // A copy does not succeed its original, so a restore must never prefer its backups.
+  writeAncestors(backend, clusterId, isCopy ? [] : [lost.incarnation ?? lost.id, ...earlier]);
   bumpRevision(backend, replay.revision + REVISION_BUMP);
   // Record the recovery as if it were one more entry, in a new term.
   const point = { index: backend.applied.index + 1, term: log.term + 1 };

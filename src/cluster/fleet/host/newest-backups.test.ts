@@ -35,6 +35,7 @@ test("restore: the newest state is unknown or out of reach → the hosts wait an
     [holder("b", { incarnation: "y" }), /unrelated clusters: a has x-a up to revision 5, b has/],
     [holder("b", { revision: 6 }, { bootstrapExpect: 0 }), /may not restore them: b has/],
     [holder("b", { revision: 6 }, { backups: "found" }), /may not restore them: b has/],
+    [holder("b", { incarnation: "y", earlier: ["x"] }, { backups: "found" }), /may not restore/],
     [holder("b", { revision: 6, refusal: "a gap" }), /b has the newest .*: a gap/],
     [host("b", { backups: "found", backupsError: "denied" }), /b cannot tell .*: denied/],
     [holder("b", {}, { silent: ["c"] }), /may have newer backups \(c\)/],

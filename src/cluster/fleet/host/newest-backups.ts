@@ -59,11 +59,12 @@ export function chooseRestorer(
   const [best] = able
     .filter((host): host is Holder => latest.some((one) => one === host))
     .sort((a, b) => byState(a, b) || Number(!!a.newest.refusal) - Number(!!b.newest.refusal));
-  const newer = holders.filter(
-    (host) =>
-      host.newest.incarnation === latest[0]?.newest.incarnation &&
-      (best === undefined ||
-        (host.newest.directory !== best.newest.directory && byState(host, best) < 0)),
+  const incarnation = latest[0]?.newest.incarnation ?? "";
+  const newer = holders.filter((host) =>
+    host.newest.incarnation === incarnation
+      ? best === undefined ||
+        (host.newest.directory !== best.newest.directory && byState(host, best) < 0)
+      : host.newest.earlier.includes(incarnation),
   );
   if (best === undefined || newer.length > 0) {
     return {

@@ -70,6 +70,23 @@ test("BackupProbe: a snapshot file beside backups of the cluster → it is not r
   );
 });
 
+test("BackupProbe: --backup-location continues the backups that are to be restored → they are not", async () => {
+  const refusalBeside = async (own: object) => {
+    const probe = new BackupProbe({
+      ...{ clock: new ManualTime(), restoreFrom: "/old", location: "/new" },
+      describe: async (path) => (path === "/old" ? NEWEST : { ...NEWEST, ...own }),
+      isSnapshotFile: async () => false,
+    });
+    probe.find();
+    await setImmediate();
+    return probe.find().newest?.refusal ?? "none";
+  };
+  assert.match(await refusalBeside({ incarnation: "2", earlier: ["1"] }), /^\/new holds/);
+  assert.match(await refusalBeside({ directory: "1-b", revision: 3 }), /^\/new holds/);
+  assert.equal(await refusalBeside({ directory: "1-b" }), "none");
+  assert.equal(await refusalBeside({ incarnation: "2", revision: 3 }), "none");
+});
+
 test("BackupProbe: without a location there is nothing to wait for", () => {
   assert.deepEqual(setUp("", "").probe.find(), { backups: "none" });
 });

@@ -62,16 +62,20 @@ export class BackupProbe {
     const { restoreFrom, location, describe, isSnapshotFile } = this.#options;
     const at = async (text: string) => (text === "" ? undefined : describe(text));
     const newest = await at(restoreFrom);
-    if (newest !== undefined && !(await isSnapshotFile(restoreFrom)))
-      return { backups: "restorable", newest };
     const own = location === restoreFrom ? undefined : await at(location);
     if (newest === undefined) return own ? { backups: "found", newest: own } : { backups: "none" };
-    if (own === undefined) return { backups: "restorable", newest };
+    if (own === undefined || !(isLater(own, newest) || (await isSnapshotFile(restoreFrom))))
+      return { backups: "restorable", newest };
     const refusal =
-      `${location} holds backups, which may be newer than the snapshot ${restoreFrom}; ` +
-      "restore those instead, or use an empty --backup-location";
+      `${location} holds backups, which may be newer than ${restoreFrom}; ` +
+      "name those in --initial-restore-from, or use an empty --backup-location";
     return { backups: "restorable", newest: { ...newest, refusal } };
   }
+}
+
+function isLater(one: HostBackups, than: HostBackups): boolean {
+  if (one.incarnation !== than.incarnation) return one.earlier.includes(than.incarnation);
+  return one.directory !== than.directory && one.revision > than.revision;
 }
 
 function unknown(backupsError: string): FoundBackups {

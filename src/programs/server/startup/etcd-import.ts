@@ -22,6 +22,7 @@ import { fetchVersions } from "#peer";
 import type { ServerConfig } from "../config/config.ts";
 import { configConflict, givenVersion } from "../config/migration.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
+import { refuseForeignMember } from "./foreign-data.ts";
 import { askPeers, PEER_RESPONSE_MS_MAX, tryLaterSteps } from "./import-checks.ts";
 
 /** Call with the directories locked. Resolves with the configuration to run with. */
@@ -71,11 +72,15 @@ async function convert(
 ): Promise<void> {
   logger.info("importing etcd's data directory", { "data-dir": config.dataDirectory });
   const state = await inspectEtcd(place);
+  // A forced cluster contacts none of its former peers.
+  const isForced = config.flags["force-new-cluster"];
+  const { members } = state.newest;
+  if (!isForced) await refuseForeignMember(config, { id: state.metadata.nodeId, members }, http);
   const reason =
     configConflict(config, state) ??
     unappliableIn(state.entries) ??
     (await peerConflict(state, http)) ??
-    (await askPeers(state, http)).blocker;
+    (isForced ? undefined : (await askPeers(state, http)).blocker);
   if (reason !== undefined) {
     throw new DataDirectoryError(
       `cannot import etcd's data directory ${config.dataDirectory}: ${reason}; etcd's files are ` +

@@ -19,11 +19,18 @@ type Flags = Pick<ServerConfig, "dataDirectory" | "initialCluster" | "advertiseP
  * at its listed peer URL, or if its cluster lists it at the new one. Throws DataDirectoryError.
  */
 export async function refuseForeignData(flags: Flags, disk: Disk, http: HttpClient): Promise<void> {
-  const { dataDirectory, initialCluster, advertisePeerUrls } = flags;
-  if (initialCluster.length < 2) return;
-  const known = await readPeers(disk, pathsOf(dataDirectory));
-  const own = known?.members.find(({ id }) => id === known.id);
-  if (known === undefined || own === undefined || known.members.length < 2) return;
+  const known = await readPeers(disk, pathsOf(flags.dataDirectory));
+  if (known !== undefined) await refuseForeignMember(flags, known, http);
+}
+
+/** As `refuseForeignData`, for a member list from another source, such as etcd's files. */
+export async function refuseForeignMember(
+  { dataDirectory, initialCluster, advertisePeerUrls }: Flags,
+  known: { readonly id: bigint; readonly members: readonly PeerMember[] },
+  http: HttpClient,
+): Promise<void> {
+  const own = known.members.find(({ id }) => id === known.id);
+  if (own === undefined || known.members.length < 2 || initialCluster.length < 2) return;
   const configured = [...advertisePeerUrls, ...initialCluster.flatMap(({ peerUrls }) => peerUrls)];
   if (known.members.some((row) => isAt(row, configured))) return;
 
