@@ -65,10 +65,8 @@ test("fleet: hosts without a member", async (t) => {
       const { hosts } = await fleet.until("the clone is empty", (status) =>
         status.hosts.some(({ setAside }) => setAside.at(-1)?.endsWith("-copy")),
       );
-      // The standby whose disk the clone took is listed too, as missing.
-      const running = hosts.filter(({ health }) => health !== "down");
       assert.deepEqual(
-        running.map(({ role, note }) => [role, named.test(note ?? "")]),
+        hosts.map(({ role, note }) => [role, named.test(note ?? "")]),
         [
           ["leader", true],
           ["waiting", true],

@@ -1,6 +1,7 @@
 /** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
 import { boolean, count, type Infer, literal, object, string, union } from "#schema";
 import { duplicateText } from "../duplicate-ids.ts";
+import { missingStandbys } from "./standbys.ts";
 import { type Step, step } from "./step.ts";
 import { type FleetView, hostsWithId, votersOf } from "./view.ts";
 
@@ -44,7 +45,7 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
   const { record, hosts, standbys } = view;
   const known = [
     ...hosts,
-    ...[...record.placements, ...(record.standbys ?? [])].map(({ host, name }) => ({
+    ...[...record.placements, ...missingStandbys(view)].map(({ host, name }) => ({
       id: host,
       name,
     })),

@@ -1,6 +1,6 @@
 /** Records which hosts stand by, so that it is noticed when one vanishes. Pure. */
 import type { RecordedStandby } from "../record.ts";
-import type { HostReport } from "../report.ts";
+import { type HostReport, sharesUrl } from "../report.ts";
 import { type Plan, type Step, step } from "./step.ts";
 import type { FleetView } from "./view.ts";
 
@@ -11,8 +11,9 @@ function recordOf({ id: host, name, peerUrls }: HostReport): RecordedStandby {
 /** The recorded standbys that do not respond, and have neither a member nor been drained. */
 export function missingStandbys({ record, hosts, members }: FleetView): RecordedStandby[] {
   return (record.standbys ?? []).filter(
-    ({ host }) =>
-      !hosts.some(({ id }) => id === host) &&
+    ({ host, peerUrls }) =>
+      // A machine that was rebuilt has another id at the same address.
+      !hosts.some((one) => one.id === host || sharesUrl(one.peerUrls, peerUrls)) &&
       !members.some(({ hostId }) => hostId === host) &&
       !record.drained.includes(host),
   );
