@@ -14,7 +14,7 @@ import { isTransient } from "./error-table.ts";
 import { valueOf } from "./kv-messages.ts";
 import type { RecipeClient } from "./recipe-client.ts";
 import type { Session } from "./session.ts";
-import { Sweeper } from "./sweeper.ts";
+import { type Sweepers, sweepersOf } from "./sweeper.ts";
 import { compare, op, type TxnParts } from "./txn.ts";
 import type { Bytes, KeyValue, ResponseHeader, TxnResponse } from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
@@ -42,12 +42,7 @@ interface Claim {
 }
 
 /** What the calls of one session share, by key. */
-interface Shared {
-  readonly claims: Map<string, Claim>;
-  readonly sweepers: Map<string, Sweeper>;
-}
-
-const SHARED = new WeakMap<Session, Shared>();
+const CLAIMS = new WeakMap<Session, Map<string, Claim>>();
 const OLDEST = { prefix: true, sortTarget: "create", sortOrder: "ascend", limit: 1 } as const;
 
 /** One call's place in the queue. */
@@ -60,7 +55,7 @@ export class Contender {
   readonly #prefix: Buffer;
   readonly #client: RecipeClient;
   readonly #claims: Map<string, Claim>;
-  readonly #sweepers: Map<string, Sweeper>;
+  readonly #sweepers: Sweepers;
   readonly #id: string;
   readonly #checkAhead: ((pair: KeyValue) => void) | undefined;
 
@@ -77,10 +72,9 @@ export class Contender {
     this.#prefix = Buffer.concat([valueOf(name), Buffer.from("/")]);
     this.key = Buffer.concat([this.#prefix, Buffer.from(session.lease.toString(16))]);
     this.#id = this.key.toString("latin1");
-    const shared = SHARED.get(session) ?? { claims: new Map(), sweepers: new Map() };
-    SHARED.set(session, shared);
-    this.#claims = shared.claims;
-    this.#sweepers = shared.sweepers;
+    this.#claims = CLAIMS.get(session) ?? new Map();
+    CLAIMS.set(session, this.#claims);
+    this.#sweepers = sweepersOf(client);
   }
 
   /**
@@ -102,6 +96,7 @@ export class Contender {
     const claim = this.#claims.get(this.#id) ?? fresh;
     this.#claims.set(this.#id, claim);
     claim.waiters += 1;
+    this.#sweepers.claimedBy(this.key, this.session);
     try {
       while (!(await this.#join(claim, value, signal))) {
         if (options.tryOnly === true) throw refusal("Locked");
@@ -127,10 +122,8 @@ export class Contender {
         failure: [op.get(this.key)],
       });
       const found = pairAt(response, 0);
-      // A key that no later call has written was created by a late request.
-      const isStray =
-        found?.createRevision !== this.revision && claim?.createRevision === this.revision;
-      if (claim !== undefined && (found === undefined || isStray)) {
+      // A later call may have taken over the claim. If none has, a key that exists is a late one.
+      if (claim?.createRevision === this.revision && found?.createRevision !== this.revision) {
         claim.isGranted = false;
         this.#forget(claim);
       }
@@ -144,7 +137,7 @@ export class Contender {
     assert(claim.waiters >= 0, "more calls left a queue than joined it");
     if (claim.waiters > 0 || claim.isGranted) return false;
     if (this.#claims.get(this.#id) === claim) this.#claims.delete(this.#id);
-    this.#sweepers.get(this.#id)?.wake();
+    this.#sweepers.wake(this.key);
     return true;
   }
 
@@ -192,15 +185,10 @@ export class Contender {
     const onUnknownOutcome = (): void => {
       claim.modRevision = undefined;
       claim.isCreator ||= found === undefined;
-      if (claim.isCreator) this.#sweep();
+      if (claim.isCreator)
+        this.#sweepers.start(this.key, this.session, () => this.#claims.has(this.#id));
     };
     return await this.#commit(txn, { onUnknownOutcome });
-  }
-
-  #sweep(): void {
-    if (this.#sweepers.has(this.#id)) return;
-    const isClaimed = (): boolean => this.#claims.has(this.#id);
-    this.#sweepers.set(this.#id, new Sweeper(this.#client, this.key, this.session.over, isClaimed));
   }
 
   /**

@@ -100,3 +100,5 @@ export const CLEANUP_MS_MAX = 2_000;
 export const REVOKE_RETRY_MS_MAX = 300_000;
 /** Keys in one page of a live map's listing. */
 export const LIST_PAGE_KEYS = 1_000;
+/** Keys watched for a late lock request. If exceeded: the oldest is no longer watched. */
+export const SWEEPERS_MAX = 100;

@@ -8,13 +8,15 @@ import type { CallOptions } from "./types.ts";
 export interface SessionOptions extends CallOptions {
   /** The TTL of the lease to grant. Default 60. */
   readonly ttlSeconds?: number | undefined;
-  /** An existing lease to keep alive, instead of granting one. */
+  /** An existing lease to keep alive. Do not take one lock with one lease from two clients. */
   readonly lease?: bigint | undefined;
 }
 
 /** A lease that is kept alive, to which locks and candidacies are bound. */
 export class Session {
   readonly lease: bigint;
+  /** The lease was granted elsewhere, so its keys may be those of another client. */
+  readonly isLeaseShared: boolean;
   readonly #keeper: LeaseKeeper;
   readonly #leases: Lease;
   readonly #closed = new AbortController();
@@ -24,7 +26,8 @@ export class Session {
   readonly over: AbortSignal;
 
   /** Use `Client.session` to get one. */
-  constructor(leases: Lease, keeper: LeaseKeeper) {
+  constructor(leases: Lease, keeper: LeaseKeeper, isLeaseShared = false) {
+    this.isLeaseShared = isLeaseShared;
     this.lease = keeper.id;
     this.#leases = leases;
     this.#keeper = keeper;
@@ -32,7 +35,8 @@ export class Session {
   }
 
   static async open(leases: Lease, options: SessionOptions): Promise<Session> {
-    if (options.lease !== undefined) return new Session(leases, leases.keepAlive(options.lease));
+    if (options.lease !== undefined)
+      return new Session(leases, leases.keepAlive(options.lease), true);
     const { ttlSeconds = SESSION_TTL_SECONDS_DEFAULT, signal, timeoutMs } = options;
     return new Session(leases, await leases.grantKept(ttlSeconds, { signal, timeoutMs }));
   }

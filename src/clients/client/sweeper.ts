@@ -7,10 +7,66 @@
 import { untilAborted } from "./abort.ts";
 import { Backoff } from "./backoff.ts";
 import { isRefusal } from "./error.ts";
+import { SWEEPERS_MAX } from "./limits.ts";
 import type { RecipeClient } from "./recipe-client.ts";
+import type { Session } from "./session.ts";
 import { compare, op } from "./txn.ts";
 
-export class Sweeper {
+interface Entry {
+  readonly sweeper: Sweeper;
+  readonly session: Session;
+  readonly stop: AbortController;
+}
+
+const BY_CLIENT = new WeakMap<RecipeClient, Sweepers>();
+
+export function sweepersOf(client: RecipeClient): Sweepers {
+  const sweepers = BY_CLIENT.get(client) ?? new Sweepers(client);
+  BY_CLIENT.set(client, sweepers);
+  return sweepers;
+}
+
+/** A client's sweepers. They yield to other users of a lease, whose keys look like late ones. */
+export class Sweepers {
+  readonly #client: RecipeClient;
+  /** By key, the oldest first. */
+  readonly #entries = new Map<string, Entry>();
+
+  constructor(client: RecipeClient) {
+    this.#client = client;
+  }
+
+  start(key: Buffer, session: Session, isClaimed: () => boolean): void {
+    const id = key.toString("latin1");
+    if (session.isLeaseShared || this.#entries.has(id)) return;
+    const [oldest] = this.#entries.keys();
+    if (oldest !== undefined && this.#entries.size >= SWEEPERS_MAX) this.#stop(oldest);
+    const stop = new AbortController();
+    const over = AbortSignal.any([session.over, stop.signal]);
+    const sweeper = new Sweeper(this.#client, key, over, isClaimed);
+    const entry = { sweeper, session, stop };
+    this.#entries.set(id, entry);
+    void sweeper.ended.then(() => this.#entries.get(id) === entry && this.#stop(id));
+  }
+
+  /** Another session's sweeper would not see this claim. */
+  claimedBy(key: Buffer, session: Session): void {
+    const id = key.toString("latin1");
+    if (this.#entries.get(id)?.session !== session) this.#stop(id);
+  }
+
+  wake(key: Buffer): void {
+    this.#entries.get(key.toString("latin1"))?.sweeper.wake();
+  }
+
+  #stop(id: string): void {
+    this.#entries.get(id)?.stop.abort();
+    this.#entries.delete(id);
+  }
+}
+
+class Sweeper {
+  readonly ended: Promise<void>;
   readonly #client: RecipeClient;
   readonly #key: Buffer;
   readonly #isClaimed: () => boolean;
@@ -20,7 +76,7 @@ export class Sweeper {
     this.#client = client;
     this.#key = key;
     this.#isClaimed = isClaimed;
-    void this.#run(over);
+    this.ended = this.#run(over);
   }
 
   /** Makes it look at the key again, because the last call has given up its claim. */
@@ -51,7 +107,7 @@ export class Sweeper {
     const key = this.#key;
     if (this.#isClaimed()) return await untilAborted(this.#nudge.promise, signal);
     const { header, kvs } = await kv.get(key, { signal });
-    if (this.#isClaimed()) return;
+    if (this.#isClaimed() || signal.aborted) return;
     if (kvs[0] !== undefined) {
       // A call that claims the key from now on writes it again, which defeats this deletion.
       const isUnchanged = compare.modRevision(key, "=", kvs[0].modRevision);

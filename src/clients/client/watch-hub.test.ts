@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors, statusText } from "#errors";
 import { ClientError } from "./error.ts";
-import { HEADER, type WatchEnd, World } from "../../../test/fixtures/client.ts";
+import { HEADER, headerAnswer, type WatchEnd, World } from "../../../test/fixtures/client.ts";
 import { CompactedError, type Watch, type WatchBatch } from "./watch.ts";
 
 /** Reads a watch in the background. `end` resolves with its error, if any. */
@@ -430,5 +430,41 @@ test("ClientWatchHub: permission is denied → believed only after a new login",
   assert.deepEqual([second.call.metadata("token"), second.creates[0]?.startRevision], ["t1", 21]);
   second.send({ watchId: -1, created: true, canceled: true, cancelReason });
   assert.match(String(await world.end(end)), /permission denied/);
+  world.client.close();
+});
+
+test("ClientWatchHub: a member's limit refuses a resumption → it is tried again on that stream", async () => {
+  const world = new World(1);
+  const { batches } = read(world.client.watch("k"));
+  const first = await streamOf(world, 1);
+  first.created(1, 20);
+  first.call.fail(errors.Stopped.code, errors.Stopped.message);
+  const second = await streamOf(world, 2);
+  const cancelReason = statusText({ code: 8, message: "holdfast: this client has too many open" });
+  second.send({ watchId: -1, created: true, canceled: true, cancelReason });
+  await streamOf(world, 2, 2);
+  second.created(3, 20);
+  second.events(3, [21]);
+  await world.untilTrue(() => batches.length === 1);
+  world.client.close();
+});
+
+test("ClientWatchHub: permission is denied on a stream with an old token → it logs in once more", async () => {
+  const world = new World(1, USER);
+  let logins = 0;
+  const refusals = [errors.InvalidAuthToken];
+  world.server(0).behavior = (path) => {
+    if (!path.endsWith("Authenticate")) return refusals.shift() ?? headerAnswer();
+    logins += 1;
+    return TOKEN;
+  };
+  read(world.client.watch("k"));
+  const first = await streamOf(world, 1);
+  await world.end(world.client.kv.put("a", "b"));
+  assert.equal(logins, 2);
+  const cancelReason = statusText(errors.PermissionDenied);
+  first.send({ watchId: -1, created: true, canceled: true, cancelReason });
+  await streamOf(world, 2);
+  assert.equal(logins, 3);
   world.client.close();
 });

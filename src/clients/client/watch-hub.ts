@@ -4,14 +4,14 @@
  */
 import { assert, AssertionError } from "#base";
 import { Code } from "#errors";
-import type { Timer } from "#io";
+import { sleep, type Timer } from "#io";
 import type { WatchId, WatchResponse } from "#wire";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
 import { isTransient, needsToken } from "./error-table.ts";
 import { Backoff } from "./backoff.ts";
-import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX, LOGINS_MAX } from "./limits.ts";
+import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX, LOGINS_MAX, RETRY_MS_MAX } from "./limits.ts";
 import { METHODS, STREAMS } from "./methods.ts";
 import type { WatchRequest } from "#wire";
 import { CompactedError, type Subscription, type WatchHost } from "./watch.ts";
@@ -265,6 +265,13 @@ export class ClientWatchHub implements WatchHost {
     const core = this.#core;
     const stream = this.#stream as WatchStream;
     const { remedy } = core.meaningOf(error);
+    if (remedy === "report" && subscription.isEstablished) {
+      // Such as a member's limit. The stream's other watches go on meanwhile.
+      await sleep(core.timers, core.options.jitter(RETRY_MS_MAX), this.#abort.signal);
+      const isIdle = subscription.watchId === 0 && !subscription.isParked && !subscription.isOver;
+      if (this.#stream === stream && isIdle) this.#create(subscription);
+      return;
+    }
     // Holdfast up to 0.4 says this to a watch from before `auth enable`, and etcd 3.5.0 to one
     // whose token has expired. So it is believed only once a new token has been tried.
     const isDoubtful =
@@ -276,7 +283,9 @@ export class ClientWatchHub implements WatchHost {
     }
     if (isDoubtful) subscription.logins += 1;
     try {
-      if (isDoubtful || needsToken(remedy)) core.discardToken(stream.tokenNumber);
+      // A token that replaced the stream's earlier may have expired too.
+      if (isDoubtful) core.discardToken(core.tokenNumber);
+      else if (needsToken(remedy)) core.discardToken(stream.tokenNumber);
       await core.login();
     } catch (failure) {
       // The stream's other watches go on with the token that they have.

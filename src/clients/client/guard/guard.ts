@@ -1,6 +1,7 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
 import type { Timer } from "#io";
 import { offAbort, onAbort } from "../abort.ts";
+import { shareAcrossCopies } from "../error.ts";
 import { sameValues, validateConditions } from "./conditions.ts";
 import { GuardMonitor } from "./monitor.ts";
 import { REGISTRY_PREFIX_DEFAULT } from "./registry.ts";
@@ -57,6 +58,7 @@ export class GuardError extends Error {
     this.reason = reason;
   }
 }
+shareAcrossCopies(GuardError, "GuardError");
 
 /** Whether a refusal makes `client.guard` reject at once, instead of waiting for it to clear. */
 export function isDefinite({ reason }: Denial): boolean {
