@@ -5,7 +5,12 @@ import { join } from "node:path";
 import { ROOT, temporaryDirectory } from "./process.ts";
 
 /** Commits by version, oldest first. */
-export const RELEASES = { "0.1.0": "6ad8924", "0.2.0": "df50c06", "0.3.0": "93e09de3" } as const;
+export const RELEASES = {
+  "0.1.0": "6ad8924",
+  "0.2.0": "df50c06",
+  "0.3.0": "93e09de3",
+  "0.4.0": "927305d6",
+} as const;
 export type Release = keyof typeof RELEASES;
 
 /** For a test's `skip` option. */

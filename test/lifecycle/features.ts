@@ -3,7 +3,7 @@ import type { Prng } from "#base";
 import type { Site } from "./site.ts";
 
 /** What the members run, oldest first. `current` is the program under test. */
-export const PROGRAMS = ["etcd", "0.2.0", "0.3.0", "current"] as const;
+export const PROGRAMS = ["etcd", "0.2.0", "0.3.0", "0.4.0", "current"] as const;
 export type Program = (typeof PROGRAMS)[number];
 
 export interface Setup {
@@ -53,7 +53,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     flags: () => "--cluster-secret-file=../secret",
   },
   // It opens the client port of 0.3.0, so the manual says to remove it before a downgrade.
-  "server-certificate": { since: "current", needs: ["secret"], flags: () => SERVER_CERTIFICATE },
+  "server-certificate": { since: "0.4.0", needs: ["secret"], flags: () => SERVER_CERTIFICATE },
   auth: {
     since: "etcd",
     on: [

@@ -58,7 +58,8 @@ export function whatIsMissing(): string | false {
     skipWithoutS3 ||
     (spawnSync("age-keygen", ["--version"]).status !== 0 && "age is not installed") ||
     skipWithoutRelease("0.2.0") ||
-    skipWithoutRelease("0.3.0")
+    skipWithoutRelease("0.3.0") ||
+    skipWithoutRelease("0.4.0")
   );
 }
 
