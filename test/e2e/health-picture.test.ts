@@ -1,7 +1,14 @@
 /** What real members tell each other about their health, and what they do about it. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -147,6 +154,8 @@ test("files: the disk has no inode left, or a key file breaks → reported befor
   writeFileSync(keyFile, "");
   assert.match(await watch.shows(member, "tls-files-unusable"), /server.key/);
   assert.match(await watch.shows(member, "disk-unwritable"), /ENOSPC.*df -i/);
+  // A witness file that exists is written in place.
+  for (const name of readdirSync(`${disk}/w`)) renameSync(`${disk}/w/${name}`, `${disk}/${name}`);
   await put(member, "k");
   assert.match(await watch.shows(member, "witness-failing"), /ENOSPC/);
   execFileSync("mount", ["-o", "remount,nr_inodes=1000", disk]);

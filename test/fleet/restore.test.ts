@@ -1,6 +1,7 @@
 /** A fleet whose hosts each back up to a directory of their own loses all its data. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync } from "node:fs";
+import { cpSync, existsSync, globSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { poll } from "../harness/process.ts";
 import { Fleet, type Host } from "./harness.ts";
@@ -40,4 +41,29 @@ test("fleet: one host's backups are stale, and a standby keeps running → the n
   await fleet.settled(3, 1);
   using reader = fleet.client();
   assert.equal((await reader.kv.get("k")).kvs[0]?.value.toString(), "new");
+});
+
+test("fleet: the chosen host's snapshot is corrupt → another host with that state restores", async (t) => {
+  const fleet = await Fleet.create(t, 2, ["--size=1", "--bootstrap-expect=2"]);
+  const locationOf = ({ directory }: Host): string => `${directory}-backups`;
+  const start = (host: Host): Host =>
+    host.start({
+      flags: ["backup-location", "initial-restore-from"].map((f) => `--${f}=${locationOf(host)}`),
+    });
+  const snapshotsOf = (host: Host): string[] =>
+    globSync("*/*_etcd_*.db", { cwd: locationOf(host) }).map((name) =>
+      join(locationOf(host), name),
+    );
+  const [first, second] = fleet.hosts.map(start) as [Host, Host];
+  await fleet.settled(1, 1);
+  await poll("a snapshot", () => snapshotsOf(first).length > 0);
+  await Promise.all([first.destroy(), second.destroy()]);
+  cpSync(locationOf(first), locationOf(second), { recursive: true });
+  for (const path of snapshotsOf(first))
+    writeFileSync(path, readFileSync(path).fill(7, 9000, 9200));
+
+  for (const host of fleet.hosts) start(host);
+  await fleet.settled(1, 1);
+  assert.match(first.server?.log ?? "", /cannot restore this host's backups.*move that file/);
+  assert.match(second.server?.log ?? "", /restored from backups/);
 });

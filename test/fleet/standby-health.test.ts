@@ -1,7 +1,7 @@
 /** A standby is idle until a voter fails, so its faults have to be found before that. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { renameSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Finding } from "#runbook";
@@ -22,7 +22,8 @@ test("standby: has another key, could not start a member, or vanishes → health
     return { host, flags };
   });
   h1.host.start({ flags: [...h1.flags, "--bootstrap-expect=1", "--bootstrap-hosts=h1"] });
-  h2.host.start({ flags: h2.flags });
+  const witness = join(fleet.directory, "witness");
+  h2.host.start({ flags: [...h2.flags, `--witness-dir=${witness}/h2`] });
   await fleet.settled(1, 1);
   const endpoint = `--endpoints=${h1.host.url}`;
   const untilCodes = async (...words: string[]): Promise<void> => {
@@ -43,6 +44,12 @@ test("standby: has another key, could not start a member, or vanishes → health
       throw new Error(`${error.message}\n${last}`);
     });
   };
+  await untilCodes();
+
+  rmSync(witness, { recursive: true, force: true });
+  writeFileSync(witness, "not a directory");
+  await untilCodes("standby-unfit");
+  rmSync(witness);
   await untilCodes();
 
   renameSync(keyOf("h2"), keyOf("moved"));

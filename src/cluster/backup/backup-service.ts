@@ -15,7 +15,7 @@ import type { Chain } from "./chain.ts";
 import { ChainCheck } from "./chain-check.ts";
 import { coverageOf } from "./coverage.ts";
 import { memberIdOf } from "./directory-names.ts";
-import { encryptionHold } from "./encryption-hold.ts";
+import { encryptionHold, EncryptionMemory } from "./encryption-hold.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { FileSizes } from "./file-sizes.ts";
 import { endsEncrypted, warnOfForeignBackups } from "./foreign-backups.ts";
@@ -86,6 +86,7 @@ export class BackupService {
   #place: Place | undefined;
   #lock: { release(): Promise<void> } | undefined;
   #hasWarnedOfPlain = false;
+  readonly #encryption: EncryptionMemory;
   /** The last result of `#othersEncrypt`. */
   #listed: { readonly atMs: number; readonly isEncrypted: boolean } | undefined;
   /** Changed only by `#archiveEvent`. */
@@ -103,6 +104,7 @@ export class BackupService {
     this.metrics.periodMs = snapshotPeriodMs(parts.settings, this.#storeBytes);
     this.#pruner = new Pruner(parts);
     this.#sizes = new FileSizes(parts);
+    this.#encryption = new EncryptionMemory(parts.holdFile);
     this.#timeline = new Timeline(parts.settings.logPeriodMs);
     const collectMs = collectMsFor(parts.settings.logPeriodMs);
     this.#collector = parts.timers.every(collectMs, () => this.#tick());
@@ -227,7 +229,10 @@ export class BackupService {
     if (location.encoding.isEncrypted) return false;
     const peers = peerEncryption();
     if (peers === undefined) return true;
-    const hold = encryptionHold(peers, peers.unknown.length > 0 && (await this.#othersEncrypt()));
+    const wasEncrypted =
+      (await this.#encryption.update(peers)) ||
+      (peers.unknown.length > 0 && (await this.#othersEncrypt()));
+    const hold = encryptionHold(peers, wasEncrypted);
     if (hold !== undefined && this.metrics.hold === undefined) {
       logger.error("writing no backups, since --backup-encrypt-to is not set", { reason: hold });
     }

@@ -75,6 +75,8 @@ export interface BackupParts {
   readonly lock?: (directory: string) => Promise<{ release(): Promise<void> }>;
   /** Where the sizes of the backup files are kept across restarts. */
   readonly sizesFile?: { readonly disk: Disk; readonly path: string };
+  /** Exists while another member is known to encrypt its backups, and this one does not. */
+  readonly holdFile?: { readonly disk: Disk; readonly path: string };
   /** Reads a finished file back from the disk, awaiting `rest` as it goes. */
   readonly openReader: (
     path: string,

@@ -25,7 +25,13 @@ import { Observer, type ObserverInput } from "./observer.ts";
 import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
 import { plan } from "./plan/plan.ts";
 import { missingStandbys } from "./plan/standbys.ts";
-import { type AgentOptions, type HostedMember, NothingToResume, type Start } from "./ports.ts";
+import {
+  type AgentOptions,
+  type HostedMember,
+  NothingToResume,
+  RestoreWithdrawn,
+  type Start,
+} from "./ports.ts";
 import { type ClusterRef, isSameCluster } from "./record.ts";
 import { type HostReport, leaderAmong, type StoredMember } from "./report.ts";
 import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
@@ -381,6 +387,7 @@ export class Agent {
     try {
       hosted = await host.startMember(start);
     } catch (error) {
+      if (error instanceof RestoreWithdrawn) return this.#readDirectory();
       if (!(error instanceof NothingToResume)) throw error;
       return this.#leave("unfinished");
     } finally {

@@ -11,6 +11,7 @@ export {
   type Listing,
   type MemberHost,
   NothingToResume,
+  RestoreWithdrawn,
   type Start,
 } from "./ports.ts";
 export { recordAfterDisaster } from "./record.ts";

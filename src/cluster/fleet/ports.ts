@@ -31,6 +31,9 @@ export type Start =
   | { readonly kind: "resume" | "bootstrap" }
   | Extract<StartMode, { kind: "join" }>;
 
+/** The host could not restore its backups, and is still empty. Its report says why. */
+export class RestoreWithdrawn extends Error {}
+
 /** A crash interrupted the member's first start before it had a log. */
 export class NothingToResume extends Error {
   constructor() {
@@ -69,7 +72,7 @@ export interface HostedMember {
 export type FoundBackups = Pick<HostReport, "backups" | "backupsError" | "newest">;
 
 export interface MemberHost {
-  /** Rejects with NothingToResume, or with a fatal error. */
+  /** Rejects with NothingToResume, RestoreWithdrawn, or with a fatal error. */
   startMember(start: Start): Promise<HostedMember>;
   /** No member runs for now. May be called repeatedly. */
   standBy(): Promise<void>;

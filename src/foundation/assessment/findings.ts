@@ -138,7 +138,8 @@ export function hostFindings(picture: Picture, rows: readonly MemberRow[]): Find
 function presenceFindings(picture: Picture, member: PictureMember, row: MemberRow): Finding[] {
   const { id, name, role } = row;
   const { report, absence, peerUrls, isLearner } = member;
-  if (role === "unstarted") return [diagnose("never-started", { name, id, peerUrls, isLearner })];
+  if (role === "unstarted")
+    return [diagnose("never-started", { name, id, peerUrls, isLearner, place: placeOf(picture) })];
   if (role === "silent") {
     if (absence?.kind === "foreign") {
       return [diagnose("address-taken", { name, foreignMember: absence.text })];

@@ -47,12 +47,15 @@ export const CLUSTER_STATES = {
     id,
     peerUrls,
     isLearner,
+    place,
   }: Facts<{ id: string; peerUrls: readonly string[]; isLearner: boolean }>) =>
     error(
       "it was added but has never started",
       isLearner ? "this learner cannot be promoted" : REDUNDANCY,
-      `start it at ${list(peerUrls)} or, if it was added by mistake, run ` +
-        `\`holdfast ctl member remove ${id}\``,
+      place?.isFleet === true
+        ? `read the log of the agent at ${list(peerUrls)}; the fleet removes a member that does not start`
+        : `start it at ${list(peerUrls)} or, if it was added by mistake, run ` +
+            `\`holdfast ctl member remove ${id}\``,
     ),
   /** `isSeenByMembers`: the other members do not reach it either. */
   unreachable: (facts: Facts<{ id: string; isSeenByMembers: boolean }>) =>

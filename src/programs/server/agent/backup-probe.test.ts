@@ -87,6 +87,16 @@ test("BackupProbe: --backup-location continues the backups that are to be restor
   assert.equal(await refusalBeside({ incarnation: "2", revision: 3 }), "none");
 });
 
+test("BackupProbe: a restore fails → its cause is reported for a minute", async () => {
+  const { clock, probe, settle } = setUp("/backup", "/backup");
+  probe.find();
+  await settle(true);
+  probe.restoreFailed("corrupt");
+  assert.equal(probe.find().newest?.refusal, "corrupt");
+  clock.advance(60_000);
+  assert.deepEqual(probe.find().newest, NEWEST);
+});
+
 test("BackupProbe: without a location there is nothing to wait for", () => {
   assert.deepEqual(setUp("", "").probe.find(), { backups: "none" });
 });

@@ -12,6 +12,8 @@ const INTERVAL_MS_MAX = 300_000;
 const PAUSE_FACTOR = 50;
 /** A result stays valid for this long after the next check was due. */
 const GRACE_MS = 10_000;
+/** Backups that could not be restored are offered again after this long. */
+const WITHDRAWN_MS = 60_000;
 
 export interface BackupProbeOptions {
   readonly clock: Clock;
@@ -28,6 +30,7 @@ export class BackupProbe {
   #found: FoundBackups = unknown("the check has not finished");
   #dueMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
+  #failure: { readonly refusal: string; readonly untilMs: number } | undefined;
 
   constructor(options: BackupProbeOptions) {
     this.#options = options;
@@ -39,8 +42,16 @@ export class BackupProbe {
     if (restoreFrom === "" && location === "") return { backups: "none" };
     const lateMs = clock.monotonicMs() - this.#dueMs;
     if (lateMs >= 0 && !this.#isChecking) void this.#check();
+    const { newest } = this.#found;
+    const { refusal, untilMs = 0 } = this.#failure ?? {};
+    if (newest !== undefined && refusal !== undefined && clock.monotonicMs() < untilMs)
+      return { ...this.#found, newest: { ...newest, refusal } };
     const isStale = lateMs > GRACE_MS && this.#found.backups === "none";
     return isStale ? unknown("the check has not finished") : this.#found;
+  }
+
+  restoreFailed(refusal: string): void {
+    this.#failure = { refusal, untilMs: this.#options.clock.monotonicMs() + WITHDRAWN_MS };
   }
 
   async #check(): Promise<void> {

@@ -8,6 +8,7 @@ import {
   type MemberHost,
   NothingToResume,
   peerRoutes,
+  RestoreWithdrawn,
   standbyRoutes,
   type Start,
 } from "#fleet";
@@ -24,7 +25,7 @@ import { StandbyHealth } from "../health/standby-health.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { backupAccess } from "../startup/backup-access.ts";
-import { isSnapshotFile } from "../startup/initial-restore.ts";
+import { isSnapshotFile, RestoreFailed } from "../startup/initial-restore.ts";
 import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
 import { BackupProbe } from "./backup-probe.ts";
 import { describeBackups, describeSnapshot } from "./describe-backups.ts";
@@ -105,6 +106,12 @@ export class ProcessHost implements MemberHost {
       metrics: fleetMetrics(agent),
       findings: () => agent.findings(),
       standbys: () => agent.standbys(),
+    }).catch((error: unknown) => {
+      // Another host may have an intact copy of the same state.
+      if (!(error instanceof RestoreFailed) || agent.hosts().length === 1) throw error;
+      logger.error("cannot restore this host's backups", { error: error.message });
+      this.#backupProbe.restoreFailed(error.message);
+      throw new RestoreWithdrawn();
     });
     this.#serving = running.serving.then(onServing);
     const ended = running.failed.then((error) => {

@@ -11,6 +11,7 @@ import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { agentWarnings, secretFileWarnings } from "../startup/setting-warnings.ts";
+import { requireAuditLog, requireWitness, requireWritable } from "../startup/writable-paths.ts";
 import { HostReporter } from "./host-reporter.ts";
 import { placeOf } from "./place.ts";
 import { OwnRevocations } from "./revocations.ts";
@@ -34,6 +35,7 @@ export class StandbyHealth {
   readonly #timer: Timer;
   #checking: Promise<void> | undefined;
   #startFailure: string | undefined;
+  #backupFailure: string | undefined;
   /** As a member would read it now. */
   #signer: TokenSigner | undefined;
 
@@ -82,15 +84,24 @@ export class StandbyHealth {
 
   /** What a member's start needs, and an agent does not. */
   async #checkStart(): Promise<void> {
-    const { dataDirectory, flags } = this.#options.config;
+    const { config } = this.#options;
+    const { dataDirectory, flags } = config;
     try {
       const jwt = parseAuthToken(flags["auth-token"], () => undefined);
       this.#signer = jwt && (await openJwtSigner(jwt));
       await requireSpaceForStore(hostDisk, dataDirectory);
+      await requireAuditLog(config);
+      await requireWitness(config);
       this.#startFailure = undefined;
     } catch (error) {
       this.#startFailure = errorText(error);
     }
+    const location = flags["backup-location"];
+    if (location === "" || location.includes("://")) return;
+    this.#backupFailure = await requireWritable("backup-location", `${location}/.`, true).then(
+      () => undefined,
+      errorText,
+    );
   }
 
   #findings(): Finding[] {
@@ -98,6 +109,7 @@ export class StandbyHealth {
     const { name } = config;
     const causes = [
       ["standby-unfit", this.unfitness],
+      ["backup-failing", this.#backupFailure],
       ["log-output-failing", logger.outputProblem],
     ] as const;
     return [

@@ -67,3 +67,17 @@ test("refuseSecondCopy: allows the start if nobody, this process, another member
   const ours = await url(t, 200, "cafe");
   await refuse(t, [ours], [ours]);
 });
+
+test("refuseSecondCopy: etcd responds at the member's peer URL → it is the original only in the same cluster", async (t) => {
+  const etcdOf = async (clusterId: string): Promise<string> => {
+    const members = JSON.stringify([{ id: 7, peerURLs: ["http://127.0.0.1:1"], name: "a" }]);
+    const server = createServer((_request, response) =>
+      response.writeHead(200, { "x-etcd-cluster-id": clusterId }).end(members),
+    );
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    t.after(() => server.close());
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  };
+  await refuse(t, [await etcdOf("2")]);
+  await assert.rejects(refuse(t, [await etcdOf("1")]), /already running/);
+});

@@ -5,8 +5,8 @@
  * remove it.
  */
 import { DataDirectoryError, formatId, pathsOf, readPeers } from "#datadir";
-import { fetchIdentity } from "#peer";
-import type { Disk, HttpClient } from "#io";
+import { fetchCluster, fetchIdentity } from "#peer";
+import type { Disk, HttpClient, PeerMember } from "#io";
 
 /** The longest delay of a start when nothing responds at the member's own address. */
 const ANSWER_MS_MAX = 500;
@@ -24,17 +24,40 @@ export interface SecondCopyOptions {
  * this process is harmless, since it responds 503 until the member has started.
  */
 export async function refuseSecondCopy(options: SecondCopyOptions): Promise<void> {
-  const { dataDirectory, disk, http, listening } = options;
-  const known = await readPeers(disk, pathsOf(dataDirectory));
-  const own = known?.members.find(({ id }) => id === known.id);
-  if (known === undefined || own === undefined) return;
-  const ask = async (url: string): Promise<void> => {
-    const options = { http, timeoutMs: ANSWER_MS_MAX };
+  const known = await readPeers(options.disk, pathsOf(options.dataDirectory));
+  if (known !== undefined) await refuseRunningMember(known, options);
+}
+
+interface KnownCluster {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  readonly incarnation?: string | undefined;
+  readonly members: readonly PeerMember[];
+}
+
+/** As `refuseSecondCopy`, for a member list from another source, such as etcd's files. */
+export async function refuseRunningMember(
+  known: KnownCluster,
+  { dataDirectory, http, listening }: Omit<SecondCopyOptions, "disk">,
+): Promise<void> {
+  const own = known.members.find(({ id }) => id === known.id);
+  if (own === undefined) return;
+  const options = { http, timeoutMs: ANSWER_MS_MAX };
+  const runsAt = async (url: string): Promise<boolean> => {
     const there = await fetchIdentity(options, url).catch(() => undefined);
-    if (there?.memberId !== own.id) return;
+    if (!there?.memberId) {
+      // etcd names only its cluster, whose ID all single members with default flags share.
+      if (known.members.length < 2) return false;
+      const cluster = await fetchCluster(options, [url]).catch(() => undefined);
+      return cluster?.clusterId === known.clusterId;
+    }
     // Members with the same flags have the same IDs. Only the incarnation is drawn at random.
     const incarnations = [known.incarnation, there.incarnation];
-    if (!incarnations.includes(undefined) && known.incarnation !== there.incarnation) return;
+    const isOther = !incarnations.includes(undefined) && known.incarnation !== there.incarnation;
+    return there.memberId === own.id && !isOther;
+  };
+  const ask = async (url: string): Promise<void> => {
+    if (!(await runsAt(url))) return;
     throw new DataDirectoryError(
       `member ${formatId(own.id)} is already running at ${url}, from a copy of the data in ` +
         `${dataDirectory}; stop that process first if this one is to replace it (an additional ` +

@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fakeLogger } from "#fakes";
-import type { HttpClient } from "#io";
 import { readCommandLine } from "../config/command-line.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { adoptEtcdData } from "./etcd-import.ts";
@@ -19,7 +18,7 @@ function directoryWith(t: TestContext, name: string) {
   writeFileSync(join(root, "member", name), "garbage");
   const adopt = async (...flags: string[]): Promise<number> => {
     const { config } = resolveConfig(readCommandLine(["--data-dir", root, ...flags]).settings);
-    return (await adoptEtcdData(config, {} as HttpClient, logger)).minorVersion;
+    return (await adoptEtcdData(config, {}, logger)).minorVersion;
   };
   return { root, adopt };
 }

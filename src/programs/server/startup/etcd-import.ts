@@ -22,13 +22,17 @@ import { fetchVersions } from "#peer";
 import type { ServerConfig } from "../config/config.ts";
 import { configConflict, givenVersion } from "../config/migration.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
+import type { PeerPorts } from "../listeners/peer-ports.ts";
+import { refuseRunningMember } from "./duplicate-member.ts";
 import { refuseForeignMember } from "./foreign-data.ts";
 import { askPeers, PEER_RESPONSE_MS_MAX, tryLaterSteps } from "./import-checks.ts";
+
+type Peers = Pick<PeerPorts, "http" | "urls">;
 
 /** Call with the directories locked. Resolves with the configuration to run with. */
 export async function adoptEtcdData(
   config: ServerConfig,
-  http: HttpClient,
+  peers: Peers,
   logger: Logger,
 ): Promise<ServerConfig> {
   const { dataDirectory, walDirectory } = config;
@@ -37,7 +41,7 @@ export async function adoptEtcdData(
   if (await isEtcdDirectory(hostDisk, dataDirectory)) {
     const lock = lockEtcdWal(place.paths.wal);
     try {
-      await convert(config, place, http, logger);
+      await convert(config, place, peers, logger);
     } finally {
       await lock.release();
     }
@@ -67,15 +71,19 @@ export async function adoptKeptVersion(config: ServerConfig, mode: StartMode): P
 async function convert(
   config: ServerConfig,
   place: ConversionPlace,
-  http: HttpClient,
+  { http, urls: listening }: Peers,
   logger: Logger,
 ): Promise<void> {
   logger.info("importing etcd's data directory", { "data-dir": config.dataDirectory });
   const state = await inspectEtcd(place);
   // A forced cluster contacts none of its former peers.
   const isForced = config.flags["force-new-cluster"];
-  const { members } = state.newest;
-  if (!isForced) await refuseForeignMember(config, { id: state.metadata.nodeId, members }, http);
+  if (!isForced) {
+    const { nodeId: id, clusterId } = state.metadata;
+    const known = { id, clusterId, members: state.newest.members };
+    await refuseRunningMember(known, { dataDirectory: config.dataDirectory, http, listening });
+    await refuseForeignMember(config, known, http);
+  }
   const reason =
     configConflict(config, state) ??
     unappliableIn(state.entries) ??

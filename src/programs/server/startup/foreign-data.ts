@@ -25,14 +25,13 @@ export async function refuseForeignData(flags: Flags, disk: Disk, http: HttpClie
 
 /** As `refuseForeignData`, for a member list from another source, such as etcd's files. */
 export async function refuseForeignMember(
-  { dataDirectory, initialCluster, advertisePeerUrls }: Flags,
+  flags: Flags,
   known: { readonly id: bigint; readonly members: readonly PeerMember[] },
   http: HttpClient,
 ): Promise<void> {
+  const { dataDirectory, advertisePeerUrls } = flags;
   const own = known.members.find(({ id }) => id === known.id);
-  if (own === undefined || known.members.length < 2 || initialCluster.length < 2) return;
-  const configured = [...advertisePeerUrls, ...initialCluster.flatMap(({ peerUrls }) => peerUrls)];
-  if (known.members.some((row) => isAt(row, configured))) return;
+  if (own === undefined || !areFlagsForeign(flags, known.members)) return;
 
   const options = { http, timeoutMs: ANSWER_MS_MAX };
   const listsNewUrl = async (row: PeerMember): Promise<boolean> => {
@@ -50,6 +49,16 @@ export async function refuseForeignMember(
       "none of these. If the member has moved, run `member update` with its new peer URL, or name " +
       "one of the others in --initial-cluster. To run a copy of that cluster, restore a snapshot of it",
   );
+}
+
+/** Whether the flags describe a cluster of several members, none of which is among `members`. */
+export function areFlagsForeign(
+  { initialCluster, advertisePeerUrls }: Flags,
+  members: readonly PeerMember[],
+): boolean {
+  const configured = [...advertisePeerUrls, ...initialCluster.flatMap(({ peerUrls }) => peerUrls)];
+  const areSeveral = members.length > 1 && initialCluster.length > 1;
+  return areSeveral && !members.some((row) => isAt(row, configured));
 }
 
 /** Ignores the scheme, which changes when a cluster moves to TLS. */

@@ -50,7 +50,7 @@ test("rehearseStart: a file that a start cannot use → a blocker that names it,
 });
 
 test("rehearseStart: only peers of the same cluster tell whether the member was removed", async (t) => {
-  const tried = async (listed: readonly number[], clusterId = 0xcn) => {
+  const tried = async (listed: readonly number[], clusterId = 0xcn, flags: string[] = []) => {
     const peerUrls = [await peerListing(t, listed)];
     const members = [1n, 2n].map((id) => ({
       id,
@@ -61,11 +61,13 @@ test("rehearseStart: only peers of the same cluster tell whether the member was 
     }));
     const newest = { members, removed: [], version: undefined };
     const state = { metadata: { nodeId: 1n, clusterId }, newest };
-    return await rehearseStart(configOf(), state, temporaryDirectory("scratch"));
+    return await rehearseStart(configOf(...flags), state, temporaryDirectory("scratch"));
   };
   assert.deepEqual(await tried([1, 2]), {});
   assert.match((await tried([2, 3])).blocker ?? "", /no longer list this member/);
   assert.deepEqual(await tried([2, 3], 0xdn), { isMembershipUnknown: true });
+  const elsewhere = ["--name=a", "--initial-cluster=a=http://localhost:2380,b=http://127.0.0.1:1"];
+  assert.match((await tried([1, 2], 0xcn, elsewhere)).warnings?.join() ?? "", /for a copy/);
 });
 
 test("tryLaterSteps: a client port in use, or a missing certificate → rejected", async (t) => {

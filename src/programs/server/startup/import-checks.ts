@@ -2,9 +2,7 @@
  * What a start checks before it converts etcd's data. Whatever failed afterwards would leave a host
  * on which neither program runs. `utl rehearse` makes the same checks.
  */
-import { access, constants, stat } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
-import { errorText, ignoring } from "#base";
+import { errorText } from "#base";
 import { type EtcdState, formatId } from "#datadir";
 import type { HttpClient, Logger } from "#io";
 import { fetchCluster } from "#peer";
@@ -16,6 +14,8 @@ import { bindClientPorts } from "../listeners/client-ports.ts";
 import { openPeerClient } from "../listeners/peer-ports.ts";
 import { loadTls, loadTransitionTls, openClusterSecret } from "../listeners/tls-files.ts";
 import { openAuthSettings } from "./auth-settings.ts";
+import { areFlagsForeign } from "./foreign-data.ts";
+import { requireLogs, requireWitness, requireWritable } from "./writable-paths.ts";
 
 export const PEER_RESPONSE_MS_MAX = 2_000;
 
@@ -41,16 +41,19 @@ export interface TriedStart {
   readonly blocker?: string | undefined;
   /** No other member responded, so this one may have been removed while it was down. */
   readonly isMembershipUnknown?: boolean;
+  /** What may stop a start, unless it differs only because this is a rehearsal. */
+  readonly warnings?: readonly string[];
 }
 
 /**
  * Makes the checks of a start without opening a port, since etcd may be running, and writes only
- * to `scratch`. `state` is undefined for a snapshot.
+ * to `scratch`. `state` is undefined for a snapshot. A start would write to `directories`.
  */
 export async function rehearseStart(
   given: ServerConfig,
   state: Member | undefined,
   scratch: string,
+  directories: readonly string[] = [],
 ): Promise<TriedStart> {
   const config = { ...given, dataDirectory: scratch };
   const stack = new DisposableStack();
@@ -72,13 +75,32 @@ export async function rehearseStart(
     const http = stack.adopt(openPeerClient(config, await load("peer")), (client) =>
       client.close(),
     );
-    return state === undefined ? {} : await askPeers(state, http);
+    if (state === undefined) return {};
+    const warnings = await startWarnings(given, state, directories);
+    return { ...(await askPeers(state, http)), ...(warnings.length > 0 && { warnings }) };
   } catch (error) {
     if (!(error instanceof ConfigError) && (error as Error).name !== "HostError") throw error;
     return { blocker: `Holdfast does not start with these options: ${errorText(error)}` };
   } finally {
     stack.dispose();
   }
+}
+
+async function startWarnings(
+  config: ServerConfig,
+  { newest }: Member,
+  directories: readonly string[],
+): Promise<string[]> {
+  const foreign =
+    "--initial-cluster and the peer URL name none of the stored members' addresses, so a start " +
+    "takes this data for a copy and exits, unless the member's stored peer URL leads to it";
+  const warnings = areFlagsForeign(config, newest.members) ? [foreign] : [];
+  try {
+    for (const path of directories) await requireWritable("data-dir", path, false);
+  } catch (error) {
+    warnings.push(`${errorText(error)}; a start by this user exits before it converts anything`);
+  }
+  return warnings;
 }
 
 type Member = Pick<EtcdState, "metadata" | "newest">;
@@ -105,30 +127,4 @@ export async function askPeers(
       `the other members no longer list this member, ${formatId(nodeId)}; to bring the host ` +
       'back, run "etcdctl member add" and start it with an empty data directory',
   };
-}
-
-async function requireWitness({ flags }: ServerConfig): Promise<void> {
-  const path = flags["witness-dir"];
-  if (path !== "") await requireWritable("witness-dir", `${path}/.`, true);
-}
-
-async function requireLogs({ audit, log }: ServerConfig): Promise<void> {
-  if (audit?.path !== undefined) await requireWritable("audit-log", audit.path, true);
-  for (const path of log.outputs) {
-    if (/^(default|stderr|stdout|systemd\/journal)$/.test(path)) continue;
-    await requireWritable("log-outputs", path, log.rotation !== undefined);
-  }
-}
-
-/** Throws ConfigError unless this user could write `path`, or create it. Creates nothing. */
-async function requireWritable(flag: string, path: string, makesParents: boolean): Promise<void> {
-  const isMissing = async (at: string) => !(await stat(at).catch(ignoring("ENOENT")));
-  try {
-    let at = path;
-    if (await isMissing(at)) at = dirname(resolve(at));
-    if (makesParents) while (await isMissing(at)) at = dirname(at);
-    await access(at, constants.W_OK);
-  } catch (error) {
-    throw new ConfigError(`--${flag} cannot be written: ${errorText(error)}`);
-  }
 }

@@ -5,8 +5,8 @@
  */
 import { stat } from "node:fs/promises";
 import { openLmdbBackend } from "#backend";
-import { hasBackups, loggedRestore, restoreBackups, withLocation } from "#backup";
-import { codeOf } from "#base";
+import { BackupRefused, hasBackups, loggedRestore, restoreBackups, withLocation } from "#backup";
+import { codeOf, errorText } from "#base";
 import {
   discardRestore,
   isRestoreUnfinished,
@@ -16,10 +16,14 @@ import {
 } from "#datadir";
 import { hostDisk, systemClock, systemDigests, systemEntropy, systemTimers } from "#host";
 import type { Logger } from "#io";
+import { SnapshotCorrupt } from "#snapshot";
 import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isBootstrapped } from "../config/bootstrap-checks.ts";
 import { backupAccess } from "./backup-access.ts";
+
+/** The backups in --initial-restore-from are damaged, or cannot be decrypted. */
+export class RestoreFailed extends BackupRefused {}
 
 /**
  * Does nothing if the member already has data, joins an existing cluster, or finds no backups.
@@ -58,7 +62,11 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     restoreWith(config, logger, isUnfinished, (options) =>
       restoreBackups({ ...options, location, target: {}, ...loggedRestore(logger, undefined) }),
     ),
-  );
+  ).catch((error: unknown) => {
+    if (!(error instanceof SnapshotCorrupt || error instanceof BackupRefused)) throw error;
+    const remedy = "move that file out of the location, and an earlier snapshot is used";
+    throw new RestoreFailed(errorText(error).replace("take another snapshot", remedy));
+  });
 }
 
 /** Whether --initial-restore-from names a file, and not a backup location. */

@@ -131,7 +131,7 @@ async function start(
   const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
   undo.push(() => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
-  const config = await adoptEtcdData(given, peerPorts.http, logger);
+  const config = await adoptEtcdData(given, peerPorts, logger);
   await refuseClone(config, peerPorts);
   await refuseEarlySwitch(config, peerPorts.http);
   const ports = await bindClientPorts(config, logger, { secret: peerPorts.secret });
@@ -292,6 +292,7 @@ function startBackups(
     timers: systemTimers,
     logger: logger.child("backup"),
     sizesFile: { disk: hostDisk, path: `${config.dataDirectory}/member/backup-sizes` },
+    holdFile: { disk: hostDisk, path: `${config.dataDirectory}/member/backup-hold` },
     lock: (directory) => lockDirectory(directory, { kind: "backup" }),
     openReader: (path, rest) => Promise.resolve(new ThreadSnapshotReader(path, rest)),
   });

@@ -64,6 +64,7 @@ export function reportOf(trial: Trial, given: Given): Report {
     blockers,
     warnings: [
       ...given.options.warnings,
+      ...(given.start.warnings ?? []),
       ...walWarnings(given),
       ...dataWarnings(trial),
       ...sizeWarnings(trial, given),

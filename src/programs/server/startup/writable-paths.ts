@@ -1,0 +1,41 @@
+/** Finds out, without creating anything, whether a member could write to the paths of its flags. */
+import { access, constants, stat } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { errorText, ignoring } from "#base";
+import type { ServerConfig } from "../config/config.ts";
+import { ConfigError } from "../config/config-error.ts";
+
+export async function requireWitness({ flags }: ServerConfig): Promise<void> {
+  const path = flags["witness-dir"];
+  if (path !== "") await requireWritable("witness-dir", `${path}/.`, true);
+}
+
+export async function requireAuditLog({ audit }: ServerConfig): Promise<void> {
+  if (audit?.path !== undefined) await requireWritable("audit-log", audit.path, true);
+}
+
+export async function requireLogs(config: ServerConfig): Promise<void> {
+  const { log } = config;
+  await requireAuditLog(config);
+  for (const path of log.outputs) {
+    if (/^(default|stderr|stdout|systemd\/journal)$/.test(path)) continue;
+    await requireWritable("log-outputs", path, log.rotation !== undefined);
+  }
+}
+
+/** Throws ConfigError unless this user could write `path`, or create it. Creates nothing. */
+export async function requireWritable(
+  flag: string,
+  path: string,
+  makesParents: boolean,
+): Promise<void> {
+  const isMissing = async (at: string) => !(await stat(at).catch(ignoring("ENOENT")));
+  try {
+    let at = path;
+    if (await isMissing(at)) at = dirname(resolve(at));
+    if (makesParents) while (await isMissing(at)) at = dirname(at);
+    await access(at, constants.W_OK);
+  } catch (error) {
+    throw new ConfigError(`--${flag} cannot be written: ${errorText(error)}`);
+  }
+}
