@@ -64,8 +64,8 @@ export async function changeProgram(site: Site, program: Program): Promise<void>
       if (program === "etcd") {
         await site.sh(`holdfast utl export-to-etcd --data-dir h${host}/disk/data`);
       } else {
-        const flags = `$(sed 's|.*[.]/program ||' h${host}/command)`;
-        await site.sh(`holdfast utl rehearse --data-dir h${host}/disk/data -- ${flags}`);
+        const flags = `$(sed 's|.*[.]/program ||' command)`;
+        await site.sh(`(cd h${host} && holdfast utl rehearse --data-dir disk/data -- ${flags})`);
       }
       await site.start([host]);
       // An operator watches the first member for a while, in which it makes its first backup.
