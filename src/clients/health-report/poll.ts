@@ -35,10 +35,19 @@ export async function pollCluster(
     Promise.all(endpoints.length > 1 ? endpoints.map((url) => clusterAt(reader, url)) : []),
     Promise.any([...urls, ...others].map((url) => reader.alarms(url))).catch(() => undefined),
   ]);
-  const pictures = [...first, ...fetched]
+  const all = [...first, ...fetched]
     .flatMap(({ picture }) => picture ?? [])
     .filter((picture) => picture.clusterId === clusterId.toString(16))
     .sort((a, b) => reportsIn(b) - reportsIn(a));
+  // A member without a leader may not know who has joined, left or been promoted since.
+  const current = all.some(hasLeader) ? all.filter(hasLeader) : all;
+  const isListed = ({ collector }: PicturePage) =>
+    members.some(({ id }) => id.toString(16) === collector);
+  const pictures = all.filter((picture) => current.includes(picture) || isListed(picture));
+  const removed = others.filter((_, at) => {
+    const picture = fetched[at]?.picture;
+    return picture !== undefined && all.includes(picture) && !pictures.includes(picture);
+  });
   const polls = await Promise.all(
     first.map((poll) => pollElsewhere(reader, poll, { listed, first, pictures, others })),
   );
@@ -53,11 +62,12 @@ export async function pollCluster(
   const expected = isInside ? urls : endpoints;
   const picture = {
     members: merged,
-    standbys: mergedStandbys(pictures),
+    standbys: mergedStandbys(current),
     alarms: alarms?.map(alarmRow) ?? pictures[0]?.alarms ?? [],
     findings: [
       ...(split.length > 0 ? [diagnose("different-clusters", { name: "", clusters: split })] : []),
       ...(pictures[0]?.findings ?? []),
+      ...removed.map((url) => diagnose("endpoint-removed", { name: "", url })),
       ...polls.flatMap((poll, at) => reachFindings(poll, merged[at] as PictureMember, expected)),
     ],
   };
@@ -96,6 +106,10 @@ async function pollElsewhere(
   const url = await Promise.any(asked).catch(() => undefined);
   if (url === undefined) return poll;
   return await pollMember(reader, { ...member, clientUrls: [url] }, listed);
+}
+
+function hasLeader({ collector, members }: PicturePage): boolean {
+  return members.find(({ id }) => id === collector)?.report?.member?.status?.leader !== undefined;
 }
 
 function reportsIn({ members, standbys }: Picture): number {

@@ -158,6 +158,11 @@ export class Agent {
     return !hasAddress(this.#state.unconfirmed ?? [], url) || this.#isConfirmed(url);
   }
 
+  /** No other host responds to this one. */
+  get isAlone(): boolean {
+    return this.#neighbors.reports().length === 0;
+  }
+
   /** The reports of all hosts that respond, this one first. */
   hosts(): ObserverInput["hosts"] {
     return [this.report(), ...this.#neighbors.reports()];

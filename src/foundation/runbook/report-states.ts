@@ -31,6 +31,13 @@ export const REPORT_STATES = {
       "clients on this network cannot use it",
       "check the firewall, and its --listen-client-urls and --advertise-client-urls",
     ),
+  "endpoint-removed": ({ url }: Facts<{ url: string }>) =>
+    warning(
+      `the member at ${url} was removed from the cluster, and still runs`,
+      "its clients cannot write, and their serializable reads are stale",
+      "check the network between its peer URL and the others', or stop it and take it out of " +
+        "the clients' endpoints",
+    ),
   "findings-hidden": ({ count }: Facts<{ count: number }>) =>
     warning(
       `${count === 1 ? "1 finding names" : `${count} findings name`} keys or users, and only root ` +

@@ -197,6 +197,17 @@ test("health: a member that --endpoints names runs, but cannot be reached → sa
   ]);
 });
 
+test("health: an endpoint is a removed member that is cut off → said so, and its standbys are ignored", async () => {
+  const reader = clusterReaderOf(PLAIN);
+  const stale = JSON.stringify({
+    ...{ clusterId: "9", collector: "4", members: [], alarms: [], findings: [] },
+    standbys: [{ name: "c", peerUrls: [], absence: { kind: "silent", text: "timeout" } }],
+  });
+  const get: ClusterReader["get"] = async (url) => (url.includes("//d:") ? stale : reader.get(url));
+  const poll = await pollCluster({ ...reader, get }, ["http://a:2379", "http://d:2379"]);
+  assert.deepEqual(codesOf(assess(poll, 7)), ["endpoint-removed"]);
+});
+
 test("health: all members advertise one client URL → each keeps its own report", async () => {
   const failing = diagnose("disk-unwritable", { name: "b", cause: "EROFS" });
   const reader = clusterReaderOf(but("b", { findings: [failing] }));

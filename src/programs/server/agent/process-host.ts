@@ -108,7 +108,7 @@ export class ProcessHost implements MemberHost {
       standbys: () => agent.standbys(),
     }).catch((error: unknown) => {
       // Another host may have an intact copy of the same state.
-      if (!(error instanceof RestoreFailed) || agent.hosts().length === 1) throw error;
+      if (!(error instanceof RestoreFailed) || agent.isAlone) throw error;
       logger.error("cannot restore this host's backups", { error: error.message });
       this.#backupProbe.restoreFailed(error.message);
       throw new RestoreWithdrawn();
@@ -147,7 +147,15 @@ export class ProcessHost implements MemberHost {
     });
     const clusterId = (): string | undefined => agent().report().cluster?.id;
     const ports = this.#standbyPorts;
-    this.#standbyHealth = new StandbyHealth({ config, ports, peerPorts, clusterId, logger });
+    const isAlone = (): boolean => agent().isAlone;
+    this.#standbyHealth = new StandbyHealth({
+      config,
+      ports,
+      peerPorts,
+      clusterId,
+      isAlone,
+      logger,
+    });
     this.answerPeers(reportRoutes(this.#standbyHealth.reporter, NO_MEMBER));
     const { clientListener, metricsListener } = ports;
     const etcdserver = serverVersionOf(config.minorVersion);

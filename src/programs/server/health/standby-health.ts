@@ -19,12 +19,16 @@ import { OwnRevocations } from "./revocations.ts";
 const PERIOD_MS = 5_000;
 /** Neither the first report nor the start of a member waits longer for a disk that hangs. */
 const WAIT_MS = 1_000;
+/** A host is cut off once no other has responded at this many checks in a row. */
+const ALONE_CHECKS = 3;
+const CUT_OFF = "no other host responds to it; check its firewall, its DNS and its TLS files";
 
 export interface StandbyHealthOptions {
   readonly config: ServerConfig;
   readonly ports: Pick<ClientPorts, "tls">;
   readonly peerPorts: Pick<PeerPorts, "diallingTls" | "secret" | "tls">;
   readonly clusterId: () => string | undefined;
+  readonly isAlone: () => boolean;
   readonly logger: Pick<Logger, "outputProblem">;
 }
 
@@ -36,6 +40,7 @@ export class StandbyHealth {
   #checking: Promise<void> | undefined;
   #startFailure: string | undefined;
   #backupFailure: string | undefined;
+  #aloneChecks = 0;
   /** As a member would read it now. */
   #signer: TokenSigner | undefined;
 
@@ -68,7 +73,8 @@ export class StandbyHealth {
     return (
       this.#writes.problem(systemClock.monotonicMs()) ??
       this.#startFailure ??
-      this.#options.ports.tls?.failure
+      this.#options.ports.tls?.failure ??
+      (this.#aloneChecks >= ALONE_CHECKS && this.#options.isAlone() ? CUT_OFF : undefined)
     );
   }
 
@@ -78,6 +84,7 @@ export class StandbyHealth {
   }
 
   #tick(): void {
+    this.#aloneChecks = this.#options.isAlone() ? this.#aloneChecks + 1 : 0;
     this.#writes.tick(systemClock.monotonicMs());
     this.#checking ??= this.#checkStart().finally(() => (this.#checking = undefined));
   }
