@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { isIP, SocketAddress } from "node:net";
 import { networkInterfaces } from "node:os";
 import { errorText } from "#base";
+import { IS_LINUX } from "#host/supervision";
 import { ConfigError, TransientConfigError } from "../config/config-error.ts";
 import { type Dns, isLoopback, type JoinEntry, SYSTEM_DNS } from "./join-addresses.ts";
 
@@ -46,7 +47,7 @@ function canonical(address: string): string {
 /** Linux's list of IPv6 addresses. Empty on other systems, and if IPv6 is off. */
 function readIpv6Table(): string {
   const path = "/proc/net/if_inet6";
-  return existsSync(path) ? readFileSync(path, "latin1") : "";
+  return IS_LINUX && existsSync(path) ? readFileSync(path, "latin1") : "";
 }
 
 /**

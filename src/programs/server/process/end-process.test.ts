@@ -3,6 +3,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { test } from "node:test";
+import { IS_LINUX } from "#host/supervision";
 import { temporaryDirectory } from "../../../../test/harness/process.ts";
 
 const MODULE = new URL("./end-process.ts", import.meta.url).href;
@@ -23,7 +24,7 @@ test("endProcess: the process is killed if an exit hook never returns (FR-13)", 
 });
 
 test("endProcess: a file request that never ends → still the given code, and no kill (FR-13)", {
-  skip: process.platform !== "linux" && "needs Linux",
+  skip: !IS_LINUX && "needs Linux",
 }, async () => {
   const pipe = join(temporaryDirectory("end"), "pipe");
   execFileSync("mkfifo", [pipe]);
