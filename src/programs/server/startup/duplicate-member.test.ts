@@ -5,7 +5,7 @@ import { test, type TestContext } from "node:test";
 import { openDataDirectory, writePeers } from "#datadir";
 import { openHttpClient } from "#host";
 import { SimulatedDisk } from "#fakes";
-import { refuseSecondCopy } from "./duplicate-member.ts";
+import { refuseRunningMember, refuseSecondCopy } from "./duplicate-member.ts";
 
 const OWN = 0xcafen;
 
@@ -80,4 +80,14 @@ test("refuseSecondCopy: etcd responds at the member's peer URL → it is the ori
   };
   await refuse(t, [await etcdOf("2")]);
   await assert.rejects(refuse(t, [await etcdOf("1")]), /already running/);
+});
+
+test("refuseRunningMember: a single member stopped before it had an incarnation → it is no copy", async (t) => {
+  const own = { id: OWN, name: "a", peerUrls: [await url(t, 200, "cafe", "a1")], clientUrls: [] };
+  const known = { id: OWN, clusterId: 1n, members: [{ ...own, isLearner: false }] };
+  const http = openHttpClient({});
+  t.after(() => http.close());
+  const options = { dataDirectory: "/data", http, listening: [] };
+  await refuseRunningMember(known, options);
+  await assert.rejects(refuseRunningMember({ ...known, incarnation: "a1" }, options), /already/);
 });

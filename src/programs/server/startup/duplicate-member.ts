@@ -45,16 +45,16 @@ export async function refuseRunningMember(
   const options = { http, timeoutMs: ANSWER_MS_MAX };
   const runsAt = async (url: string): Promise<boolean> => {
     const there = await fetchIdentity(options, url).catch(() => undefined);
-    if (!there?.memberId) {
-      // etcd names only its cluster, whose ID all single members with default flags share.
-      if (known.members.length < 2) return false;
-      const cluster = await fetchCluster(options, [url]).catch(() => undefined);
-      return cluster?.clusterId === known.clusterId;
-    }
+    if (there?.memberId && there.memberId !== own.id) return false;
     // Members with the same flags have the same IDs. Only the incarnation is drawn at random.
-    const incarnations = [known.incarnation, there.incarnation];
-    const isOther = !incarnations.includes(undefined) && known.incarnation !== there.incarnation;
-    return there.memberId === own.id && !isOther;
+    if (known.incarnation !== undefined && there?.incarnation !== undefined)
+      return known.incarnation === there.incarnation;
+    // Without it, equal IDs say little about a single member, which has no peers to mislead.
+    if (known.members.length < 2) return false;
+    if (there?.memberId) return true;
+    // etcd names only its cluster.
+    const cluster = await fetchCluster(options, [url]).catch(() => undefined);
+    return cluster?.clusterId === known.clusterId;
   };
   const ask = async (url: string): Promise<void> => {
     if (!(await runsAt(url))) return;
