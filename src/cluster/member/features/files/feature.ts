@@ -71,7 +71,7 @@ export function openFiles(
       presence &&
       ((nowMs) => {
         if (lifecycle.isStopped) return;
-        presence.tick(nowMs);
+        presence.tick(nowMs, core.state.current.machine.appliedIndex);
         writes.tick(nowMs);
       }),
     storeReplaced: undefined,

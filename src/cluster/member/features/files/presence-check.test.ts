@@ -21,7 +21,7 @@ async function lostAfter(...states: Record<string, string>[]): Promise<string[]>
   });
   for (const [at, state] of states.entries()) {
     files = state;
-    check.tick(at * 1_000);
+    check.tick(at * 1_000, Number(state["applied"] ?? at));
     await turn();
   }
   return lost.map(({ what }) => what);
@@ -43,4 +43,11 @@ test("presence check: the member replaces its store or starts a segment → noth
   assert.deepEqual(await lostAfter(WHOLE, { "wal/1": "a" }, swapped, swapped), []);
   const next = { tail: "wal/2", "wal/2": "b", store: "s" };
   assert.deepEqual(await lostAfter(WHOLE, next, next), []);
+});
+
+test("presence check: the member is idle → it looks every five seconds, and at once after a write", async () => {
+  const idle = (seconds: number) => Array.from({ length: seconds }, () => ({ applied: "0" }));
+  assert.deepEqual(await lostAfter(WHOLE, ...idle(5)), []);
+  assert.deepEqual(await lostAfter(WHOLE, ...idle(6)), ["WAL"]);
+  assert.deepEqual(await lostAfter(WHOLE, ...idle(1), { applied: "1" }, { applied: "1" }), ["WAL"]);
 });

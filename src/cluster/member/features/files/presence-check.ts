@@ -3,6 +3,8 @@ import { errorText } from "#base";
 import type { Logger } from "#io";
 
 const PERIOD_MS = 1_000;
+/** While the member applies nothing, and so acknowledges nothing that could be lost. */
+const IDLE_PERIOD_MS = 5_000;
 
 export interface OpenPath {
   /** What the file is, for an operator: "WAL" or "store". */
@@ -31,16 +33,20 @@ export class PresenceCheck {
   #identities = new Map<string, Identity>();
   /** The paths that the last check did not find. */
   #missing = new Set<string>();
-  #dueAtMs = Number.NEGATIVE_INFINITY;
+  /** When the last check began; infinite while it runs. */
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedIndex = 0;
 
   constructor(options: PresenceCheckOptions) {
     this.#options = options;
   }
 
-  tick(nowMs: number): void {
-    if (nowMs < this.#dueAtMs) return;
-    this.#dueAtMs = Number.POSITIVE_INFINITY;
-    void this.#tryCheck().then(() => (this.#dueAtMs = nowMs + PERIOD_MS));
+  tick(nowMs: number, appliedIndex: number): void {
+    const isIdle = appliedIndex === this.#checkedIndex && this.#missing.size === 0;
+    if (nowMs - this.#checkedAtMs < (isIdle ? IDLE_PERIOD_MS : PERIOD_MS)) return;
+    this.#checkedAtMs = Number.POSITIVE_INFINITY;
+    this.#checkedIndex = appliedIndex;
+    void this.#tryCheck().then(() => (this.#checkedAtMs = nowMs));
   }
 
   /** For a member that has stopped, and so replaces no file. */
