@@ -45,9 +45,9 @@ export const CLIENT_LIBRARY: readonly Mutant[] = [
       "Holdfast 0.4: a request for a lock was applied after its timeout, and held it for nobody.",
     patches: [
       {
-        file: `${CLIENT}/contender.ts`,
-        search: "if (claim.isCreator) this.#sweep();",
-        replace: "",
+        file: `${CLIENT}/sweeper.ts`,
+        search: "if (session.isLeaseShared || this.#entries.has(id)) return;",
+        replace: 'if (id !== "") return;',
       },
     ],
     trial: PATTERNS,
