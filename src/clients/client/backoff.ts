@@ -1,5 +1,5 @@
 import { backoffMs, type Timers } from "#io";
-import { offAbort, onAbort } from "./abort.ts";
+import { pause } from "./abort.ts";
 import { RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
 
 /** Exponential backoff between attempts. */
@@ -17,13 +17,7 @@ export class Backoff {
   async take(signal?: AbortSignal): Promise<void> {
     const delayMs = backoffMs(this.#attempts, RETRY_MS_MIN, RETRY_MS_MAX);
     this.#attempts += 1;
-    if (signal?.aborted === true) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = this.#timers.after(this.#jitter(delayMs), resolve);
-    onAbort(signal, resolve);
-    await promise;
-    timer.cancel();
-    offAbort(signal, resolve);
+    if (signal?.aborted !== true) await pause(this.#timers, this.#jitter(delayMs), signal);
   }
 
   /** Returns to the minimum delay. */

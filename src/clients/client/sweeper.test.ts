@@ -78,29 +78,29 @@ async function setUp(t: TestContext) {
   const { client } = world;
   const session = await world.end(client.session());
   /** Takes and releases a lock, with one attempt of unknown outcome. */
-  const doubt = async (name: string, through = session) => {
+  const lockAfterTimeout = async (name: string, through = session) => {
     server.next = "time out";
     await world.end((await world.end(client.lock(name, through))).unlock());
     await world.pass(10);
   };
   const keysLater = () => world.pass(500).then(() => [...pairs.keys()]);
-  return { world, client, server, session, watches, put, doubt, keysLater };
+  return { world, client, server, session, watches, put, lockAfterTimeout, keysLater };
 }
 
 test("Sweeper: a request is applied after the lock's release → its key is deleted", async (t) => {
-  const { put, doubt, keysLater } = await setUp(t);
-  await doubt("l");
+  const { put, lockAfterTimeout, keysLater } = await setUp(t);
+  await lockAfterTimeout("l");
   put("l/7");
   assert.deepEqual(await keysLater(), []);
 });
 
 test("Sweeper: another session takes the lock with the same lease → it keeps the lock", async (t) => {
-  const { world, client, session, put, doubt, keysLater } = await setUp(t);
-  await doubt("l");
+  const { world, client, session, put, lockAfterTimeout, keysLater } = await setUp(t);
+  await lockAfterTimeout("l");
   const other = await world.end(client.session({ lease: session.lease }));
   await world.end(client.lock("l", other));
   assert.deepEqual(await keysLater(), ["l/7"]);
-  await doubt("m", other);
+  await lockAfterTimeout("m", other);
   put("m/7");
   assert.deepEqual(await keysLater(), ["l/7", "m/7"], "it may be the key of the lease's owner");
 });
@@ -120,8 +120,8 @@ test("Sweeper: a resignation is answered after the next campaign → that leader
 });
 
 test("Sweeper: many locks are in doubt → only the newest are watched, until the session ends", async (t) => {
-  const { world, session, watches, doubt } = await setUp(t);
-  for (let at = 0; at < SWEEPERS_MAX + 3; at += 1) await doubt(`job-${at}`);
+  const { world, session, watches, lockAfterTimeout } = await setUp(t);
+  for (let at = 0; at < SWEEPERS_MAX + 3; at += 1) await lockAfterTimeout(`job-${at}`);
   assert.equal(watches.size, SWEEPERS_MAX);
   session.orphan();
   await world.untilTrue(() => watches.size === 0);

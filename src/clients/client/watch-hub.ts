@@ -4,8 +4,9 @@
  */
 import { assert, AssertionError } from "#base";
 import { Code } from "#errors";
-import { sleep, type Timer } from "#io";
+import type { Timer } from "#io";
 import type { WatchId, WatchResponse } from "#wire";
+import { pause } from "./abort.ts";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
@@ -267,7 +268,7 @@ export class ClientWatchHub implements WatchHost {
     const { remedy } = core.meaningOf(error);
     if (remedy === "report" && subscription.isEstablished) {
       // Such as a member's limit. The stream's other watches go on meanwhile.
-      await sleep(core.timers, core.options.jitter(RETRY_MS_MAX), this.#abort.signal);
+      await pause(core.timers, core.options.jitter(RETRY_MS_MAX), this.#abort.signal);
       const isIdle = subscription.watchId === 0 && !subscription.isParked && !subscription.isOver;
       if (this.#stream === stream && isIdle) this.#create(subscription);
       return;
