@@ -4,6 +4,7 @@ import { QUOTA_BYTES_DEFAULT } from "#base";
 import type { TlsMaterial } from "#host";
 import type { ClusterSecret } from "#host/pki";
 import type { TokenSigner } from "#io";
+import { isS3Url } from "#s3/location";
 import type { ServerConfig } from "../config/config.ts";
 import { type EffectFlagName, FLAGS, type FlagName } from "../config/flag-table.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
@@ -38,7 +39,7 @@ const EFFECTS: Readonly<Record<EffectFlagName, (host: InEffect) => unknown>> = {
   // A bucket is shared, but each host may have a directory of its own.
   "backup-location": ({ config: { flags } }) => {
     const location = flags["backup-location"];
-    return location.startsWith("s3:") ? location.replace(/\/+$/, "") : location !== "";
+    return isS3Url(location) ? location.replace(/\/+$/, "") : location !== "";
   },
 };
 

@@ -5,6 +5,7 @@ import type { Reporter } from "#health";
 import { hostDisk, openJwtSigner, systemClock, systemTimers } from "#host";
 import { type Logger, type Timer, type TokenSigner, waitAtMost } from "#io";
 import { diagnose, type Finding } from "#runbook";
+import { isS3Url } from "#s3/location";
 import { parseAuthToken } from "../config/auth-token.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
@@ -104,7 +105,7 @@ export class StandbyHealth {
       this.#startFailure = errorText(error);
     }
     const location = flags["backup-location"];
-    if (location === "" || location.includes("://")) return;
+    if (location === "" || isS3Url(location)) return;
     this.#backupFailure = await requireWritable("backup-location", `${location}/.`, true).then(
       () => undefined,
       errorText,
