@@ -2,13 +2,12 @@
  * A reporter for `node --test` that prints each failure when it happens; Node's own print the
  * details only at the end. Every line begins with "! ".
  *
- * If PASSED_FILE is set, each test file that passes with no unexpected skip is added to that file.
+ * If PASSED_FILE is set, each test file that passes with no skip is added to that file.
  */
 import { setMaxListeners } from "node:events";
 import { appendFileSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { inspect } from "node:util";
-import { summarizeSkips } from "./skips.mjs";
 
 // Each reporter adds listeners to the runner's event stream, and a third one exceeds the default.
 setMaxListeners(20);
@@ -23,11 +22,6 @@ function failureText({ file, name, details: { error } }) {
   return lines.map((line) => `! ${line}\n`).join("");
 }
 
-function isUnexpectedSkip({ file, skip }) {
-  if (skip === undefined || skip === false) return false;
-  return summarizeSkips([{ file, reason: String(skip) }], true).unexpected.length > 0;
-}
-
 async function* report(events) {
   const { PASSED_FILE } = process.env;
   const incomplete = new Set();
@@ -40,7 +34,7 @@ async function* report(events) {
     const isFailure = isComplete && !data.details.passed && data.todo === undefined;
     if (isFailure && !CONSEQUENCES.has(data.details.error.failureType)) yield failureText(data);
     // A skip may name a helper as its file, but it precedes the summary of the file that ran it.
-    hasSkipped ||= type === "test:pass" && isUnexpectedSkip(data);
+    hasSkipped ||= type === "test:pass" && data.skip !== undefined && data.skip !== false;
     if (type === "test:summary") {
       if (hasSkipped) incomplete.add(data.file);
       hasSkipped = false;

@@ -15,7 +15,7 @@ test("progress reporter: prints a failure while the run goes on, and records onl
     b: `test("outer", (t) => t.test("breaks", () => { throw new Error("the cause"); }));`,
     c: `test("skipped", { skip: "needs zsh" }, () => {});`,
     d: `test("passes", () => {}); process.on("exit", () => (process.exitCode = 3));`,
-    e: `test("optional", { skip: "set FLANNELD_BINARY to a flanneld" }, () => {});`,
+    e: `test("passes", () => {});`,
   };
   const files = Object.entries(bodies).map(([name, body]) => {
     const path = join(directory, `${name}.test.mjs`);

@@ -1,7 +1,5 @@
 /** Summarizes skipped tests, and decides which of them a fully equipped machine may skip. */
 
-/** Skips allowed anywhere: the Git history, flanneld and micromamba may be absent. */
-const OPTIONAL = /^commit \w+ is not in this checkout$|^set FLANNELD_BINARY | needs micromamba$/;
 const LONG_ONLY = /long suite/;
 const FILES_SHOWN = 3;
 
@@ -18,7 +16,7 @@ export function summarizeSkips(skips, isLong) {
     const names = [...new Set(list)];
     const more = names.length > FILES_SHOWN ? ` and ${names.length - FILES_SHOWN} more` : "";
     const line = `${list.length} skipped: ${reason} [${names.slice(0, FILES_SHOWN).join(", ")}${more}]`;
-    const isExpected = OPTIONAL.test(reason) || (!isLong && LONG_ONLY.test(reason));
+    const isExpected = !isLong && LONG_ONLY.test(reason);
     (isExpected ? expected : unexpected).push(line);
   }
   return { expected, unexpected };

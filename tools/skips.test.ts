@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { cleanEnv, temporaryDirectory } from "../test/harness/process.ts";
+import { skipWithout } from "../test/harness/programs.ts";
 import { summarizeSkips } from "./skips.mjs";
 
 test("skip summary: groups a real run's skips by reason, and expects only the long suite's", () => {
@@ -28,4 +29,16 @@ test("skip summary: groups a real run's skips by reason, and expects only the lo
     unexpected: ["1 skipped: needs zsh [a.test.mjs]", "1 skipped: no reason given [a.test.mjs]"],
   });
   assert.equal(summarizeSkips(skips, true).unexpected.length, 3);
+});
+
+test("skip summary: a missing program or release is never expected", () => {
+  const reasons = [skipWithout("no-such-program"), "commit 927305d6 is missing"];
+  const skips = reasons.map((reason) => ({ file: "a.test.ts", reason }));
+  assert.deepEqual(summarizeSkips(skips, false), {
+    expected: [],
+    unexpected: [
+      "1 skipped: no-such-program is not on PATH [a.test.ts]",
+      "1 skipped: commit 927305d6 is missing [a.test.ts]",
+    ],
+  });
 });

@@ -17,7 +17,7 @@ export type Release = keyof typeof RELEASES;
 export function skipWithoutRelease(release: Release): string | false {
   const commit = RELEASES[release];
   const exists = spawnSync("git", ["cat-file", "-e", commit], { cwd: ROOT }).status === 0;
-  return exists ? false : `commit ${commit} is not in this checkout`;
+  return exists ? false : `commit ${commit} is missing (git fetch --unshallow)`;
 }
 
 /** Returns a temporary directory for the `root` option of a member. */

@@ -5,29 +5,21 @@
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { createServer, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { delimiter, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import aws4 from "aws4";
 import { freePort } from "./ports.ts";
 import { atExit, poll, temporaryDirectory } from "./process.ts";
+import { skipWithout } from "./programs.ts";
 
 export const ACCESS_KEY = "test-access-key";
 export const SECRET_KEY = "test-secret-key-0123456789";
 
-function isOnPath(program: string): boolean {
-  const directories = (process.env.PATH ?? "").split(delimiter);
-  return directories.some((directory) => existsSync(join(directory, program)));
-}
-
-/** The `skip` option of a test that needs the server. tools/skips.mjs allows the second reason. */
-export const skipWithoutS3: string | false =
-  !isOnPath("minio") &&
-  (isOnPath("micromamba") ? "minio is not on PATH" : "installing minio needs micromamba");
+/** The `skip` option of a test that needs the server. */
+export const skipWithoutS3 = skipWithout("minio");
 
 /** The variables that point a client at `url`, and away from the user's files and from EC2. */
 export function s3Env(url: string): Record<string, string> {

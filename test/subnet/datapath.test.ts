@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "node:test";
+import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { skipWithout } from "../harness/programs.ts";
 import { ENDPOINT, holdfast, Lab, type LabHost, labMissing, STORE_ADDRESS } from "./lab.ts";
 
 const Network = "10.255.0.0/16";
@@ -168,10 +170,8 @@ describe("subnet data path", { skip, concurrency: 2 }, () => {
   });
 });
 
-const flanneld = process.env.FLANNELD_BINARY;
-
 test("subnet: with flanneld on other hosts → they share one network, survive a wipe, and hand over without packet loss", {
-  skip: skip || (!flanneld && "set FLANNELD_BINARY to a flanneld"),
+  skip: SKIP_UNLESS_LONG || skip || skipWithout("flanneld"),
 }, async (t) => {
   const lab = new Lab("holdfast", ["--grace-period=2s", "--ip-masq"]);
   t.after(() => lab.close());
@@ -180,7 +180,7 @@ test("subnet: with flanneld on other hosts → they share one network, survive a
   const [ours, theirs] = [lab.addHost().start(), lab.addHost()];
   await ours.ready();
   theirs.space.sh("ip -6 route add default via fd00::fe");
-  theirs.agent = theirs.space.spawn([flanneld ?? "", ...theirs.flanneldFlags, "-ip-masq"]);
+  theirs.agent = theirs.space.spawn(["flanneld", ...theirs.flanneldFlags, "-ip-masq"]);
   await lab.until("flanneld has a subnet", () => theirs.subnet);
   const { subnet } = theirs;
   await lab.connect(ours, theirs);
