@@ -3,10 +3,11 @@
  * without faults, in one of the counters that FAULT_EFFECTS lists for the kind.
  */
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
-import { SimWorker } from "./sim-worker.ts";
+import { test } from "node:test";
+import { simulateInWorker } from "./sim-worker.ts";
 import { FAULT_EFFECTS, type FaultKind, kindsFor, SITE_KINDS } from "./faults/kinds.ts";
-import { makePlan } from "./plan.ts";
+import type { Outcome } from "./outcome.ts";
+import { makePlan, type Plan } from "./plan.ts";
 
 const SIMULATED_MS = 10_000;
 /** Some kinds need luck: a crash between a write and its sync, a message that overtakes another. */
@@ -14,8 +15,16 @@ const SEEDS_MAX = 6;
 /** Clock drift as on a virtual machine that is starved and then runs fast to catch up. */
 const DRIFT = 15;
 
-const worker = new SimWorker();
-after(() => worker.close());
+/** By plan. Most kinds share theirs, and a plan always has the same outcome. */
+const faultless = new Map<string, Outcome>();
+
+async function runWithoutFaults(planned: Plan): Promise<Outcome> {
+  const plan = { ...planned, faults: [] };
+  const key = JSON.stringify(plan);
+  const outcome = faultless.get(key) ?? (await simulateInWorker({ seed: plan.seed, plan }));
+  faultless.set(key, outcome);
+  return outcome;
+}
 
 /** The kind's counters that were higher with the fault than without it, for one seed. */
 async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
@@ -26,9 +35,9 @@ async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
   const restMaxMs = kind === "clockDrift" ? 1_000 : 60;
   const traffic = { ...planned.traffic, profile, restMaxMs, timeoutMs: 1_000 };
   const plan = { ...planned, drift: DRIFT, traffic };
-  const withFault = await worker.run({ seed, plan });
+  const withFault = await simulateInWorker({ seed, plan });
   assert.equal(withFault.failure?.message, undefined);
-  const without = await worker.run({ seed, plan: { ...plan, faults: [] } });
+  const without = await runWithoutFaults(plan);
   assert.equal(without.failure?.message, undefined);
   const more = withFault.figures.observations;
   const less = without.figures.observations;

@@ -3,20 +3,17 @@
  * faults are injected in each. `npm run sim` does the same with more output.
  */
 import assert from "node:assert/strict";
-import { after, test } from "node:test";
-import { SimWorker } from "./sim-worker.ts";
+import { test } from "node:test";
+import { simulateInWorker } from "./sim-worker.ts";
 import { oneLine } from "./report.ts";
 
 const SEEDS = Number(process.env["SIM_SEEDS"] ?? 24);
 const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 const RUN_MS = Number(process.env["SIM_MS"] ?? 15_000);
 
-const worker = new SimWorker();
-after(() => worker.close());
-
 for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
   test(`sim: faults and clients from seed ${seed} → nothing is lost, and all members agree`, async (t) => {
-    const outcome = await worker.run({ seed, simulatedMs: RUN_MS });
+    const outcome = await simulateInWorker({ seed, simulatedMs: RUN_MS });
     t.diagnostic(oneLine(outcome));
     const { plan } = outcome;
     const again = `npm run sim -- --seed ${seed} --runs 1 --minutes ${RUN_MS / 60_000}`;
@@ -27,7 +24,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
 
 test("sim: with quotas → writes are refused, and the checkers stay clean", async () => {
   const options = { seed: 1, members: 3, simulatedMs: 8_000, hasQuotas: true, hasLocks: false };
-  const { failure, figures } = await worker.run(options);
+  const { failure, figures } = await simulateInWorker(options);
   assert.equal(failure?.message, undefined);
   assert.ok(figures.overQuota > 0);
 });
@@ -35,11 +32,11 @@ test("sim: with quotas → writes are refused, and the checkers stay clean", asy
 test("sim: the same seed twice → an identical trace", async () => {
   for (const members of [1, 3, 5]) {
     const options = { seed: FIRST, members, simulatedMs: 5_000 };
-    const first = await worker.run(options);
-    const second = await worker.run(options);
+    const first = await simulateInWorker(options);
+    const second = await simulateInWorker(options);
     assert.equal(second.digest, first.digest);
     assert.deepEqual(second.figures.observations, first.figures.observations);
-    const other = await worker.run({ ...options, seed: FIRST + 1_000_000 });
+    const other = await simulateInWorker({ ...options, seed: FIRST + 1_000_000 });
     assert.notEqual(other.digest, first.digest);
   }
 });
