@@ -30,6 +30,9 @@ export const ALSO_QUICK = [
   "tools/test-files.test.ts",
   "tools/tidy.test.ts",
 ];
+/** These run on simulated time or on none, so a lack of CPU time cannot fail them. */
+const SIMULATIONS =
+  /^test\/(sim|cluster|explore)\/|[./](sim|simulation|prop|fuzz|codecs\.contract)\.test\.ts$/;
 /** `assertStopsGracefully` is the one helper that reads IS_IDLE. */
 const CHECKS_TIME = /\b(IS_IDLE|assertStopsGracefully)\b/;
 
@@ -56,6 +59,11 @@ export function checksTime(path) {
   return !path.startsWith("tools/") && CHECKS_TIME.test(readFileSync(path, "utf8"));
 }
 
+/** Whether the file only computes. `npm run test:full` runs it while the other files wait. */
+export function isSimulation(path) {
+  return SIMULATIONS.test(path);
+}
+
 function runsInProcess(path) {
   if (!/^(src|test\/(fakes|model|service|cluster))\//.test(path)) return false;
   return !STARTS_PROCESSES.test(readFileSync(path, "utf8"));
@@ -70,17 +78,20 @@ export function isUnitTest(path) {
 /**
  * Returns the files to give to the test runner, which starts a process for each. Loading the
  * sources takes longer than most tests do, so test files that start no other program are batched:
- * each generated file in `directory` imports several of them.
+ * each generated file in `directory` imports several of them. The runner goes by name, so the
+ * batches start in the order of `paths`.
  */
 export function batchTests(paths, directory) {
   const shared = paths.filter(
-    (path) => runsInProcess(path) && !HAS_HOOKS.test(readFileSync(path, "utf8")),
+    (path) =>
+      (runsInProcess(path) || isSimulation(path)) && !HAS_HOOKS.test(readFileSync(path, "utf8")),
   );
   const files = paths.filter((path) => !shared.includes(path));
   mkdirSync(directory, { recursive: true });
   for (let first = 0; first < shared.length; first += BATCH_FILES) {
     const batch = shared.slice(first, first + BATCH_FILES);
-    const file = join(directory, `${batch[0].replaceAll("/", "-")}.mjs`);
+    const number = String(first).padStart(4, "0");
+    const file = join(directory, `${number}-${batch[0].replaceAll("/", "-")}.mjs`);
     writeFileSync(file, batch.map((path) => `import ${JSON.stringify(resolve(path))};\n`).join(""));
     files.push(file);
   }

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import { ROOT, run, temporaryDirectory } from "../test/harness/process.ts";
 import { filesBelow } from "./setup.mjs";
-import { allTests, ALSO_QUICK, checksTime, SLOW, tierOf } from "./test-files.mjs";
+import { allTests, ALSO_QUICK, checksTime, isSimulation, SLOW, tierOf } from "./test-files.mjs";
 
 test("tiers: every file that a list names exists", () => {
   const all = allTests();
@@ -34,4 +36,25 @@ test("time limits: their files are found, also those whose limit is in a helper"
     known,
     "add the new helper's function to CHECKS_TIME in test-files.mjs",
   );
+});
+
+test("simulations: none has a time limit or starts a cluster", () => {
+  const simulations = allTests().filter(isSimulation);
+  assert.ok(simulations.includes("test/sim/sim.test.ts"));
+  const needsRealTime = (path: string) =>
+    checksTime(path) || /harness\/(cluster|ctl|ports)\.ts/.test(readFileSync(path, "utf8"));
+  assert.deepEqual(simulations.filter(needsRealTime), []);
+});
+
+test("simulations: with promises untracked, an unhandled rejection still fails the file", async () => {
+  const path = join(temporaryDirectory("untracked"), "a.test.mjs");
+  writeFileSync(
+    path,
+    `import { test } from "node:test";
+     test("forgets", async () => { await 0; Promise.reject(new Error("nobody waits")); });`,
+  );
+  const env = { NODE_OPTIONS: "--require=./tools/untracked-promises.cjs" };
+  const { code, stdout } = await run(process.execPath, ["--test", path], { cwd: ROOT, env });
+  assert.equal(code, 1);
+  assert.match(stdout, /nobody waits/);
 });

@@ -7,12 +7,26 @@
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { bin, fail, nodePath, ROOT, runInForeground, say, setUp, setUpPackages } from "./setup.mjs";
 import { summarizeSkips } from "./skips.mjs";
-import { allTests, batchTests, checksTime, isUnitTest, tierOf } from "./test-files.mjs";
+import {
+  allTests,
+  batchTests,
+  checksTime,
+  isSimulation,
+  isUnitTest,
+  tierOf,
+} from "./test-files.mjs";
 
 /** Numbers of random runs in the long suite, which `--scale` multiplies. */
 const LONG_RUNS = {
@@ -30,10 +44,12 @@ const LONG_RUNS = {
 };
 const LONG_SETTINGS = { SIM_MS: "60000", HEAL_MB: "100", LONG_SUITE: "1" };
 const COMPARED_WITH_34 = /^test\/compat\/(ctl|etcdctl|differential|hashkv|membership|restore)/;
-/** Test files run at once: one more than CI has cores, since many tests mostly wait. */
-const CONCURRENCY = "3";
+/** Test files run at once on CI's two cores. Those of the full tier wait for half of their time. */
+const CONCURRENCY = { idle: 1, full: 4, simulations: 2, other: 3 };
+/** Most objects of a simulation are short-lived, so a large young generation halves the GC cost. */
+const SIMULATION_OPTIONS = "--max-semi-space-size=64 --require=./tools/untracked-promises.cjs";
 /** A test file that runs longer than this is considered hung. */
-const FILE_MINUTES_MAX = { short: 10, long: 90 };
+const FILE_MINUTES_MAX = { short: 10, simulations: 25, long: 90 };
 
 function parse() {
   try {
@@ -112,6 +128,49 @@ async function runFiles(args, paths, moreEnv, suffix) {
   return await runInForeground(nodePath(), all, { ...env, ...moreEnv, PASSED_FILE: list });
 }
 
+function reporter(name, to) {
+  return [`--test-reporter=${name}`, `--test-reporter-destination=${to}`];
+}
+
+function limitsOf(concurrency, minutes) {
+  return [`--test-concurrency=${concurrency}`, `--test-timeout=${minutes * 60_000}`];
+}
+
+/** Returns the text of a file that a reporter may have written, and removes the file. */
+function take(path) {
+  const text = existsSync(path) ? readFileSync(path, "utf8") : "";
+  rmSync(path, { force: true });
+  return text;
+}
+
+/**
+ * Runs simulations at a low priority, on the CPU time that the other tests leave. Once those have
+ * ended (`others`), it prints its report and adds to their skips and times. Returns the exit code.
+ */
+async function runSimulations(paths, others) {
+  if (paths.length === 0) return 0;
+  const directory = join(batches, "simulations");
+  // Those of test/sim/ take longest, so they must not come last.
+  const batched = batchTests(paths.toReversed(), directory);
+  const [report, skipped, times] = ["report", "skips", "times"].map((one) => join(directory, one));
+  const args = [
+    ...limitsOf(CONCURRENCY.simulations, FILE_MINUTES_MAX.simulations),
+    ...reporter("spec", report),
+    ...reporter("./tools/skip-reporter.mjs", skipped),
+    ...reporter("./tools/time-reporter.mjs", times),
+  ];
+  const NODE_OPTIONS = `${env.NODE_OPTIONS ?? ""} ${SIMULATION_OPTIONS}`;
+  const words = ["-n", "10", nodePath(), "--test", ...args, ...names, ...batched];
+  const exitCode = await runInForeground("nice", words, { ...env, NODE_OPTIONS });
+  const othersCode = await others;
+  process.stdout.write(take(report));
+  if (othersCode !== 0) say("tests failed before the report of the simulations; see further up");
+  appendFileSync(skipFile, take(skipped));
+  const lines = `${take(timesFile)}${take(times)}`.match(/.+\n/g) ?? [];
+  writeFileSync(timesFile, lines.sort((a, b) => parseFloat(b) - parseFloat(a)).join(""));
+  return exitCode;
+}
+
 const { values, positionals } = parse();
 const suite = ["unit", "idle", "long", "full"].find((name) => values[name]) ?? "quick";
 if (values.passed !== undefined && !values.long) fail("--passed needs --long", 2);
@@ -154,13 +213,11 @@ if (!narrowed && suite !== "quick") {
 
 const { files, names } = select(positionals);
 if (passedPath !== undefined && names.length > 0) fail("--passed needs whole test files", 2);
-const timeoutMs = (values.long ? FILE_MINUTES_MAX.long : FILE_MINUTES_MAX.short) * 60_000;
-const concurrency = values.idle ? "1" : CONCURRENCY;
-const limits = [`--test-concurrency=${concurrency}`, `--test-timeout=${timeoutMs}`];
+const minutesMax = values.long ? FILE_MINUTES_MAX.long : FILE_MINUTES_MAX.short;
+const limits = limitsOf(CONCURRENCY[values.idle ? "idle" : suite] ?? CONCURRENCY.other, minutesMax);
 const skipFile = join(ROOT, ".cache", `skips-${process.pid}.jsonl`);
 const timesFile = join(".cache", "times", `${positionals.length > 0 ? "selected" : suite}.txt`);
 mkdirSync(dirname(timesFile), { recursive: true });
-const reporter = (name, to) => [`--test-reporter=${name}`, `--test-reporter-destination=${to}`];
 const shownReporters = [
   ...reporter("spec", "stdout"),
   // The long suite takes hours, so its failures are also printed at once.
@@ -172,8 +229,10 @@ const reporters = [
   ...reporter("./tools/time-reporter.mjs", timesFile),
 ];
 const batches = join(".cache", `batches-${process.pid}`);
+const simulations = suite === "full" ? files.filter(isSimulation) : [];
+const rest = files.filter((path) => !simulations.includes(path));
 // In the long suite a single file can take minutes.
-const runnerFiles = values.long || values.idle ? files : batchTests(files, batches);
+const runnerFiles = values.long || values.idle ? rest : batchTests(rest, batches);
 let timer;
 if (values.minutes !== undefined) {
   const minutes = Number(values.minutes);
@@ -183,7 +242,10 @@ if (values.minutes !== undefined) {
     process.kill(process.pid, "SIGTERM");
   }, minutes * 60_000);
 }
-let code = await runFiles([...limits, ...reporters, ...names], runnerFiles, {}, "");
+rmSync(timesFile, { force: true });
+const running = runFiles([...limits, ...reporters, ...names], runnerFiles, {}, "");
+const simulationsCode = await runSimulations(simulations, running);
+let code = (await running) || simulationsCode;
 // The long suite repeats the differential tests with Debian's etcd 3.4 and `--compat 3.4`.
 const compared = files.filter((path) => COMPARED_WITH_34.test(path));
 if (code === 0 && suite === "long" && env.COMPARE_WITH === undefined && compared.length > 0) {
@@ -194,8 +256,7 @@ if (code === 0 && suite === "long" && env.COMPARE_WITH === undefined && compared
 clearTimeout(timer);
 rmSync(batches, { recursive: true, force: true });
 
-const skipLines = existsSync(skipFile) ? readFileSync(skipFile, "utf8").split("\n") : [];
-rmSync(skipFile, { force: true });
+const skipLines = take(skipFile).split("\n");
 const skips = skipLines.filter((line) => line !== "").map((line) => JSON.parse(line));
 const { expected, unexpected } = summarizeSkips(skips, values.long);
 for (const line of expected) say(line);
