@@ -2,15 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import {
-  cpSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  watch,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, statSync, watch, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
@@ -18,6 +10,7 @@ import { authRequest } from "../harness/auth.ts";
 import { METHODS } from "../harness/client.ts";
 import { etcdBinaries, NEWEST_SERIES } from "../harness/etcd-binaries.ts";
 import { cleanEnv, holdfastCommand, http, run } from "../harness/process.ts";
+import { copyData } from "../harness/sparse-files.ts";
 import { etcdHost, putUnique, rehearse, reportOn } from "./rehearsal.ts";
 
 const { skip } = etcdBinaries(NEWEST_SERIES);
@@ -46,7 +39,7 @@ test("rehearse: on one directory of etcd", { skip }, async (t) => {
   const etcd = await host.launch();
   await putUnique(host, 10);
   const older = join(parent, "older");
-  cpSync(dataDirectory, older, { recursive: true });
+  copyData(dataDirectory, older);
 
   await t.test("etcd is writing → no verdict, and every write succeeds", async () => {
     const state = { isWriting: true };
@@ -107,7 +100,7 @@ test("rehearse: on one directory of etcd", { skip }, async (t) => {
     assert.match(blockers.join(), /gone\.(crt|key)/);
     assert.match(warnings.join(), /a backup job that copies it/);
     const copy = join(parent, "started");
-    cpSync(dataDirectory, copy, { recursive: true });
+    copyData(dataDirectory, copy);
     const { program, args } = holdfastCommand();
     const { code, stderr } = await run(program, [...args, `--data-dir=${copy}`, ...flags]);
     assert.equal(code, 1);
@@ -254,7 +247,7 @@ test("rehearse: an alarm that is raised or disarmed only in the WAL → it count
   };
   const raised = join(host.parent, "raised");
   const withoutAlarm = await change(1);
-  cpSync(host.dataDirectory, raised, { recursive: true });
+  copyData(host.dataDirectory, raised);
   writeFileSync(join(raised, "member/snap/db"), withoutAlarm);
   const withAlarm = await change(2);
   await etcd.stop();

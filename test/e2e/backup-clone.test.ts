@@ -1,6 +1,6 @@
 /** A member and a copy of its data directory back up to one location. */
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, renameSync } from "node:fs";
+import { readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect } from "#client";
@@ -15,6 +15,7 @@ import {
   start,
   temporaryDirectory,
 } from "../harness/process.ts";
+import { copyData } from "../harness/sparse-files.ts";
 
 const ASKS = /diverging histories.*incarnation \w+\.1: .*incarnation \w+\.2: .*--incarnation/s;
 
@@ -50,7 +51,7 @@ test("backups: a clone writes to the member's location → health reports it, an
   await first.says("created and verified a backup");
   await put(first, "shared");
   await first.stop();
-  cpSync(join(root, "real"), join(root, "clone"), { recursive: true });
+  copyData(join(root, "real"), join(root, "clone"));
   const clone = await backedUp("clone");
   await clone.says("scheduled backups started");
   for (const value of ["clone", "clone again"]) await put(clone, value);

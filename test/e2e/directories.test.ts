@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect } from "#client";
@@ -17,6 +17,7 @@ import {
   start,
   temporaryDirectory,
 } from "../harness/process.ts";
+import { copyData } from "../harness/sparse-files.ts";
 
 const { program, args: mainArgs } = holdfastCommand();
 const holdfast = (...args: string[]) => run(program, [...mainArgs, ...args]);
@@ -143,7 +144,7 @@ test(
       `${directory}/${readdirSync(join(original, directory)).find((name) => name.endsWith(suffix))}`;
     const failWith = async (name: string, spoil: (path: string) => void, remedy: string) => {
       const data = join(temporaryDirectory("permissions"), "data");
-      cpSync(original, data, { recursive: true });
+      copyData(original, data);
       const path = join(data, name);
       spoil(path);
       // As an ordinary user who owns the test's files.

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 import { Prng } from "#base";
 import { METHODS, TestClient } from "../harness/client.ts";
@@ -12,6 +12,7 @@ import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { IS_LONG, randomRuns } from "../harness/long-suite.ts";
 import { numberFromEnv, poll, probe, temporaryDirectory } from "../harness/process.ts";
 import { Shell } from "../harness/shell.ts";
+import { copyData } from "../harness/sparse-files.ts";
 
 const SEED = numberFromEnv("SEED", 1);
 /** Number of recovery runs in which each command is killed once and rerun. Run n uses SEED + n. */
@@ -77,7 +78,7 @@ async function disaster(t: TestContext): Promise<Scene> {
   assert.match(stdout, new RegExp(`in use by process ${survivor.server.pid}: stop it first`));
   await survivor.kill();
   const origin = temporaryDirectory("origin");
-  cpSync(survivor.dataDirectory, origin, { recursive: true });
+  copyData(survivor.dataDirectory, origin);
   return { survivor, acknowledged, origin };
 }
 
@@ -127,7 +128,7 @@ class Recovery {
   async run(): Promise<void> {
     const { dataDirectory } = this.#scene.survivor;
     rmSync(dataDirectory, { recursive: true, force: true });
-    cpSync(this.#scene.origin, dataDirectory, { recursive: true });
+    copyData(this.#scene.origin, dataDirectory);
     const command = `holdfast disaster recover ${dataDirectory} --yes`;
     await this.#killOnce(command, 2_000);
     const { code, stdout, stderr } = await this.#shell.run(command);

@@ -1,11 +1,12 @@
 /** A member of a cluster of processes whose data directory is an old copy. */
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { poll } from "../harness/process.ts";
+import { copyData } from "../harness/sparse-files.ts";
 
 async function put(member: ClusterMember, key: string): Promise<void> {
   const pair = { key: Buffer.from(key), value: Buffer.from(key) };
@@ -27,12 +28,12 @@ describe("disk rollback", () => {
     await put(leader, "before");
     await old.kill();
     const copy = `${old.dataDirectory}.copy`;
-    cpSync(old.dataDirectory, copy, { recursive: true });
+    copyData(old.dataDirectory, copy);
     await old.start();
     for (let number = 0; number < 20; number += 1) await put(old, `k${number}`);
     await old.kill();
     rmSync(old.dataDirectory, { recursive: true });
-    cpSync(copy, old.dataDirectory, { recursive: true });
+    copyData(copy, old.dataDirectory);
     rmSync(copy, { recursive: true });
 
     const server = old.launch();

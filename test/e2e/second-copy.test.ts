@@ -3,7 +3,7 @@
  * received the member's messages, and in one run of three the cluster removed the healthy original.
  */
 import assert from "node:assert/strict";
-import { cpSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { readBootEpoch, writeBootEpoch } from "#datadir";
 import { hostDisk } from "#host";
@@ -11,6 +11,7 @@ import { METHODS } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll, start } from "../harness/process.ts";
+import { copyData } from "../harness/sparse-files.ts";
 
 test("cluster: a copy of a running member is started elsewhere → it exits, and says why", async () => {
   const cluster = await Cluster.start("holdfast", { members: 3 });
@@ -23,7 +24,7 @@ test("cluster: a copy of a running member is started elsewhere → it exits, and
     follower.pause();
     const stateOf = () => readFileSync(`/proc/${follower.server.pid}/status`, "utf8");
     await poll("the member to freeze", () => /^State:\s+T/m.test(stateOf()));
-    cpSync(follower.dataDirectory, copied, { recursive: true });
+    copyData(follower.dataDirectory, copied);
     follower.resume();
     try {
       const options = { dataDirectory: copied, isReadyAwaited: false, flags: ["--name", "other"] };
@@ -53,7 +54,7 @@ test("cluster: a copy of a running member starts without knowing the original's 
   await original.stop();
   const copied = `${original.dataDirectory}-copy`;
   t.after(() => rmSync(copied, { recursive: true, force: true }));
-  cpSync(original.dataDirectory, copied, { recursive: true });
+  copyData(original.dataDirectory, copied);
   await original.start();
   const id = await original.id();
   // Give the copy a higher restart counter, and delete the file that has the original's URL.

@@ -21,6 +21,7 @@ const STOP_MS_MAX = 30_000;
 const EVENT_MS_MAX = 30_000;
 /** Timeout of a request that is repeated anyway, or that is expected to get no response. */
 export const PROBE_MS_MAX = 2_000;
+const POLL_MS_MAX = 50;
 const LOG_BYTES_MAX = 8 * 1024 * 1024;
 
 export type Kind = "etcd" | "holdfast";
@@ -147,10 +148,12 @@ export async function poll(
   isDone: () => Promise<boolean> | boolean,
   deadlineMs = EVENT_MS_MAX,
 ): Promise<void> {
-  const giveUpAt = performance.now() + deadlineMs;
+  const startMs = performance.now();
   while (!(await isDone())) {
-    if (performance.now() > giveUpAt) throw new Error(`${what}: not within ${deadlineMs} ms`);
-    await delay(10);
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs > deadlineMs) throw new Error(`${what}: not within ${deadlineMs} ms`);
+    // A hundred requests a second take a tenth of a core, so a long wait asks less often.
+    await delay(Math.min(10 + waitedMs / 25, POLL_MS_MAX));
   }
 }
 

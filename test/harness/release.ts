@@ -1,8 +1,9 @@
 /** The sources of earlier releases, from the Git history, for mixed clusters and upgrades. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { symlinkSync } from "node:fs";
-import { join } from "node:path";
-import { ROOT, temporaryDirectory } from "./process.ts";
+import { randomUUID } from "node:crypto";
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { ROOT } from "./process.ts";
 
 /** Commits by version, oldest first. */
 export const RELEASES = {
@@ -20,14 +21,29 @@ export function skipWithoutRelease(release: Release): string | false {
   return exists ? false : `commit ${commit} is missing (git fetch --unshallow)`;
 }
 
-/** Returns a temporary directory for the `root` option of a member. */
+/**
+ * Returns a directory for the `root` option of a member. All tests share it, since Node.js caches
+ * compiled code by path.
+ */
 export function checkOutRelease(release: Release): string {
-  const root = temporaryDirectory("release");
-  const archive = join(root, "source.tar");
+  const root = join(ROOT, ".cache", "releases", RELEASES[release]);
+  if (existsSync(root)) return root;
+  mkdirSync(dirname(root), { recursive: true });
+  const draft = `${root}-${randomUUID()}`;
+  const archive = `${draft}.tar`;
+  mkdirSync(draft);
   execFileSync("git", ["archive", "-o", archive, RELEASES[release], "src", "package.json"], {
     cwd: ROOT,
   });
-  execFileSync("tar", ["-xf", archive, "-C", root]);
-  symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
+  execFileSync("tar", ["-xf", archive, "-C", draft]);
+  rmSync(archive);
+  symlinkSync("../../../node_modules", join(draft, "node_modules"));
+  try {
+    renameSync(draft, root);
+  } catch (error) {
+    rmSync(draft, { recursive: true });
+    // Another process may have been faster.
+    if (!existsSync(root)) throw error;
+  }
   return root;
 }

@@ -88,12 +88,12 @@ export function forwarder(name: string, address: string, port: number): Files {
 /** An earlier release, which runs from its sources. */
 export function releasedImage(tag: string, release: Release): string {
   const sources = checkOutRelease(release);
-  const launcher = '#!/bin/sh\nexec node /app/src/server/main.ts "$@"\n';
-  writeFileSync(join(sources, "holdfast"), launcher, { mode: 0o755 });
+  const launcher = join(temporaryDirectory("launcher"), "holdfast");
+  writeFileSync(launcher, '#!/bin/sh\nexec node /app/src/server/main.ts "$@"\n', { mode: 0o755 });
   return buildImage(tag, ["holdfast"], {
     ...runtime(),
     "/app/src": join(sources, "src"),
     "/app/package.json": join(sources, "package.json"),
-    "/bin/holdfast": join(sources, "holdfast"),
+    "/bin/holdfast": launcher,
   });
 }

@@ -6,7 +6,7 @@
  * byte.
  */
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { Prng } from "#base";
@@ -19,6 +19,7 @@ import {
   temporaryDirectory,
   UNDER_TEST,
 } from "../harness/process.ts";
+import { copyData, writeSparsely } from "../harness/sparse-files.ts";
 import { lastWalFile } from "./wal-file.ts";
 import { Workload } from "./workload.ts";
 
@@ -170,7 +171,7 @@ describe("damaged data directory", () => {
   async function onCopy<T>(run: (directory: string) => Promise<T>): Promise<T> {
     const directory = temporaryDirectory("damage");
     try {
-      cpSync(original, directory, { recursive: true });
+      copyData(original, directory);
       return await run(directory);
     } finally {
       rmSync(directory, { recursive: true, force: true });
@@ -190,7 +191,7 @@ describe("damaged data directory", () => {
           const { path } = lastWalFile(directory);
           const bytes = readFileSync(path);
           if (how === "cut") writeFileSync(path, bytes.subarray(0, at));
-          else writeFileSync(path, bytes.fill(0, at));
+          else writeSparsely(path, bytes.fill(0, at));
           const served = await serve(directory);
           const where = `${how} at ${at} of ${lo}..${hi}`;
           assert.ok("found" in served, `${where}: did not start: ${served.log}`);
@@ -218,7 +219,7 @@ describe("damaged data directory", () => {
         const { path } = lastWalFile(directory);
         const bytes = readFileSync(path);
         bytes[at] = (bytes[at] ?? 0) ^ (1 << random.below(8));
-        writeFileSync(path, bytes);
+        writeSparsely(path, bytes);
         const served = await serve(directory);
         assert.ok(!("found" in served), `byte ${at} was flipped and the member started`);
         if (UNDER_TEST === "etcd") return;

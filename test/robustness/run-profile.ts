@@ -73,7 +73,9 @@ function forProcesses(profile: Profile): Profile {
 export async function runProfile(options: RunOptions): Promise<Report> {
   const network = namespacesMissing() === false ? new NamespaceNetwork() : undefined;
   const smallDisk = SmallDisk.make();
-  const failpoints = options.target === "holdfast" ? new Failpoints() : undefined;
+  // Members with failpoints run from the sources, which take several times as long to start.
+  const usesFailpoints = options.faults?.includes("failpoint") ?? true;
+  const failpoints = options.target === "holdfast" && usesFailpoints ? new Failpoints() : undefined;
   const cluster = await Cluster.start(options.target, {
     members: options.members,
     flags: SNAPSHOT_FLAGS[options.target],

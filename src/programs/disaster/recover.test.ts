@@ -22,6 +22,7 @@ import {
 } from "../../../test/fixtures/disaster.ts";
 import { isRefusedByEtcd } from "../../../test/fixtures/datadir.ts";
 import { IS_LONG } from "../../../test/harness/long-suite.ts";
+import { copyData } from "../../../test/harness/sparse-files.ts";
 import { finishRecovery, recover, REVISION_BUMP } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, assessSurvivors } from "./verdict.ts";
@@ -229,9 +230,9 @@ async function killEverywhere(t: { after(run: () => void): void }, options: Memb
     for (const name of readdirSync(root)) {
       if (!name.startsWith("origin")) await hostDisk.remove(`${root}/${name}`);
     }
-    cpSync(origin, copy, { recursive: true });
+    copyData(origin, copy);
     if (place.walDirectory !== undefined) {
-      cpSync(wal as string, place.walDirectory, { recursive: true });
+      copyData(wal as string, place.walDirectory);
     }
   };
   await reset();

@@ -1,6 +1,6 @@
 /** Tests on WALs written by real etcd: identical re-encoding, and etcd reading our repair. */
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, readFileSync, truncateSync } from "node:fs";
+import { readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { hostDisk } from "#host";
@@ -19,6 +19,7 @@ import {
 import { resumeWal } from "./open.ts";
 import { readEntry, RecordType } from "./record.ts";
 import { SegmentReader } from "./segment-reader.ts";
+import { copyData } from "../../../test/harness/sparse-files.ts";
 
 const skip = hasEtcd ? false : "etcd is not installed";
 
@@ -131,7 +132,7 @@ test("resumeWal: etcd starts from a WAL whose torn tail we cut and appended to (
   await log.append([lost], before.reader.hardState);
   await log.close();
   assert.ok(readdirSync(wal).includes("0000000000000000-0000000000000000.wal.broken"));
-  cpSync(data, join(directory.path, "copy"), { recursive: true });
+  copyData(data, join(directory.path, "copy"));
   await using again = await startEtcd(data);
   const answer = (await callEtcd(again.url, "kv/range", {
     key: base64("key"),
