@@ -44,3 +44,16 @@ test("flag table: names are unique, defaults are valid, and help is a sentence",
     assert.match(flag.help, /^\S+ \S+ .*\.$/, flag.name);
   }
 });
+
+test("flag table: a flag that looks like a path is declared as one", () => {
+  const undeclared = FLAGS.filter(
+    ({ name, help, path, ignored, unsupported }) =>
+      (/-(file|dir|path)$/.test(name) || /^(Path|Directory|File)\b/.test(help)) &&
+      (path ?? ignored ?? unsupported) === undefined,
+  );
+  // It is read once, and only by a host without data.
+  assert.deepEqual(
+    undeclared.map(({ name }) => name),
+    ["initial-restore-identity"],
+  );
+});

@@ -8,6 +8,7 @@ import { reachFileSystem, reportingHang } from "#host";
 import { isS3Url } from "#s3/location";
 import { isBootstrapped } from "../config/bootstrap-checks.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { FLAGS, type FlagName } from "../config/flag-table.ts";
 
 interface NamedPath {
   readonly flag: string;
@@ -16,8 +17,8 @@ interface NamedPath {
 
 /** The files and directories without which a member cannot start. */
 export function neededPaths(config: ServerConfig): NamedPath[] {
-  const given = Object.entries(config.flags).flatMap(([flag, path]) =>
-    /-(file|dir)$/.test(flag) && typeof path === "string" ? [{ flag, path }] : [],
+  const given = FLAGS.filter(({ path }) => path === "input" || path === "store").map(
+    ({ name }) => ({ flag: name, path: String(config.flags[name as FlagName]) }),
   );
   const keys = [...config.flags["auth-token"].matchAll(/,(?:priv|pub)-key=([^,]*)/g)];
   const sockets = (["client", "client-http", "peer", "metrics"] as const).flatMap((port) => {

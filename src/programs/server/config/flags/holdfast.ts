@@ -11,6 +11,7 @@ export const HOLDFAST_FLAGS = {
   "backup-location": {
     kind: "string",
     agreement: "effect",
+    path: "output",
     help: "Directory or s3://BUCKET/PREFIX for scheduled backups. Backups are disabled unless it is set.",
   },
   "backup-compression": {
@@ -99,6 +100,7 @@ export const HOLDFAST_FLAGS = {
   "witness-dir": {
     kind: "string",
     agreement: "none",
+    path: "store",
     help: "Directory on another volume that records this member's progress, so that it can detect a disk rollback without peers.",
     createsPath: true,
   },
@@ -110,6 +112,7 @@ export const HOLDFAST_FLAGS = {
   "config-file": {
     kind: "string",
     agreement: "none",
+    path: "input",
     help: "Path of a YAML or JSON configuration file. If set, other flags and environment variables are ignored.",
   },
   version: {

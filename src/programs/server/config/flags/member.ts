@@ -11,12 +11,14 @@ export const MEMBER_FLAGS = {
   "data-dir": {
     kind: "string",
     agreement: "none",
+    path: "store",
     default: "${name}.etcd",
     help: "Path of the data directory.",
   },
   "wal-dir": {
     kind: "string",
     agreement: "none",
+    path: "store",
     help: "Path of a dedicated directory for the write-ahead log (WAL). By default the WAL is in the data directory.",
   },
   "listen-client-urls": {
@@ -28,7 +30,7 @@ export const MEMBER_FLAGS = {
   "listen-client-http-urls": {
     kind: "urls",
     agreement: "none",
-    help: "URLs to listen on for HTTP client traffic. If set, --listen-client-urls serve only gRPC and the health reports.",
+    help: "URLs to listen on for HTTP client traffic. If set, --listen-client-urls serve only gRPC, the health reports and the fleet's status.",
   },
   "listen-peer-urls": {
     kind: "urls",

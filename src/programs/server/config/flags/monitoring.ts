@@ -73,6 +73,7 @@ export const LOGGING_FLAGS = {
   "log-outputs": {
     kind: "list",
     agreement: "none",
+    path: "output",
     default: "default",
     help: "Where to log: stderr, stdout or file paths. default and systemd/journal mean stderr.",
   },
@@ -108,6 +109,7 @@ export const AUDIT_FLAGS = {
     createsPath: true,
     kind: "string",
     agreement: "presence",
+    path: "output",
     help: "File that gets a JSON line for each change and each denial, or - for stdout. Empty turns the audit log off.",
   },
   "audit-log-maxsize": {

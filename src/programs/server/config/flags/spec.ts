@@ -20,6 +20,11 @@ export interface FlagSpec {
    * what each effect is.
    */
   readonly agreement: "none" | "value" | "presence" | "effect";
+  /**
+   * The value is a path. A start waits for an `input`, which is a file that is only read, and for a
+   * `store`, which is a directory with the member's state. A member serves without an `output`.
+   */
+  readonly path?: "input" | "store" | "output";
   /** As typed on a command line. Omit it for an empty string or list. */
   readonly default?: string;
   /** Full sentences, shown by --help and in docs/reference/flags.md. */

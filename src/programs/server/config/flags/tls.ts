@@ -5,6 +5,7 @@ export const TLS_FLAGS = {
   "cluster-secret-file": {
     kind: "string",
     agreement: "effect",
+    path: "input",
     help: "Path of the secret from `holdfast pki init`. It turns on mutual TLS on the peer and client ports, and makes the default URLs https. A port with its own certificate flags uses those, but the secret still verifies clients unless --trusted-ca-file or --client-cert-auth=false is set. It is reread when it changes.",
   },
   "tls-san": {
@@ -22,16 +23,19 @@ export const TLS_FLAGS = {
   "cert-file": {
     kind: "string",
     agreement: "presence",
+    path: "input",
     help: "Path of the PEM certificate, with its chain, presented to clients. It is reloaded when it changes.",
   },
   "key-file": {
     kind: "string",
     agreement: "none",
+    path: "input",
     help: "Path of the unencrypted PEM private key for --cert-file.",
   },
   "trusted-ca-file": {
     kind: "string",
     agreement: "effect",
+    path: "input",
     help: "Path of the PEM bundle of CAs that sign client certificates. If set, clients must present a certificate.",
   },
   "client-cert-auth": {
@@ -43,6 +47,7 @@ export const TLS_FLAGS = {
   "client-crl-file": {
     kind: "string",
     agreement: "presence",
+    path: "input",
     help: "Path of a certificate revocation list, PEM or DER, checked against client certificates and their chains.",
   },
   "client-cert-allowed-hostname": {
@@ -53,12 +58,14 @@ export const TLS_FLAGS = {
   "client-cert-file": {
     kind: "string",
     agreement: "none",
+    path: "input",
     help: "Path of the certificate for the server's connections to its own client port.",
     ignored: "Holdfast makes no client connections to itself",
   },
   "client-key-file": {
     kind: "string",
     agreement: "none",
+    path: "input",
     help: "Path of the private key for --client-cert-file.",
     ignored: "Holdfast makes no client connections to itself",
   },
@@ -94,16 +101,19 @@ export const TLS_FLAGS = {
   "peer-cert-file": {
     kind: "string",
     agreement: "presence",
+    path: "input",
     help: "Path of the PEM certificate, with its chain, presented to other members. It is reloaded when it changes.",
   },
   "peer-key-file": {
     kind: "string",
     agreement: "none",
+    path: "input",
     help: "Path of the unencrypted PEM private key for --peer-cert-file.",
   },
   "peer-trusted-ca-file": {
     kind: "string",
     agreement: "effect",
+    path: "input",
     help: "Path of the PEM bundle of CAs that sign other members' certificates. If set, members that connect must present a certificate.",
   },
   "peer-client-cert-auth": {
@@ -115,11 +125,13 @@ export const TLS_FLAGS = {
   "peer-client-cert-file": {
     kind: "string",
     agreement: "none",
+    path: "input",
     help: "Path of the certificate presented when connecting to other members. By default --peer-cert-file.",
   },
   "peer-client-key-file": {
     kind: "string",
     agreement: "none",
+    path: "input",
     help: "Path of the private key for --peer-client-cert-file.",
   },
   "peer-cert-allowed-cn": {
@@ -135,6 +147,7 @@ export const TLS_FLAGS = {
   "peer-crl-file": {
     kind: "string",
     agreement: "presence",
+    path: "input",
     help: "Path of a certificate revocation list, PEM or DER, checked against peer certificates and their chains.",
   },
   "peer-auto-tls": {
