@@ -114,12 +114,12 @@ export async function bindClientPorts(
 
 /**
  * For a port that is meant for gRPC alone. The tools know only that port, and must read the reports
- * below /health/ while there is no leader, and so no gRPC.
+ * below /health/ and /fleet/ while there is no leader, and so no gRPC.
  */
 function onlyReports(http: HttpHandler): HttpHandler {
   const hangUp: HttpResponse = { status: 404, headers: {}, body: "", hangsUp: true };
   return (request) =>
-    request.path.startsWith("/health/") ? http(request) : Promise.resolve(hangUp);
+    /^\/(health|fleet)\//.test(request.path) ? http(request) : Promise.resolve(hangUp);
 }
 
 /** The client URLs to advertise, with port 0 replaced by the bound port. */
