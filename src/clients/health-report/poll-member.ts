@@ -2,6 +2,7 @@
 import type { Absence, HealthReport } from "#assessment";
 import { codeOf } from "#base";
 import type { ClusterMember, StatusResponse } from "#client";
+import type { Finding } from "#runbook";
 import { fallbackReport } from "./fallback.ts";
 import { type Fetched, fetchPicture, type PicturePage } from "./fetch-picture.ts";
 import type { ClusterReader, Listed } from "./list-members.ts";
@@ -24,6 +25,8 @@ export interface MemberPoll {
   readonly report?: HealthReport | undefined;
   /** Why the member gave no report of its own. */
   readonly absence?: Absence | undefined;
+  /** What the member of another cluster that answers in its place knows about a split. */
+  readonly conflicts?: readonly Finding[] | undefined;
   /** Undefined unless the caller may read them. */
   readonly repairEvents?: readonly RepairEventRow[] | undefined;
 }
@@ -60,7 +63,8 @@ export async function pollMember(
   });
   if (foreign !== undefined) {
     const health = healthBy(member, "unreachable", `${foreign} answers in its place`);
-    return { member, health, absence: { kind: "foreign", text: foreign } };
+    const conflicts = own?.faults.filter(({ state }) => state === "incarnation-conflict");
+    return { member, health, absence: { kind: "foreign", text: foreign }, conflicts };
   }
   const responder = status?.header.memberId ?? (picture && BigInt(`0x${picture.collector}`));
   const other = members.find(({ id }) => id === responder && id !== member.id);

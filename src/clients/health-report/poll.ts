@@ -54,7 +54,9 @@ export async function pollCluster(
   const merged = polls.map((poll) => mergedMember(poll, polls, pictures));
   const faults = merged.flatMap(({ report }) => report?.faults ?? []);
   const isSplitKnown = faults.some(({ state }) => state === "incarnation-conflict");
-  const split = isSplitKnown ? [] : differentClusters(clusters);
+  // After a recovery, the old members know nothing of the survivor that has left them.
+  const conflicts = isSplitKnown ? [] : polls.flatMap((poll) => poll.conflicts ?? []).slice(0, 1);
+  const split = isSplitKnown || conflicts.length > 0 ? [] : differentClusters(clusters);
   // A caller that reaches a member beyond its endpoints is behind no tunnel, and should reach all.
   const isInside = first.some(
     ({ member, status }) => status && !member.clientUrls.some((url) => endpoints.includes(url)),
@@ -65,6 +67,7 @@ export async function pollCluster(
     standbys: mergedStandbys(current),
     alarms: alarms?.map(alarmRow) ?? pictures[0]?.alarms ?? [],
     findings: [
+      ...conflicts,
       ...(split.length > 0 ? [diagnose("different-clusters", { name: "", clusters: split })] : []),
       ...(pictures[0]?.findings ?? []),
       ...removed.map((url) => diagnose("endpoint-removed", { name: "", url })),

@@ -142,6 +142,8 @@ function presenceFindings(picture: Picture, member: PictureMember, row: MemberRo
     return [diagnose("never-started", { name, id, peerUrls, isLearner, place: placeOf(picture) })];
   if (role === "silent") {
     if (absence?.kind === "foreign") {
+      // Its advice would be to discard one side of the conflict, which may be the one to keep.
+      if (picture.findings.some(({ state }) => state === "incarnation-conflict")) return [];
       return [diagnose("address-taken", { name, foreignMember: absence.text })];
     }
     const facts = { name, id, place: placeOf(picture) };
