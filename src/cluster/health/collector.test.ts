@@ -58,6 +58,7 @@ async function collectorOf(
   const http = openHttpClient({});
   const rounds: Picture[] = [];
   const collector = new Collector({
+    findingsOf: () => [],
     id: "1",
     own: async () => healthOf("1"),
     members: () =>

@@ -5,7 +5,7 @@
 import type { Absence, HealthReport, Picture, PictureMember, PictureStandby } from "#assessment";
 import { errorText } from "#base";
 import { type Clock, type Logger, type Timer, type Timers, waitAtMost } from "#io";
-import { diagnose } from "#runbook";
+import { diagnose, type Finding } from "#runbook";
 import { agreementFindings } from "./agreement.ts";
 import type { Exchange, Outcome } from "./exchange.ts";
 import type { HostHealth } from "./report-routes.ts";
@@ -38,6 +38,8 @@ export interface CollectorOptions {
   readonly own: () => Promise<HostHealth>;
   readonly members: () => readonly KnownMember[];
   readonly standbys: () => readonly KnownStandby[];
+  /** What a standby that has reported cannot know about itself. */
+  readonly findingsOf: (standby: KnownStandby, isRoot: boolean) => readonly Finding[];
   readonly alarms: () => Picture["alarms"];
   readonly exchange: Pick<Exchange, "close" | "lastReportOf" | "outcomeOf" | "refresh">;
   /** Called with the picture after each background round. */
@@ -120,10 +122,13 @@ export class Collector {
         ...shown(ofMember(exchange.outcomeOf(row.peerUrls, sinceMs), row.id, release)),
       };
     });
-    const standbys = this.#options.standbys().map(({ name, peerUrls, release }) => ({
-      name,
-      ...shown(ofStandby(exchange.outcomeOf(peerUrls, sinceMs), release)),
-    }));
+    const standbys = this.#options.standbys().map((standby) => {
+      const { name, peerUrls, release } = standby;
+      const { report, absence } = shown(ofStandby(exchange.outcomeOf(peerUrls, sinceMs), release));
+      if (report === undefined) return { name, absence };
+      const findings = [...report.findings, ...this.#options.findingsOf(standby, isRoot)];
+      return { name, report: { ...report, findings } };
+    });
     const ofThisCluster = healths.filter((health) => isSameIncarnation(health, own));
     const count = isRoot ? 0 : hiddenCount(healths);
     const hidden = count === 0 ? [] : [diagnose("findings-hidden", { name: "", count })];

@@ -21,6 +21,7 @@ export { explainFileError } from "./files/file-error.ts";
 export { failureOf, HostError } from "./system/host-error.ts";
 export { type HttpClientOptions, openHttpClient } from "./http/http-stream-client.ts";
 export { handleHangup } from "./logging/hangup.ts";
+export { FileCheck } from "./files/file-check.ts";
 export { reachFileSystem, reportingHang } from "./files/hung-paths.ts";
 export { LineWriter } from "./logging/line-writer.ts";
 export { listen, type ListenOptions } from "./http/listen.ts";

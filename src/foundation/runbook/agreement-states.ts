@@ -39,7 +39,7 @@ export const AGREEMENT_STATES = {
       revoked.length === 0 ? "" : ` (${list(revoked)}${count > revoked.length ? ", ..." : ""})`;
     return warning(
       `its ${file} lacks ${count === 1 ? "1 revocation" : `${count} revocations`} of ${list(hosts)}${which}`,
-      "it refuses those certificates too, but a restored cluster that has this file would not",
+      "the members refuse those certificates too, but a restored cluster that has this file would not",
       `copy the file from ${list(hosts)} to this host, which needs no restart; if that file is ` +
         "lost, revoke them again in this one",
     );

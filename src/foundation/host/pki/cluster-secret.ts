@@ -1,5 +1,6 @@
 /** The cluster secret of a running process, kept up to date with its file. */
 import type { Logger } from "#io";
+import { FileCheck } from "../files/file-check.ts";
 import { Callers } from "./callers.ts";
 import { readSecretFile, secretFileStamp } from "./secret-file.ts";
 import { formatSecretFile, type LearnedRevocations, type SecretFile } from "./secret-format.ts";
@@ -18,14 +19,15 @@ export class ClusterSecret {
   readonly #logger: SecretLogger;
   #file: SecretFile;
   #stamp: string;
-  #refreshing: Promise<void> | undefined;
-  #failure: string | undefined;
+  readonly #check: FileCheck;
+  #loggedFailure: string | undefined;
 
   private constructor(path: string, logger: SecretLogger, stamp: string, file: SecretFile) {
     this.path = path;
     this.#logger = logger;
     this.#stamp = stamp;
     this.#file = file;
+    this.#check = new FileCheck(`the cluster secret ${path}`, () => this.#reload());
   }
 
   /** Throws HostError. */
@@ -41,25 +43,22 @@ export class ClusterSecret {
 
   /** Why the file cannot be used at present, if so. */
   get failure(): string | undefined {
-    return this.#failure;
+    return this.#check.failure;
   }
 
   /** Rereads the file if it has changed. Never rejects. */
   refresh(): Promise<void> {
-    this.#refreshing ??= this.#reload().finally(() => {
-      this.#refreshing = undefined;
-    });
-    return this.#refreshing;
+    return this.#check.run();
   }
 
-  async #reload(): Promise<void> {
+  async #reload(): Promise<string | undefined> {
     try {
       const stamp = await secretFileStamp(this.path);
-      if (stamp === this.#stamp && this.#failure === undefined) return;
+      if (stamp === this.#stamp && this.#loggedFailure === undefined) return undefined;
       const file = await readSecretFile(this.path);
       this.#stamp = stamp;
-      this.#failure = undefined;
-      if (formatSecretFile(file) === formatSecretFile(this.#file)) return;
+      this.#loggedFailure = undefined;
+      if (formatSecretFile(file) === formatSecretFile(this.#file)) return undefined;
       this.#warnOfLostRevocations(file);
       this.#file = file;
       this.#logger.info("reloaded the cluster secret file", {
@@ -68,13 +67,15 @@ export class ClusterSecret {
         previous: file.previous?.id,
         revocations: file.revokedSerials.size + file.revokedNames.size,
       });
+      return undefined;
     } catch (error) {
       const { message } = error as Error;
-      if (message === this.#failure) return;
-      this.#failure = message;
+      if (message === this.#loggedFailure) return message;
+      this.#loggedFailure = message;
       this.#logger.error("the cluster secret file cannot be used; keeping its previous contents", {
         error: message,
       });
+      return message;
     }
   }
 

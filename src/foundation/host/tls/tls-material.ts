@@ -21,6 +21,7 @@ import { type Logger, waitAtMost } from "#io";
 import { warningPeriodMs, warnOfExpiry } from "../credentials/certificate-expiry.ts";
 import { commonNameOf, isValidForHost } from "../credentials/certificate-names.ts";
 import { readPem } from "../credentials/der.ts";
+import { FileCheck } from "../files/file-check.ts";
 import { failureOf, HostError } from "../system/host-error.ts";
 import type { Credentials, PortCredentials } from "../pki/port-credentials.ts";
 import { readRevokedSerials, serialKey } from "../credentials/revocations.ts";
@@ -76,10 +77,9 @@ export class TlsMaterial {
   /** Its certificate is presented to clients instead of the cluster secret's. */
   #presented: TlsMaterial | undefined;
   #loaded: Loaded;
-  #refreshing: Promise<void> | undefined;
+  readonly #check: FileCheck;
   /** The last reload failure that was logged, so that it is not logged at every handshake. */
   #loggedFailure = "";
-  #failure: string | undefined;
   /** Serial numbers that other hosts' lists revoke. */
   #alsoRevoked: ReadonlySet<string> = new Set();
 
@@ -95,6 +95,8 @@ export class TlsMaterial {
     this.#logger = logger;
     this.#protocol = protocol;
     this.#loaded = loaded;
+    const files = `the TLS files ${pathsOf(options).filter(Boolean).join(", ")}`;
+    this.#check = new FileCheck(files, () => this.#reload());
     this.asksForCertificate = options.clientCertAuth === true || loaded.ca !== undefined;
     this.checksClientAddress = options.checksClientAddress === true;
   }
@@ -213,7 +215,7 @@ export class TlsMaterial {
 
   /** Why the files cannot be used at present, if so. */
   get failure(): string | undefined {
-    return this.#failure ?? this.#presented?.failure;
+    return this.secret === undefined ? this.#check.failure : this.#presented?.failure;
   }
 
   /** When our own certificate expires, in Unix milliseconds. Undefined if it renews itself. */
@@ -241,19 +243,16 @@ export class TlsMaterial {
 
   /** Reloads the files if they have changed, waiting only briefly. Never rejects. */
   async refresh(): Promise<void> {
-    this.#refreshing ??= this.#reload().finally(() => {
-      this.#refreshing = undefined;
-    });
-    await waitAtMost(holdingTimers, REFRESH_WAIT_MS_MAX, this.#refreshing);
+    await waitAtMost(holdingTimers, REFRESH_WAIT_MS_MAX, this.#check.run());
   }
 
-  async #reload(): Promise<void> {
+  async #reload(): Promise<string | undefined> {
     if (this.secret !== undefined) {
       await Promise.all([this.secret.refresh(), this.#presented?.refresh()]);
       const { credentials } = this.secret;
       if (credentials !== this.#loaded.stamp)
         this.#loaded = loadedFrom(credentials, this.#protocol);
-      return;
+      return undefined;
     }
     let stamp = "";
     try {
@@ -264,16 +263,16 @@ export class TlsMaterial {
         this.warnOfExpiry(Date.now());
       }
       this.#loggedFailure = "";
-      this.#failure = undefined;
+      return undefined;
     } catch (error) {
       const { message } = error as Error;
-      this.#failure = message;
       const failure = `${stamp} ${message}`;
-      if (failure === this.#loggedFailure) return;
+      if (failure === this.#loggedFailure) return message;
       this.#loggedFailure = failure;
       this.#logger.error("TLS files changed but cannot be used; keeping the previous ones", {
         error: message,
       });
+      return message;
     }
   }
 

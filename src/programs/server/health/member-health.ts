@@ -124,6 +124,7 @@ export class MemberHealth {
           return { id: formatId(row.id), name, peerUrls, clientUrls, isLearner, ...known };
         }),
       standbys,
+      findingsOf: ({ name, peerUrls }, isRoot) => revocations.findingsOf(name, peerUrls, isRoot),
       alarms: () =>
         member
           .alarms()

@@ -98,3 +98,18 @@ test("revocations: two hosts have the same name → one's empty list does not re
   await learn(shared, hostWith(FILE), "http://h3");
   assert.equal(own.secret.learned.length, 1);
 });
+
+test("revocations: a member says what a standby's files lack, until they have it", async (t) => {
+  const shared = await opener(t).open(hostWith(REVOKING, ["2a"]));
+  const lacking = () =>
+    shared.findingsOf("h1", ["http://h1"], true).map((one) => [one.member, one.parameters?.file]);
+  await learn(shared, hostWith(FILE));
+  assert.deepEqual(lacking(), [
+    ["h1", "--cluster-secret-file"],
+    ["h1", "--client-crl-file"],
+  ]);
+  await learn(shared, hostWith(REVOKING));
+  assert.deepEqual(lacking(), [["h1", "--client-crl-file"]]);
+  await learn(shared, hostWith(REVOKING, ["2a"]));
+  assert.deepEqual(lacking(), []);
+});

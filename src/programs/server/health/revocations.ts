@@ -75,6 +75,47 @@ export class OwnRevocations {
   }
 }
 
+/** What one host's files revoke. A port without TLS has no list. */
+interface Holdings {
+  readonly secretId: string | undefined;
+  readonly serials: ReadonlySet<string>;
+  readonly names: ReadonlyMap<string, number>;
+  readonly client: ReadonlySet<string> | undefined;
+  readonly peer: ReadonlySet<string> | undefined;
+}
+
+/** The revocations of `lists` that each of a host's files lacks. */
+function lacking(lists: Lists, has: Holdings): Record<(typeof FILES)[number], string[]> {
+  const { secretIds, serials, names, client, peer } = lists;
+  const ofSecret = [
+    ...serials.filter((serial) => !has.serials.has(serial)),
+    ...names.flatMap(({ name, count }) => ((has.names.get(name) ?? 0) < count ? name : [])),
+  ];
+  return {
+    "--cluster-secret-file": secretIds.includes(has.secretId ?? "") ? ofSecret : [],
+    "--client-crl-file": client.filter((one) => has.client?.has(one) === false),
+    "--peer-crl-file": peer.filter((one) => has.peer?.has(one) === false),
+  };
+}
+
+/** Only root learns which certificates they are. */
+function missingFrom(
+  name: string,
+  all: readonly Lists[],
+  has: Holdings,
+  isRoot: boolean,
+): Finding[] {
+  const byHost = all.map((lists) => ({ host: lists.host, by: lacking(lists, has) }));
+  return FILES.flatMap((file) => {
+    const from = byHost.filter(({ by }) => by[file].length > 0);
+    const missing = [...new Set(from.flatMap(({ by }) => by[file]))];
+    if (missing.length === 0) return [];
+    const hosts = [...new Set(from.map(({ host }) => host))];
+    const revoked = missing.slice(0, isRoot ? NAMED_MAX : 0);
+    return diagnose("revocations-missing", { name, file, count: missing.length, hosts, revoked });
+  });
+}
+
 export interface SharedRevocationsOptions extends RevokingParts {
   readonly path: string;
   readonly disk: Disk;
@@ -134,24 +175,29 @@ export class SharedRevocations {
   setHosts(peerUrls: readonly (readonly string[])[]): void {
     this.#present = peerUrls.map((urls) => urls.join());
     const isLacking = (lists: Lists): boolean =>
-      Object.values(this.#lacking(lists)).flat().length > 0;
+      Object.values(lacking(lists, this.#holdings)).flat().length > 0;
     const kept = this.#learned.filter((one) => !this.#hasLeft(one) || one.lists.some(isLacking));
     if (kept.length < this.#learned.length) this.#change(kept);
   }
 
-  /** Only root learns which certificates they are. */
+  /** What this host's files lack. */
   findings(isRoot: boolean): Finding[] {
-    const { name } = this.#options;
-    const all = this.#learned.flatMap(({ lists }) => lists);
-    const lacking = all.map((lists) => ({ host: lists.host, by: this.#lacking(lists) }));
-    return FILES.flatMap((file) => {
-      const from = lacking.filter(({ by }) => by[file].length > 0);
-      const missing = [...new Set(from.flatMap(({ by }) => by[file]))];
-      if (missing.length === 0) return [];
-      const hosts = [...new Set(from.map(({ host }) => host))];
-      const revoked = missing.slice(0, isRoot ? NAMED_MAX : 0);
-      return diagnose("revocations-missing", { name, file, count: missing.length, hosts, revoked });
-    });
+    const others = this.#learned.flatMap(({ lists }) => lists);
+    return missingFrom(this.#options.name, others, this.#holdings, isRoot);
+  }
+
+  /** What the files of a standby that has just reported lack. It fetches no lists itself. */
+  findingsOf(name: string, peerUrls: readonly string[], isRoot: boolean): Finding[] {
+    const [lists] = this.#learned.find(({ sender }) => sender === peerUrls.join())?.lists ?? [];
+    const own = this.#holdings;
+    const holdings = {
+      secretId: lists === undefined ? own.secretId : lists.secretIds[0],
+      serials: new Set(lists?.serials),
+      names: new Map(lists?.names.map((one) => [one.name, one.count])),
+      client: own.client && new Set(lists?.client),
+      peer: own.peer && new Set(lists?.peer),
+    };
+    return missingFrom(name, this.#own.published.lists, holdings, isRoot);
   }
 
   /** Resolves when the last change is on disk. */
@@ -163,24 +209,15 @@ export class SharedRevocations {
     return this.#present?.includes(sender) === false;
   }
 
-  /** The revocations of `lists` that each of this host's files lacks. */
-  #lacking(lists: Lists): Record<(typeof FILES)[number], string[]> {
-    const { secretIds, serials, names, client, peer } = lists;
+  get #holdings(): Holdings {
     const { secret, clientTls, peerTls } = this.#options;
-    const { file } = secret ?? {};
-    const ofSecret =
-      file === undefined || !secretIds.includes(file.current.id)
-        ? []
-        : [
-            ...serials.filter((serial) => !file.revokedSerials.has(serial)),
-            ...names.flatMap(({ name, count }) =>
-              (file.revokedNames.get(name) ?? 0) < count ? name : [],
-            ),
-          ];
+    const { current, revokedSerials, revokedNames } = secret?.file ?? {};
     return {
-      "--cluster-secret-file": ofSecret,
-      "--client-crl-file": client.filter((one) => clientTls?.revokedSerials.has(one) === false),
-      "--peer-crl-file": peer.filter((one) => peerTls?.revokedSerials.has(one) === false),
+      secretId: current?.id,
+      serials: revokedSerials ?? new Set(),
+      names: revokedNames ?? new Map(),
+      client: clientTls?.revokedSerials,
+      peer: peerTls?.revokedSerials,
     };
   }
 

@@ -2,17 +2,16 @@
 import { errorText } from "#base";
 import { requireSpaceForStore, WriteCheck } from "#datadir";
 import type { Reporter } from "#health";
-import { hostDisk, openJwtSigner, systemClock, systemTimers } from "#host";
+import { FileCheck, hostDisk, openJwtSigner, systemClock, systemTimers } from "#host";
 import { type Logger, type Timer, type TokenSigner, waitAtMost } from "#io";
 import { diagnose, type Finding } from "#runbook";
-import { isS3Url } from "#s3/location";
 import { parseAuthToken } from "../config/auth-token.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { agentWarnings, secretFileWarnings } from "../startup/setting-warnings.ts";
-import { requireAuditLog, requireWitness, requireWritable } from "../startup/writable-paths.ts";
+import { requireAuditLog, requireRoom, requireWitness } from "../startup/writable-paths.ts";
 import { HostReporter } from "./host-reporter.ts";
 import { placeOf } from "./place.ts";
 import { OwnRevocations } from "./revocations.ts";
@@ -38,9 +37,7 @@ export class StandbyHealth {
   readonly #options: StandbyHealthOptions;
   readonly #writes: WriteCheck;
   readonly #timer: Timer;
-  #checking: Promise<void> | undefined;
-  #startFailure: string | undefined;
-  #backupFailure: string | undefined;
+  readonly #start = new FileCheck("a path that its flags name", () => this.#checkStart());
   #aloneChecks = 0;
   /** As a member would read it now. */
   #signer: TokenSigner | undefined;
@@ -53,7 +50,7 @@ export class StandbyHealth {
     this.#timer = systemTimers.every(PERIOD_MS, () => this.#tick());
     this.#tick();
     const signer = (): TokenSigner | undefined => this.#signer;
-    const isChecked = waitAtMost(systemTimers, WAIT_MS, this.#checking);
+    const isChecked = waitAtMost(systemTimers, WAIT_MS, this.#start.run());
     const tls = { secret: peerPorts.secret, clientTls: ports.tls, peerTls: peerPorts.tls };
     this.reporter = new HostReporter({
       host: {
@@ -73,7 +70,7 @@ export class StandbyHealth {
   get unfitness(): string | undefined {
     return (
       this.#writes.problem(systemClock.monotonicMs()) ??
-      this.#startFailure ??
+      this.#start.failure ??
       this.#options.ports.tls?.failure ??
       (this.#aloneChecks >= ALONE_CHECKS && this.#options.isAlone() ? CUT_OFF : undefined)
     );
@@ -87,11 +84,11 @@ export class StandbyHealth {
   #tick(): void {
     this.#aloneChecks = this.#options.isAlone() ? this.#aloneChecks + 1 : 0;
     this.#writes.tick(systemClock.monotonicMs());
-    this.#checking ??= this.#checkStart().finally(() => (this.#checking = undefined));
+    void this.#start.run();
   }
 
   /** What a member's start needs, and an agent does not. */
-  async #checkStart(): Promise<void> {
+  async #checkStart(): Promise<string | undefined> {
     const { config } = this.#options;
     const { dataDirectory, flags } = config;
     try {
@@ -100,16 +97,12 @@ export class StandbyHealth {
       await requireSpaceForStore(hostDisk, dataDirectory);
       await requireAuditLog(config);
       await requireWitness(config);
-      this.#startFailure = undefined;
+      await requireRoom("audit-log", config.audit?.path ?? "");
+      await requireRoom("witness-dir", flags["witness-dir"]);
+      return undefined;
     } catch (error) {
-      this.#startFailure = errorText(error);
+      return errorText(error);
     }
-    const location = flags["backup-location"];
-    if (location === "" || isS3Url(location)) return;
-    this.#backupFailure = await requireWritable("backup-location", `${location}/.`, true).then(
-      () => undefined,
-      errorText,
-    );
   }
 
   #findings(): Finding[] {
@@ -117,7 +110,6 @@ export class StandbyHealth {
     const { name } = config;
     const causes = [
       ["standby-unfit", this.unfitness],
-      ["backup-failing", this.#backupFailure],
       ["log-output-failing", logger.outputProblem],
     ] as const;
     return [
