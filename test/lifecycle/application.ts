@@ -4,15 +4,19 @@ import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
+import { type Client, connect } from "#client";
 import { type Method, METHODS, TestClient } from "../harness/client.ts";
 import { field, type Part, schema } from "../harness/proto.ts";
 import type { Problem } from "../model/history.ts";
 import { ProcessEndpoint } from "../robustness/process-endpoint.ts";
 import { History } from "./history.ts";
+import { Locks } from "./locks.ts";
 import { MarkerMap } from "./marker-map.ts";
 
 const WRITE_INTERVAL_MS = 400;
 const CALL_MS_MAX = 20_000;
+/** Nothing listens here. The live map waits on it while the application is paused. */
+const NOWHERE = ["unix://paused.sock"];
 
 const LOGIN = {
   path: "/etcdserverpb.Auth/Authenticate",
@@ -97,12 +101,16 @@ const valueOf = (key: string): string => `the value of ${key}. `.repeat(10);
 
 /**
  * Writes each key under /load/ once, and remembers which writes were acknowledged. Beside that, it
- * records a `History`. Like a program that uses etcd's Go client, it reads its CA file when it
+ * records a `History` and takes `Locks`. Like a program that uses etcd's Go client, it reads its CA file when it
  * starts, and its certificate and key for each connection.
  */
 export class Application {
   identity: Identity = { name: "app", ca: undefined };
-  readonly markers = new MarkerMap();
+  readonly #lasting = this.#newClient();
+  /** Those of Holdfast's own clients that follow the hosts. */
+  #clients = [this.#lasting];
+  readonly markers = new MarkerMap(this.#lasting);
+  readonly locks = new Locks();
   /** Whether each write so far must be in the store. The others may be. */
   readonly #isDue: boolean[] = [];
   #isPaused = true;
@@ -123,6 +131,10 @@ export class Application {
 
   resume(hosts: () => readonly number[]): void {
     this.#isPaused = false;
+    this.locks.start(() => {
+      this.#clients.push(this.#newClient());
+      return this.#clients.at(-1)!;
+    });
     this.#writing ??= this.#write(hosts);
     if (this.#history !== undefined) return;
     const connections = () => (this.#isPaused ? [] : hosts().map((host) => this.#connect(host)));
@@ -132,9 +144,10 @@ export class Application {
 
   async pause(): Promise<void> {
     this.#isPaused = true;
-    await this.#writing;
+    await Promise.all([this.#writing, this.locks.stop()]);
     this.#writing = undefined;
-    this.markers.pause();
+    this.#clients = [this.#lasting];
+    this.#lasting.setEndpoints(NOWHERE);
     for (const connection of this.#connections.values()) connection[Symbol.dispose]();
     for (const socket of sockets) if (socket.remotePort === 2379) socket.destroy();
   }
@@ -146,9 +159,9 @@ export class Application {
     this.#history = undefined;
   }
 
-  /** The guarantees that the reads, transactions and watches so far have broken. */
+  /** The guarantees that the locks, reads, transactions and watches so far have broken. */
   problems(): Problem[] {
-    return this.#histories.flatMap((history) => history.problems());
+    return [...this.locks.problems, ...this.#histories.flatMap((history) => history.problems())];
   }
 
   /** Says how the member's keys differ from what was written, if they do. */
@@ -163,6 +176,15 @@ export class Application {
     return foreign && `${foreign[0]} has a value that the application never wrote`;
   }
 
+  #newClient(): Client {
+    const credentials = async () => {
+      const { ca } = this.identity;
+      return ca ? { ca, cert: readFileSync("app/cert.pem"), key: readFileSync("app/key.pem") } : {};
+    };
+    const user = { name: "app", password: "app" };
+    return connect({ endpoints: NOWHERE, user, tls: { credentials } });
+  }
+
   #connect(host: number): Connection {
     if (this.#connections.get(host)?.isClosed ?? true) {
       this.#connections.set(host, new Connection(host, this.identity));
@@ -174,7 +196,10 @@ export class Application {
     for (let turn = 0; !this.#isPaused; turn += 1) {
       using connection = new Connection(hosts()[turn % hosts().length]!, this.identity);
       for (let isWorking = true; isWorking && !this.#isPaused; await sleep(WRITE_INTERVAL_MS)) {
-        this.markers.follow(hosts(), this.identity.ca);
+        const urls = hosts().map(
+          (host) => `http${this.identity.ca ? "s" : ""}://10.0.0.${host}:2379`,
+        );
+        for (const client of this.#clients) client.setEndpoints(urls);
         const number = this.#isDue.push(false) - 1;
         const key = `/load/${number}`;
         isWorking = await connection.put(key, valueOf(key)).then(Boolean, () => false);

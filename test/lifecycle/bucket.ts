@@ -1,7 +1,8 @@
 /** The backups' bucket: MinIO behind the harness's fault injector, and an HTTPS proxy. */
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { chmodSync, readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
+import { dirname } from "node:path";
 import { TLSSocket } from "node:tls";
 import { Pki } from "../harness/pki.ts";
 import { s3Env, startS3, startS3Proxy } from "../harness/s3.ts";
@@ -18,6 +19,7 @@ export async function startBucket() {
   const name = await server.createBucket();
   const front = await startS3Proxy(server.url, OPERATOR);
   const pki = new Pki();
+  chmodSync(dirname(pki.caFile), 0o755);
   const { certFile, keyFile } = pki.issue("bucket", [NAME]);
   const tls = { isServer: true, cert: readFileSync(certFile), key: readFileSync(keyFile) };
   const sockets = new Set<Socket>();
@@ -56,6 +58,7 @@ export async function startBucket() {
       mode = next;
       for (const socket of sockets) socket.destroy();
     },
+    keys: () => server.keys(name),
     /** Deletes the objects under a prefix. */
     async delete(prefix: string): Promise<void> {
       for (;;) {

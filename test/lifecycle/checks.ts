@@ -3,12 +3,13 @@
  *
  * 1. No acknowledged write is lost, no client sees a wrong result, and no member exits unasked.
  * 2. If `holdfast health` is green, every promise holds.
- * 3. If it is not, a finding names the mishap.
- * 4. Doing what that finding says makes it green.
+ * 3. A finding names the mishap, unless the mishap says why none is due.
+ * 4. Doing what that finding says, once, makes health green.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorText } from "#base";
 import { type Finding, findingText } from "#runbook";
+import { METHODS } from "../harness/client.ts";
 import { OF_THE_MACHINE } from "../harness/diagnosis.ts";
 import { has } from "./features.ts";
 import { type Marker, PROMISES } from "./promises.ts";
@@ -17,15 +18,36 @@ import { type Health, type Site, Violation, WAIT_MS_MAX } from "./site.ts";
 const POLL_MS = 2_000;
 const GRACE_SECONDS = 60;
 
+/** How long health may be silent about a mishap. */
+const NOTICE_SECONDS = 75;
+
+/** What health must say about a mishap. */
+export type Expectation =
+  | {
+      /** A finding must have one of these. */
+      readonly codes: readonly [string, ...string[]];
+      readonly excuse?: undefined;
+    }
+  | {
+      /** Why no finding is due. Every promise must then hold for as long as health is green. */
+      readonly excuse: string;
+      /** The findings that may name it all the same. */
+      readonly codes?: readonly string[];
+    };
+
 /** A fault that is still in effect when the checks begin. */
-export interface Mishap {
-  /** The codes of the findings that name it. */
-  readonly codes: readonly string[];
-  /** How long it lasts at least, if health stays green and every promise holds. */
+export type Mishap = Expectation & {
+  /** The finding must name this host or flag. */
+  readonly about?: string;
+  /** How long it lasts at least. */
   readonly seconds?: number;
+  /** In place of NOTICE_SECONDS. */
+  readonly noticeSeconds?: number;
+  /** Health must see it through a tunnel to any host but this one. */
+  readonly victim?: number;
   /** Does what the finding says and its commands cannot do. Also ends a mishap that did no harm. */
   readonly byHand?: (naming: readonly Finding[]) => Promise<unknown> | void;
-}
+};
 
 /** Any change of leader can cause these, so their commands are run after every step. */
 const AFTER_ELECTIONS = ["leader-held", "preferred-leader-backoff"];
@@ -33,15 +55,26 @@ const AFTER_ELECTIONS = ["leader-held", "preferred-leader-backoff"];
 /** Stands for the errors that health prints in place of findings if no member responds. */
 export const NO_ENDPOINT = "no endpoint responds";
 
-/** The findings that neither the machine nor the chosen features explain. */
-function findingsOf(site: Site, { findings = [] }: Health) {
+/** The findings of a host that does not respond. */
+export const DOWN = ["unreachable", "standby-missing", NO_ENDPOINT] as const;
+
+/** The findings that neither the machine nor the chosen features explain, and those in `awaited`. */
+function findingsOf(site: Site, health: Health, awaited: readonly string[] = []): Finding[] {
+  const { members, findings = [] } = health;
+  if (members === undefined)
+    return [{ state: NO_ENDPOINT, problem: JSON.stringify(health) } as Finding];
   const chosen = site.tls === undefined && has(site, "fleet", "auth");
   const explained = [
     ...OF_THE_MACHINE,
     ...(chosen ? ["peer-port-plain", "peer-port-open"] : []),
+    ...(has(site, "zones") && site.members < 3 ? ["zone-holds-quorum"] : []),
     ...(site.program === "current" ? [] : ["partly-checked"]),
   ];
-  return findings.filter(({ state }) => !explained.includes(state));
+  return findings.filter(({ state }) => awaited.includes(state) || !explained.includes(state));
+}
+
+function describe(findings: readonly Finding[]): string {
+  return findings.map((finding) => `${finding.state}: ${findingText(finding)}`).join("\n");
 }
 
 let markers = 0;
@@ -78,6 +111,8 @@ class Promises {
     using connection = site.connect(site.hosts[0]!);
     markers += 1;
     const key = `/marker/${markers}`;
+    const { id: lease } = await connection.call(METHODS.leaseGrant, { ttl: 1n });
+    await connection.call(METHODS.put, { key: Buffer.from(`/leased${key}`), lease });
     this.writes = Math.max(0, site.application.writes - 1);
     return { key, revision: await connection.put(key), atMs: performance.now() };
   }
@@ -95,57 +130,104 @@ async function checkWrites(site: Site): Promise<boolean> {
   return true;
 }
 
-/** Runs the commands of the first finding with each of these codes. */
-async function runCommands(site: Site, health: Health, codes: readonly string[]): Promise<void> {
-  for (const code of codes) {
-    const { commands = [] } = health.findings?.find(({ state }) => state === code) ?? {};
-    for (const command of commands) await site.retry(command);
-  }
+/** Runs the commands of the findings with these codes, each once. */
+async function runCommands(site: Site, { findings = [] }: Health, codes: readonly string[]) {
+  const naming = findings.filter(({ state }) => codes.includes(state));
+  await site.sh(...new Set(naming.flatMap(({ commands = [] }) => commands)));
 }
 
-/** Returns once health is green and every promise holds, with the codes that named the mishap. */
-export async function check(site: Site, caused?: Mishap): Promise<string[]> {
-  let mishap = caused;
-  let named: string[] = [];
+function isNaming(finding: Finding, { codes = [], about }: Mishap): boolean {
+  if (!codes.includes(finding.state)) return false;
+  if (about === undefined || finding.state === NO_ENDPOINT) return true;
+  const words = `${finding.member} ${findingText(finding)}`.split(/[^\w-]+/);
+  return words.includes(about);
+}
+
+/** Waits until a finding names the mishap, and applies the remedy. Returns the codes that did. */
+async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
+  const { codes = [], excuse, seconds = 0, noticeSeconds = NOTICE_SECONDS } = mishap;
   let promises = new Promises();
-  for (let since = performance.now(); ; await sleep(POLL_MS)) {
+  let naming: Finding[] = [];
+  for (const since = performance.now(); ; await sleep(POLL_MS)) {
+    // A slow poll must not count as silence.
+    const elapsedSeconds = (performance.now() - since) / 1_000;
     const health = await site.health();
-    const elapsedMs = performance.now() - since;
     site.checkExits();
-    const findings = findingsOf(site, health);
-    const codes = health.members === undefined ? [NO_ENDPOINT] : findings.map(({ state }) => state);
+    const findings = findingsOf(site, health, codes);
+    naming = findings.filter((finding) => isNaming(finding, mishap));
+    if (naming.length > 0) {
+      await sleep(Math.max(0, since + seconds * 1_000 - performance.now()));
+      break;
+    }
     const isGreen = health.isHealthy && findings.length === 0;
-    const isWell = isGreen && (await promises.hold(site, health)) && (await checkWrites(site));
-    if (!isGreen) {
-      promises = new Promises();
-      site.note(`not green: ${codes.join(", ")}`);
+    if (!isGreen) promises = new Promises();
+    site.note(`health has: ${findings.map(({ state }) => state).join(", ") || "no finding"}`);
+    if (excuse !== undefined) {
+      const isExcused =
+        !isGreen || ((await promises.hold(site, health)) && (await checkWrites(site)));
+      if (isExcused && elapsedSeconds >= seconds) break;
+      if (elapsedSeconds * 1_000 < 2 * WAIT_MS_MAX) continue;
+      throw new Violation("green: each endpoint serves", "a member does not return the keys");
     }
-
-    if (mishap === undefined) {
-      if (isWell) break;
-      await runCommands(site, health, AFTER_ELECTIONS);
-    } else {
-      named = mishap.codes.filter((code) => codes.includes(code));
-      if (named.length > 0 || (isWell && elapsedMs >= (mishap.seconds ?? 0) * 1_000)) {
-        if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
-        await mishap.byHand?.(findings.filter(({ state }) => named.includes(state)));
-        // Commands may name the present revision, so they are read after the work by hand.
-        if (named.length > 0) await runCommands(site, await site.health(), named);
-        [mishap, promises, since] = [undefined, new Promises(), performance.now()];
-        continue;
-      }
-    }
-
-    if (elapsedMs > WAIT_MS_MAX * (isGreen ? 2 : 1)) {
-      const afterRemedy = named.length > 0 ? "the remedy makes health green" : "health turns green";
-      const lines = findings.map((finding) => `${finding.state}: ${findingText(finding)}`);
-      const detail = lines.join("\n") || JSON.stringify(health);
-      throw new Violation(mishap ? "a finding names the mishap" : afterRemedy, detail);
+    if (elapsedSeconds > noticeSeconds) {
+      const expected = `expected ${codes.join(" or ")}${mishap.about ? ` about ${mishap.about}` : ""}`;
+      const detail = `${expected}, but health has:\n${describe(findings) || "no finding"}`;
+      throw new Violation("a finding names the mishap", detail);
     }
   }
+  const named = [...new Set(naming.map(({ state }) => state))];
+  if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
+  site.tunnel = undefined;
+  await mishap.byHand?.(naming);
+  // Commands may name the present revision, so they are read after the work by hand.
+  if (naming.some(({ commands }) => commands)) await runCommands(site, await site.health(), named);
+  return named;
+}
+
+/** Waits until health is green, without the findings in `named`, and every promise holds. */
+async function turnGreen(site: Site, named: readonly string[]): Promise<void> {
+  let promises = new Promises();
+  let unremedied = AFTER_ELECTIONS;
+  for (const since = performance.now(); ; await sleep(POLL_MS)) {
+    const health = await site.health();
+    site.checkExits();
+    await site.followRoles(health);
+    const findings = findingsOf(site, health, named);
+    const isGreen = health.isHealthy && findings.length === 0;
+    if (isGreen && (await promises.hold(site, health)) && (await checkWrites(site))) break;
+    if (!isGreen) {
+      promises = new Promises();
+      site.note(`not green: ${findings.map(({ state }) => state).join(", ")}`);
+    }
+    await runCommands(site, health, unremedied);
+    unremedied = unremedied.filter((code) => !findings.some(({ state }) => state === code));
+    if (performance.now() - since > WAIT_MS_MAX * (isGreen ? 2 : 1)) {
+      const check = named.length > 0 ? "the remedy makes health green" : "health turns green";
+      throw new Violation(check, describe(findings) || JSON.stringify(health));
+    }
+  }
+  site.safeWrites = promises.writes;
+}
+
+/** Remedies the mishaps in turn. Returns the codes that named them. */
+export async function check(site: Site, mishaps: readonly Mishap[] = []): Promise<string[]> {
+  const named: string[] = [];
+  for (const mishap of mishaps) named.push(...(await remedy(site, mishap)));
+  await turnGreen(site, named);
   site.checkExits();
   const [problem] = site.application.problems();
   if (problem !== undefined) throw new Violation(`the history: ${problem.check}`, problem.text);
-  site.safeWrites = promises.writes;
   return named;
+}
+
+/** Nothing happens to the cluster for so long, and no finding may come. */
+export async function staysGreen(site: Site, seconds: number): Promise<void> {
+  site.record(`for i in $(seq ${seconds}); do holdfast health --strict; sleep 1; done`);
+  for (const since = performance.now(); performance.now() - since < seconds * 1_000; ) {
+    const health = await site.health();
+    // A busy machine can cause an election.
+    const findings = findingsOf(site, health).filter(({ state }) => !/leader/.test(state));
+    if (findings.length > 0) throw new Violation("no mishap, no finding", describe(findings));
+    await sleep(POLL_MS);
+  }
 }

@@ -1,4 +1,4 @@
-/** Which features have run together, and which have met which step. */
+/** Which features have run together, which have met which step, and which cells of the tables ran. */
 import { Prng } from "#base";
 import { active, randomSetup, type Setup } from "./features.ts";
 import { possibleSteps } from "./steps.ts";
@@ -10,6 +10,11 @@ export function featurePairs(setup: Setup): string[] {
 
 export function stepPairs(setup: Setup, step: string): string[] {
   return active(setup).map((name) => `${step.split("=")[0]} with ${name}`);
+}
+
+/** A step's variant, and for a cell also its row: the resource with its fault, on any host. */
+export function cellsOf(step: string): string[] {
+  return [...new Set([step.split("/").slice(0, 2).join("/"), step])];
 }
 
 /** The first of the candidates with the largest share of pairs that are not covered yet. */
@@ -27,9 +32,14 @@ export function mostNovel<T>(
 /** Lists the pairs that are possible and not covered. The possible ones are found by sampling. */
 export function coverageReport(covered: ReadonlySet<string>): string {
   const random = new Prng(1);
-  const setups = Array.from({ length: 1_000 }, () => randomSetup(random));
-  const withSteps = (setup: Setup) =>
-    possibleSteps(setup).flatMap((step) => stepPairs(setup, step));
+  const setups = Array.from({ length: 300 }, () => randomSetup(random));
+  const steps = setups.map(possibleSteps);
+  const withSteps = setups.flatMap((setup, at) =>
+    [...new Set(steps[at]!.map((step) => step.split("=")[0]!))].flatMap((name) =>
+      stepPairs(setup, name),
+    ),
+  );
+  const variants = [...new Set(steps.flat())].filter((step) => step.includes("="));
   const section = (title: string, pairs: string[], separator: string): string[] => {
     const possible = [...new Set(pairs)].sort();
     const missing = possible.filter((pair) => !covered.has(pair));
@@ -44,6 +54,12 @@ export function coverageReport(covered: ReadonlySet<string>): string {
   };
   return [
     ...section("Pairs of features", setups.flatMap(featurePairs), " + "),
-    ...section("Steps with features", setups.flatMap(withSteps), " with "),
+    ...section("Steps with features", withSteps, " with "),
+    ...section(
+      "Rows of the tables",
+      variants.map((step) => cellsOf(step)[0]!),
+      "=",
+    ),
+    ...section("Cells of the tables", variants, "="),
   ].join("\n");
 }

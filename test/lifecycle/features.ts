@@ -21,6 +21,8 @@ interface Feature {
   readonly needs?: readonly string[];
   /** It is never dormant, and only a procedure of its own changes it. */
   readonly isBasic?: boolean;
+  /** How often a random cluster has it, if not about every second time. */
+  readonly chance?: number;
   /** Server flags, with paths relative to the host's directory. */
   readonly flags?: (host: number, setup: Setup) => string;
   /** Commands to run once all members have the flags. */
@@ -29,28 +31,44 @@ interface Feature {
   readonly off?: readonly string[];
 }
 
-const SERVER_CERTIFICATE = "--cert-file=../member/cert.pem --key-file=../member/key.pem";
+const SERVER_CERTIFICATE = "--cert-file=etc/cert.pem --key-file=etc/key.pem";
 export const LOG_PERIOD_SECONDS = 4;
-const LOG_PERIOD = `--backup-log-period=${LOG_PERIOD_SECONDS}s`;
+const PERIODS = `--backup-log-period=${LOG_PERIOD_SECONDS}s --backup-period=30s`;
 export const BUCKET = "s3://bucket-1/prod";
+export const BACKUPS = ["directory", "own-directories", "bucket"];
+export const DEAD_AFTER_SECONDS = 45;
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
   fleet: { since: "0.2.0", isBasic: true },
+  standby: { since: "0.2.0", needs: ["fleet"], isBasic: true, chance: 0.6 },
+  "non-root": { since: "etcd", isBasic: true },
+  names: { since: "etcd", isBasic: true, chance: 0.25 },
+  zones: { since: "0.3.0", chance: 0.3, flags: (host) => `--zone=rack-${host}` },
+  "wal-disk": { since: "etcd", isBasic: true, chance: 0.3, flags: () => "--wal-dir=wal-disk/wal" },
+  witness: { since: "0.2.0", chance: 0.3, flags: () => "--witness-dir=witness-disk/witness" },
+  "log-file": { since: "etcd", chance: 0.4, flags: () => "--log-outputs=stderr,logs/server.log" },
+  "http-port": {
+    since: "etcd",
+    chance: 0.25,
+    flags: (host, setup) =>
+      `--listen-client-http-urls=http${has(setup, "own-ca", "secret") ? "s" : ""}://10.0.0.${host}:2382`,
+  },
   "own-ca": {
     since: "etcd",
     group: "tls",
     isBasic: true,
     flags: () =>
-      `${SERVER_CERTIFICATE} --trusted-ca-file=../trusted.pem --client-cert-auth ` +
-      "--client-crl-file=../revoked.crl --peer-cert-file=../member/cert.pem " +
-      "--peer-key-file=../member/key.pem --peer-trusted-ca-file=../trusted.pem " +
-      "--peer-client-cert-auth --peer-cert-allowed-cn=member",
+      `${SERVER_CERTIFICATE} --trusted-ca-file=etc/trusted.pem --client-cert-auth ` +
+      "--client-crl-file=etc/revoked.crl --peer-cert-file=etc/peer-cert.pem " +
+      "--peer-key-file=etc/peer-key.pem --peer-client-cert-file=etc/peer-client-cert.pem " +
+      "--peer-client-key-file=etc/peer-client-key.pem --peer-trusted-ca-file=etc/peer-trusted.pem " +
+      "--peer-crl-file=etc/peer-revoked.crl --peer-client-cert-auth --peer-cert-allowed-cn=member",
   },
   secret: {
     since: "0.3.0",
     group: "tls",
     isBasic: true,
-    flags: () => "--cluster-secret-file=../secret",
+    flags: () => "--cluster-secret-file=etc/secret",
   },
   // It opens the client port of 0.3.0, so the manual says to remove it before a downgrade.
   "server-certificate": { since: "0.4.0", needs: ["secret"], flags: () => SERVER_CERTIFICATE },
@@ -74,6 +92,11 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       "holdfast ctl role delete app",
     ],
   },
+  jwt: {
+    since: "0.2.0",
+    needs: ["auth"],
+    flags: () => "--auth-token=jwt,sign-method=EdDSA,priv-key=etc/token.key",
+  },
   quotas: {
     since: "0.3.0",
     on: [
@@ -91,7 +114,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   "memory-limit": {
     since: "0.3.0",
     // The manual's sizing adds 130 MB for backups.
-    flags: (_, setup) => `--memory-limit=${has(setup, "directory", "bucket") ? 448 : 320}MiB`,
+    flags: (_, setup) => `--memory-limit=${has(setup, ...BACKUPS) ? 448 : 320}MiB`,
   },
   priorities: { since: "0.3.0", flags: (host) => `--leader-priority=${100 - host}` },
   "audit-file": {
@@ -103,17 +126,22 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   directory: {
     since: "0.2.0",
     group: "backups",
-    flags: () => `--backup-location=../backups ${LOG_PERIOD}`,
+    flags: () => `--backup-location=../share/backups ${PERIODS}`,
+  },
+  "own-directories": {
+    since: "0.2.0",
+    group: "backups",
+    flags: () => `--backup-location=backup-disk/backups ${PERIODS}`,
   },
   bucket: {
     since: "0.3.0",
     group: "backups",
-    flags: () => `--backup-location=${BUCKET} ${LOG_PERIOD}`,
+    flags: () => `--backup-location=${BUCKET} ${PERIODS}`,
   },
   proxy: { since: "0.3.0", needs: ["bucket"], flags: () => "" },
   encryption: {
     since: "0.3.0",
-    needs: ["directory", "bucket"],
+    needs: BACKUPS,
     flags: () => "--backup-encrypt-to=$(age-keygen -y key.txt)",
   },
 };
@@ -148,12 +176,47 @@ export function toggled(setup: Setup, feature: string): Setup {
 
 /** Small clusters are likelier, because they take less CPU time. */
 export function randomSetup(random: Prng, programs: readonly Program[] = PROGRAMS): Setup {
-  const program = random.chance(0.4) ? "current" : random.pick(programs);
-  const members = random.pick([1, 1, 1, 2, 3, 3, 3, 3, 3, 4, 5]);
-  for (;;) {
-    const features = Object.keys(FEATURES).filter(() => random.chance(0.55));
-    if (isPossible({ program, members, features })) return { program, members, features };
+  const program = random.chance(0.6) ? "current" : random.pick(programs);
+  const members = random.pick([1, 1, 1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
+  const candidates = Object.entries(FEATURES).filter(([, { chance = 0.55 }]) =>
+    random.chance(chance),
+  );
+  // The order decides between the features of a group.
+  const ranked = candidates.map(([name, { needs }]) => ({
+    name,
+    rank: random.below(99) + (needs ? 99 : 0),
+  }));
+  let setup: Setup = { program, members, features: [] };
+  for (const { name } of ranked.sort((a, b) => a.rank - b.rank)) {
+    if (isPossible(toggled(setup, name))) setup = toggled(setup, name);
   }
+  return setup;
+}
+
+/** The flags of a host that depend on no other host, by their names. */
+export function flagsOf(setup: Setup, host: number): Map<string, string> {
+  const address = `://10.0.0.${host}`;
+  const scheme = has(setup, "own-ca", "secret") ? "https" : "http";
+  const all = [
+    `--data-dir=disk/data --listen-client-urls=${scheme}${address}:2379`,
+    `--advertise-client-urls=${scheme}${address}:2379 --listen-peer-urls=${scheme}${address}:2380`,
+    `--listen-metrics-urls=http${address}:2381`,
+    "--heartbeat-interval=200 --election-timeout=2000 --bcrypt-cost=4",
+    has(setup, "fleet") ? `--host-id=h${host} --dead-after=${DEAD_AFTER_SECONDS}s` : "",
+    ...active(setup).map((name) => FEATURES[name]!.flags?.(host, setup)),
+  ];
+  return parseFlags(all.join(" "));
+}
+
+/** Of a flag that is given twice, the later counts. */
+export function parseFlags(text: string): Map<string, string> {
+  const flags = text.split(/(?:^| )--/).slice(1);
+  return new Map(
+    flags.map((flag) => {
+      const [, name = "", value = "true"] = /^([\w-]+)(?:=(.*))?$/.exec(flag.trim())!;
+      return [name, value];
+    }),
+  );
 }
 
 /** Runs the `on` or `off` commands of the features. */

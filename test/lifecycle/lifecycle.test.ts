@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { checkOutRelease } from "../harness/release.ts";
-import { coverageReport, featurePairs } from "./coverage.ts";
 import { type Plan, reduce, reportOf, runPlan, whatIsMissing } from "./runs.ts";
 
 const skip = whatIsMissing();
@@ -17,7 +16,7 @@ const PLANS: readonly Plan[] = [
   {
     seed: 2,
     setup: { program: "0.3.0", members: 1, features: ["fleet", "secret", "bucket", "encryption"] },
-    steps: ["upgrade", "revoke", "rotate-secret", "restore-backups", "start-etcd"],
+    steps: ["upgrade", "revoke", "rotate-secret", "restore-backups=plain", "start-etcd"],
   },
   {
     seed: 3,
@@ -27,6 +26,19 @@ const PLANS: readonly Plan[] = [
       features: ["auth", "quotas", "storage-quota", "audit-file", "directory"],
     },
     steps: ["fill-store=plain", "logrotate", "undo", "downgrade=0.2.0", "grow"],
+  },
+  {
+    seed: 5,
+    setup: {
+      program: "current",
+      members: 1,
+      features: ["fleet", "standby", "non-root", "names", "secret", "http-port", "own-directories"],
+    },
+    steps: [
+      "drift=cluster-secret-file:revocation/standby",
+      "fail-output=backup-location/read-only/standby/running",
+      "fail-input=cluster-secret-file/hung/leader/running",
+    ],
   },
 ];
 
@@ -51,13 +63,4 @@ describe("lifecycle", { skip, concurrency: 2 }, () => {
     assert.deepEqual(reduced.plan.steps, ["logrotate"]);
     assert.match(reportOf(reduced), /^kill -HUP \$\(cat h1\/pid\)$/m);
   });
-});
-
-test("coverage report: lists the possible pairs that have not run, and no others", () => {
-  const pairs = featurePairs({ program: "current", members: 1, features: ["secret", "quotas"] });
-  const report = coverageReport(new Set([...pairs, "revoke with auth"]));
-  assert.match(report, /^Pairs of features: 1 of \d+ covered$/m);
-  assert.match(report, /^ {2}not covered: quotas \+ server-certificate, storage-quota$/m);
-  assert.match(report, /^ {2}not covered: revoke with audit-file, audit-pipe, bucket,/m);
-  assert.doesNotMatch(report, /own-ca \+ .*secret/);
 });

@@ -6,11 +6,11 @@ import { json } from "node:stream/consumers";
 import { crc32 } from "node:zlib";
 import { Prng } from "#base";
 import { check } from "./checks.ts";
-import { featurePairs, mostNovel, stepPairs } from "./coverage.ts";
+import { cellsOf, featurePairs, mostNovel, stepPairs } from "./coverage.ts";
 import { bootstrap, setupOf } from "./procedures.ts";
 import type { Event, Plan } from "./runs.ts";
 import { Site, Violation } from "./site.ts";
-import { possibleSteps, STEPS } from "./steps.ts";
+import { formsOf, possibleSteps, STEPS, take } from "./steps.ts";
 
 const emit = (event: Event): void => console.log(JSON.stringify(event));
 
@@ -29,23 +29,20 @@ function randomStep(): string {
   // Few steps apply to the other programs, so a run does not stay on them for long.
   const isOld = setup.program !== "current";
   if (isOld && random.chance(0.4)) return setup.program === "etcd" ? "migrate" : "upgrade";
-  const byName = [...Map.groupBy(possibleSteps(setup), (step) => step.split("=")[0]).values()];
-  const candidates = Array.from({ length: 16 }, () => random.pick(random.pick(byName)));
-  return mostNovel(candidates, (step) => stepPairs(setup, step), covered);
+  const names = Object.entries(STEPS).flatMap(([name, { weight = 1 }]) =>
+    formsOf(name, setup).length > 0 ? Array<string>(weight).fill(name) : [],
+  );
+  const among = <T>(all: readonly T[], count: number) =>
+    Array.from({ length: count }, () => random.pick(all));
+  const name = mostNovel(among(names, 2), (each) => stepPairs(setup, each), covered);
+  return mostNovel(among(formsOf(name, setup), 16), cellsOf, covered);
 }
 
-async function take(step: string): Promise<void> {
-  const [name = "", variant = ""] = step.split("=");
+async function play(step: string): Promise<void> {
   emit({ step });
-  cover(stepPairs(site, step));
+  cover([...stepPairs(site, step), ...cellsOf(step)]);
   // A step's choices do not depend on the steps before it, so that those can be left out.
-  const own = new Prng(plan.seed + crc32(step));
-  const mishap = await STEPS[name]!.take(site, {
-    host: own.pick(site.hosts),
-    variant,
-    random: own,
-  });
-  const codes = await check(site, mishap ?? undefined);
+  const codes = await check(site, await take(site, step, new Prng(plan.seed + crc32(step))));
   cover(featurePairs(site));
   emit({ passed: { setup: setupOf(site), codes } });
 }
@@ -56,8 +53,8 @@ try {
   emit({ passed: { setup: setupOf(site), codes: [] } });
   cover(featurePairs(site));
   for (const step of plan.steps) {
-    if (step === "random" && Date.now() < (plan.untilMs ?? Infinity)) await take(randomStep());
-    else if (possibleSteps(setupOf(site)).includes(step)) await take(step);
+    if (step === "random" && Date.now() < (plan.untilMs ?? Infinity)) await play(randomStep());
+    else if (possibleSteps(setupOf(site)).includes(step)) await play(step);
   }
 } catch (error) {
   let cause = error;

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { METHODS } from "../harness/client.ts";
 import { poll } from "../harness/process.ts";
 import { Connection } from "./application.ts";
-import { has, LOG_PERIOD_SECONDS } from "./features.ts";
+import { BACKUPS, has, LOG_PERIOD_SECONDS } from "./features.ts";
 import { type Health, type Site, Violation } from "./site.ts";
 
-/** A write that was made after the step. */
+/** A write that was made after the step, and beside it a key whose lease nobody renews. */
 export interface Marker {
   readonly key: string;
   readonly revision: bigint;
@@ -34,7 +34,7 @@ async function succeeds(site: Site, command: string): Promise<string> {
   return stdout;
 }
 
-async function isRefusedEverywhere(site: Site, name: string | undefined): Promise<void> {
+export async function isRefusedEverywhere(site: Site, name: string | undefined): Promise<void> {
   for (const host of site.hosts) {
     using connection = new Connection(host, { ...(name && { name }), ca: site.caOf("root") });
     const outcome = await connection.put("/intruder").then(() => "it can write", String);
@@ -131,13 +131,29 @@ export const PROMISES: readonly Promised[] = [
   },
   {
     name: "the backups restore the cluster's history",
-    applies: (site) => has(site, "directory", "bucket"),
+    applies: (site) => has(site, ...BACKUPS),
     graceSeconds: 100,
     async check(site, { marker }) {
       // A restore takes much CPU time, so wait until it can succeed.
       await sleep(Math.max(0, marker.atMs + (LOG_PERIOD_SECONDS + 1) * 1_000 - performance.now()));
       const revision = await restoredRevision(site);
       assert.ok(revision >= marker.revision, `they end at ${revision}, before ${marker.revision}`);
+    },
+  },
+  {
+    name: "a lock changes hands",
+    async check({ application: { locks } }, { marker }) {
+      const isTaken = async () => locks.lastTurnMs > marker.atMs - 3_000;
+      await poll(`a turn at the lock (last error: ${locks.lastError})`, isTaken, 10_000);
+    },
+  },
+  {
+    name: "an abandoned lease expires",
+    async check(site, { marker }) {
+      using connection = site.connect(site.hosts[0]!);
+      const key = Buffer.from(`/leased${marker.key}`);
+      const isGone = async () => (await connection.call(METHODS.range, { key })).kvs.length === 0;
+      await poll("the deletion of its key", isGone, 10_000);
     },
   },
   {

@@ -1,7 +1,7 @@
 /** Runs each plan in namespaces of its own, which have no route out, and reduces failing plans. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, globSync, mkdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { isDeepStrictEqual } from "node:util";
@@ -52,11 +52,14 @@ export interface Outcome {
 
 /** Why the test cannot run on this machine, or false. */
 export function whatIsMissing(): string | false {
+  const missing = ["age-keygen", "cc", "nft"].find(
+    (name) => spawnSync(name, ["--version"]).status !== 0,
+  );
   return (
     namespacesMissing() ||
     etcdBinaries().skip ||
     skipWithoutS3 ||
-    (spawnSync("age-keygen", ["--version"]).status !== 0 && "age is not installed") ||
+    (missing !== undefined && `${missing} is not installed`) ||
     skipWithoutRelease("0.2.0") ||
     skipWithoutRelease("0.3.0") ||
     skipWithoutRelease("0.4.0")
@@ -97,7 +100,6 @@ function keepLogs(from: string, to: string): void {
   for (const path of globSync("*/log", { cwd: from })) {
     copyFileSync(join(from, path), join(to, path.replace("/", ".")));
   }
-  writeFileSync(join(to, "backups.txt"), globSync("backups/*/*", { cwd: from }).sort().join("\n"));
 }
 
 /** Leaves out steps, then members and features, and keeps each change if the same check fails. */

@@ -4,7 +4,9 @@
  */
 import { randomUUID } from "node:crypto";
 import {
+  chmodSync,
   cpSync,
+  globSync,
   existsSync,
   mkdirSync,
   readFileSync,
@@ -14,19 +16,32 @@ import {
 } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Prng } from "#base";
 import type { Finding } from "#runbook";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { holdfastCommand, probe, ROOT, run } from "../harness/process.ts";
 import { checkOutRelease, type Release, RELEASES } from "../harness/release.ts";
 import { Application, Connection } from "./application.ts";
 import { type Bucket, startBucket } from "./bucket.ts";
-import { active, BUCKET, FEATURES, has, type Program, type Setup } from "./features.ts";
+import type { DnsFault } from "./dns.ts";
+import {
+  BUCKET,
+  FEATURES,
+  flagsOf,
+  has,
+  parseFlags,
+  type Program,
+  type Setup,
+} from "./features.ts";
+import { command } from "./manual.ts";
 import type { Event } from "./runs.ts";
 
 /** Generous, for busy machines. Only a failing run waits this long. */
 export const WAIT_MS_MAX = 180_000;
 const COMMAND_MS_MAX = 600_000;
+const KILLED = 137;
 const CACHE = join(ROOT, ".cache", "lifecycle");
+const COMPILED = join(CACHE, "compiled");
 
 /** What a failing run reports. Two runs fail in the same way if they have the same `check`. */
 export class Violation extends Error {
@@ -45,11 +60,22 @@ export interface Health {
   readonly members?: readonly { id: string; name: string; role: string }[];
 }
 
+export type Role = "leader" | "follower" | "standby";
+
 export class Site implements Setup {
   program: Program;
   features: readonly string[];
   /** The N of each member's host hN, in ascending order. */
   hosts: number[] = [];
+  /** The hosts without a member. The fleet may swap one with a voter at any time. */
+  standbys: number[] = [];
+  /** The fleet took over members, which still have their flags. */
+  isAdopted = false;
+  /** `health` can reach only this host's client port. */
+  tunnel: number | undefined;
+  /** Chooses when the next `resumable` command is killed. */
+  interruption: Prng | undefined;
+  readonly dnsFaults = new Map<number, DnsFault>();
   /** How clients connect. It differs from the features during a change of TLS. */
   clientTls: string | undefined;
   /** The clients that must be refused. */
@@ -79,9 +105,39 @@ export class Site implements Setup {
     return this.features.find((name) => FEATURES[name]!.group === "tls");
   }
 
+  get machines(): number[] {
+    return [...this.standbys, ...this.hosts];
+  }
+
   /** The flags with which a tool finds and reads the backups. */
   get backups(): string {
-    return `--from ${has(this, "bucket") ? BUCKET : "backups"} --identity key.txt`;
+    return `--from ${this.backupLocation} --identity key.txt`;
+  }
+
+  /** If each host has its own, that of the first. */
+  get backupLocation(): string {
+    if (has(this, "own-directories")) return `h${this.hosts[0]}/backup-disk/backups`;
+    return has(this, "bucket") ? BUCKET : "share/backups";
+  }
+
+  /** The snapshots and archived WAL files in all locations. */
+  async backupFiles(): Promise<string[]> {
+    const inBucket = (await this.bucket?.keys()) ?? [];
+    const all = [...inBucket, ...globSync("{share,h*/backup-disk}/backups/*/*")];
+    return all.filter((name) => /_r\d+_/.test(name) && !/\/\.|\.(tmp|part)/.test(name));
+  }
+
+  /** A host's data directory for a tool, and its WAL directory as a flag. */
+  directories(host: number): string {
+    return `h${host}/disk/data${has(this, "wal-disk") ? ` --wal-dir h${host}/wal-disk/wal` : ""}`;
+  }
+
+  log(host: number): string {
+    return readFileSync(`h${host}/log`, "utf8");
+  }
+
+  isRunning(host: number): boolean {
+    return existsSync(`h${host}/running`);
   }
 
   /** Adds a line to the script of this run. */
@@ -117,15 +173,38 @@ export class Site implements Setup {
     return output;
   }
 
-  /** Repeats a command that the cluster may refuse for a while. */
-  async retry(command: string): Promise<string> {
+  /** Repeats a command, but only while it fails with a refusal that the manual says to wait out. */
+  async retry(command: string, refusal: RegExp): Promise<string> {
     this.record(`until ${command}; do sleep 1; done`);
     for (const giveUpAt = performance.now() + WAIT_MS_MAX; ; await sleep(1_000)) {
       const { code, stdout, stderr } = await this.try(command);
       if (code === 0) return stdout + stderr;
       this.checkExits();
-      if (performance.now() > giveUpAt) throw commandFailed(command, stdout + stderr);
+      if (performance.now() < giveUpAt && refusal.test(stdout + stderr)) continue;
+      throw commandFailed(command, stdout + stderr);
     }
+  }
+
+  /** Waits until a command that changes nothing succeeds. */
+  until(condition: string): Promise<string> {
+    return this.retry(condition, /^/);
+  }
+
+  /**
+   * Runs a command that the manual says to run again if it is interrupted, after `cleanUp`.
+   * `seconds` is about how long it takes.
+   */
+  async resumable(command: string, seconds: number, ...cleanUp: string[]): Promise<string> {
+    const random = this.interruption;
+    this.interruption = undefined;
+    if (random === undefined) return await this.sh(command);
+    const killed = `timeout --foreground -s KILL ${(seconds * (20 + random.below(80))) / 100} ${command}`;
+    this.record(killed);
+    const { code, stdout, stderr } = await this.try(killed);
+    if (code === 0) return stdout + stderr;
+    if (code !== KILLED) throw commandFailed(command, stdout + stderr);
+    await this.sleep(3);
+    return await this.sh(...cleanUp, command);
   }
 
   async sleep(seconds: number): Promise<void> {
@@ -141,14 +220,34 @@ export class Site implements Setup {
   }
 
   async health(): Promise<Health> {
-    const { stdout, stderr } = await this.try("holdfast health --timeout 15s -w json");
+    const asked = this.tunnel === undefined ? this.machines : [this.tunnel];
+    const place = this.tunnel === undefined ? "" : "host run laptop";
+    const command = `${this.endpoints(asked)} ${place} holdfast health --timeout 15s -w json`;
+    const { stdout, stderr } = await this.try(command);
     if (!stdout.startsWith("{")) throw commandFailed("holdfast health", stdout + stderr);
     return JSON.parse(stdout) as Health;
   }
 
+  /** Notes which hosts vote, once the fleet has as many voters as it should. */
+  async followRoles({ members = [] }: Health): Promise<void> {
+    const all = this.machines.sort((a, b) => a - b);
+    const voters = all.filter((host) => members.some(({ name }) => name === `h${host}`));
+    if (voters.length !== this.members || members.length !== this.members) return;
+    [this.hosts, this.standbys] = [voters, all.filter((host) => !voters.includes(host))];
+    await this.setEndpoints();
+  }
+
+  async hostIn(role: Role, random: Prng): Promise<number> {
+    if (role === "standby") return random.pick(this.standbys);
+    const { leader } = await this.health();
+    const fitting = this.hosts.filter((host) => (leader === `h${host}`) === (role === "leader"));
+    // An election is in progress if there is none.
+    return random.pick(fitting.length > 0 ? fitting : this.hosts);
+  }
+
   async idOf(host: number): Promise<string> {
-    const list = await this.retry("holdfast ctl member list");
-    return new RegExp(`^(\\w+),.*//10\\.0\\.0\\.${host}:2380`, "m").exec(list)![1]!;
+    const list = await this.until("holdfast ctl member list");
+    return new RegExp(`^(\\w+),.*//${this.address(host)}:2380`, "m").exec(list)![1]!;
   }
 
   /** A connection as `name`, with the files that this client has now. */
@@ -160,108 +259,147 @@ export class Site implements Setup {
     return this.clientTls === undefined ? undefined : readFileSync(`${name}/ca.pem`);
   }
 
-  url(host: number, port: 2379 | 2380, isTls = this.tls !== undefined): string {
-    return `${isTls ? "https" : "http"}://10.0.0.${host}:${port}`;
+  /** How its peers know a host. */
+  address(host: number): string {
+    return has(this, "names") ? `h${host}.test` : `10.0.0.${host}`;
   }
 
-  /** The flags that name a member and its cluster, for the server and for a restore. */
-  identityOf(host: number): string {
-    const cluster = this.hosts.map((each) => `h${each}=${this.url(each, 2380)}`);
-    return (
-      `--name=h${host} --initial-advertise-peer-urls=${this.url(host, 2380)} ` +
-      `--initial-cluster=${cluster.join()} --initial-cluster-token=token-${this.token}`
-    );
+  url(host: number, port: 2379 | 2380, isTls = this.tls !== undefined): string {
+    const address = port === 2380 ? this.address(host) : `10.0.0.${host}`;
+    return `${isTls ? "https" : "http"}://${address}:${port}`;
+  }
+
+  /** The variable that points the operator's tools at these hosts. */
+  endpoints(hosts: readonly number[]): string {
+    const urls = hosts.map((host) => this.url(host, 2379, this.clientTls !== undefined));
+    return `ETCDCTL_ENDPOINTS=${urls.join()}`;
+  }
+
+  get initialCluster(): string {
+    return this.hosts.map((each) => `h${each}=${this.url(each, 2380)}`).join();
+  }
+
+  /** The flags that name a host and its cluster. */
+  #identityOf(host: number): string {
+    const own = `--name=h${host} --initial-advertise-peer-urls=${this.url(host, 2380)}`;
+    const listed = `--initial-cluster=${this.initialCluster} --initial-cluster-token=token-${this.token}`;
+    if (!has(this, "fleet")) return `${own} ${listed}`;
+    const joined = `--join=${this.machines.map((each) => this.address(each)).join()}`;
+    return `${own} --size=${this.members} ${this.isAdopted ? listed : joined}`;
   }
 
   /** Puts a program on the PATH, and returns its name. */
   provide(program: Program): string {
-    if (program === "etcd") return etcdBinaries().etcd;
-    const name = program === "current" ? "holdfast" : `holdfast-${program}`;
+    const name = { etcd: "etcd", current: "holdfast" }[program as string] ?? `holdfast-${program}`;
     if (existsSync(`bin/${name}`)) return name;
+    if (program === "etcd") {
+      cpSync(etcdBinaries().etcd, "bin/etcd");
+      return name;
+    }
     const command = holdfastCommand(program === "current" ? undefined : sourcesOf(program));
-    const settings = `HOLDFAST_LAUNCHER=$0 MALLOC_ARENA_MAX=1 NODE_COMPILE_CACHE=${CACHE}/compiled`;
+    // As bin/holdfast sets them.
+    const tuning = "HOLDFAST_LAUNCHER=$0 MALLOC_ARENA_MAX=1 UV_THREADPOOL_SIZE=8";
+    const settings = `${tuning} NODE_COMPILE_CACHE=${COMPILED}`;
+    mkdirSync(COMPILED, { recursive: true });
+    chmodSync(COMPILED, 0o1777);
     const words = `${command.program} --max-semi-space-size=8 ${command.args.join(" ")}`;
     writeFileSync(`bin/${name}`, `#!/bin/sh\n${settings} exec ${words} "$@"\n`, { mode: 0o755 });
     return name;
   }
 
-  /** Adds a machine to `hosts`, and starts nothing on it. */
-  async addHost(): Promise<number> {
+  /** Adds a machine that is neither in `hosts` nor in `standbys`, and starts nothing on it. */
+  async addMachine(): Promise<number> {
     this.#hostMax += 1;
-    this.hosts.push(this.#hostMax);
     await this.sh(`host add h${this.#hostMax}`);
     return this.#hostMax;
   }
 
-  /** Installs the site's program and writes the host's flags, for its next start. */
-  async configure(host: number, more = ""): Promise<void> {
+  async addHost(to = this.hosts): Promise<number> {
+    to.push(await this.addMachine());
+    return this.#hostMax;
+  }
+
+  /** A host's command. `changes` replace flags, and one without a value, as `--zone=`, is left out. */
+  async commandOf(host: number, changes = ""): Promise<string> {
     if (has(this, "bucket") && this.bucket === undefined) {
       this.record("# A bucket and an HTTPS proxy start on 10.0.0.254.");
       this.bucket = await startBucket();
       await this.sh(...assignments(this.bucket.env).map((each) => `export ${each}`));
     }
     const env = has(this, "bucket") ? this.bucket!.memberEnv(has(this, "proxy")) : {};
-    const [client, peer] = [this.url(host, 2379), this.url(host, 2380)];
-    const words = [
-      ...assignments(env),
-      has(this, "fleet")
-        ? `./program agent --host-id=h${host} --size=${this.members} --dead-after=3m`
-        : "./program",
-      this.identityOf(host),
-      `--data-dir=disk/data --listen-client-urls=${client} --advertise-client-urls=${client}`,
-      `--listen-peer-urls=${peer} --listen-metrics-urls=http://10.0.0.${host}:2381`,
-      "--heartbeat-interval=200 --election-timeout=2000 --bcrypt-cost=4",
-      ...active(this).map((name) => FEATURES[name]!.flags?.(host, this)),
-      more,
+    const all = [
+      ...parseFlags(this.#identityOf(host)),
+      ...flagsOf(this, host),
+      ...parseFlags(changes),
     ];
+    const flags = [...new Map(all)].flatMap(([name, value]) => (value ? `--${name}=${value}` : []));
+    const program = has(this, "fleet") ? "./program agent" : "./program";
+    return [...assignments(env), program, ...flags].join(" ");
+  }
+
+  /** Installs the site's program and writes the host's flags, for its next start. */
+  async configure(host: number, changes = ""): Promise<void> {
     await this.sh(
       `host install h${host} ${this.provide(this.program)}`,
-      `host configure h${host} ${words.filter(Boolean).join(" ")}`,
+      `host configure h${host} ${await this.commandOf(host, changes)}`,
     );
   }
 
   /** Starts the hosts together, and waits until they serve. */
-  async start(hosts: readonly number[], more = ""): Promise<void> {
-    for (const host of hosts) await this.configure(host, more);
+  async start(hosts: readonly number[], changes = ""): Promise<void> {
+    for (const host of hosts) await this.configure(host, changes);
     await this.sh(...hosts.map((host) => `host start h${host}`));
     for (const host of hosts) await this.ready(host);
   }
 
+  /** A standby is never ready, so it only has to be alive. */
+  #probeUrl(host: number): string {
+    return `http://10.0.0.${host}:2381/${this.standbys.includes(host) ? "livez" : "readyz"}`;
+  }
+
+  async isReady(host: number): Promise<boolean> {
+    return (await probe(this.#probeUrl(host)))?.status === 200;
+  }
+
   async ready(host: number): Promise<void> {
-    const url = `http://10.0.0.${host}:2381/readyz`;
-    this.record(`until curl -fs ${url}; do sleep 1; done`);
-    for (const giveUpAt = performance.now() + WAIT_MS_MAX; ; await sleep(200)) {
-      const answer = await probe(url);
-      if (answer?.status === 200) return;
+    this.record(`until curl -fs ${this.#probeUrl(host)}; do sleep 1; done`);
+    const giveUpAt = performance.now() + WAIT_MS_MAX;
+    for (let probes = 1; !(await this.isReady(host)); probes += 1) {
       this.checkExits();
-      if (performance.now() < giveUpAt) continue;
-      throw new Violation("a member becomes ready", `h${host}: ${answer?.body ?? "no response"}`);
+      if (this.standbys.length > 0 && probes % 50 === 0)
+        await this.followRoles(await this.health());
+      if (performance.now() > giveUpAt) {
+        const { body = "no response" } = (await probe(this.#probeUrl(host))) ?? {};
+        throw new Violation("a member becomes ready", `h${host}: ${body}`);
+      }
+      await sleep(200);
     }
+  }
+
+  async restart(host: number, changes = ""): Promise<void> {
+    await this.sh(`host stop h${host}`);
+    await this.start([host], changes);
   }
 
   /** Restarts one host at a time, with the site's present program and features. */
-  async restartAll(more = ""): Promise<void> {
-    for (const host of this.hosts) {
-      await this.sh(`host stop h${host}`);
-      await this.start([host], more);
-    }
+  async restartAll(changes = ""): Promise<void> {
+    for (const host of this.machines) await this.restart(host, changes);
   }
 
-  /** Points the operator's tools at the present hosts. */
+  /** Points the operator's tools at the present voters. */
   async setEndpoints(): Promise<void> {
-    const endpoints = this.hosts.map((host) => this.url(host, 2379, this.clientTls !== undefined));
-    await this.sh(`export ETCDCTL_ENDPOINTS=${endpoints.join()}`);
+    await this.sh(`export ${this.endpoints(this.hosts)}`);
   }
 
   /** Writes a client's three files into its directory. Clients also trust the company's CA. */
   async issue(name: string, seconds?: number): Promise<string> {
     const validFor = seconds === undefined ? "" : ` --valid-for ${seconds}s`;
-    const command =
-      this.clientTls === "secret"
-        ? `holdfast pki client ${name} --cluster-secret-file secret --out ${name}${validFor} && ` +
-          `cat trusted.pem >>${name}/ca.pem`
-        : `ca issue ${name} ${seconds ?? ""} && cat trusted.pem >${name}/ca.pem`;
-    return await this.sh(command);
+    if (this.clientTls !== "secret") {
+      return await this.sh(`ca issue ${name} ${seconds ?? ""} && cat trusted.pem >${name}/ca.pem`);
+    }
+    const own = { "client app": `client ${name}`, "cluster.secret": "secret", "app-tls": name };
+    const issue = command("cluster-secret.md: Clients", "pki client", own);
+    return await this.sh(`${issue}${validFor} && cat trusted.pem >>${name}/ca.pem`);
   }
 
   /** Gives the operator and the application new files for `clientTls`, and restarts the latter. */

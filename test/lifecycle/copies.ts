@@ -1,0 +1,126 @@
+/** Copies of a host or of the whole cluster that run beside the original, which they must not hurt. */
+import type { Finding } from "#runbook";
+import type { Mishap } from "./checks.ts";
+import { DEAD_AFTER_SECONDS, has, LOG_PERIOD_SECONDS } from "./features.ts";
+import { deleteBackups } from "./mishaps.ts";
+import { restoredRevision } from "./promises.ts";
+import { type Site, Violation } from "./site.ts";
+import { hasPeers, type Steps, toleratesLoss } from "./step.ts";
+
+/** How a finding names the directories of one history, without the final "*". */
+const BACKUP_DIRECTORIES = /[0-9a-f]{16}[\w.]*-/g;
+/** The manual demands this of every copy. */
+const NO_BACKUPS = "--backup-location= --backup-encrypt-to=";
+
+/**
+ * Copies the hosts' disks to new machines, and starts this program there. The copies' flags name
+ * each other in place of their originals. Returns the new machines.
+ */
+async function startCopies(site: Site, originals: readonly number[], changes: string) {
+  const copies = new Map<number, number>();
+  for (const host of originals) copies.set(host, await site.addMachine());
+  for (const [host, copy] of copies) await site.sh(`host copy h${host} h${copy}`);
+  const ADDRESS = /(?<=10\.0\.0\.)\d+|(?<=h)\d+(?=\.test)/g;
+  for (const [host, copy] of copies) {
+    const command = await site.commandOf(
+      host,
+      `${NO_BACKUPS} ${changes.replace("%h", `h${copy}`)}`,
+    );
+    await site.sh(
+      `host install h${copy} holdfast`,
+      `host configure h${copy} ${command.replace(ADDRESS, (n) => `${copies.get(Number(n)) ?? n}`)}`,
+      `touch h${copy}/log && host start h${copy} && host may-exit h${copy}`,
+    );
+  }
+  return [...copies.values()];
+}
+
+/** Writes through the copies, and removes them. The checks then find what reached the original. */
+async function removeCopies(site: Site, copies: readonly number[]): Promise<void> {
+  const members = await site.until("holdfast ctl member list");
+  if (copies.some((copy) => members.includes(`//${site.address(copy)}:`))) {
+    throw new Violation("a copy stays out of its original", members);
+  }
+  const put = "holdfast ctl put /load/copy test --dial-timeout 2s --command-timeout 5s";
+  const env = "env -u ETCDCTL_COMMAND_TIMEOUT -u ETCDCTL_DIAL_TIMEOUT";
+  await site.sh(`${site.endpoints(copies)} ${env} ${put} || true`);
+  await site.sh(...copies.map((copy) => `host wipe h${copy}`));
+}
+
+function besideTheCluster(site: Site, copies: readonly number[]): Mishap {
+  const excuse = "A copy exits or stays out of service, and is no part of the cluster.";
+  return {
+    excuse,
+    codes: ["duplicate-member"],
+    seconds: 20,
+    byHand: () => removeCopies(site, copies),
+  };
+}
+
+export const COPIES: Steps = {
+  // A machine is cloned with its flags, and gets another address. An etcd host's copy is migrated.
+  "copy-host": {
+    isForAll: true,
+    applies: (setup) =>
+      /etcd|current/.test(setup.program) && (toleratesLoss(setup) || has(setup, "fleet")),
+    async take(site, { host }) {
+      const mishap = besideTheCluster(site, await startCopies(site, [host], ""));
+      // The copy of a fleet's only host finds nobody in --join but itself.
+      if (!has(site, "fleet") || !hasPeers(site)) return mishap;
+      return { codes: ["fleet-host-conflict"], byHand: mishap.byHand! };
+    },
+  },
+  // All volumes are restored into a staging environment, on the same network.
+  "copy-cluster": {
+    isForAll: true,
+    weight: 2,
+    applies: ({ program, members }) => /etcd|current/.test(program) && members <= 3,
+    variants: (setup) => [
+      "all-up",
+      ...(has(setup, "fleet") && toleratesLoss(setup) ? ["voter-down"] : []),
+    ],
+    async take(site, { host, variant }) {
+      const join = `--host-id=%h --initial-cluster= --join=${site.hosts.map((each) => site.address(each)).join()}`;
+      const copies = await startCopies(site, [...site.hosts], has(site, "fleet") ? join : "");
+      if (variant === "all-up") return besideTheCluster(site, copies);
+      await site.sleep(10);
+      await site.sh(`host kill h${host}`);
+      await site.sleep(DEAD_AFTER_SECONDS + 15);
+      await removeCopies(site, copies);
+      await site.sh(`host start h${host}`);
+    },
+  },
+  // A copy of every machine is started for a test, on a network from which it reaches the backups.
+  clone: {
+    applies: ({ members }) => members <= 3,
+    async take(site) {
+      const each = (command: string) => site.hosts.map((host) => `host ${command}h${host}`);
+      const pids = `$(cat ${site.hosts.map((host) => `h${host}/pid`).join(" ")})`;
+      await site.sh(`kill -STOP ${pids}`, ...each("clone "), `kill -CONT ${pids}`);
+      // The cluster moves on and falls idle, so that the copy writes the newest backups.
+      await site.application.pause();
+      await site.sh("holdfast ctl put /probe ''");
+      await site.sleep(LOG_PERIOD_SECONDS + 2);
+      await site.sh(...each("start clone-"));
+      const keys = "{ echo; seq -f 'put /load/test-%g test' 100; printf '\\n\\n'; }";
+      await site.until("host run clones holdfast ctl get /probe");
+      await site.sh(`${keys} | host run clones holdfast ctl txn`);
+      await site.sleep(3 * LOG_PERIOD_SECONDS);
+      await site.sh(...each("wipe clone-"));
+      if (has(site, "directory", "bucket")) {
+        // A restore may refuse to choose between the two.
+        await restoredRevision(site).catch((error: unknown) => {
+          if (error instanceof Violation) throw error;
+        });
+      }
+      await site.reconnectApplication();
+      // The finding names the directories that the copy has written.
+      const byHand = async (findings: readonly Finding[]): Promise<void> => {
+        const named = findings.flatMap(({ action }) => action.match(BACKUP_DIRECTORIES) ?? []);
+        for (const prefix of new Set(named)) await deleteBackups(site, prefix);
+      };
+      if (!has(site, "directory", "bucket")) return { excuse: "The two share nothing." };
+      return { codes: ["backup-diverged"], noticeSeconds: 180, byHand };
+    },
+  },
+};
