@@ -39,7 +39,7 @@ export function clusterFindings(
   return [
     ...reportedOnce(picture),
     ...(isExplained ? [] : quorumFindings(picture, voting)),
-    ...ignoredPriorities(rows),
+    ...ignoredPriorities(picture, rows),
     ...sharedClientUrls(picture),
   ];
 }
@@ -93,7 +93,7 @@ function sharedClientUrls({ members }: Picture): Finding[] {
 }
 
 /** A leader that reports no priority cannot say itself why a preferred member does not lead. */
-function ignoredPriorities(rows: readonly MemberRow[]): Finding[] {
+function ignoredPriorities({ members }: Picture, rows: readonly MemberRow[]): Finding[] {
   const leader = rows.find(({ role }) => role === "leader");
   if (leader === undefined || leader.leaderPriority !== undefined) return [];
   const [best] = rows
@@ -102,7 +102,8 @@ function ignoredPriorities(rows: readonly MemberRow[]): Finding[] {
     )
     .sort((a, b) => (b.leaderPriority ?? 0) - (a.leaderPriority ?? 0));
   if (best === undefined) return [];
-  return [diagnose("leader-ignores-priorities", { name: leader.name, preferred: best.id })];
+  const url = members.find(({ id }) => id === leader.id)?.clientUrls.join() ?? "";
+  return [diagnose("leader-ignores-priorities", { name: leader.name, preferred: best.id, url })];
 }
 
 /** The steps of a move to the cluster secret, in order. Each member reports the one it is at. */

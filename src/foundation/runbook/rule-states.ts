@@ -1,4 +1,5 @@
 /** Something waits because of a rule of Holdfast's own: for leader priorities, or of the fleet. */
+import { shellWord } from "#base";
 import { withCommands, type Facts, list, warning } from "./row.ts";
 
 const RELEASE = "holdfast ctl member priority --release";
@@ -16,15 +17,19 @@ export const RULE_STATES = {
       ),
       RELEASE,
     ),
-  "leader-ignores-priorities": ({ name, preferred }: Facts<{ preferred: string }>) =>
-    withCommands(
+  /** `url` has the client URLs of the leader, which move-leader needs among its endpoints. */
+  "leader-ignores-priorities": (facts: Facts<{ preferred: string; url: string }>) => {
+    const { name, preferred, url } = facts;
+    const move = `ETCDCTL_ENDPOINTS=${shellWord(url)} holdfast ctl move-leader ${preferred}`;
+    return withCommands(
       warning(
         `${name} leads and ignores priorities, because it runs etcd or an older release`,
         PRIORITY_RISK,
-        `upgrade it, or run \`holdfast ctl move-leader ${preferred}\``,
+        `upgrade it, or run \`${move}\``,
       ),
-      `holdfast ctl move-leader ${preferred}`,
-    ),
+      move,
+    );
+  },
   "preferred-leader-backoff": ({ cause, seconds }: Facts<{ cause: string; seconds: number }>) =>
     withCommands(
       warning(
