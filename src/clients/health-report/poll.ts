@@ -9,7 +9,7 @@ import { clusterAt, differentClusters } from "./endpoint-clusters.ts";
 import { fetchPicture, type PicturePage } from "./fetch-picture.ts";
 import { type ClusterReader, type Listed, listMembers, preferringTls } from "./list-members.ts";
 import { type MemberPoll, pollMember } from "./poll-member.ts";
-import { foreignAddresses } from "./self-report.ts";
+import { fetchDetails, foreignAddresses, parseSelfReport } from "./self-report.ts";
 
 export interface ClusterPoll {
   /** What each member answered at its client URLs, in the order of `picture.members`. */
@@ -48,6 +48,11 @@ export async function pollCluster(
     const picture = fetched[at]?.picture;
     return picture !== undefined && all.includes(picture) && !pictures.includes(picture);
   });
+  const leaderless = others.filter((_, at) => {
+    const picture = fetched[at]?.picture;
+    return picture !== undefined && !hasLeader(picture);
+  });
+  const duplicates = await Promise.all(leaderless.map((url) => duplicateAt(reader, url)));
   const polls = await Promise.all(
     first.map((poll) => pollElsewhere(reader, poll, { listed, first, pictures, others })),
   );
@@ -71,6 +76,7 @@ export async function pollCluster(
       ...(split.length > 0 ? [diagnose("different-clusters", { name: "", clusters: split })] : []),
       ...(pictures[0]?.findings ?? []),
       ...removed.map((url) => diagnose("endpoint-removed", { name: "", url })),
+      ...duplicates.flat(),
       ...polls.flatMap((poll, at) => reachFindings(poll, merged[at] as PictureMember, expected)),
     ],
   };
@@ -109,6 +115,14 @@ async function pollElsewhere(
   const url = await Promise.any(asked).catch(() => undefined);
   if (url === undefined) return poll;
   return await pollMember(reader, { ...member, clientUrls: [url] }, listed);
+}
+
+/** A second process of a member is in nobody's picture, so only it can say what it is. */
+async function duplicateAt(reader: ClusterReader, url: string): Promise<Finding[]> {
+  // It may have been stopped since it gave its picture.
+  const text = await fetchDetails(reader.get, url).catch(() => "");
+  const { findings = [] } = parseSelfReport(text) ?? {};
+  return findings.filter(({ state }) => state === "duplicate-member");
 }
 
 function hasLeader({ collector, members }: PicturePage): boolean {
