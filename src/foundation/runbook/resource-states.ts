@@ -148,9 +148,10 @@ export const RESOURCE_STATES = {
     warning(
       `its audit log fails: ${cause}`,
       "changes and denials go unrecorded on this member",
-      /\b(ENOENT|ENOTDIR|EACCES|EPERM|EROFS)\b/.test(cause)
-        ? "create the audit log's directory, and let the member write to it; writing resumes by itself"
-        : "free space on the audit log's disk, or start or speed up its reader; writing resumes by itself",
+      (/\b(ENOENT|ENOTDIR|EACCES|EPERM|EROFS)\b/.test(cause)
+        ? "create the audit log's directory, and let the member write to it"
+        : "free space on the audit log's disk, or start or speed up its reader") +
+        "; writing resumes by itself, but after lost lines this finding stays for an hour",
     ),
   "audit-log-not-rotated": ({ cause }: Facts<{ cause: string }>) =>
     warning(
