@@ -1,6 +1,6 @@
-/** The codes of `holdfast health` are permanent: each is in the reference, and has a test. */
+/** The codes of `holdfast health` are permanent: each is in the reference. */
 import assert from "node:assert/strict";
-import { globSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { STATE_NAMES } from "../src/foundation/runbook/states.ts";
@@ -11,10 +11,4 @@ const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 test("findings page: lists each code once, and no other", () => {
   const rows = read("docs/reference/findings.md").matchAll(/^\| `([a-z]+(?:-[a-z]+)*)` \|/gm);
   assert.deepEqual([...rows].map(([, code = ""]) => code).sort(), STATE_NAMES.toSorted());
-});
-
-test("findings: a test expects each code", () => {
-  const tests = globSync("{src,test}/**/*.test.ts", { cwd: ROOT }).map(read);
-  const untested = STATE_NAMES.filter((code) => !tests.some((text) => text.includes(`"${code}"`)));
-  assert.deepEqual(untested, []);
 });

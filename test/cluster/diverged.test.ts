@@ -1,8 +1,10 @@
 /** Two rolled-back members run as a cluster before the intact third returns. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { prove } from "../fixtures/proof.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode, StartOptions } from "./node.ts";
+import { observe } from "./observer.ts";
 
 const WATERMARKS = "/data/member.etcd/member/floors";
 
@@ -34,8 +36,13 @@ async function diverged() {
 
 test("diverged cluster: the suggested command to keep the intact member's data works", async () => {
   const { cluster, intact, others, restart } = await diverged();
-  for (const node of others) node.crash();
-  await restart(intact, { forceNewCluster: true });
+  await prove(observe(cluster, [intact]), "diverged-no-quorum", {
+    says: /stop the others and restart m1 once with --force-new-cluster/,
+    remedy() {
+      for (const node of others) node.crash();
+      return restart(intact, { forceNewCluster: true });
+    },
+  });
   assert.deepEqual([await cluster.get("old"), await cluster.get("new")], ["4", undefined]);
   await cluster.close();
 });
@@ -98,7 +105,12 @@ test("rollback of a majority: it writes past the intact member's log → all sto
 
 test("rollback of a majority: the operator accepts it → its writes are kept on all members", async () => {
   const { cluster, others, restart } = await outgrown(4);
-  for (const node of others) await restart(node, { acceptsRollback: true });
+  await prove(observe(cluster), "rolled-back-forked", {
+    says: /restart each member that reports one once with --accept-rollback/,
+    async remedy() {
+      for (const node of others) await restart(node, { acceptsRollback: true });
+    },
+  });
   await cluster.run(10_000);
   for (const node of cluster.nodes) {
     assert.equal(await cluster.settled(cluster.getOn(node, "new")), "29");
@@ -112,7 +124,10 @@ test("rollback of a majority: detectable only from conflicting Raft logs → the
   await restart(intact);
   await cluster.run(10_000);
   assert.equal(stateOf(intact), "diverged");
-  await restart(intact, { acceptsRollback: true });
+  await prove(observe(cluster), "diverged", {
+    says: /to keep theirs, restart m\d once with --accept-rollback/,
+    remedy: () => restart(intact, { acceptsRollback: true }),
+  });
   await rejoined();
   assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "29");
   await cluster.close();

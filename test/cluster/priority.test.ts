@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { errors } from "#errors";
 import { AlarmAction, AlarmType } from "#wire";
+import { prove, WAIT } from "../fixtures/proof.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import { metricOf } from "./metric.ts";
 import type { ClusterNode } from "./node.ts";
+import { observe } from "./observer.ts";
 
 /** Starts one member for each flag value, and waits until the first leads. */
 async function start(t: TestContext, flags: number[], more: Partial<ClusterOptions> = {}) {
@@ -144,8 +146,11 @@ test("priority: the preferred member cannot reach a member that the leader serve
   const [found] = m2.running.warnings(false);
   assert.deepEqual([found?.state, found?.member], ["preferred-leader-disconnected", "m1"]);
   assert.match(found?.problem ?? "", /no connection to m3/);
-  cluster.network.heal();
-  await cluster.until(() => statesOf(m2)[0] === "preferred-leader-waiting", "the short wait");
+  const observer = observe(cluster);
+  await prove(observer, "m1 preferred-leader-disconnected", {
+    remedy: () => cluster.network.heal(),
+  });
+  await prove(observer, "m1 preferred-leader-waiting", { remedy: WAIT });
   await leads(m1);
   assert.deepEqual(cluster.nodes.flatMap(statesOf), []);
 });

@@ -4,10 +4,12 @@ import { test } from "node:test";
 import { ANONYMOUS } from "#auth";
 import { EMPTY_QUOTA } from "#wire";
 import { putOp, txnOf } from "../fixtures/apply.ts";
+import { prove } from "../fixtures/proof.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { miscountOn } from "../sim/quotas.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
+import { observe } from "./observer.ts";
 
 const QUOTA = { ...EMPTY_QUOTA, prefix: "a/", keysMax: 10 };
 
@@ -59,7 +61,9 @@ test("quotas: a member that lacks them → prevents the first, cannot join, and 
   assert.equal(joiner.running.status().raftAppliedIndex, 0);
   const states = () => leader.running.warnings(true).map(({ state }) => state);
   assert.deepEqual(states(), ["member-lacks-quotas"]);
-  await cluster.settled(quotas.delete(QUOTA, ANONYMOUS));
+  await prove(observe(cluster), "member-lacks-quotas", {
+    remedy: () => cluster.settled(quotas.delete(QUOTA, ANONYMOUS)),
+  });
   await cluster.untilApplied();
   assert.deepEqual(states(), []);
   assert.equal(cluster.snapshotsDelivered, 1);

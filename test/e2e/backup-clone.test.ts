@@ -5,17 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect } from "#client";
 import { runUtl } from "#utl";
+import { prove } from "../fixtures/proof.ts";
 import { ctl } from "../harness/ctl.ts";
-import {
-  holdfastCommand,
-  http,
-  poll,
-  run,
-  type Server,
-  start,
-  temporaryDirectory,
-} from "../harness/process.ts";
+import { Operator } from "../harness/operator.ts";
+import { http, poll, type Server, start, temporaryDirectory } from "../harness/process.ts";
 import { copyData } from "../harness/sparse-files.ts";
+import { skipMinute, TIME_JUMP_ENV } from "../harness/time-jump.ts";
 
 const ASKS = /diverging histories.*incarnation \w+\.1: .*incarnation \w+\.2: .*--incarnation/s;
 
@@ -25,18 +20,18 @@ async function utl(...args: string[]) {
   return { code: await runUtl(args, { stdout: collect, stderr: collect }), output };
 }
 
-async function findingsOf({ address }: Server): Promise<string> {
-  const { program, args } = holdfastCommand();
-  return (await run(program, [...args, "health", "-wjson", "--endpoints", address])).stdout;
-}
-
 test("backups: a clone writes to the member's location → health reports it, and every restore asks until its files are moved away", async (t) => {
   const root = temporaryDirectory("backup-clone");
   const location = join(root, "backups");
   const from = `--from=${location}`;
   const serve = async (name: string, flags: string[], isReadyAwaited = true): Promise<Server> => {
     const dataDirectory = join(root, name);
-    const server = await start("holdfast", { dataDirectory, flags, isReadyAwaited });
+    const server = await start("holdfast", {
+      dataDirectory,
+      flags,
+      isReadyAwaited,
+      env: TIME_JUMP_ENV,
+    });
     t.after(() => server.dispose());
     return server;
   };
@@ -63,13 +58,7 @@ test("backups: a clone writes to the member's location → health reports it, an
   await poll("the write is archived", () =>
     readdirSync(join(location, own)).some((name) => name.includes("_log_r3_")),
   );
-  const state = "backup-diverged";
   const incarnation = shared.split("-")[0];
-  assert.match(
-    await findingsOf(real),
-    new RegExp(`"${state}".*move ${location}/${incarnation}-`, "s"),
-  );
-
   assert.match((await http(`${real.url}/metrics`)).body, /^holdfast_backup_failing 1$/m);
 
   const restore = ["snapshot", "restore", "--data-dir", join(root, "restored")];
@@ -91,11 +80,17 @@ test("backups: a clone writes to the member's location → health reports it, an
   assert.equal(undone.code, 0, undone.stderr);
   assert.equal((await client.kv.get("owner")).kvs[0]?.value.toString(), "real");
 
+  await prove(new Operator([real]), "backup-diverged", {
+    says: new RegExp(`move ${location}/${incarnation}-\\* out`),
+    remedy: () => {
+      renameSync(join(location, shared), join(root, "aside"));
+      skipMinute(real);
+    },
+  });
   await real.stop();
-  renameSync(join(location, shared), join(root, "aside"));
   assert.match((await utl("backup", "verify", from)).output, /^Restored revision 5 /);
   const restarted = await backedUp("real");
   await restarted.says("scheduled backups started");
-  assert.doesNotMatch(await findingsOf(restarted), new RegExp(state));
+  assert.doesNotMatch(await new Operator([restarted]).ctl("health -w json"), /backup-diverged/);
   assert.deepEqual(readdirSync(location), [own]);
 });

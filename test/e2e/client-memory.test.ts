@@ -4,9 +4,12 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
-import { holdfastCommand, http, LAUNCHER_ENV, poll, run, start } from "../harness/process.ts";
+import { Operator } from "../harness/operator.ts";
+import { http, LAUNCHER_ENV, poll, start } from "../harness/process.ts";
+import { skipMinute, TIME_JUMP_ENV } from "../harness/time-jump.ts";
 
 const TOO_MANY = /this client has too many open watches and streams/;
 /** A connection's share of a limit of 256 MiB has space for 51 of these, and not for 52. */
@@ -15,7 +18,9 @@ const key = Buffer.from("k");
 
 async function started(t: TestContext) {
   const flags = ["--memory-limit=256MiB", "--enable-v2"];
-  const server = await start("holdfast", { env: LAUNCHER_ENV, flags });
+  const NODE_OPTIONS = `${LAUNCHER_ENV.NODE_OPTIONS} ${TIME_JUMP_ENV.NODE_OPTIONS}`;
+  const env = { ...LAUNCHER_ENV, NODE_OPTIONS };
+  const server = await start("holdfast", { env, flags });
   const [leaker, other] = [new TestClient(server.address), new TestClient(server.address)];
   t.after(() => {
     leaker.close();
@@ -48,21 +53,18 @@ test("client memory: a connection leaks watches → only its watches are refused
 
   assert.equal((await watchesOf(other).ask({ create })).canceled, false);
   await other.must(METHODS.put, { key });
-  const { program, args } = holdfastCommand();
-  const health = await run(program, [
-    ...args,
-    "health",
-    `--endpoints=${server.address}`,
-    "-w=json",
-  ]);
-  assert.ok(health.stdout.includes("client-memory-used-up"), health.stdout);
-  assert.match(health.stdout, /127\.0\.0\.1.* memory for watches and streams/);
-
   for (const watchId of [0n, 1n]) await ask({ cancel: { watchId } });
   assert.equal((await ask({ create })).canceled, false);
   stream.cancel();
   const again = watchesOf(leaker);
   for (let at = 0; at < 10; at += 1) assert.equal((await again.ask({ create })).canceled, false);
+  await prove(new Operator([server]), "client-memory-used-up", {
+    says: /127\.0\.0\.1.* memory for watches and streams/,
+    remedy: () => {
+      leaker.close();
+      skipMinute(server);
+    },
+  });
 });
 
 test("client memory: a host has used up its share → its streams and waits are refused, and its puts are served", async (t) => {

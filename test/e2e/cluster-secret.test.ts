@@ -22,7 +22,9 @@ import { parseFindings } from "#runbook";
 import { startMember } from "../../src/index.ts";
 import { RecordingLogger } from "../fixtures/peer.ts";
 import { pki } from "../fixtures/pki.ts";
+import { prove } from "../fixtures/proof.ts";
 import { ctl, CtlRun } from "../harness/ctl.ts";
+import { Operator } from "../harness/operator.ts";
 import { freePort } from "../harness/ports.ts";
 import { etcdctl, poll, temporaryDirectory } from "../harness/process.ts";
 
@@ -309,6 +311,21 @@ test("client certificates: one expires soon → a metric, and a finding that nam
   await run("auth enable");
   assert.match((await warningsFor("root"))[0]?.problem ?? "", /"api"/);
   assert.match((await warningsFor("app"))[0]?.problem ?? "", /expires on .* UTC$/);
-  sockets[0]?.destroy();
-  await poll("the warning to end", async () => (await warningsFor("root")).length === 0);
+  await prove(new Operator([{ address: url }], env), "client-certificate-expiring", {
+    async remedy() {
+      const { tls } = await issue("api", "renewed");
+      sockets[0]?.destroy();
+      const socket = connect({ ...tls, host: "127.0.0.1", port });
+      sockets.push(socket);
+      await once(socket.resume(), "secureConnect");
+    },
+  });
+});
+
+test("secret file: the host's copy is emptied → a finding, until it is repaired", async (t) => {
+  const { at, url, env, distribute } = await setUp(t);
+  await prove(new Operator([{ address: url }], env), "secret-file-unusable", {
+    cause: () => writeFileSync(at("host-secret"), ""),
+    remedy: distribute,
+  });
 });

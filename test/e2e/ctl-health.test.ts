@@ -4,8 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { Operator } from "../harness/operator.ts";
 import { Pki } from "../harness/pki.ts";
 import { freePort } from "../harness/ports.ts";
 import {
@@ -237,4 +239,9 @@ test("health: a member that requires TLS certificates → names each missing opt
   assert.match(half.stdout, /^! default: it is running, but the TLS .* --cert and --key$/m);
   const whole = await health("--cacert", pki.caFile, "--cert", certFile, "--key", keyFile);
   assert.equal(whole.code, 0, whole.stdout);
+  const operator = new Operator([{ address: urls[0] }], { ETCDCTL_CACERT: pki.caFile });
+  await prove(operator, "tls-rejected", {
+    remedy: () =>
+      (operator.env = { ...operator.env, ETCDCTL_CERT: certFile, ETCDCTL_KEY: keyFile }),
+  });
 });

@@ -4,12 +4,16 @@ import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { prove } from "../fixtures/proof.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
-import { HealthWatch, page, put } from "../harness/diagnosis.ts";
+import { page, put } from "../harness/diagnosis.ts";
 import { FrozenDisk } from "../harness/frozen-disk.ts";
 import { IS_LONG } from "../harness/long-suite.ts";
+import { memoryDisk } from "../harness/memory-disk.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
+import { Operator } from "../harness/operator.ts";
 import { start } from "../harness/process.ts";
+import { repeat } from "../harness/repeat.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
@@ -19,46 +23,50 @@ test("health: clock skew, a starved leader, few file descriptors, or a foreign m
   const three = await Cluster.start("holdfast", { members: 3 });
   t.after(() => three.dispose());
   const [m1, m2, m3] = three.members as Three;
-  const health = new HealthWatch(t, [m1, m2]);
-  await health.clears();
+  const operator = new Operator([m1, m2]);
 
-  await m3.stop();
   const preload = `--import=data:text/javascript,${encodeURIComponent(CLOCK_AHEAD)}`;
-  await m3.launch([], { NODE_OPTIONS: preload }).ready();
-  await health.until("the skew between m1 and m3", ({ findings }) =>
-    findings.some(
-      ({ state, member, problem }) =>
-        state === "clock-skew" && member === "m1" && /that of m3 by [56]\d\.\d s/.test(problem),
-    ),
-  );
+  await prove(operator, "m1 clock-skew", {
+    cause: () => m3.stop().then(() => m3.launch([], { NODE_OPTIONS: preload }).ready()),
+    says: /that of m3 by [56]\d\.\d s/,
+    remedy: () => m3.restart(),
+  });
 
   await three.moveLeader(m1);
-  const starve = async (): Promise<void> => {
-    m1.pause();
-    await delay(300);
-    m1.resume();
-    await three.moveLeader(m1);
-    await delay(300);
-  };
-  assert.match(await health.shows(m1, "late-heartbeats", starve), /\d+ heartbeats were sent late/);
-  await health.clears("late-heartbeats");
+  await t.test("a starved leader", async (sub) => {
+    const stop = repeat(sub, async () => {
+      m1.pause();
+      await delay(300);
+      m1.resume();
+      await three.moveLeader(m1);
+      await delay(300);
+    });
+    await prove(operator, "m1 late-heartbeats", {
+      says: /\d+ heartbeats were sent late/,
+      remedy: stop,
+    });
+  });
 
   const { pid } = m2.server;
   const limit = Math.floor(readdirSync(`/proc/${pid}/fd`).length / 0.85);
-  execFileSync("prlimit", [`--pid=${pid}`, `--nofile=${limit}:`]);
-  assert.match(await health.shows(m2, "file-descriptors"), new RegExp(`\\d+ of ${limit} file`));
-  execFileSync("prlimit", [`--pid=${pid}`, "--nofile=1024:"]);
-  await health.clears("file-descriptors");
+  await prove(operator, "m2 file-descriptors", {
+    cause: () => execFileSync("prlimit", [`--pid=${pid}`, `--nofile=${limit}:`]),
+    says: new RegExp(`\\d+ of ${limit} file`),
+    remedy: () => execFileSync("prlimit", [`--pid=${pid}`, "--nofile=1024:"]),
+  });
 
   await m3.stop();
   const stranger = await start("holdfast", { ports: m3.server.ports });
   t.after(() => stranger.dispose());
-  // The foreign member's ID appears in the message only once that member responds to gRPC.
-  const taken = await health.shows(m3, "address-taken");
-  assert.match(taken, /member (\w+ )?of cluster \w+ responds at/);
+  operator.endpoints = three.members;
+  await prove(operator, ["m3 address-taken", "different-clusters"], {
+    // The foreign member's ID appears in the message only once that member responds to gRPC.
+    says: /member (\w+ )?of cluster \w+ responds at/,
+    remedy: () => stranger.stop().then(() => m3.start()),
+  });
 });
 
-test("health: network partitions → reported as isolated, lagging or disconnected members, and then as no leader", {
+test("health: network partitions → reported as isolated, lagging or disconnected members, as no leader, and as a removed endpoint", {
   skip: namespacesMissing(),
 }, async (t) => {
   const network = new NamespaceNetwork();
@@ -66,18 +74,31 @@ test("health: network partitions → reported as isolated, lagging or disconnect
   t.after(() => three.dispose());
   const [m1, m2, m3] = three.members as Three;
   await three.moveLeader(m1);
-  const health = new HealthWatch(t, three.members);
-  network.cut(m3.place.peerHost);
-  assert.match(await health.shows(m3, "isolated"), /^m3: it has no leader/);
-  await m1.server.ready();
-  await Promise.all(Array.from({ length: 1_001 }, () => put(m1, "k")));
-  assert.match(await health.shows(m3, "lagging"), /^m3: 1\d{3} entries behind/);
-  assert.match(await health.shows(m1, "peer-disconnected"), /no connection to m3/);
-
-  network.cut(m2.place.peerHost);
-  await health.shows(undefined, "no-leader");
-  for (const member of [m2, m3]) network.heal(member.place.peerHost);
-  await health.clears("isolated", "lagging", "peer-disconnected", "no-leader");
+  const operator = new Operator([m1, m2, m3]);
+  const heal = () => [m2, m3].forEach(({ place }) => network.heal(place.peerHost));
+  await prove(operator, ["m3 lagging", "m3 isolated", "m1 peer-disconnected"], {
+    async cause() {
+      network.cut(m3.place.peerHost);
+      await m1.server.ready();
+      await Promise.all(Array.from({ length: 1_001 }, () => put(m1, "k")));
+    },
+    says: /^m3: 1\d{3} entries behind/,
+    remedy: heal,
+  });
+  await prove(operator, "no-leader", {
+    cause: () => [m2, m3].forEach(({ place }) => network.cut(place.peerHost)),
+    remedy: heal,
+  });
+  await prove(operator, "endpoint-removed", {
+    async cause() {
+      const id = await m3.id();
+      await three.moveLeader(m1);
+      network.cut(m3.place.peerHost);
+      await three.remove(m3, id);
+    },
+    says: /stop it and take it out of the clients' endpoints/,
+    remedy: () => m3.stop().then(() => (operator.endpoints = [m1, m2])),
+  });
 });
 
 test("health: a follower's disk hangs → its /health and /readyz fail, and afterwards its disk is reported as slow", {
@@ -92,18 +113,29 @@ test("health: a follower's disk hangs → its /health and /readyz fail, and afte
   });
   const [m1, , m3] = three.members as Three;
   await three.moveLeader(m1);
-  const health = new HealthWatch(t, three.members);
-  await health.clears();
-
-  await disk.whileFrozen(async () => {
+  const operator = new Operator(three.members);
+  const thawed = Promise.withResolvers<void>();
+  const stall = disk.whileFrozen(async () => {
     await put(m1, "k");
     for (const { status, text } of await Promise.all([page(m3, "/health"), page(m3, "/readyz")])) {
       assert.equal(status, 503);
       assert.match(text, /request timed out/);
     }
-    assert.match(await health.shows(m3, "check-failed"), /^m3: it has a leader, but its reads/);
-    assert.equal((await health.until("any check", () => true)).isHealthy, false);
+    assert.equal((await operator.until("any check", () => true)).isHealthy, false);
+    await thawed.promise;
   });
-  assert.match(await health.shows(m3, "slow-disk"), /WAL fsync latency is (\d+\.\d s|very long)/);
-  await health.clears("check-failed");
+  const proof = prove(operator, "m3 check-failed", {
+    says: /^m3: it has a leader, but its reads/,
+    remedy: () => thawed.resolve(),
+  });
+  await Promise.all([stall, proof.finally(() => thawed.resolve())]);
+  await prove(operator, "m3 slow-disk", {
+    says: /WAL fsync latency is (\d+\.\d s|very long).*move its member\/wal/,
+    async remedy() {
+      await m3.stop();
+      const faster = `${memoryDisk("size=4G").path}/wal`;
+      execFileSync("mv", [`${m3.dataDirectory}/member/wal`, faster]);
+      await m3.launch([`--wal-dir=${faster}`]).ready();
+    },
+  });
 });

@@ -1,16 +1,18 @@
 /** States of real members whose repair is under way or blocked, and the commands they suggest. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { cpSync, readFileSync, renameSync } from "node:fs";
+import { cpSync, renameSync } from "node:fs";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, ClusterMember } from "../harness/cluster.ts";
 import { HealthWatch, keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
+import { Operator } from "../harness/operator.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
-import { flipBit, storeFileOf } from "../harness/store-file.ts";
+import { flipEach, storeFileOf } from "../harness/store-file.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
@@ -45,10 +47,7 @@ test("diagnosis: a store is corrupted repeatedly → three repairs, then faulty-
     await put(m3, key);
     // Defragment, so that the record is in the file and not cached in memory.
     await m3.client.must(METHODS.defragment, {});
-    const path = storeFileOf(m3);
-    const bytes = readFileSync(path);
-    for (let at = bytes.indexOf(key); at >= 0; at = bytes.indexOf(key, at + 1))
-      flipBit(path, at, 0);
+    flipEach(storeFileOf(m3), key);
     beforeRead?.();
     const read = await m3.client.call(METHODS.range, { key: Buffer.from(key), serializable: true });
     assert.equal(read.ok, false);
@@ -89,7 +88,8 @@ test("diagnosis: a second, empty process of a running member → duplicate-membe
   t.after(() => second.dispose());
   second.launch();
   assert.match(await reported(second, "duplicate-member"), /stop this process/);
-  await second.stop();
+  const operator = new Operator([m1, second]);
+  await prove(operator, "m3 duplicate-member", { remedy: () => second.stop() });
   await untilVoters(three, 3);
   assert.equal(await m3.id(), id);
 });
@@ -150,8 +150,12 @@ test("diagnosis: a wiped member took writes in a new cluster that has no incarna
   m3.launch();
   const text = await reported(m3, "stranded");
   assert.equal(await new HealthWatch(t, [m1]).shows(m3, "stranded"), text);
-  await m3.stop();
-  m3.launch([/restart m3 with (--\S+=\w+)/.exec(text)?.[1] ?? assert.fail(text)]);
+  await prove(new Operator([m1]), "m3 stranded", {
+    async remedy() {
+      await m3.stop();
+      m3.launch([/restart m3 with (--\S+=\w+)/.exec(text)?.[1] ?? assert.fail(text)]);
+    },
+  });
   await untilVoters(three, 3);
   assert.deepEqual(await keysOf(m3), ["old"]);
 });

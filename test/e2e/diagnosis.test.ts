@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import { cpSync, renameSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { health, keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { Operator } from "../harness/operator.ts";
 import { poll } from "../harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
@@ -57,10 +59,13 @@ test("diagnosis: two members are rolled back → reported as recovering, and the
   await m1.stop();
   m1.launch();
   await poll("m1 runs", async () => (await page(m1, "/health/details")).status === 200, 60_000);
-  assert.ok((await states(three.members)).includes("m3 rolled-back-no-quorum"));
-
-  await m2.stop();
-  m2.launch(["--accept-rollback"]);
+  await prove(
+    new Operator(three.members),
+    ["m2 rolled-back-no-quorum", "m3 rolled-back-no-quorum"],
+    {
+      remedy: () => m2.stop().then(() => m2.launch(["--accept-rollback"])),
+    },
+  );
   await untilVoters(three, 3);
   for (const member of three.members) assert.deepEqual(await keysOf(member), ["before", "later"]);
   await m3.server.says(/"level":"info"[^\n]*integrity: rejoined as voter/);
@@ -103,19 +108,4 @@ test("diagnosis: strict rollback protection with a member down → names the mem
   for (const member of [m1, m2]) await member.stop();
   for (const member of [m1, m2]) member.launch(["--rollback-protection=detect"]);
   await m1.server.ready();
-});
-
-test("diagnosis: the quota is used up → quota-nearly-used and quota-exceeded", {
-  skip,
-}, async (t) => {
-  const one = await cluster(t, 1, ["--quota-backend-bytes=4000000"]);
-  const value = Buffer.alloc(100_000);
-  await poll("the quota is used up", async () => {
-    const answer = await one.member(0).client.call(METHODS.put, { key: Buffer.from("k"), value });
-    return !answer.ok;
-  });
-  await poll("both states", async () => {
-    const found = await states(one.members);
-    return found.includes("m1 quota-exceeded") && found.includes("m1 quota-nearly-used");
-  });
 });

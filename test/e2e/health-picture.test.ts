@@ -16,21 +16,23 @@ import { httpGet } from "#cli/http-get";
 import type { Finding } from "#runbook";
 import { startMember } from "../../src/index.ts";
 import { pki } from "../fixtures/pki.ts";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { ctl } from "../harness/ctl.ts";
 import {
   advice,
   health,
-  HealthWatch,
   keysOf,
   OF_THE_MACHINE,
   page,
   put,
+  restore,
   untilVoters,
 } from "../harness/diagnosis.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { namespacesMissing } from "../harness/network.ts";
+import { Operator, quoted } from "../harness/operator.ts";
 import { Pki } from "../harness/pki.ts";
 import { freePort } from "../harness/ports.ts";
 import { holdfastCommand, poll, run, temporaryDirectory } from "../harness/process.ts";
@@ -71,9 +73,12 @@ test("health: one gRPC-only port is in reach → all members' findings, in the m
   assert.equal(code, 0, stdout);
   assert.match(stdout, /^3 of 3 voters respond, 1 more may fail/m);
 
+  const operator = new Operator([m1]);
   await m3.stop();
   await untilCodes(m1, ["all no-fault-tolerance", "m3 unreachable"]);
-  await m3.launch(["--max-txn-ops=5"]).ready();
+  await prove(operator, ["no-fault-tolerance", "m3 unreachable"], {
+    remedy: () => m3.launch(["--max-txn-ops=5"]).ready(),
+  });
   await untilCodes(m1, ["all settings-changing"]);
   const [lenient, strict] = [await health([m1]), await health([m1], "--strict")];
   assert.deepEqual([lenient.code, strict.code], [0, 5], lenient.stdout);
@@ -83,9 +88,11 @@ test("health: one gRPC-only port is in reach → all members' findings, in the m
       'holdfast_health_findings{code="settings-changing"} 1',
     );
   await poll("the metric counts it", isCounted, WAIT_MS);
+  await prove(operator, "settings-changing", { says: /correct m3/, remedy: () => m3.restart() });
 
   await Promise.all([m2.kill(), m3.kill()]);
   await untilCodes(m1, ["all no-quorum", ...(await inListOrder(m1))]);
+  await prove(operator, "no-quorum", { remedy: () => [m2.launch(), m3.launch()] });
 });
 
 /** The findings about m1 without a leader and two dead members, in the order of the member list. */
@@ -94,7 +101,7 @@ async function inListOrder({ client }: ClusterMember): Promise<string[]> {
   return members.map(({ name }) => `${name} ${name === "m1" ? "isolated" : "unreachable"}`);
 }
 
-test("files: the only member's data directory is deleted → it takes no write, and its data can be saved", async (t) => {
+test("files: the only member's data directory is deleted → it takes no write, and its data can be saved and restored", async (t) => {
   const one = await Cluster.start("holdfast", { members: 1 });
   t.after(() => one.dispose());
   const member = one.member(0);
@@ -114,10 +121,16 @@ test("files: the only member's data directory is deleted → it takes no write, 
   const { stdout } = await health([member], "--user=root:pw", "-w", "json");
   assert.deepEqual(codesIn(stdout), ["m1 data-directory-lost"]);
 
+  const operator = new Operator([member], { ETCDCTL_USER: "root:pw" });
   const file = join(temporaryDirectory("rescue"), "snapshot.db");
-  const saved = await tool("--user=root:pw", "snapshot", "save", file);
-  assert.equal(saved.code, 0, saved.stderr);
-  assert.ok(readFileSync(file).includes("before"));
+  await prove(operator, "m1 data-directory-lost", {
+    async remedy(text) {
+      await operator.run(quoted(text, "holdfast ctl snapshot save").replace("FILE", file));
+      await member.stop();
+      await restore(member, file);
+    },
+  });
+  assert.equal(await operator.ctl("get before --print-value-only"), "before\n");
 });
 
 test("files: one of three data directories is deleted → that member exits, and rejoins at its next start", {
@@ -146,21 +159,26 @@ test("files: the disk has no inode left, or a key file breaks → reported befor
   const one = await Cluster.start("holdfast", { members: 1, flags, directoryOf: () => disk });
   t.after(() => one.dispose());
   const member = one.member(0);
-  const watch = new HealthWatch(t, [member]);
   assert.throws(() => {
     for (let at = 0; ; at += 1) writeFileSync(join(disk, `file-${at}`), "");
   }, /ENOSPC/);
   const key = readFileSync(keyFile);
   writeFileSync(keyFile, "");
-  assert.match(await watch.shows(member, "tls-files-unusable"), /server.key/);
-  assert.match(await watch.shows(member, "disk-unwritable"), /ENOSPC.*df -i/);
+  const operator = new Operator([member]);
+  await prove(operator, "m1 tls-files-unusable", {
+    says: /server.key/,
+    remedy: () => writeFileSync(keyFile, key),
+  });
   // A witness file that exists is written in place.
   for (const name of readdirSync(`${disk}/w`)) renameSync(`${disk}/w/${name}`, `${disk}/${name}`);
   await put(member, "k");
-  assert.match(await watch.shows(member, "witness-failing"), /ENOSPC/);
-  execFileSync("mount", ["-o", "remount,nr_inodes=1000", disk]);
-  writeFileSync(keyFile, key);
-  await watch.clears("disk-unwritable", "tls-files-unusable", "witness-failing");
+  await operator.until("why the witness fails", ({ findings }) =>
+    findings.some(({ problem }) => /witness cannot be written: ENOSPC/.test(problem)),
+  );
+  await prove(operator, ["m1 disk-unwritable", "m1 witness-failing"], {
+    says: /ENOSPC.*df -i/,
+    remedy: () => execFileSync("mount", ["-o", "remount,nr_inodes=1000", disk]),
+  });
 });
 
 test("backups: one member lacks --backup-encrypt-to → it writes none, until no member has the flag", async (t) => {
@@ -180,13 +198,12 @@ test("backups: one member lacks --backup-encrypt-to → it writes none, until no
   const isPlain = (name: string): boolean => !name.includes(".age");
   await put(m2, "k");
   await poll("an encrypted backup", async () => files().length > 0, WAIT_MS);
-  const isHeld = async () =>
-    (await health([m1], "-w", "json")).stdout.includes("backup-unencrypted");
-  await poll("health reports it", isHeld, WAIT_MS);
-  assert.deepEqual(files().filter(isPlain), []);
-
-  await m1.stop();
-  await m1.launch(flags).ready();
+  await prove(new Operator([m1]), "m2 backup-unencrypted", {
+    async remedy() {
+      assert.deepEqual(files().filter(isPlain), []);
+      await m1.restart(flags);
+    },
+  });
   await untilCodes(m2, []);
   await poll("a plain backup", async () => files().some(isPlain), WAIT_MS);
 });
@@ -249,7 +266,10 @@ test("revocation: only one host's secret file has it → the other refuses the c
   );
   assert.equal(await isAdmitted(), false);
   await start("m1");
-  copyFileSync(at("m1.secret"), at("m2.secret"));
+  await prove(new Operator([{ address: hosts.m1[0] }], env), "m2 revocations-missing", {
+    says: /copy the file from m1/,
+    remedy: () => copyFileSync(at("m1.secret"), at("m2.secret")),
+  });
   await poll("no finding", async () => (await codes()) === "", WAIT_MS);
 });
 

@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { advice, health, keysOf, page, put, untilVoters } from "../harness/diagnosis.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
+import { Operator } from "../harness/operator.ts";
 import { poll } from "../harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
@@ -71,7 +73,10 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   assert.equal(code, 5);
   assert.doesNotMatch(stdout, /never started|does not respond/);
   assert.deepEqual(readdirSync(three.member(0).dataDirectory).filter(isAside), []);
-  await keep(three, stdout, "m1");
+  await prove(new Operator(three.members), "incarnation-conflict", {
+    says: /keep the data of m1, restart m2, m3/,
+    remedy: (text) => keep(three, text, "m1"),
+  });
   for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
   for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
 });

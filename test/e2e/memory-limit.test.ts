@@ -2,12 +2,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { makeMemoryGroup } from "../harness/memory-group.ts";
 import { CUT_OFF, flood, peakDuring, stall } from "../harness/memory-load.ts";
 import { WatchRequest } from "../harness/messages.ts";
+import { Operator } from "../harness/operator.ts";
 import {
   holdfastCommand,
   http,
@@ -130,7 +132,9 @@ test("--memory-limit: live memory above 75 % → puts are refused, gets and dele
   assert.equal((await client.must(METHODS.range, { key })).kvs.length, 1);
   assert.equal(Number((await client.must(METHODS.deleteRange, { key })).deleted), 1);
 
-  process.kill(server.pid, "SIGUSR2");
+  await prove(new Operator([server]), "memory-nearly-used", {
+    remedy: () => process.kill(server.pid, "SIGUSR2"),
+  });
   await putWhenAdmitted(client, "after");
   assert.deepEqual(await server.stop(), { code: 0, signal: null });
 });

@@ -1,8 +1,10 @@
 /** The documented remedy for NOSPACE: delete, compact to the current revision, and disarm. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS, type TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
+import { Operator } from "../harness/operator.ts";
 import { http, LAUNCHER_ENV, poll } from "../harness/process.ts";
 
 const NO_SPACE = "etcdserver: mvcc: database space exceeded";
@@ -21,7 +23,10 @@ async function fill(client: TestClient, name = "first"): Promise<void> {
   }
 }
 
-for (const flag of ["--memory-limit=256MiB", "--quota-backend-bytes=8000000"]) {
+for (const [flag, code] of [
+  ["--memory-limit=256MiB", "key-index-full"],
+  ["--quota-backend-bytes=8000000", "quota-exceeded"],
+] as const) {
   test(`NOSPACE under ${flag}: keys are deleted at the compacted revision → writes work, also after a crash`, async (t) => {
     const cluster = await Cluster.start("holdfast", {
       members: 1,
@@ -35,12 +40,11 @@ for (const flag of ["--memory-limit=256MiB", "--quota-backend-bytes=8000000"]) {
     const watch = client.watch();
     watch.send({ create: { ...junk, fragment: true } });
     await watch.until((all) => all.length > 0);
-    const { header, deleted } = await client.must(METHODS.deleteRange, junk);
+    const { deleted } = await client.must(METHODS.deleteRange, junk);
     await watch.until((all) => all.flatMap(({ events }) => events).length === Number(deleted));
     watch.cancel();
-    await client.must(METHODS.compact, { revision: header.revision, physical: true });
-    const [alarm] = (await client.must(METHODS.alarm, {})).alarms;
-    await client.must(METHODS.alarm, { action: 2, ...alarm });
+    // Its commands compact to the revision of the delete, and disarm.
+    await prove(new Operator([member]), code, {});
 
     const assertWritable = async (): Promise<void> => {
       await poll("a put succeeds", async () => {

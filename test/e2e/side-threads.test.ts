@@ -4,8 +4,11 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { prove, WAIT } from "../fixtures/proof.ts";
 import { startMock } from "../fixtures/s3-store.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
+import { IS_LONG } from "../harness/long-suite.ts";
+import { Operator } from "../harness/operator.ts";
 import { freePort } from "../harness/ports.ts";
 import { http, poll, type Server, start, temporaryDirectory } from "../harness/process.ts";
 import { s3Env } from "../harness/s3.ts";
@@ -58,6 +61,8 @@ test("side threads: uncaught errors → the member serves and reports them, and 
     bucket.requests.some(({ url }) => url.includes(`_r${header?.revision}_`)),
   );
   await poll("the exporter is back", () => server.log.match(/tracing is enabled/g)?.length === 2);
+  // The finding stays for a minute after the restart of a thread.
+  if (IS_LONG) await prove(new Operator([server]), "thread-failed", { remedy: WAIT });
   assert.equal((await server.stop()).code, 0);
 });
 

@@ -8,9 +8,11 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
+import { prove } from "../fixtures/proof.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { type Span, startCollector, whyNoCollector } from "../harness/collector.ts";
+import { Operator } from "../harness/operator.ts";
 import { Pki } from "../harness/pki.ts";
 import { freePort } from "../harness/ports.ts";
 import { http, poll, start, temporaryDirectory } from "../harness/process.ts";
@@ -122,11 +124,11 @@ test("tracing: an absent collector → a warning; it gets later spans", { skip }
   await server.says(/dropped trace spans.*ECONNREFUSED/);
   const metrics = await http(`${server.url}/metrics`);
   assert.match(metrics.body, /^holdfast_trace_spans_dropped_total [1-9]/m);
-  assert.match(
-    (await http(`${server.url}/health/details`)).body,
-    /"tracing-failing".*ECONNREFUSED/,
-  );
-  const received = await startCollector(t, port);
+  let received = (): Span[] => [];
+  await prove(new Operator([server]), "tracing-failing", {
+    says: /ECONNREFUSED/,
+    remedy: async () => (received = await startCollector(t, port)),
+  });
   const body = JSON.stringify({ key: "YQ==" });
   await poll("a span of the gateway's call", async () => {
     assert.equal((await http(`${server.url}/v3/kv/range`, "POST", body)).status, 200);

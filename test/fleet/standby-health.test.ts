@@ -1,12 +1,13 @@
 /** A standby is idle until a voter fails, so its faults have to be found before that. */
-import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Finding } from "#runbook";
+import { prove } from "../fixtures/proof.ts";
 import { ctl } from "../harness/ctl.ts";
 import { OF_THE_MACHINE } from "../harness/diagnosis.ts";
+import { Operator, quoted } from "../harness/operator.ts";
 import { poll } from "../harness/process.ts";
 import { Fleet } from "./harness.ts";
 
@@ -49,7 +50,8 @@ test("standby: has another key, could not start a member, or vanishes → health
   rmSync(witness, { recursive: true, force: true });
   writeFileSync(witness, "not a directory");
   await untilCodes("standby-unfit");
-  rmSync(witness);
+  const operator = new Operator([{ address: h1.host.url }]);
+  await prove(operator, "h2 standby-unfit", { remedy: () => rmSync(witness) });
   await untilCodes();
 
   renameSync(keyOf("h2"), keyOf("moved"));
@@ -65,6 +67,8 @@ test("standby: has another key, could not start a member, or vanishes → health
   h1.host.start({ flags: h1.flags });
   await fleet.settled(1, 0);
   await untilCodes("standby-missing");
-  assert.equal((await ctl([endpoint, "fleet", "drain", "h2"])).code, 0);
+  await prove(operator, "h2 standby-missing", {
+    remedy: (text) => operator.run(quoted(text, "holdfast ctl fleet drain")),
+  });
   await untilCodes();
 });

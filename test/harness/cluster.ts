@@ -146,6 +146,12 @@ export class ClusterMember {
     await this.launch().ready(deadlineMs);
   }
 
+  /** Stops the process, starts it with `more` flags, and waits until it logs that it serves. */
+  async restart(more: readonly string[] = []): Promise<void> {
+    await this.stop();
+    await this.launch(more).says("ready to serve client requests", { deadlineMs: LEADER_MS_MAX });
+  }
+
   /** Starts a learner and waits until it answers Status. A learner fails the /health check. */
   async startLearner(): Promise<void> {
     const server = this.launch();

@@ -123,6 +123,19 @@ export async function put(member: ClusterMember, key: string): Promise<void> {
   await member.client.must(METHODS.put, { key: Buffer.from(key), value: Buffer.from(key) });
 }
 
+/** Restores a snapshot into the empty data directory of a cluster's only member, and starts it. */
+export async function restore(member: ClusterMember, file: string): Promise<void> {
+  const { name, peerUrl, dataDirectory } = member;
+  const { program, args } = holdfastCommand();
+  const { code, stderr } = await run(program, [
+    ...[...args, "utl", "snapshot", "restore", file, `--data-dir=${dataDirectory}`],
+    ...[`--name=${name}`, `--initial-cluster=${name}=${peerUrl}`],
+    `--initial-advertise-peer-urls=${peerUrl}`,
+  ]);
+  assert.equal(code, 0, stderr);
+  await member.launch().says("ready to serve client requests");
+}
+
 /** All keys, by a linearizable read; none when the member does not serve it. */
 export async function keysOf({ client }: ClusterMember): Promise<string[]> {
   const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };

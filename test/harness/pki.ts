@@ -29,7 +29,7 @@ export class Pki {
   }
 
   /** Issues a server and client certificate, valid for 127.0.0.1, localhost and `addresses`. */
-  issue(commonName: string, addresses: readonly string[] = []): Pair {
+  issue(commonName: string, addresses: readonly string[] = [], { days = 30 } = {}): Pair {
     const files = ["-keyout", `${commonName}.key`, "-out", `${commonName}.csr`];
     this.#openssl(
       "req",
@@ -44,7 +44,7 @@ export class Pki {
     const [request, certificate] = [`${commonName}.csr`, `${commonName}.pem`];
     this.#openssl(
       ...["x509", "-req", "-in", request, "-CA", "ca.pem", "-CAkey", "ca.key"],
-      ...["-CAcreateserial", "-days", "30", "-extfile", extensions, "-out", certificate],
+      ...["-CAcreateserial", "-days", String(days), "-extfile", extensions, "-out", certificate],
     );
     return {
       certFile: join(this.#directory, certificate),

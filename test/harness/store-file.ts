@@ -1,6 +1,6 @@
 /** Helpers to locate a member's store file and to corrupt it. */
 import assert from "node:assert/strict";
-import { closeSync, openSync, readdirSync, readSync, writeSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readFileSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
 /** The store's file in its directory. */
@@ -23,4 +23,12 @@ export function flipBit(path: string, at: number, bit: number): void {
   byte[0] = (byte[0] as number) ^ (1 << bit);
   writeSync(file, byte, 0, 1, at);
   closeSync(file);
+}
+
+/** Flips a bit of every occurrence of `text` in the file. */
+export function flipEach(path: string, text: string | Buffer): void {
+  const bytes = readFileSync(path);
+  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + 1)) {
+    flipBit(path, at, 0);
+  }
 }

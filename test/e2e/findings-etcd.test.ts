@@ -1,0 +1,39 @@
+/** Findings about members that run etcd: each is raised by its cause, and cleared. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { proveEach } from "../fixtures/proof.ts";
+import { METHODS } from "../harness/client.ts";
+import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import { Operator, quoted } from "../harness/operator.ts";
+import { freePort } from "../harness/ports.ts";
+
+const { skip } = etcdBinaries();
+
+async function upgrade(member: ClusterMember, flags: string[] = []): Promise<void> {
+  member.kind = "holdfast";
+  await member.restart(flags);
+}
+
+test("findings: a cluster that moves from etcd to Holdfast", { skip }, async (t) => {
+  const flags = ["--quota-backend-bytes=1000000"];
+  const cluster = await Cluster.start("etcd", { members: 2, electionMs: 500, flags });
+  t.after(() => cluster.dispose());
+  const [m1, m2] = cluster.members;
+  const operator = new Operator([m1]);
+  const http = `--listen-client-http-urls=http://127.0.0.1:${await freePort()}`;
+  await proveEach(t, operator, {
+    "m2 report-missing": { cause: () => m2.restart([http]), remedy: () => m2.restart() },
+    "m2 alarm-unexplained": {
+      async cause() {
+        const tooLarge = { key: Buffer.from("k"), value: Buffer.alloc(1_100_000) };
+        assert.equal((await m2.client.call(METHODS.put, tooLarge)).ok, false);
+      },
+      remedy: (text) => operator.run(quoted(text, "holdfast ctl alarm")),
+    },
+    "m2 leader-ignores-priorities": {
+      cause: () => upgrade(m1, ["--leader-priority=5"]).then(() => cluster.moveLeader(m2)),
+    },
+    "m2 partly-checked": { remedy: () => upgrade(m2) },
+  });
+});
