@@ -242,6 +242,9 @@ if (values.minutes !== undefined) {
     process.kill(process.pid, "SIGTERM");
   }, minutes * 60_000);
 }
+// A run that is resumed with `--passed` keeps the proofs of the files that it leaves out.
+const ownProofs = join(ROOT, ".cache", `proofs-${process.pid}.txt`);
+env.PROOFS_FILE = passedPath === undefined ? ownProofs : `${passedPath}-proofs`;
 rmSync(timesFile, { force: true });
 const running = runFiles([...limits, ...reporters, ...names], runnerFiles, {}, "");
 const simulationsCode = await runSimulations(simulations, running);
@@ -263,6 +266,11 @@ for (const line of expected) say(line);
 for (const line of unexpected) say(values.strict ? `unexpected: ${line}` : line);
 const isComplete = !values.strict || unexpected.length === 0;
 if (!isComplete) say("with --strict these tests must run; .ci/install installs what they need");
+// Only a whole run, with no test skipped for lack of a tool, can have proved every finding.
+if (code === 0 && !narrowed && unexpected.length === 0 && (suite === "full" || suite === "long")) {
+  code = await runInForeground(nodePath(), ["tools/proofs.ts", env.PROOFS_FILE], env);
+}
+rmSync(ownProofs, { force: true });
 say(`took ${Math.round(performance.now() / 1_000)} s; ${timesFile} has the time of each file`);
 if (suite === "quick" && !narrowed) say("npm run test:full runs the other tests");
 process.exitCode = code !== 0 ? code : passed && isComplete ? 0 : 1;
