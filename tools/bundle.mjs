@@ -4,7 +4,8 @@
  *
  * Each `NAME.code.js` holds one CommonJS function, which program/loader.cjs runs. ES modules cannot
  * be given their compiled code. Rollup keeps top-level constants as `const`. esbuild turns them
- * into `var`, which V8 does not fold into optimized code (docs/design/runtime.md).
+ * into `var`, which V8 does not fold into optimized code: a put costs a tenth more CPU time.
+ * Rolldown does not install on every supported Node.js version.
  */
 import { copyFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
@@ -26,7 +27,7 @@ const APART = new Map([
 ]);
 /** This and its imports, which every member loads, become one file. */
 const MEMBER = join(directory, "programs/server/serve.js");
-/** The modules that run for each request or heartbeat. */
+/** The modules that run for each request or heartbeat, except those that hold secrets. */
 const PER_REQUEST = new RegExp(
   "^(foundation/(base|native|scheduler|wire|host(?!/pki))|protocol|storage|state(?!/auth)|" +
     "cluster/(member(?!/features/auth)|peer|integrity)|api/(rpc|load))/",

@@ -1,4 +1,4 @@
-/** How a snapshot transfer uses the page cache (docs/design/replication.md). */
+/** How a snapshot transfer uses the page cache. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -48,8 +48,8 @@ export async function openNativeSnapshot(
 }
 
 /**
- * Sending a mostly uncached store through the page cache would evict pages that are in use
- * (docs/design/replication.md). Samples with reads, because Node.js has no mincore(2).
+ * Sending a mostly uncached store through the page cache would evict pages that are in use.
+ * Samples with reads, because Node.js has no mincore(2).
  */
 async function isMostlyUncached(store: StoreFile, disk: Disk): Promise<boolean> {
   if (disk.fetchedBytes === undefined) return false;

@@ -110,10 +110,7 @@ async function move(disk: Disk, source: string, target: string): Promise<void> {
   });
 }
 
-/**
- * Syncs each chunk: one large sync at the end would stall WAL writes on the same disk
- * (docs/design/replication.md).
- */
+/** Syncs each chunk: one large sync at the end would stall WAL writes on the same disk. */
 async function copy(
   source: OpenFile,
   target: OpenFile,

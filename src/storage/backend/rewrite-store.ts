@@ -1,6 +1,7 @@
 /**
  * Defragments a store: verifies all its rows and writes them into a new file. Records are
- * compressed with new dictionaries or not at all, whatever they were before.
+ * compressed with new dictionaries or not at all, whatever they were before. LMDB's own copy is
+ * slower: it writes each large value by itself with O_DIRECT, and leaves the new file uncached.
  */
 import { closeSync, fdatasync, openSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";

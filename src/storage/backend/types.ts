@@ -51,7 +51,7 @@ export const KEY_BYTES_MAX = 1978;
 
 /**
  * Page size of a new store; an existing one keeps its own. With 4 KiB pages, 1 KiB rows waste a
- * fifth of the file, which is still written, cached and sent to peers (docs/design/storage.md).
+ * fifth of the file, which is still written, cached and sent to peers.
  */
 export const PAGE_BYTES = 8192;
 

@@ -1,6 +1,6 @@
 /**
  * Preallocates a segment by writing zeros ahead of its tail, so that durable writes go to blocks
- * that are already allocated.
+ * that are already allocated. Node.js has no fallocate.
  *
  * Invariant: no write of zeros starts in space reserved for records; at most one is in flight.
  * Offsets are page-aligned and zeros use O_DIRECT, like `PageWriter`: cached zeros would have to be

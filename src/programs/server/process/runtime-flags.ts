@@ -3,8 +3,8 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 /**
  * TurboFan is reserved for the hottest functions, and Maglev compiles the rest at a fifth of the
- * cost. With V8's threshold of 3 000 calls, TurboFan used a quarter of a new member's CPU time
- * (docs/design/runtime.md).
+ * cost. With V8's threshold of 3 000 calls, TurboFan used a quarter of a new member's CPU time. A
+ * saturated member is slower in its first minute, and as fast afterwards.
  */
 const COMPILE_LESS = [
   "--invocation-count-for-turbofan=30000",
@@ -19,7 +19,7 @@ const EXTERNAL_CHECK_MS = 1_000;
 
 /**
  * Messages use short-lived buffers outside the heap. By default V8 starts a major GC for every 8 MB
- * of them, about once a second, and finds almost no garbage (docs/design/runtime.md).
+ * of them, about once a second, and finds almost no garbage.
  */
 const COLLECT_LESS = [
   `--${EXTERNAL_IN_LIMIT}`,
@@ -70,7 +70,7 @@ function watchExternalMemory(): void {
 
 /**
  * The young generation size set by `bin/holdfast` is meant for the main thread only. Reset it, or
- * V8 would apply it to every worker, ignoring `resourceLimits` (docs/design/runtime.md).
+ * V8 would apply it to every worker, ignoring `resourceLimits`.
  */
 export function enableWorkerHeapLimits(): void {
   setFlagsFromString("--max-semi-space-size=0");
