@@ -31,7 +31,7 @@ export interface MemoryBudgets {
   readonly overlay: number;
   /** Entries that wait to be applied. */
   readonly log: number;
-  /** Each of: applied entries, the three buffers of watch events, and the open WAL backup. */
+  /** Each of: applied entries, three buffers of watch events, v2 events, the open WAL backup. */
   readonly cache: number;
   /** Records that were prefetched for large reads. */
   readonly prefetch: number;
