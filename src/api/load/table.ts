@@ -132,7 +132,7 @@ function weightOf(row: Counts, total: Counts): number {
   );
 }
 
-/** V8 makes a slice of this length or more point into its source, which may be a key of 1 MB. */
+/** In V8, a substring this long or longer keeps its whole source alive, such as a 1 MB key. */
 const SLICE_LENGTH_MIN = 13;
 
 /** A copy of `name` that keeps no longer string alive: V8 flattens a joined string to slice it. */

@@ -69,7 +69,7 @@ test("SupervisedThread: hangs → ended and restarted", async (t) => {
   assert.equal(await ask("echo", "reply"), "echo");
 });
 
-test("SupervisedThread: idle → it answers the checks, and is no hang", async (t) => {
+test("SupervisedThread: an idle thread → answers pings, and is not reported as hung", async (t) => {
   const { thread, monitor, ask } = setUp(t);
   const posts = t.mock.method(Worker.prototype, "postMessage");
   await ask("echo", "reply");

@@ -112,7 +112,7 @@ export async function resumeWal(reader: WalReader, options: WalOptions): Promise
     if (/^\d+\.tmp$/.test(name)) await disk.remove(joinPath(directory, name));
   }
   const segment = tail.segments.at(-1);
-  if (segment === undefined) throw new Error("a log that was read has a segment");
+  if (segment === undefined) throw new Error("the write-ahead log has no segment to append to");
   const file = await disk.open(segment.path, "write");
   if (tail.torn !== undefined) await keepBroken(disk, file, directory);
   // Zero everything after the tail, so that crash leftovers are never read as records.
