@@ -15,7 +15,6 @@ import { has } from "./features.ts";
 import { type Marker, PROMISES } from "./promises.ts";
 import { type Health, type Site, Violation, WAIT_MS_MAX } from "./site.ts";
 
-const POLL_MS = 2_000;
 const GRACE_SECONDS = 60;
 
 /** How long health may be silent about a mishap. */
@@ -76,6 +75,10 @@ function findingsOf(site: Site, health: Health, awaited: readonly string[] = [])
 function describe(findings: readonly Finding[]): string {
   return findings.map((finding) => `${finding.state}: ${findingText(finding)}`).join("\n");
 }
+
+/** A check costs much CPU time, so a long wait makes fewer. */
+const pause = (sinceMs: number): Promise<void> =>
+  sleep(performance.now() - sinceMs < 10_000 ? 2_000 : 5_000);
 
 let markers = 0;
 
@@ -148,7 +151,7 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
   const { codes = [], excuse, seconds = 0, noticeSeconds = NOTICE_SECONDS } = mishap;
   let promises = new Promises();
   let naming: Finding[] = [];
-  for (const since = performance.now(); ; await sleep(POLL_MS)) {
+  for (const since = performance.now(); ; await pause(since)) {
     // A slow poll must not count as silence.
     const elapsedSeconds = (performance.now() - since) / 1_000;
     const health = await site.health();
@@ -188,7 +191,7 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
 async function turnGreen(site: Site, named: readonly string[]): Promise<void> {
   let promises = new Promises();
   let unremedied = AFTER_ELECTIONS;
-  for (const since = performance.now(); ; await sleep(POLL_MS)) {
+  for (const since = performance.now(); ; await pause(since)) {
     const health = await site.health();
     site.checkExits();
     await site.followRoles(health);
@@ -228,6 +231,6 @@ export async function staysGreen(site: Site, seconds: number): Promise<void> {
     // A busy machine can cause an election.
     const findings = findingsOf(site, health).filter(({ state }) => !/leader/.test(state));
     if (findings.length > 0) throw new Violation("no mishap, no finding", describe(findings));
-    await sleep(POLL_MS);
+    await pause(since);
   }
 }

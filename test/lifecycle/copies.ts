@@ -37,10 +37,14 @@ async function startCopies(site: Site, originals: readonly number[], changes: st
 
 /** Writes through the copies, and removes them. The checks then find what reached the original. */
 async function removeCopies(site: Site, copies: readonly number[]): Promise<void> {
-  const members = await site.until("holdfast ctl member list");
-  if (copies.some((copy) => members.includes(`//${site.address(copy)}:`))) {
-    throw new Violation("a copy stays out of its original", members);
-  }
+  const list = has(site, "fleet") ? "fleet status" : "member list";
+  const rows = (await site.until(`holdfast ctl ${list}`)).split("\n");
+  const joined = rows.filter(
+    (row) =>
+      /\b(started|leader|voter|learner|standby)\b/.test(row) &&
+      copies.some((copy) => row.includes(`//${site.address(copy)}:2380`)),
+  );
+  if (joined.length > 0) throw new Violation("a copy stays out of its original", joined.join("\n"));
   const put = "holdfast ctl put /load/copy test --dial-timeout 2s --command-timeout 5s";
   const env = "env -u ETCDCTL_COMMAND_TIMEOUT -u ETCDCTL_DIAL_TIMEOUT";
   await site.sh(`${site.endpoints(copies)} ${env} ${put} || true`);
@@ -64,10 +68,10 @@ export const COPIES: Steps = {
     applies: (setup) =>
       /etcd|current/.test(setup.program) && (toleratesLoss(setup) || has(setup, "fleet")),
     async take(site, { host }) {
-      const mishap = besideTheCluster(site, await startCopies(site, [host], ""));
+      const copies = await startCopies(site, [host], "");
       // The copy of a fleet's only host finds nobody in --join but itself.
-      if (!has(site, "fleet") || !hasPeers(site)) return mishap;
-      return { codes: ["fleet-host-conflict"], byHand: mishap.byHand! };
+      if (!has(site, "fleet") || !hasPeers(site)) return besideTheCluster(site, copies);
+      return { codes: ["fleet-host-conflict"], byHand: () => site.sh(`host wipe h${copies[0]}`) };
     },
   },
   // All volumes are restored into a staging environment, on the same network.

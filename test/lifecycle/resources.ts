@@ -330,3 +330,21 @@ function stepOf({ weight, faults, atStartOnly = [], names, failure }: Kind): Ste
 export const RESOURCES: Steps = Object.fromEntries(
   Object.entries(KINDS).map(([name, kind]) => [`fail-${name}`, stepOf(kind)]),
 );
+
+/** The first start on etcd's data meets a file that it cannot use, and the operator goes back. */
+export const FAILED_MIGRATION: Step = {
+  isForAll: true,
+  weight: 3,
+  applies: ({ program }) => program === "etcd",
+  variants: (setup) =>
+    pathsFor("input")(setup).flatMap((name) => [`${name}/gone`, `${name}/wrong`]),
+  async take(site, { host, variant }) {
+    const [name = "", fault = ""] = variant.split("/");
+    const failure = pathFailure(site, { name, fault, host, role: "leader", isAtStart: true });
+    await site.sh(`host install h${host} holdfast`);
+    const isUp = await startInto(site, host, { ...failure, isFatal: true }, () => site.log(host));
+    if (isUp) throw new Violation("a start needs its files", `h${host} runs without --${name}`);
+    await act(site, failure.end);
+    await site.restart(host);
+  },
+};

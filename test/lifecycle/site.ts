@@ -2,7 +2,6 @@
  * The hosts of one lifecycle test, and the operator's shell. Everything that the operator does is a
  * shell command in the working directory, so that the record of a run can be read as a script.
  */
-import { randomUUID } from "node:crypto";
 import {
   chmodSync,
   cpSync,
@@ -10,8 +9,6 @@ import {
   existsSync,
   mkdirSync,
   readFileSync,
-  renameSync,
-  rmSync,
   writeFileSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
@@ -20,7 +17,7 @@ import type { Prng } from "#base";
 import type { Finding } from "#runbook";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { holdfastCommand, probe, ROOT, run } from "../harness/process.ts";
-import { checkOutRelease, type Release, RELEASES } from "../harness/release.ts";
+import { checkOutRelease } from "../harness/release.ts";
 import { Application, Connection } from "./application.ts";
 import { type Bucket, startBucket } from "./bucket.ts";
 import type { DnsFault } from "./dns.ts";
@@ -40,8 +37,7 @@ import type { Event } from "./runs.ts";
 export const WAIT_MS_MAX = 180_000;
 const COMMAND_MS_MAX = 600_000;
 const KILLED = 137;
-const CACHE = join(ROOT, ".cache", "lifecycle");
-const COMPILED = join(CACHE, "compiled");
+const COMPILED = join(ROOT, ".cache", "lifecycle", "compiled");
 
 /** What a failing run reports. Two runs fail in the same way if they have the same `check`. */
 export class Violation extends Error {
@@ -296,7 +292,7 @@ export class Site implements Setup {
       cpSync(etcdBinaries().etcd, "bin/etcd");
       return name;
     }
-    const command = holdfastCommand(program === "current" ? undefined : sourcesOf(program));
+    const command = holdfastCommand(program === "current" ? undefined : checkOutRelease(program));
     // As bin/holdfast sets them.
     const tuning = "HOLDFAST_LAUNCHER=$0 MALLOC_ARENA_MAX=1 UV_THREADPOOL_SIZE=8";
     const settings = `${tuning} NODE_COMPILE_CACHE=${COMPILED}`;
@@ -428,20 +424,6 @@ export class Site implements Setup {
 
 function assignments(env: Readonly<Record<string, string>>): string[] {
   return Object.entries(env).map(([name, value]) => `${name}=${value}`);
-}
-
-/** A path that stays the same lets Node.js reuse the release's compiled code. */
-function sourcesOf(release: Release): string {
-  const path = join(CACHE, RELEASES[release]);
-  if (!existsSync(path)) {
-    mkdirSync(CACHE, { recursive: true });
-    const draft = `${path}-${randomUUID()}`;
-    cpSync(checkOutRelease(release), draft, { recursive: true });
-    // Another run may have been faster.
-    if (existsSync(path)) rmSync(draft, { recursive: true });
-    else renameSync(draft, path);
-  }
-  return path;
 }
 
 function commandFailed(command: string, output: string): Violation {

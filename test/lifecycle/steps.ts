@@ -7,7 +7,7 @@ import { DRIFT } from "./drift.ts";
 import { BACKUPS, FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } from "./features.ts";
 import { logLongLines, MISHAPS } from "./mishaps.ts";
 import * as procedures from "./procedures.ts";
-import { RESOURCES } from "./resources.ts";
+import { FAILED_MIGRATION, RESOURCES } from "./resources.ts";
 import type { Site } from "./site.ts";
 import { type Step, type Steps, toleratesLoss, uses } from "./step.ts";
 
@@ -39,6 +39,7 @@ const PROCEDURES: Steps = {
     applies: ({ program }) => program === "etcd",
     take: (site) => procedures.changeProgram(site, "current"),
   },
+  "failed-migration": FAILED_MIGRATION,
   "go-back": {
     applies: (setup) => isPossible({ ...setup, program: "etcd" }),
     take: (site) => procedures.changeProgram(site, "etcd"),

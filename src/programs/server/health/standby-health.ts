@@ -11,7 +11,7 @@ import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { agentWarnings, secretFileWarnings } from "../startup/setting-warnings.ts";
-import { requireAuditLog, requireRoom, requireWitness } from "../startup/writable-paths.ts";
+import { requireAuditLog, requireFreeSpace, requireWitness } from "../startup/writable-paths.ts";
 import { HostReporter } from "./host-reporter.ts";
 import { placeOf } from "./place.ts";
 import { OwnRevocations } from "./revocations.ts";
@@ -97,8 +97,8 @@ export class StandbyHealth {
       await requireSpaceForStore(hostDisk, dataDirectory);
       await requireAuditLog(config);
       await requireWitness(config);
-      await requireRoom("audit-log", config.audit?.path ?? "");
-      await requireRoom("witness-dir", flags["witness-dir"]);
+      await requireFreeSpace("audit-log", config.audit?.path ?? "");
+      await requireFreeSpace("witness-dir", flags["witness-dir"]);
       return undefined;
     } catch (error) {
       return errorText(error);

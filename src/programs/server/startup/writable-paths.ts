@@ -42,7 +42,7 @@ export async function requireWritable(
 }
 
 /** Throws ConfigError if the file system that holds `path`, or would hold it, is full. */
-export async function requireRoom(flag: string, path: string): Promise<void> {
+export async function requireFreeSpace(flag: string, path: string): Promise<void> {
   if (path === "") return;
   for (let at = resolve(path); ; at = dirname(at)) {
     const space = await statfs(at).catch(ignoring("ENOENT"));
@@ -59,7 +59,7 @@ export async function backupDirectoryFailure({ flags }: ServerConfig): Promise<s
   if (location === "" || isS3Url(location)) return undefined;
   try {
     await requireWritable("backup-location", `${location}/.`, true);
-    await requireRoom("backup-location", location);
+    await requireFreeSpace("backup-location", location);
     return undefined;
   } catch (error) {
     return errorText(error);
