@@ -101,8 +101,8 @@ const valueOf = (key: string): string => `the value of ${key}. `.repeat(10);
 
 /**
  * Writes each key under /load/ once, and remembers which writes were acknowledged. Beside that, it
- * records a `History` and takes `Locks`. Like a program that uses etcd's Go client, it reads its CA file when it
- * starts, and its certificate and key for each connection.
+ * records a `History` and takes `Locks`. Like a program that uses etcd's Go client, it reads its CA
+ * file when it starts, and its certificate and key for each connection.
  */
 export class Application {
   identity: Identity = { name: "app", ca: undefined };

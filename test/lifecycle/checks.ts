@@ -13,7 +13,8 @@ import { METHODS } from "../harness/client.ts";
 import { OF_THE_MACHINE } from "../harness/diagnosis.ts";
 import { has } from "./features.ts";
 import { type Marker, PROMISES } from "./promises.ts";
-import { type Health, type Site, Violation, WAIT_MS_MAX } from "./site.ts";
+import { Violation, WAIT_MS_MAX } from "./shell.ts";
+import type { Health, Site } from "./site.ts";
 
 const GRACE_SECONDS = 60;
 
@@ -57,7 +58,7 @@ export const NO_ENDPOINT = "no endpoint responds";
 /** The findings of a host that does not respond. */
 export const DOWN = ["unreachable", "standby-missing", NO_ENDPOINT] as const;
 
-/** The findings that neither the machine nor the chosen features explain, and those in `awaited`. */
+/** The findings in `awaited`, and those that neither the machine nor the features explain. */
 function findingsOf(site: Site, health: Health, awaited: readonly string[] = []): Finding[] {
   const { members, findings = [] } = health;
   if (members === undefined)
@@ -173,7 +174,7 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
       throw new Violation("green: each endpoint serves", "a member does not return the keys");
     }
     if (elapsedSeconds > noticeSeconds) {
-      const expected = `expected ${codes.join(" or ")}${mishap.about ? ` about ${mishap.about}` : ""}`;
+      const expected = `expected ${codes.join(" or ")} about ${mishap.about ?? "the cluster"}`;
       const detail = `${expected}, but health has:\n${describe(findings) || "no finding"}`;
       throw new Violation("a finding names the mishap", detail);
     }

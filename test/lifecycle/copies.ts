@@ -1,10 +1,11 @@
-/** Copies of a host or of the whole cluster that run beside the original, which they must not hurt. */
+/** Copies of a host or of the whole cluster run beside the original, and must not hurt it. */
 import type { Finding } from "#runbook";
 import type { Mishap } from "./checks.ts";
 import { DEAD_AFTER_SECONDS, has, LOG_PERIOD_SECONDS } from "./features.ts";
 import { deleteBackups } from "./mishaps.ts";
 import { restoredRevision } from "./promises.ts";
-import { type Site, Violation } from "./site.ts";
+import { Violation } from "./shell.ts";
+import type { Site } from "./site.ts";
 import { hasPeers, type Steps, toleratesLoss } from "./step.ts";
 
 /** How a finding names the directories of one history, without the final "*". */
@@ -84,7 +85,8 @@ export const COPIES: Steps = {
       ...(has(setup, "fleet") && toleratesLoss(setup) ? ["voter-down"] : []),
     ],
     async take(site, { host, variant }) {
-      const join = `--host-id=%h --initial-cluster= --join=${site.hosts.map((each) => site.address(each)).join()}`;
+      const addresses = site.hosts.map((each) => site.address(each));
+      const join = `--host-id=%h --initial-cluster= --join=${addresses.join()}`;
       const copies = await startCopies(site, [...site.hosts], has(site, "fleet") ? join : "");
       if (variant === "all-up") return besideTheCluster(site, copies);
       await site.sleep(10);

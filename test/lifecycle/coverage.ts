@@ -1,4 +1,4 @@
-/** Which features have run together, which have met which step, and which cells of the tables ran. */
+/** Which features have run together, which have met which step, and which cells have run. */
 import { Prng } from "#base";
 import { active, randomSetup, type Setup } from "./features.ts";
 import { possibleSteps } from "./steps.ts";

@@ -6,10 +6,11 @@ import assert from "node:assert/strict";
 import { type Flag, FLAGS } from "../../src/programs/server/config/flag-table.ts";
 import { DOWN, type Mishap } from "./checks.ts";
 import { BACKUPS, flagsOf, has, LOG_PERIOD_SECONDS, type Setup } from "./features.ts";
-import { finishRotation, revoke, rotate } from "./procedures.ts";
 import { isRefusedEverywhere } from "./promises.ts";
-import { type Role, type Site, Violation } from "./site.ts";
+import { Violation } from "./shell.ts";
+import type { Role, Site } from "./site.ts";
 import { hasPeers, rolesOf, type Step, type Steps, toleratesLoss, uses } from "./step.ts";
+import { finishRotation, revoke, rotate } from "./tls-procedures.ts";
 
 interface Drift {
   readonly applies?: (setup: Setup) => boolean;
@@ -36,10 +37,10 @@ const ownCa = uses("own-ca");
 const withoutSecret = (setup: Setup): boolean => !has(setup, "secret");
 
 /** The operator's files reach every host but this one. */
-const distributeExcept = (site: Site, host: number) =>
-  site.sh(
-    `host distribute ${site.machines.flatMap((each) => (each === host ? [] : `h${each}`)).join(" ")}`,
-  );
+function distributeExcept(site: Site, host: number): Promise<string> {
+  const others = site.machines.filter((each) => each !== host);
+  return site.sh(`host distribute ${others.map((each) => `h${each}`).join(" ")}`);
+}
 
 const MISSED_REVOCATION: Drift = {
   async files(site, host) {

@@ -1,6 +1,6 @@
 /*
  * A library that is preloaded into a host's program, for the faults that a mount cannot cause in
- * a file that is already open. The file in HOST_FAULT holds the present fault, as `host fault` wrote it:
+ * a file that is already open. `host fault` writes the present fault to the file in HOST_FAULT:
  *
  *   slow PATH, hung PATH, read-only PATH    for the absolute PATH and everything below it
  *   clock SINCE PERCENT OFFSET              from that second on, the speed and offset of the clock
@@ -76,7 +76,8 @@ static int fails_on(int file, int is_write) {
 WRAP(ssize_t, write, (int f, const void *b, size_t n), (f, b, n), fails_on(f, 1))
 WRAP(ssize_t, writev, (int f, const struct iovec *v, int n), (f, v, n), fails_on(f, 1))
 WRAP(ssize_t, pwrite64, (int f, const void *b, size_t n, off64_t o), (f, b, n, o), fails_on(f, 1))
-WRAP(ssize_t, pwritev64, (int f, const struct iovec *v, int n, off64_t o), (f, v, n, o), fails_on(f, 1))
+WRAP(ssize_t, pwritev64, (int f, const struct iovec *v, int n, off64_t o), (f, v, n, o),
+     fails_on(f, 1))
 WRAP(int, ftruncate64, (int f, off64_t n), (f, n), fails_on(f, 1))
 WRAP(int, fsync, (int f), (f), fails_on(f, 0))
 WRAP(int, fdatasync, (int f), (f), fails_on(f, 0))

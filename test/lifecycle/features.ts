@@ -38,6 +38,8 @@ export const BUCKET = "s3://bucket-1/prod";
 export const BACKUPS = ["directory", "own-directories", "bucket"];
 export const DEAD_AFTER_SECONDS = 45;
 
+const schemeOf = (setup: Setup): string => (has(setup, "own-ca", "secret") ? "https" : "http");
+
 export const FEATURES: Readonly<Record<string, Feature>> = {
   fleet: { since: "0.2.0", isBasic: true },
   standby: { since: "0.2.0", needs: ["fleet"], isBasic: true, chance: 0.6 },
@@ -50,8 +52,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   "http-port": {
     since: "etcd",
     chance: 0.25,
-    flags: (host, setup) =>
-      `--listen-client-http-urls=http${has(setup, "own-ca", "secret") ? "s" : ""}://10.0.0.${host}:2382`,
+    flags: (host, setup) => `--listen-client-http-urls=${schemeOf(setup)}://10.0.0.${host}:2382`,
   },
   "own-ca": {
     since: "etcd",
@@ -196,7 +197,7 @@ export function randomSetup(random: Prng, programs: readonly Program[] = PROGRAM
 /** The flags of a host that depend on no other host, by their names. */
 export function flagsOf(setup: Setup, host: number): Map<string, string> {
   const address = `://10.0.0.${host}`;
-  const scheme = has(setup, "own-ca", "secret") ? "https" : "http";
+  const scheme = schemeOf(setup);
   const all = [
     `--data-dir=disk/data --listen-client-urls=${scheme}${address}:2379`,
     `--advertise-client-urls=${scheme}${address}:2379 --listen-peer-urls=${scheme}${address}:2380`,

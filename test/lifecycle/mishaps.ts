@@ -6,7 +6,8 @@ import type { Connection } from "./application.ts";
 import { DOWN } from "./checks.ts";
 import { BACKUPS, BUCKET, has } from "./features.ts";
 import * as procedures from "./procedures.ts";
-import { type Site, Violation } from "./site.ts";
+import { Violation } from "./shell.ts";
+import type { Site } from "./site.ts";
 import { type Step, type Steps, toleratesLoss, uses } from "./step.ts";
 
 /** Sends requests as root until the store is full. A member short of memory asks to retry. */

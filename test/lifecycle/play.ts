@@ -9,7 +9,8 @@ import { check } from "./checks.ts";
 import { cellsOf, featurePairs, mostNovel, stepPairs } from "./coverage.ts";
 import { bootstrap, setupOf } from "./procedures.ts";
 import type { Event, Plan } from "./runs.ts";
-import { Site, Violation } from "./site.ts";
+import { Violation } from "./shell.ts";
+import { Site } from "./site.ts";
 import { formsOf, possibleSteps, STEPS, take } from "./steps.ts";
 
 const emit = (event: Event): void => console.log(JSON.stringify(event));

@@ -5,7 +5,8 @@ import { METHODS } from "../harness/client.ts";
 import { poll } from "../harness/process.ts";
 import { Connection } from "./application.ts";
 import { BACKUPS, has, LOG_PERIOD_SECONDS } from "./features.ts";
-import { type Health, type Site, Violation } from "./site.ts";
+import { Violation } from "./shell.ts";
+import type { Health, Site } from "./site.ts";
 
 /** A write that was made after the step, and beside it a key whose lease nobody renews. */
 export interface Marker {

@@ -11,7 +11,8 @@ import { DOWN, type Expectation, type Mishap } from "./checks.ts";
 import type { DnsFault } from "./dns.ts";
 import { CUT_OFF } from "./drift.ts";
 import { flagsOf, has, type Setup } from "./features.ts";
-import { type Role, type Site, Violation } from "./site.ts";
+import { Violation } from "./shell.ts";
+import type { Role, Site } from "./site.ts";
 import { hasPeers, rolesOf, type Step, type Steps } from "./step.ts";
 
 interface Cell {

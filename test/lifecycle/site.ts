@@ -1,7 +1,4 @@
-/**
- * The hosts of one lifecycle test, and the operator's shell. Everything that the operator does is a
- * shell command in the working directory, so that the record of a run can be read as a script.
- */
+/** The hosts of one lifecycle test, their flags, and the operator's and the application's files. */
 import {
   chmodSync,
   cpSync,
@@ -11,12 +8,12 @@ import {
   readFileSync,
   writeFileSync,
 } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Prng } from "#base";
 import type { Finding } from "#runbook";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
-import { holdfastCommand, probe, ROOT, run } from "../harness/process.ts";
+import { holdfastCommand, probe, ROOT } from "../harness/process.ts";
 import { checkOutRelease } from "../harness/release.ts";
 import { Application, Connection } from "./application.ts";
 import { type Bucket, startBucket } from "./bucket.ts";
@@ -32,22 +29,9 @@ import {
 } from "./features.ts";
 import { command } from "./manual.ts";
 import type { Event } from "./runs.ts";
+import { commandFailed, Shell, Violation, WAIT_MS_MAX } from "./shell.ts";
 
-/** Generous, for busy machines. Only a failing run waits this long. */
-export const WAIT_MS_MAX = 180_000;
-const COMMAND_MS_MAX = 600_000;
-const KILLED = 137;
 const COMPILED = join(ROOT, ".cache", "lifecycle", "compiled");
-
-/** What a failing run reports. Two runs fail in the same way if they have the same `check`. */
-export class Violation extends Error {
-  readonly check: string;
-
-  constructor(check: string, detail: string) {
-    super(detail);
-    this.check = check;
-  }
-}
 
 export interface Health {
   readonly isHealthy: boolean;
@@ -58,7 +42,7 @@ export interface Health {
 
 export type Role = "leader" | "follower" | "standby";
 
-export class Site implements Setup {
+export class Site extends Shell implements Setup {
   program: Program;
   features: readonly string[];
   /** The N of each member's host hN, in ascending order. */
@@ -69,8 +53,6 @@ export class Site implements Setup {
   isAdopted = false;
   /** `health` can reach only this host's client port. */
   tunnel: number | undefined;
-  /** Chooses when the next `resumable` command is killed. */
-  interruption: Prng | undefined;
   readonly dnsFaults = new Map<number, DnsFault>();
   /** How clients connect. It differs from the features during a change of TLS. */
   clientTls: string | undefined;
@@ -82,15 +64,12 @@ export class Site implements Setup {
   safeWrites = 0;
   bucket: Bucket | undefined;
   readonly application = new Application();
-  readonly #emit: (event: Event) => void;
-  readonly #env: Record<string, string> = {};
   #hostMax = 0;
 
   constructor(setup: Setup, emit: (event: Event) => void) {
+    super(emit);
     this.program = setup.program;
     this.features = setup.features;
-    this.#emit = emit;
-    this.#env["PATH"] = `${resolve("bin")}:${import.meta.dirname}/bin:${process.env["PATH"]}`;
   }
 
   get members(): number {
@@ -134,85 +113,6 @@ export class Site implements Setup {
 
   isRunning(host: number): boolean {
     return existsSync(`h${host}/running`);
-  }
-
-  /** Adds a line to the script of this run. */
-  record(command: string): void {
-    this.#emit({ command });
-  }
-
-  /** Says what the checks wait for. */
-  note(note: string): void {
-    this.#emit({ note });
-  }
-
-  /** Runs a command that is not part of the record. */
-  try(command: string) {
-    return run("sh", ["-ec", command], { env: this.#env, deadlineMs: COMMAND_MS_MAX });
-  }
-
-  /** Runs commands that must succeed, and returns all that the last one printed. */
-  async sh(...commands: string[]): Promise<string> {
-    let output = "";
-    for (const command of commands) {
-      const [, verb, name = "", value] = /^(export|unset) (\w+)=?(.*)$/.exec(command) ?? [];
-      if (verb !== undefined && this.#env[name] === (value || undefined)) continue;
-      this.record(command);
-      if (verb === "export") this.#env[name] = value!;
-      else if (verb === "unset") delete this.#env[name];
-      else {
-        const { code, stdout, stderr } = await this.try(command);
-        output = stdout + stderr;
-        if (code !== 0) throw commandFailed(command, output);
-      }
-    }
-    return output;
-  }
-
-  /** Repeats a command, but only while it fails with a refusal that the manual says to wait out. */
-  async retry(command: string, refusal: RegExp): Promise<string> {
-    this.record(`until ${command}; do sleep 1; done`);
-    for (const giveUpAt = performance.now() + WAIT_MS_MAX; ; await sleep(1_000)) {
-      const { code, stdout, stderr } = await this.try(command);
-      if (code === 0) return stdout + stderr;
-      this.checkExits();
-      if (performance.now() < giveUpAt && refusal.test(stdout + stderr)) continue;
-      throw commandFailed(command, stdout + stderr);
-    }
-  }
-
-  /** Waits until a command that changes nothing succeeds. */
-  until(condition: string): Promise<string> {
-    return this.retry(condition, /^/);
-  }
-
-  /**
-   * Runs a command that the manual says to run again if it is interrupted, after `cleanUp`.
-   * `seconds` is about how long it takes.
-   */
-  async resumable(command: string, seconds: number, ...cleanUp: string[]): Promise<string> {
-    const random = this.interruption;
-    this.interruption = undefined;
-    if (random === undefined) return await this.sh(command);
-    const killed = `timeout --foreground -s KILL ${(seconds * (20 + random.below(80))) / 100} ${command}`;
-    this.record(killed);
-    const { code, stdout, stderr } = await this.try(killed);
-    if (code === 0) return stdout + stderr;
-    if (code !== KILLED) throw commandFailed(command, stdout + stderr);
-    await this.sleep(3);
-    return await this.sh(...cleanUp, command);
-  }
-
-  async sleep(seconds: number): Promise<void> {
-    this.record(`sleep ${seconds}`);
-    await sleep(seconds * 1_000);
-  }
-
-  checkExits(): void {
-    if (!existsSync("exits")) return;
-    const [host, status] = readFileSync("exits", "utf8").split(/\s/);
-    const log = readFileSync(`${host}/log`, "utf8").trimEnd().split("\n").slice(-8).join("\n");
-    throw new Violation("no member exits", `${host} exited with ${status}:\n${log}`);
   }
 
   async health(): Promise<Health> {
@@ -278,7 +178,8 @@ export class Site implements Setup {
   /** The flags that name a host and its cluster. */
   #identityOf(host: number): string {
     const own = `--name=h${host} --initial-advertise-peer-urls=${this.url(host, 2380)}`;
-    const listed = `--initial-cluster=${this.initialCluster} --initial-cluster-token=token-${this.token}`;
+    const token = `--initial-cluster-token=token-${this.token}`;
+    const listed = `--initial-cluster=${this.initialCluster} ${token}`;
     if (!has(this, "fleet")) return `${own} ${listed}`;
     const joined = `--join=${this.machines.map((each) => this.address(each)).join()}`;
     return `${own} --size=${this.members} ${this.isAdopted ? listed : joined}`;
@@ -315,7 +216,7 @@ export class Site implements Setup {
     return this.#hostMax;
   }
 
-  /** A host's command. `changes` replace flags, and one without a value, as `--zone=`, is left out. */
+  /** A host's command. `changes` replace flags, and an empty one, as `--zone=`, removes it. */
   async commandOf(host: number, changes = ""): Promise<string> {
     if (has(this, "bucket") && this.bucket === undefined) {
       this.record("# A bucket and an HTTPS proxy start on 10.0.0.254.");
@@ -424,9 +325,4 @@ export class Site implements Setup {
 
 function assignments(env: Readonly<Record<string, string>>): string[] {
   return Object.entries(env).map(([name, value]) => `${name}=${value}`);
-}
-
-function commandFailed(command: string, output: string): Violation {
-  const name = command.split(" ").filter((word) => /^[a-z][a-z-]*$/.test(word));
-  return new Violation(`"${name.slice(0, 4).join(" ")}" succeeds`, `${command}\n${output}`);
 }

@@ -8,8 +8,10 @@ import { BACKUPS, FEATURES, has, isPossible, PROGRAMS, type Setup, toggled } fro
 import { logLongLines, MISHAPS } from "./mishaps.ts";
 import * as procedures from "./procedures.ts";
 import { FAILED_MIGRATION, RESOURCES } from "./resources.ts";
+import { recover, restoreBackups, restoreSnapshot } from "./restores.ts";
 import type { Site } from "./site.ts";
 import { type Step, type Steps, toleratesLoss, uses } from "./step.ts";
+import { changeTls, revoke, rotateCa, rotateSecret } from "./tls-procedures.ts";
 
 async function openTunnel(site: Site, host: number): Promise<void> {
   await site.sh(`host tunnel h${host} # health now runs on the laptop`);
@@ -84,12 +86,11 @@ const PROCEDURES: Steps = {
         : has(setup, "secret")
           ? ["none", "own-ca"]
           : ["secret"],
-    take: (site, { variant }) =>
-      procedures.changeTls(site, variant === "none" ? undefined : variant),
+    take: (site, { variant }) => changeTls(site, variant === "none" ? undefined : variant),
   },
   "chart-users": { applies: uses("auth"), take: procedures.applyChartUsers },
-  "rotate-secret": { applies: uses("secret"), take: procedures.rotateSecret },
-  "rotate-ca": { applies: uses("own-ca"), take: procedures.rotateCa },
+  "rotate-secret": { applies: uses("secret"), take: rotateSecret },
+  "rotate-ca": { applies: uses("own-ca"), take: rotateCa },
   "renew-certificate": {
     applies: uses("secret", "own-ca"),
     async take(site) {
@@ -101,7 +102,7 @@ const PROCEDURES: Steps = {
   revoke: {
     applies: uses("secret", "own-ca"),
     async take(site, { host }) {
-      await procedures.revoke(site, host);
+      await revoke(site, host);
       await site.sh("host distribute");
     },
   },
@@ -117,7 +118,7 @@ const PROCEDURES: Steps = {
     },
   },
   undo: { take: procedures.undo },
-  "restore-snapshot": { take: procedures.restoreSnapshot },
+  "restore-snapshot": { take: restoreSnapshot },
   "restore-backups": {
     weight: 2,
     applies: uses(...BACKUPS),
@@ -128,7 +129,7 @@ const PROCEDURES: Steps = {
         ? ["stale-host"]
         : []),
     ],
-    take: (site, { variant }) => procedures.restoreBackups(site, variant),
+    take: (site, { variant }) => restoreBackups(site, variant),
   },
   "restore-full-store": {
     applies: (setup) => has(setup, "compression") && has(setup, "storage-quota"),
@@ -140,7 +141,7 @@ const PROCEDURES: Steps = {
         // The quota counts the writes of the last few seconds at their full size.
         if (at % 50 === 49) await sleep(10_000);
       }
-      await procedures.restoreSnapshot(site);
+      await restoreSnapshot(site);
       const byHand = async () =>
         procedures.compact(site, await procedures.remove(site, "/documents/"));
       return { excuse: "The store fits its quota.", byHand };
@@ -149,7 +150,7 @@ const PROCEDURES: Steps = {
   recover: {
     applies: ({ members }) => members > 1,
     variants: (setup) => ["plain", ...(toleratesLoss(setup) ? ["hosts-return"] : [])],
-    take: (site, { host, variant }) => procedures.recover(site, host, variant === "hosts-return"),
+    take: (site, { host, variant }) => recover(site, host, variant === "hosts-return"),
   },
 };
 

@@ -1,0 +1,165 @@
+/** The manual's procedures after the loss of most hosts or all, for steps.ts. */
+import type { Mishap } from "./checks.ts";
+import { flagsOf, has } from "./features.ts";
+import { command } from "./manual.ts";
+import { bootstrapFlags, forgetBootstrap, join, NOT_YET, remove } from "./procedures.ts";
+import { Violation } from "./shell.ts";
+import type { Site } from "./site.ts";
+
+/** These hosts lose their disks, and the cluster is gone. */
+async function loseAll(site: Site, safeWrites: number, hosts = site.machines): Promise<void> {
+  await site.sh(...hosts.map((host) => `host wipe h${host}`));
+  await site.application.pause();
+  site.application.mayHaveLost(safeWrites);
+  site.token += 1;
+}
+
+/** Runs a restore, which needs an empty directory again if it was killed. */
+async function restore(site: Site, host: number, restoration: string): Promise<void> {
+  await site.resumable(restoration, 1, `host wipe h${host}`);
+}
+
+export async function restoreSnapshot(site: Site): Promise<void> {
+  const safeWrites = site.application.writes - 1;
+  const first = site.hosts[0]!;
+  const endpoint = site.endpoints([first]);
+  // The read makes sure that this member has applied the acknowledged writes.
+  await site.sh(
+    `${endpoint} holdfast ctl get /probe`,
+    `${endpoint} ${command("backup.md: Take a snapshot", "snapshot save")}`,
+  );
+  await loseAll(site, Math.max(0, safeWrites));
+  const token = { "restored-1": `token-${site.token}` };
+  if (has(site, "fleet")) {
+    const restoration = command("restore.md: Restore a fleet to an earlier state", "restore", {
+      "--from s3://my-backups/prod --to-revision 300450":
+        "snap.db --bump-revision 1000000000 --mark-compacted",
+      "/var/lib/holdfast": site.directories(first),
+      "$(hostname)": `h${first}`,
+      $url: site.url(first, 2380),
+      ...token,
+    });
+    await restore(site, first, restoration);
+    await site.start([first]);
+  } else {
+    for (const host of site.hosts) {
+      const restoration = command("restore.md: Restore from a snapshot", "restore", {
+        "--name m1": `--name h${host}`,
+        "m1.etcd": site.directories(host),
+        "m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380":
+          site.initialCluster,
+        "urls http://10.0.0.1:2380": `urls ${site.url(host, 2380)}`,
+        ...token,
+      });
+      await restore(site, host, restoration);
+    }
+  }
+  await site.start(site.machines);
+  await site.reconnectApplication();
+}
+
+/** Starts a cluster of one on the data that is ready on `first`, and adds the rest. */
+async function rebuild(site: Site, first: number, add = join): Promise<void> {
+  const rest = site.hosts.filter((host) => host !== first);
+  site.hosts = [first];
+  await site.start([first]);
+  await site.setEndpoints();
+  await site.reconnectApplication();
+  for (const host of rest) {
+    site.hosts = [...site.hosts, host].sort((a, b) => a - b);
+    await add(site, host);
+  }
+}
+
+/** One host stops, and the others back up newer writes. Returns how many writes they have saved. */
+async function leaveBehind(site: Site, stale: number): Promise<number> {
+  await site.sh(`host stop h${stale}`);
+  await site.sleep(8);
+  const safeWrites = site.application.writes - 1;
+  const other = site.hosts.find((host) => host !== stale)!;
+  const revision = await remove(site, "/probe");
+  const from = `--from h${other}/backup-disk/backups --identity key.txt`;
+  await site.until(`holdfast utl backup verify ${from} --to-revision ${revision}`);
+  return safeWrites;
+}
+
+export async function restoreBackups(site: Site, variant: string): Promise<void> {
+  const first = site.hosts[0]!;
+  const safeWrites = variant === "stale-host" ? await leaveBehind(site, first) : site.safeWrites;
+  const lost = variant === "standby-runs" ? [...site.hosts] : site.machines;
+  await loseAll(site, safeWrites, lost);
+  if (!has(site, "fleet")) {
+    const restoration = command("restore.md: Restore from scheduled backups", "restore", {
+      "--from /backup/holdfast": site.backups,
+      m1: `h${first}`,
+      "restored.etcd": site.directories(first),
+      "http://10.0.0.1:2380": site.url(first, 2380),
+      "restored-2": `token-${site.token}`,
+    });
+    await restore(site, first, restoration);
+    return await rebuild(site, first);
+  }
+  const from = `--initial-restore-from=${flagsOf(site, first).get("backup-location")}`;
+  const flags = `${from} --initial-restore-identity=../key.txt`;
+  for (const host of lost) {
+    await site.configure(
+      host,
+      site.hosts.includes(host) ? `${bootstrapFlags(site)} ${flags}` : flags,
+    );
+  }
+  await site.sh(...lost.map((host) => `host start h${host}`));
+  for (const host of site.machines) await site.ready(host);
+  await forgetBootstrap(site);
+  await site.reconnectApplication();
+}
+
+/** All hosts but one are lost. If they return, they have their old disks. */
+export async function recover(
+  site: Site,
+  survivor: number,
+  isReturn: boolean,
+): Promise<Mishap | void> {
+  const lost = site.hosts.filter((host) => host !== survivor);
+  await site.sh(...lost.map((host) => `host ${isReturn ? "kill" : "wipe"} h${host}`));
+  await site.application.pause();
+  site.application.mayHaveLost(site.safeWrites);
+  if (has(site, "fleet")) {
+    await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
+    const recovery = command("quorum-loss.md: In a fleet", "disaster");
+    await site.resumable(
+      `host run h${survivor} ${recovery} ${site.directories(survivor)} --yes`,
+      3,
+    );
+    await site.start(lost);
+    return await site.reconnectApplication();
+  }
+  await site.sh(`host stop h${survivor}`);
+  const own = { "/var/lib/holdfast": site.directories(survivor) };
+  await site.resumable(command("quorum-loss.md: Without agents", "recover", own), 2);
+  if (!isReturn) return await rebuild(site, survivor);
+
+  await site.start([survivor]);
+  await site.start(lost);
+  return {
+    codes: ["incarnation-conflict"],
+    byHand: ([finding]) => rejoin(site, survivor, finding!.action),
+  };
+}
+
+/** Does what `advice` says to keep the survivor's data. */
+async function rejoin(site: Site, survivor: number, advice: string): Promise<void> {
+  const choice = advice
+    .split("; ")
+    .find((each) => each.startsWith(`to keep the data of h${survivor},`));
+  const [flag] = /--join-incarnation=\w+/.exec(choice ?? "") ?? [];
+  if (flag === undefined) throw new Violation("the advice can be followed", advice);
+  const [add] = /holdfast ctl member add[^`]*/.exec(choice!) ?? [];
+  await site.sh(...site.hosts.flatMap((host) => (host === survivor ? [] : `host stop h${host}`)));
+  await rebuild(site, survivor, async (_, host) => {
+    const own = add?.replace("NAME", `h${host}`).replace("ITS_PEER_URLS", site.url(host, 2380));
+    if (own !== undefined) await site.retry(own, NOT_YET);
+    await site.start([host], flag);
+    await site.configure(host);
+    await site.setEndpoints();
+  });
+}
