@@ -4,10 +4,11 @@ import { once } from "node:events";
 import { cpSync, renameSync } from "node:fs";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
+import { type Finding, findingText, type StateName } from "#runbook";
 import { prove } from "../fixtures/proof.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, ClusterMember } from "../harness/cluster.ts";
-import { HealthWatch, keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
+import { keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
 import { Operator } from "../harness/operator.ts";
@@ -30,6 +31,17 @@ async function cluster(t: TestContext, flags: string[] = []): Promise<Cluster> {
   return three;
 }
 
+/** Waits until `health` shows that finding about `member`, and returns its text. */
+async function shown(
+  endpoints: readonly ClusterMember[],
+  member: ClusterMember,
+  state: StateName,
+): Promise<string> {
+  const isIt = (finding: Finding) => finding.state === state && finding.member === member.name;
+  const check = await new Operator(endpoints).until(state, ({ findings }) => findings.some(isIt));
+  return findingText(check.findings.filter(isIt)[0]);
+}
+
 function putBack(member: ClusterMember): void {
   member.wipe();
   renameSync(`${member.dataDirectory}.copy`, member.dataDirectory);
@@ -40,8 +52,7 @@ test("diagnosis: a store is corrupted repeatedly → three repairs, then faulty-
 }, async (t) => {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;
-  const health = new HealthWatch(t, three.members);
-  await health.clears();
+  await untilVoters(three, 3);
   const corrupt = async (round: number, beforeRead?: () => void): Promise<void> => {
     const key = `the key of round ${round}`;
     await put(m3, key);
@@ -60,7 +71,7 @@ test("diagnosis: a store is corrupted repeatedly → three repairs, then faulty-
   // While the others are frozen, the repair cannot end before it is seen.
   await corrupt(1, () => [m1, m2].forEach((member) => member.pause()));
   const text = await reported(m3, "store-repair");
-  assert.equal(await health.shows(m3, "store-repair"), text);
+  assert.equal(await shown(three.members, m3, "store-repair"), text);
   for (const member of [m1, m2]) member.resume();
   for (const round of [2, 3, 4]) {
     await repaired(round - 1);
@@ -68,7 +79,7 @@ test("diagnosis: a store is corrupted repeatedly → three repairs, then faulty-
   }
   const blamed = await reported(m3, "faulty-hardware");
   assert.match(blamed, new RegExp(`after 3 repairs in a day.*holdfast ctl member replace ${id}\``));
-  assert.equal(await health.shows(m3, "faulty-hardware"), blamed);
+  assert.equal(await shown(three.members, m3, "faulty-hardware"), blamed);
 });
 
 test("diagnosis: a second, empty process of a running member → duplicate-member, and the original stays", {
@@ -149,7 +160,7 @@ test("diagnosis: a wiped member took writes in a new cluster that has no incarna
 
   m3.launch();
   const text = await reported(m3, "stranded");
-  assert.equal(await new HealthWatch(t, [m1]).shows(m3, "stranded"), text);
+  assert.equal(await shown([m1], m3, "stranded"), text);
   await prove(new Operator([m1]), "m3 stranded", {
     async remedy() {
       await m3.stop();
@@ -189,7 +200,7 @@ test("diagnosis: two rolled-back members wrote without the third → diverged-no
 
   const text = await reported(m1, "diverged-no-quorum");
   assert.match(text, /stop the others and restart m1 once with --force-new-cluster/);
-  assert.equal(await new HealthWatch(t, three.members).shows(m1, "diverged-no-quorum"), text);
+  assert.equal(await shown(three.members, m1, "diverged-no-quorum"), text);
   for (const member of three.members) await member.stop();
   await m1.launch(["--force-new-cluster"]).ready();
   assert.deepEqual(await keysOf(m1), ["later", "old"]);

@@ -1,21 +1,14 @@
 /** What an operator sees of a cluster of processes: status pages, keys, and `holdfast health`. */
 import assert from "node:assert/strict";
-import type { TestContext } from "node:test";
 import { type Finding, findingText, type StateName } from "#runbook";
 import { METHODS } from "./client.ts";
 import type { Cluster, ClusterMember } from "./cluster.ts";
-import { Background, type CommandResult, holdfastCommand, poll, run } from "./process.ts";
+import { type CommandResult, holdfastCommand, poll, run } from "./process.ts";
 
 const WAIT_MS = 60_000;
 
 /** These describe the machine that runs the test, not the cluster. */
 export const OF_THE_MACHINE = ["slow-disk", "late-heartbeats", "clock-skew", "timeouts-too-short"];
-
-/** A line of `holdfast health -w json`. */
-interface HealthCheck {
-  readonly isHealthy: boolean;
-  readonly findings: readonly Finding[];
-}
 
 /** Fetches an HTTP page from the member. The status is 0 if the member does not respond. */
 export async function page(
@@ -51,61 +44,6 @@ export async function reported(member: ClusterMember, state: StateName): Promise
   await member.server.says(JSON.stringify(text));
   assert.ok((await page(member, "/readyz")).text.includes(text), `${state} in /readyz`);
   return text;
-}
-
-/** `holdfast health --watch`, for the length of a test: one process serves many checks. */
-export class HealthWatch {
-  readonly #process: Background;
-
-  constructor(t: TestContext, members: readonly ClusterMember[]) {
-    const { program, args } = holdfastCommand();
-    const endpoints = `--endpoints=${members.map(({ address }) => address).join(",")}`;
-    const flags = ["--watch", "--interval=300ms", "--timeout=2s", "--write-out=json"];
-    this.#process = new Background(program, [...args, "health", endpoints, ...flags]);
-    t.after(() => this.#process.end());
-  }
-
-  /** Waits for a health check that satisfies `isWanted`, calling `provoke` repeatedly meanwhile. */
-  async until(
-    what: string,
-    isWanted: (check: HealthCheck) => boolean,
-    provoke?: () => Promise<unknown>,
-  ): Promise<HealthCheck> {
-    let readTo = this.#process.stdout.lastIndexOf("\n") + 1;
-    let found: HealthCheck | undefined;
-    const isFound = async (): Promise<boolean> => {
-      await provoke?.();
-      const lines = this.#process.stdout.slice(readTo).split("\n").slice(0, -1);
-      for (const line of lines) readTo += line.length + 1;
-      found = lines.map((line) => JSON.parse(line) as HealthCheck).find(isWanted);
-      return found !== undefined;
-    };
-    await poll(`health shows ${what}`, isFound, WAIT_MS).catch((error: Error) => {
-      const { stdout, stderr } = this.#process;
-      throw new Error(`${error.message}\n${stdout.split("\n").at(-2)}\n${stderr}`);
-    });
-    return found as HealthCheck;
-  }
-
-  /** Waits for a finding about `member`, or about the cluster, and returns its text. */
-  async shows(
-    member: ClusterMember | undefined,
-    state: StateName,
-    provoke?: () => Promise<unknown>,
-  ): Promise<string> {
-    const isIt = (finding: Finding) => finding.state === state && finding.member === member?.name;
-    const { findings } = await this.until(state, (check) => check.findings.some(isIt), provoke);
-    return findingText(findings.find(isIt) as Finding);
-  }
-
-  /** Waits until the cluster is healthy and none of `states` is left. */
-  async clears(...states: StateName[]): Promise<void> {
-    await this.until(
-      `no ${states.join(", ")}`,
-      ({ isHealthy, findings }) =>
-        isHealthy && !findings.some(({ state }) => states.some((name) => name === state)),
-    );
-  }
 }
 
 export function health(
