@@ -1,5 +1,6 @@
 /** Findings about how members are set up: each is raised by its cause, and cleared as it says. */
 import { type TestContext, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { prove, proveEach } from "../fixtures/proof.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember, type ClusterOptions } from "../harness/cluster.ts";
@@ -8,6 +9,7 @@ import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { Operator, quoted } from "../harness/operator.ts";
 import { freePort } from "../harness/ports.ts";
 import { poll } from "../harness/process.ts";
+import { repeat } from "../harness/repeat.ts";
 import { ThreeSites } from "../harness/sites.ts";
 
 const COMPARE_VALUE = 3;
@@ -31,6 +33,13 @@ test("findings: addresses, settings and priorities of three members", async (t) 
   const elsewhere = `http://127.0.0.1:${await freePort()}`;
   const leads = (member: ClusterMember) =>
     poll(`${member.name} leads`, async () => (await cluster.leader()) === member);
+  const failAsLeader = async (): Promise<void> => {
+    if ((await cluster.leader()) !== m2) return await delay(200);
+    m2.pause();
+    await poll("another leader", async () => (await cluster.leader()) !== m2);
+    m2.resume();
+  };
+  let stopFailing = async (): Promise<void> => {};
 
   await proveEach(t, operator, {
     "never-started": {
@@ -76,14 +85,12 @@ test("findings: addresses, settings and priorities of three members", async (t) 
       },
     },
     "m2 preferred-leader-backoff": {
-      async cause() {
-        for (let failures = 0; failures < 2; failures += 1) {
-          await leads(m2);
-          m2.pause();
-          await poll("another leader", async () => (await cluster.leader()) !== m2);
-          m2.resume();
-        }
+      cause() {
+        stopFailing = repeat(t, failAsLeader);
       },
+      // The wait grows with each failure, and must be long enough for the command to end it.
+      says: /waits another \d\d+ s/,
+      remedy: () => stopFailing(),
     },
     "m3 peer-url-differs": {
       async cause() {

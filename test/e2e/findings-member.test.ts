@@ -93,7 +93,9 @@ test("findings: quotas, alarms and clients", async (t) => {
   });
   await t.test("rate-quota-exceeded", async (sub) => {
     // The client does not slow down, so only the command can end the finding.
-    repeat(sub, () => Promise.allSettled([ann.kv.get("k"), delay(100)]));
+    repeat(sub, () =>
+      Promise.all([delay(1_000), ...Array.from({ length: 10 }, () => ann.kv.get("k"))]),
+    );
     await prove(operator, "m1 rate-quota-exceeded", {
       cause: () => operator.ctl("quota set user ann --rate=6 --warn-only"),
     });

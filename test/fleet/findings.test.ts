@@ -1,11 +1,14 @@
 /** The findings about a fleet: each is raised by its cause, and cleared as it says. */
+import assert from "node:assert/strict";
 import { test } from "node:test";
 import { prove, proveEach } from "../fixtures/proof.ts";
+import { METHODS, TestClient } from "../harness/client.ts";
 import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
 import { Operator, quoted } from "../harness/operator.ts";
 import { holdfastCommand } from "../harness/process.ts";
-import { Fleet } from "./harness.ts";
+import { flipEach, storeFileOf } from "../harness/store-file.ts";
+import { Fleet, withRole } from "./harness.ts";
 
 test("findings: a fleet of one voter and two standbys", async (t) => {
   const fleet = await Fleet.create(t, 3, ["--size=1", "--dead-after=5s"]);
@@ -73,4 +76,36 @@ test("findings: an agent's peer port is on the network without TLS → peer-port
       start(...filled("--cluster-secret-file").split(" "));
     },
   });
+});
+
+test("findings: a voter's store is corrupted four times → faulty-hardware, and its command drains the host", {
+  skip: SKIP_UNLESS_LONG,
+}, async (t) => {
+  const fleet = await Fleet.create(t, 4, ["--size=3", "--bootstrap-expect=3"]);
+  for (const host of fleet.hosts.slice(0, 3)) host.start();
+  await fleet.settled(3);
+  fleet.host(4).start();
+  const faulty = fleet.host(withRole(await fleet.settled(3, 1), "voter")[0]);
+  const client = new TestClient(faulty.url.replace("http://", ""));
+  t.after(() => client.close());
+  const corrupt = async (round: number): Promise<void> => {
+    const key = Buffer.from(`the key of round ${round}`);
+    await client.must(METHODS.put, { key });
+    // The record is then in the file, and not cached in memory.
+    await client.must(METHODS.defragment, {});
+    flipEach(storeFileOf({ dataDirectory: faulty.directory }), key);
+    assert.equal((await client.call(METHODS.range, { key, serializable: true })).ok, false);
+  };
+  const others = fleet.hosts.filter((host) => host !== faulty);
+  await prove(new Operator(others.map(({ url }) => ({ address: url }))), "faulty-hardware", {
+    async cause() {
+      for (const round of [1, 2, 3]) {
+        await corrupt(round);
+        await faulty.server?.says("repair complete", { times: round, deadlineMs: 60_000 });
+        await fleet.settled(3, 1);
+      }
+      await corrupt(4);
+    },
+  });
+  assert.ok(withRole(await fleet.settled(3), "leader", "voter").includes("h4"));
 });
