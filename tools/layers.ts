@@ -33,6 +33,7 @@ const PROCESS = { usesNode: true, touchesWorld: true };
 export const MODULES: Readonly<Record<string, Module>> = {
   assessment: { uses: ["base", "runbook", "schema"] },
   errors: { uses: ["base"] },
+  runbook: { uses: ["base"] },
   wire: { uses: ["base", "errors"] },
   io: { uses: ["base", "errors", "wire"] },
   host: { uses: ["base", "errors", "io", "native"], ...PROCESS },
