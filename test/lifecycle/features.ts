@@ -49,8 +49,9 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   "wal-disk": { since: "etcd", isBasic: true, chance: 0.3, flags: () => "--wal-dir=wal-disk/wal" },
   witness: { since: "0.2.0", chance: 0.3, flags: () => "--witness-dir=witness-disk/witness" },
   "log-file": { since: "etcd", chance: 0.4, flags: () => "--log-outputs=stderr,logs/server.log" },
+  // Before this release, it hid a member from `health` and the fleet's commands.
   "http-port": {
-    since: "etcd",
+    since: "current",
     chance: 0.25,
     flags: (host, setup) => `--listen-client-http-urls=${schemeOf(setup)}://10.0.0.${host}:2382`,
   },

@@ -93,6 +93,9 @@ function expectedOfPath(site: Site, { name, fault, role, isAtStart }: Cell): Exp
   if (name === "auth-token" && role !== "standby" && !isAtStart) {
     return { excuse: "A member reads the key only when it starts." };
   }
+  if (name === "log-outputs" && role === "standby") {
+    return { excuse: "A standby may have no line to write.", codes: ["log-output-failing"] };
+  }
   const own = FINDINGS.find(([pattern]) => pattern.test(name))?.[1];
   const codes = isOfStore(name) ? STORE_FINDINGS[fault]! : own ? [own] : STATE_NAMES;
   return { codes: role === "standby" ? ["standby-unfit", ...codes] : (codes as [string]) };
@@ -104,8 +107,11 @@ function pathFailure(site: Site, cell: Cell): Failure {
   const path = relative.startsWith("../") ? relative.slice(3) : `h${host}/${relative}`;
   const volume = dirname(path);
   const isLog = path.endsWith(".log");
-  // A log that is quiet is still reopened by logrotate.
+  // logrotate reopens the logs, and a defragmentation gives a quiet member something to log.
   const reopen = isLog && !cell.isAtStart ? [`kill -HUP $(cat h${host}/pid)`] : [];
+  if (reopen.length > 0 && name === "log-outputs" && cell.role !== "standby") {
+    reopen.push(`${site.endpoints([host])} holdfast ctl defrag`);
+  }
   const common = {
     expected: expectedOfPath(site, cell),
     named: [relative.replace("../", ""), `--${name}`],

@@ -126,10 +126,12 @@ export async function recover(
   if (has(site, "fleet")) {
     await site.until(`${site.endpoints([survivor])} holdfast health | grep -q unavailable`);
     const recovery = command("quorum-loss.md: In a fleet", "disaster");
-    await site.resumable(
-      `host run h${survivor} ${recovery} ${site.directories(survivor)} --yes`,
-      3,
-    );
+    const onSurvivor = `host run h${survivor} ${recovery} ${site.directories(survivor)} --yes`;
+    const isInterrupted = site.interruption !== undefined;
+    await site.resumable(onSurvivor, 3).catch((error: Error) => {
+      // The agent finishes a recovery without the command that began it.
+      if (!isInterrupted || !/already running|has a leader/.test(error.message)) throw error;
+    });
     await site.start(lost);
     return await site.reconnectApplication();
   }
