@@ -52,9 +52,9 @@ export function anchorsOf(page: Page): string[] {
   );
 }
 
-/** The shell commands under a first- or second-level heading of a page, as one script. */
+/** The shell commands under a second-level heading of a page, as one script. */
 export function commandsUnder(path: string, heading: string): string {
-  const sections = readFileSync(join(ROOT, path), "utf8").split(/^## |^# (?<![^]..)/m);
+  const sections = readFileSync(join(ROOT, path), "utf8").split(/^## /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
   const blocks = parsePage(path, section).blocks.filter(({ language }) => language === "sh");
   if (blocks.length === 0) throw new Error(`${path} has no commands under "${heading}"`);

@@ -13,7 +13,7 @@ import {
   runPlan,
   whatIsMissing,
 } from "./runs.ts";
-import { STEPS } from "./steps.ts";
+import { formsOf, STEPS } from "./steps.ts";
 
 const STEPS_PER_SEED = 8;
 
@@ -29,10 +29,11 @@ In place of the seed's choice:
   --members N      1 to 5
   --features a,b   ${Object.keys(FEATURES).join(" ")}
   --steps a,b=c    random ${Object.keys(STEPS).join(" ")}
-                   After = comes a step's choice, as in downgrade=0.3.0 or turn-on=quotas.
+                   After = comes a step's choice, as in downgrade=0.3.0, turn-on=quotas,
+                   drift=cors/standby or fail-store=wal-dir/hung/leader/start.
 
-test/lifecycle/features.ts and steps.ts say what each does, and bin/ there has the commands
-host and ca. A seed takes 2 to 10 minutes.
+docs/testing.md names the tables that say what each does. test/lifecycle/bin/ has the commands host
+and ca. A seed takes 2 to 10 minutes.
 
   npm run lifecycle -- --seed 100 --minutes 60`;
 
@@ -123,8 +124,11 @@ do {
     const reduced = await reduce(outcome, runsMax);
     console.log(`\n${reportOf(reduced)}\n`);
     failures.push(`${outcome.failure.check}: ${commandOf(reduced.plan)}`);
-  } else if (skipped !== undefined) console.log(`The step ${skipped} was not possible.`);
-  else console.log(`Seed ${seed} passed all checks after ${outcome.plan.steps.length} steps.`);
+  } else if (skipped !== undefined) {
+    const forms = formsOf(skipped.split("=")[0]!, setup).join(" ") || "none";
+    console.log(`The step ${skipped} was not possible. Its forms for this cluster: ${forms}`);
+    failures.push(`${skipped} was not possible`);
+  } else console.log(`Seed ${seed} passed all checks after ${outcome.plan.steps.length} steps.`);
   seed += 1;
 } while (untilMs && Date.now() < untilMs);
 

@@ -1,6 +1,8 @@
 /** The operator's commands, as the pages in docs/operating/ print them. */
 import assert from "node:assert/strict";
-import { commandsUnder } from "../harness/pages.ts";
+import { readFileSync } from "node:fs";
+import { parsePage } from "../harness/pages.ts";
+import { ROOT } from "../harness/process.ts";
 
 /** What the operator types in place of a page's examples. */
 type Replacements = Readonly<Record<string, string>>;
@@ -16,7 +18,12 @@ function replaced(text: string, replacements: Replacements): string {
 /** The commands under a heading, which is given as "page.md: Heading". */
 function commandsOf(section: string): string[] {
   const [page = "", heading = ""] = section.split(": ");
-  return commandsUnder(`docs/operating/${page}`, heading)
+  // A block in a numbered list is indented.
+  const text = readFileSync(`${ROOT}/docs/operating/${page}`, "utf8").replaceAll(/^ +/gm, "");
+  const found = text.split(/^## |^# /m).find((part) => part.startsWith(`${heading}\n`)) ?? "";
+  return parsePage(page, found)
+    .blocks.map(({ code }) => code)
+    .join("")
     .replaceAll(/ *\\\n */g, " ")
     .replaceAll(/ +# .*/g, "")
     .split("\n");

@@ -96,6 +96,9 @@ function expectedOfPath(site: Site, { name, fault, role, isAtStart }: Cell): Exp
   if (name === "log-outputs" && role === "standby") {
     return { excuse: "A standby may have no line to write.", codes: ["log-output-failing"] };
   }
+  if (name === "witness-dir" && fault === "full" && role !== "standby") {
+    return { excuse: "The file is rewritten in place.", codes: ["witness-failing"] };
+  }
   const own = FINDINGS.find(([pattern]) => pattern.test(name))?.[1];
   const codes = isOfStore(name) ? STORE_FINDINGS[fault]! : own ? [own] : STATE_NAMES;
   return { codes: role === "standby" ? ["standby-unfit", ...codes] : (codes as [string]) };
