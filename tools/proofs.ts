@@ -36,7 +36,7 @@ export function faultsOf(
   });
 }
 
-if (import.meta.main) {
+if (process.argv[1] === import.meta.filename) {
   const [path = ""] = process.argv.slice(2);
   const lines = existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
   const codesOf = (some: string[]) => new Set(some.map((line) => line.replace(/ .*/, "")));

@@ -2,7 +2,7 @@
 import type { Absence, HealthReport } from "#assessment";
 import { codeOf } from "#base";
 import type { ClusterMember, StatusResponse } from "#client";
-import type { Finding } from "#runbook";
+import type { Finding, IncarnationSide } from "#runbook";
 import { fallbackReport } from "./fallback.ts";
 import { type Fetched, fetchPicture, type PicturePage } from "./fetch-picture.ts";
 import type { ClusterReader, Listed } from "./list-members.ts";
@@ -63,7 +63,7 @@ export async function pollMember(
   });
   if (foreign !== undefined) {
     const health = healthBy(member, "unreachable", `${foreign} answers in its place`);
-    const conflicts = own?.faults.filter(({ state }) => state === "incarnation-conflict");
+    const conflicts = own?.faults.filter((fault) => isConflictWith(fault, members));
     return { member, health, absence: { kind: "foreign", text: foreign }, conflicts };
   }
   const responder = status?.header.memberId ?? (picture && BigInt(`0x${picture.collector}`));
@@ -85,6 +85,12 @@ export async function pollMember(
     absence: fetched.picture === undefined ? absenceOf(fetched, status) : undefined,
     repairEvents: parseRepairEvents(fetched.picture ? fetched.text : (text ?? ""), member.name),
   };
+}
+
+function isConflictWith({ state, parameters }: Finding, members: Listed["members"]): boolean {
+  if (state !== "incarnation-conflict") return false;
+  const theirs = parameters?.["theirs"] as IncarnationSide | undefined;
+  return members.some(({ name }) => theirs?.members.includes(name));
 }
 
 /** A report does not wait for a read that hangs, but /health does. */

@@ -318,16 +318,24 @@ function unreadable(path: string): (error: unknown) => never {
   };
 }
 
+/** One file at a time, since each request to a hung mount keeps a thread that the WAL may need. */
+async function ofEachFile<T>(
+  options: TlsOptions,
+  read: (path: string) => Promise<T>,
+): Promise<(T | undefined)[]> {
+  const results: (T | undefined)[] = [];
+  for (const path of pathsOf(options)) {
+    results.push(path === "" ? undefined : await read(path).catch(unreadable(path)));
+  }
+  return results;
+}
+
 /** Changes whenever one of the files is modified or replaced, also behind a symbolic link. */
 async function stampOf(options: TlsOptions): Promise<string> {
-  const stamps = await Promise.all(
-    pathsOf(options).map(async (path) => {
-      if (path === "") return "";
-      const file = await stat(path, { bigint: true }).catch(unreadable(path));
-      return `${file.ino}.${file.size}.${file.mtimeNs}.${file.ctimeNs}`;
-    }),
-  );
-  return stamps.join("/");
+  const files = await ofEachFile(options, (path) => stat(path, { bigint: true }));
+  return files
+    .map((file) => file && `${file.ino}.${file.size}.${file.mtimeNs}.${file.ctimeNs}`)
+    .join("/");
 }
 
 async function load(
@@ -336,15 +344,8 @@ async function load(
   stamp: string,
 ): Promise<Loaded> {
   const { certFile, keyFile, trustedCaFile, crlFile } = options;
-  const [cert, key, ca, crl] = (await Promise.all(
-    pathsOf(options).map(async (path) =>
-      path === ""
-        ? undefined
-        : await readFile(path)
-            .then((bytes) => userPem(bytes, "it"))
-            .catch(unreadable(path)),
-    ),
-  )) as [Buffer, Buffer, Buffer | undefined, Buffer | undefined];
+  const files = await ofEachFile(options, async (path) => userPem(await readFile(path), "it"));
+  const [cert, key, ca, crl] = files as [Buffer, Buffer, Buffer | undefined, Buffer | undefined];
   refuseEncryptedKey(key, `the private key ${keyFile}`);
   const identity: SecureContextOptions = { ...protocol, cert, key };
   const chain = attempt(`certificate ${certFile}`, () => certificatesIn(cert));

@@ -2,15 +2,14 @@
 import type { HealthReport } from "#assessment";
 import { NEARLY_USED_SHARE } from "#base";
 import type { HostHealth, Reporter } from "#health";
-import { countDescriptors, descriptorLimit, FileCheck, systemClock, systemTimers } from "#host";
+import { countDescriptors, descriptorLimit, systemClock, systemTimers } from "#host";
 import { waitAtMost } from "#io";
 import { diagnose, type Finding, type Place } from "#runbook";
-import { backupDirectoryFailure } from "../startup/writable-paths.ts";
 import { fingerprint, fingerprintsOf, type InEffect } from "./fingerprints.ts";
 import type { Published } from "./revocations.ts";
 
 /** A hung disk can use up the thread pool, and the report must still be sent. */
-const FILES_WAIT_MS = 250;
+const DESCRIPTORS_WAIT_MS = 250;
 
 /** The part of the report that comes from the member, or from the standby. */
 export interface RoleState extends Pick<HealthReport, "member" | "faults"> {
@@ -29,8 +28,6 @@ export interface HostReporterOptions {
 export class HostReporter implements Reporter {
   readonly clusterId: () => string | undefined;
   readonly #options: HostReporterOptions;
-  /** A standby, or a member that leaves the uploads to another, would not notice a failure. */
-  readonly #backups: FileCheck;
   #settings: { readonly digest: string; readonly sinceMs: number } | undefined;
   /** Shared by the callers that ask at the same time. */
   #reporting: Promise<HostHealth> | undefined;
@@ -38,9 +35,6 @@ export class HostReporter implements Reporter {
   constructor(options: HostReporterOptions) {
     this.#options = options;
     this.clusterId = options.clusterId;
-    const { config } = options.host;
-    const location = `--backup-location ${config.flags["backup-location"]}`;
-    this.#backups = new FileCheck(location, () => backupDirectoryFailure(config));
   }
 
   report(): Promise<HostHealth> {
@@ -59,17 +53,12 @@ export class HostReporter implements Reporter {
     const ofFiles = [host.clientTls, host.peerTls, host.diallingTls];
     const [{ findings, ...state }, used = 0] = await Promise.all([
       role(),
-      waitAtMost(systemTimers, FILES_WAIT_MS, countDescriptors()),
-      waitAtMost(systemTimers, FILES_WAIT_MS, this.#backups.run()),
+      waitAtMost(systemTimers, DESCRIPTORS_WAIT_MS, countDescriptors()),
       ...ofFiles.map(async (tls) => tls?.refreshFiles()),
     ]);
     const limit = descriptorLimit();
     const failures = new Set(ofFiles.flatMap((tls) => tls?.failure ?? []));
-    const forRoot = findings(true);
-    const isKnown = forRoot.some(({ state }) => state === "backup-failing");
-    const cause = isKnown ? undefined : this.#backups.failure;
     const ofHost = [
-      ...(cause === undefined ? [] : [diagnose("backup-failing", { name, cause })]),
       ...Array.from(failures, (failure) => diagnose("tls-files-unusable", { name, failure })),
       ...(used > NEARLY_USED_SHARE * limit
         ? [diagnose("file-descriptors", { name, place, used, limit })]
@@ -80,7 +69,7 @@ export class HostReporter implements Reporter {
       ...state,
       name,
       place,
-      findings: [...forRoot, ...ofHost],
+      findings: [...findings(true), ...ofHost],
       findingsForUsers: [...findings(false), ...ofHost],
       settings,
       unchangedSeconds: this.#unchangedMs(fingerprint(settings)) / 1000,

@@ -11,8 +11,9 @@ import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { agentWarnings, secretFileWarnings } from "../startup/setting-warnings.ts";
-import { requireAuditLog, requireFreeSpace, requireWitness } from "../startup/writable-paths.ts";
+import { requireWitness } from "../startup/writable-paths.ts";
 import { HostReporter } from "./host-reporter.ts";
+import { IdleOutput } from "./idle-output.ts";
 import { placeOf } from "./place.ts";
 import { OwnRevocations } from "./revocations.ts";
 
@@ -21,6 +22,7 @@ const PERIOD_MS = 5_000;
 const WAIT_MS = 1_000;
 /** A host is cut off once no other has responded at this many checks in a row. */
 const ALONE_CHECKS = 3;
+const START_PATHS = "--data-dir, --witness-dir or the key of --auth-token";
 const CUT_OFF = "no other host responds to it; check its firewall, its DNS and its TLS files";
 
 export interface StandbyHealthOptions {
@@ -37,7 +39,11 @@ export class StandbyHealth {
   readonly #options: StandbyHealthOptions;
   readonly #writes: WriteCheck;
   readonly #timer: Timer;
-  readonly #start = new FileCheck("a path that its flags name", () => this.#checkStart());
+  readonly #start = new FileCheck(START_PATHS, () => this.#checkStart());
+  /** A member serves while these fail, so they are reported and leave the host fit. */
+  readonly #audit: IdleOutput | undefined;
+  readonly #witness: IdleOutput | undefined;
+  readonly #backups: IdleOutput | undefined;
   #aloneChecks = 0;
   /** As a member would read it now. */
   #signer: TokenSigner | undefined;
@@ -45,7 +51,11 @@ export class StandbyHealth {
   constructor(options: StandbyHealthOptions) {
     this.#options = options;
     const { config, ports, peerPorts, clusterId } = options;
-    const { dataDirectory, walDirectory } = config;
+    const { dataDirectory, walDirectory, audit, flags } = config;
+    if (audit?.path !== undefined) this.#audit = new IdleOutput("audit-log", audit.path);
+    if (flags["witness-dir"])
+      this.#witness = new IdleOutput("witness-dir", `${flags["witness-dir"]}/.`);
+    this.#backups = IdleOutput.ofBackups(config);
     this.#writes = new WriteCheck(hostDisk, [dataDirectory, walDirectory ?? []].flat(), 0);
     this.#timer = systemTimers.every(PERIOD_MS, () => this.#tick());
     this.#tick();
@@ -71,6 +81,7 @@ export class StandbyHealth {
     return (
       this.#writes.problem(systemClock.monotonicMs()) ??
       this.#start.failure ??
+      this.#audit?.refusal ??
       this.#options.ports.tls?.failure ??
       (this.#aloneChecks >= ALONE_CHECKS && this.#options.isAlone() ? CUT_OFF : undefined)
     );
@@ -85,6 +96,7 @@ export class StandbyHealth {
     this.#aloneChecks = this.#options.isAlone() ? this.#aloneChecks + 1 : 0;
     this.#writes.tick(systemClock.monotonicMs());
     void this.#start.run();
+    this.#audit?.check();
   }
 
   /** What a member's start needs, and an agent does not. */
@@ -95,10 +107,7 @@ export class StandbyHealth {
       const jwt = parseAuthToken(flags["auth-token"], () => undefined);
       this.#signer = jwt && (await openJwtSigner(jwt));
       await requireSpaceForStore(hostDisk, dataDirectory);
-      await requireAuditLog(config);
       await requireWitness(config);
-      await requireFreeSpace("audit-log", config.audit?.path ?? "");
-      await requireFreeSpace("witness-dir", flags["witness-dir"]);
       return undefined;
     } catch (error) {
       return errorText(error);
@@ -110,6 +119,9 @@ export class StandbyHealth {
     const { name } = config;
     const causes = [
       ["standby-unfit", this.unfitness],
+      ["audit-log-failing", this.#audit?.refusal ? undefined : this.#audit?.check()],
+      ["witness-failing", this.#start.failure ? undefined : this.#witness?.check()],
+      ["backup-failing", this.#backups?.check()],
       ["log-output-failing", logger.outputProblem],
     ] as const;
     return [

@@ -11,6 +11,7 @@ import type { Peers } from "#peer";
 import { openRpc, type Rpc, type Service } from "#rpc";
 import { type HttpHandler, type Logger, waitAtMost } from "#io";
 import { openV2Api, type V2Api } from "#v2http";
+import { IdleOutput } from "../health/idle-output.ts";
 import type { MemberHealth } from "../health/member-health.ts";
 import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
 import { clientMemoryWarnings } from "../listeners/client-memory.ts";
@@ -93,7 +94,8 @@ export function serveClientApi(
   member.timeApplies(applies);
   const grpc = serveGrpc(config, logger, methods, calls, http);
   const v2 = startV2Api(config, logger, member, parts, ports, load);
-  health.serverFindings = (isRoot) => warningsOf(member, ports, { ...parts, load, logger }, isRoot);
+  const reporting = { ...parts, load, logger, backupDirectory: IdleOutput.ofBackups(config) };
+  health.serverFindings = (isRoot) => warningsOf(member, ports, reporting, isRoot);
   const monitoring = openMonitoring({
     member,
     timers: systemTimers,
@@ -135,10 +137,16 @@ export function serveClientApi(
   };
 }
 
+interface ReportingParts extends ServedParts {
+  readonly load: ClientLoad;
+  readonly logger: Logger;
+  readonly backupDirectory: IdleOutput | undefined;
+}
+
 function warningsOf(
   member: RaftMember,
   ports: ClientPorts,
-  parts: ServedParts & { readonly load: ClientLoad; readonly logger: Logger },
+  parts: ReportingParts,
   isRoot: boolean,
 ): Finding[] {
   return [
@@ -154,10 +162,11 @@ function warningsOf(
 /** Not findings of the member: those would show on /readyz, and the errors name paths. */
 function outputWarnings(
   name: string,
-  { health, backups, audit, tracing, threads, logger }: ServedParts & { readonly logger: Logger },
+  { health, backups, audit, tracing, threads, logger, backupDirectory }: ReportingParts,
 ): Finding[] {
+  const whileIdle = backups?.metrics.isUploading === false ? backupDirectory?.check() : undefined;
   const causes = [
-    ["backup-failing", backups?.metrics.problem],
+    ["backup-failing", backups?.metrics.problem ?? whileIdle],
     ["audit-log-failing", audit?.log.problem],
     ["audit-log-not-rotated", audit?.log.rotationProblem],
     ["log-output-failing", logger.outputProblem],

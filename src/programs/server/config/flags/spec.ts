@@ -22,7 +22,7 @@ export interface FlagSpec {
   readonly agreement: "none" | "value" | "presence" | "effect";
   /**
    * The value is a path. A start waits for an `input`, which is a file that is only read, and for a
-   * `store`, which is a directory with the member's state. A member serves without an `output`.
+   * `store`, which is a directory with the member's state. An `output` may fail while it runs.
    */
   readonly path?: "input" | "store" | "output";
   /** As typed on a command line. Omit it for an empty string or list. */

@@ -1,0 +1,53 @@
+/**
+ * A path that a host does not write to now, and must be able to later: one of a standby, or the
+ * backup directory of a member that leaves the uploads to another.
+ */
+import { statfs } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { codeOf, errorText } from "#base";
+import { FileCheck } from "#host";
+import { isS3Url } from "#s3/location";
+import type { ServerConfig } from "../config/config.ts";
+import { requireWritable } from "../startup/writable-paths.ts";
+
+const FREE_BYTES_MIN = 1024 * 1024;
+
+export class IdleOutput {
+  /** Why the path cannot be opened for writing, if so. */
+  refusal: string | undefined;
+  readonly #check: FileCheck;
+
+  /** A directory's `path` ends in "/.". */
+  constructor(flag: string, path: string) {
+    const named = `--${flag} ${resolve(path)}`;
+    this.#check = new FileCheck(named, async () => {
+      this.refusal = await requireWritable(flag, path, true).then(() => undefined, errorText);
+      return this.refusal ?? ((await isFull(path)) ? `the disk of ${named} is full` : undefined);
+    });
+  }
+
+  /** Undefined unless the backups go to a directory. */
+  static ofBackups({ flags }: ServerConfig): IdleOutput | undefined {
+    const location = flags["backup-location"];
+    if (location === "" || isS3Url(location)) return undefined;
+    return new IdleOutput("backup-location", `${location}/.`);
+  }
+
+  /** What the last check found. It also starts the next one. */
+  check(): string | undefined {
+    void this.#check.run();
+    return this.#check.failure;
+  }
+}
+
+/** Whether the file system that holds `path`, or would hold it, is known to be full. */
+async function isFull(path: string): Promise<boolean> {
+  try {
+    const { blocks, bsize, bavail, bfree, files, ffree } = await statfs(path);
+    // Root may use ext4's reserve. A mounted bucket may report no size, and Btrfs no inodes.
+    const free = (process.getuid?.() === 0 ? bfree : bavail) * bsize;
+    return (blocks > 0 && free < FREE_BYTES_MIN) || (files > 0 && ffree === 0);
+  } catch (error) {
+    return codeOf(error) === "ENOENT" && (await isFull(dirname(resolve(path))));
+  }
+}
