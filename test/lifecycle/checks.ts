@@ -3,7 +3,7 @@
  *
  * 1. No acknowledged write is lost, no client sees a wrong result, and no member exits unasked.
  * 2. If `holdfast health` is green, every promise holds.
- * 3. A finding names the mishap, unless the mishap says why none is due.
+ * 3. A finding names the mishap, unless the mishap says why none is due. The other hosts serve.
  * 4. Doing what that finding says, once, makes health green.
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -45,6 +45,8 @@ export type Mishap = Expectation & {
   readonly noticeSeconds?: number;
   /** Health must see it through a tunnel to any host but this one. */
   readonly victim?: number;
+  /** These hosts must take writes while it lasts. */
+  readonly serving?: readonly number[];
   /** Does what the finding says and its commands cannot do. Also ends a mishap that did no harm. */
   readonly byHand?: (naming: readonly Finding[]) => Promise<unknown> | void;
 };
@@ -140,9 +142,32 @@ async function runCommands(site: Site, { findings = [] }: Health, codes: readonl
   await site.sh(...new Set(naming.flatMap(({ commands = [] }) => commands)));
 }
 
-function isNaming(finding: Finding, { codes = [], about }: Mishap): boolean {
+/** The function runs the commands for each of AFTER_ELECTIONS once. */
+function remedyOfElections(site: Site): (health: Health) => Promise<void> {
+  let left = AFTER_ELECTIONS;
+  return async (health) => {
+    await runCommands(site, health, left);
+    left = left.filter((code) => !health.findings?.some(({ state }) => state === code));
+  };
+}
+
+/** Throws unless each host takes a write soon. */
+async function checkServing(site: Site, hosts: readonly number[]): Promise<void> {
+  for (const host of hosts) {
+    for (const since = performance.now(); ; await sleep(1_000)) {
+      using connection = site.connect(host);
+      const error = await connection.put("/probe").then(() => undefined, errorText);
+      if (error === undefined) break;
+      if (performance.now() - since < GRACE_SECONDS * 1_000) continue;
+      throw new Violation("the cluster serves during the mishap", `h${host}: ${error}`);
+    }
+  }
+}
+
+function isNaming(site: Site, finding: Finding, { codes = [], about }: Mishap): boolean {
   if (!codes.includes(finding.state)) return false;
-  if (about === undefined || finding.state === NO_ENDPOINT) return true;
+  if (finding.state === NO_ENDPOINT) return site.members < 3;
+  if (about === undefined) return true;
   const words = `${finding.member} ${findingText(finding)}`.split(/[^\w-]+/);
   return words.includes(about);
 }
@@ -152,13 +177,14 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
   const { codes = [], excuse, seconds = 0, noticeSeconds = NOTICE_SECONDS } = mishap;
   let promises = new Promises();
   let naming: Finding[] = [];
+  const afterElections = remedyOfElections(site);
   for (const since = performance.now(); ; await pause(since)) {
     // A slow poll must not count as silence.
     const elapsedSeconds = (performance.now() - since) / 1_000;
     const health = await site.health();
     site.checkExits();
     const findings = findingsOf(site, health, codes);
-    naming = findings.filter((finding) => isNaming(finding, mishap));
+    naming = findings.filter((finding) => isNaming(site, finding, mishap));
     if (naming.length > 0) {
       await sleep(Math.max(0, since + seconds * 1_000 - performance.now()));
       break;
@@ -167,11 +193,11 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
     if (!isGreen) promises = new Promises();
     site.note(`health has: ${findings.map(({ state }) => state).join(", ") || "no finding"}`);
     if (excuse !== undefined) {
-      const isExcused =
-        !isGreen || ((await promises.hold(site, health)) && (await checkWrites(site)));
-      if (isExcused && elapsedSeconds >= seconds) break;
-      if (elapsedSeconds * 1_000 < 2 * WAIT_MS_MAX) continue;
-      throw new Violation("green: each endpoint serves", "a member does not return the keys");
+      const isWell = isGreen && (await promises.hold(site, health)) && (await checkWrites(site));
+      if (isWell && elapsedSeconds >= seconds) break;
+      await afterElections(health);
+      if (elapsedSeconds * 1_000 < seconds * 1_000 + WAIT_MS_MAX) continue;
+      throw new Violation("an excused mishap does no harm", describe(findings));
     }
     if (elapsedSeconds > noticeSeconds) {
       const expected = `expected ${codes.join(" or ")} about ${mishap.about ?? "the cluster"}`;
@@ -182,6 +208,7 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
   const named = [...new Set(naming.map(({ state }) => state))];
   if (named.length > 0) site.record(`holdfast health # reports ${named.join(", ")}`);
   site.tunnel = undefined;
+  await checkServing(site, mishap.serving ?? []);
   await mishap.byHand?.(naming);
   // Commands may name the present revision, so they are read after the work by hand.
   if (naming.some(({ commands }) => commands)) await runCommands(site, await site.health(), named);
@@ -191,7 +218,7 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
 /** Waits until health is green, without the findings in `named`, and every promise holds. */
 async function turnGreen(site: Site, named: readonly string[]): Promise<void> {
   let promises = new Promises();
-  let unremedied = AFTER_ELECTIONS;
+  const afterElections = remedyOfElections(site);
   for (const since = performance.now(); ; await pause(since)) {
     const health = await site.health();
     site.checkExits();
@@ -203,8 +230,7 @@ async function turnGreen(site: Site, named: readonly string[]): Promise<void> {
       promises = new Promises();
       site.note(`not green: ${findings.map(({ state }) => state).join(", ")}`);
     }
-    await runCommands(site, health, unremedied);
-    unremedied = unremedied.filter((code) => !findings.some(({ state }) => state === code));
+    await afterElections(health);
     if (performance.now() - since > WAIT_MS_MAX * (isGreen ? 2 : 1)) {
       const check = named.length > 0 ? "the remedy makes health green" : "health turns green";
       throw new Violation(check, describe(findings) || JSON.stringify(health));
@@ -229,9 +255,11 @@ export async function staysGreen(site: Site, seconds: number): Promise<void> {
   site.record(`for i in $(seq ${seconds}); do holdfast health --strict; sleep 1; done`);
   for (const since = performance.now(); performance.now() - since < seconds * 1_000; ) {
     const health = await site.health();
-    // A busy machine can cause an election.
-    const findings = findingsOf(site, health).filter(({ state }) => !/leader/.test(state));
-    if (findings.length > 0) throw new Violation("no mishap, no finding", describe(findings));
+    const findings = findingsOf(site, health).filter(
+      ({ state }) => !AFTER_ELECTIONS.includes(state),
+    );
+    if (findings.length > 0 || !health.isHealthy)
+      throw new Violation("no mishap, no finding", describe(findings));
     await pause(since);
   }
 }

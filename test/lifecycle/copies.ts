@@ -30,7 +30,7 @@ async function startCopies(site: Site, originals: readonly number[], changes: st
     await site.sh(
       `host install h${copy} holdfast`,
       `host configure h${copy} ${command.replace(ADDRESS, (n) => `${copies.get(Number(n)) ?? n}`)}`,
-      `touch h${copy}/log && host start h${copy} && host may-exit h${copy}`,
+      `host start h${copy} may-exit`,
     );
   }
   return [...copies.values()];
@@ -58,6 +58,7 @@ function besideTheCluster(site: Site, copies: readonly number[]): Mishap {
     excuse,
     codes: ["duplicate-member"],
     seconds: 20,
+    serving: site.hosts,
     byHand: () => removeCopies(site, copies),
   };
 }
@@ -72,7 +73,11 @@ export const COPIES: Steps = {
       const copies = await startCopies(site, [host], "");
       // The copy of a fleet's only host finds nobody in --join but itself.
       if (!has(site, "fleet") || !hasPeers(site)) return besideTheCluster(site, copies);
-      return { codes: ["fleet-host-conflict"], byHand: () => site.sh(`host wipe h${copies[0]}`) };
+      return {
+        codes: ["fleet-host-conflict"],
+        serving: site.hosts,
+        byHand: () => site.sh(`host wipe h${copies[0]}`),
+      };
     },
   },
   // All volumes are restored into a staging environment, on the same network.

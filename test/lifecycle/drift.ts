@@ -188,7 +188,7 @@ async function drift(site: Site, host: number, name: string, row: Drift): Promis
   const changes = typeof flags === "function" ? flags(site, host) : flags;
   if (isCutOff) {
     await site.configure(host, changes);
-    await site.sh(`host restart h${host}`, `host may-exit h${host}`);
+    await site.sh(`host restart h${host} may-exit`);
     // Any host is down for a moment when it starts.
     await site.sleep(10);
   } else if (changes !== undefined) await site.restart(host, changes);
@@ -197,9 +197,10 @@ async function drift(site: Site, host: number, name: string, row: Drift): Promis
     await site.sh("host distribute");
     if (changes !== undefined) await site.restart(host);
   };
-  if (isCutOff) return { codes: CUT_OFF, about: `h${host}`, victim: host, byHand };
+  const serving = site.hosts.filter((each) => !isCutOff || each !== host);
+  if (isCutOff) return { codes: CUT_OFF, about: `h${host}`, victim: host, serving, byHand };
   const about = codes === undefined ? `--${name.split(":")[0]}` : `h${host}`;
-  return { codes: codes ?? SETTINGS, about, victim: host, byHand };
+  return { codes: codes ?? SETTINGS, about, victim: host, serving, byHand };
 }
 
 function stepOf(rows: Readonly<Record<string, Drift>>, weight: number): Step {

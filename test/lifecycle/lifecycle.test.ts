@@ -35,6 +35,7 @@ const PLANS: readonly Plan[] = [
       features: ["fleet", "standby", "non-root", "names", "secret", "http-port", "own-directories"],
     },
     steps: [
+      "rest=tunnel",
       "drift=cluster-secret-file:revocation/standby",
       "fail-output=backup-location/read-only/standby/running",
       "fail-input=cluster-secret-file/hung/leader/running",

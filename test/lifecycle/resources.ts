@@ -3,10 +3,11 @@
  * standby, while the host runs and at its start. The paths and ports are those of the server's flag
  * table that a host has. Such a flag needs no row here, and any finding about its host then counts.
  */
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { STATE_NAMES } from "../../src/foundation/runbook/states.ts";
 import { FLAG_BY_NAME } from "../../src/programs/server/config/flag-table.ts";
+import { OF_THE_MACHINE } from "../harness/diagnosis.ts";
 import { DOWN, type Expectation, type Mishap } from "./checks.ts";
 import type { DnsFault } from "./dns.ts";
 import { CUT_OFF } from "./drift.ts";
@@ -32,6 +33,10 @@ interface Failure {
   readonly expected: Expectation;
   /** A host that exits or waits because of it must name one of these in its log. */
   readonly named?: readonly string[];
+  /** A start may exit or wait because of it. */
+  readonly mayStopStart?: boolean;
+  /** The host may be unable to reach the others, or to be reached. */
+  readonly mayIsolate?: boolean;
   /** The running host may exit, and cannot be stopped in an orderly way. */
   readonly isFatal?: boolean;
   /** Only a client can see it, so a tunnel to another host does not show it. */
@@ -71,6 +76,7 @@ const FINDINGS: readonly (readonly [RegExp, string])[] = [
   [/^audit-log$/, "audit-log-failing"],
   [/^log-outputs$/, "log-output-failing"],
   [/^backup-location$/, "backup-failing"],
+  [/^auth-token$/, "standby-unfit"],
   [/^cluster-secret-file$/, "secret-file-unusable"],
   [/(cert|key|ca|crl)-file$/, "tls-files-unusable"],
 ];
@@ -83,6 +89,10 @@ const STORE_FINDINGS: Readonly<Record<string, readonly string[]>> = {
   wrong: ["data-directory-lost"],
 };
 
+/** The files that a host reads share a mount, and hang together. */
+const OF_ITS_MOUNT = ["secret-file-unusable", "tls-files-unusable"];
+const ANY_OWN = STATE_NAMES.filter((code) => !OF_THE_MACHINE.includes(code));
+
 const isOfStore = (name: string): boolean => name === "data-dir" || name === "wal-dir";
 
 function expectedOfPath(site: Site, { name, fault, role, isAtStart }: Cell): Expectation {
@@ -91,7 +101,7 @@ function expectedOfPath(site: Site, { name, fault, role, isAtStart }: Cell): Exp
     return hasWal && role !== "standby" ? { codes: ["slow-disk"] } : ONLY_SLOWER;
   }
   if (name === "auth-token" && role !== "standby" && !isAtStart) {
-    return { excuse: "A member reads the key only when it starts." };
+    return { excuse: "A member reads the key only when it starts.", codes: OF_ITS_MOUNT };
   }
   if (name === "log-outputs" && role === "standby") {
     return { excuse: "A standby may have no line to write.", codes: ["log-output-failing"] };
@@ -100,7 +110,7 @@ function expectedOfPath(site: Site, { name, fault, role, isAtStart }: Cell): Exp
     return { excuse: "The file is rewritten in place.", codes: ["witness-failing"] };
   }
   const own = FINDINGS.find(([pattern]) => pattern.test(name))?.[1];
-  const codes = isOfStore(name) ? STORE_FINDINGS[fault]! : own ? [own] : STATE_NAMES;
+  const codes = isOfStore(name) ? STORE_FINDINGS[fault]! : own ? [own] : ANY_OWN;
   return { codes: role === "standby" ? ["standby-unfit", ...codes] : (codes as [string]) };
 }
 
@@ -117,11 +127,13 @@ function pathFailure(site: Site, cell: Cell): Failure {
   }
   const common = {
     expected: expectedOfPath(site, cell),
-    named: [relative.replace("../", ""), `--${name}`],
+    named: [relative.replace("../", ""), `--${name}`, ...(fault === "hung" ? ["etc/"] : [])],
+    // As in etcd, a start fails if it cannot open a log.
+    mayStopStart: use !== "output" || (isLog && fault !== "hung"),
     isFatal: isOfStore(name) && fault !== "slow",
   };
   if (fault === "slow" || fault === "hung" || fault === "read-only") {
-    const begin = [`host fault h${host} "${fault} $PWD/${use === "input" ? path : volume}"`];
+    const begin = [`host fault h${host} "${fault} $PWD/${volume}"`];
     return { ...common, begin: [...begin, ...reopen], end: [`host fault h${host}`] };
   }
   if (use === "input") {
@@ -139,8 +151,11 @@ function pathFailure(site: Site, cell: Cell): Failure {
     return { ...common, begin: [...begin, ...reopen], end };
   }
   // An empty mount point is left, or another volume has a file for a directory, or the reverse.
-  const other = `mount -t tmpfs -o mode=755${fault === "gone" ? ",ro" : ""} other ${volume}`;
-  const begin = fault === "gone" ? other : `${other} && ${isLog ? "mkdir" : "touch"} ${path}`;
+  const make = `${isLog ? "mkdir" : "touch"} $other/${basename(path)}`;
+  const begin =
+    fault === "gone"
+      ? `mount -t tmpfs -o mode=755,ro empty ${volume}`
+      : `other=$(mktemp -d) && chmod 755 $other && ${make} && mount --bind $other ${volume}`;
   return { ...common, begin: [begin, ...reopen], end: [`umount -l ${volume}`] };
 }
 
@@ -175,10 +190,23 @@ function portFailure(site: Site, cell: Cell): Failure {
       `host run h${host} ${program} >/dev/null 2>&1 & echo $! >squatter`,
       `until curl -s 10.0.0.${host}:${port}; do sleep 0.2; done`,
     ];
-    return { ...common, begin, end: ["kill $(cat squatter)"], named: [`:${port}`], isFatal: true };
+    return {
+      ...common,
+      begin,
+      end: ["kill $(cat squatter)"],
+      named: [`:${port}`],
+      isFatal: true,
+      mayStopStart: true,
+    };
   }
   const rule = `${name === OUTBOUND ? "output" : "input"} 'tcp dport ${port} ${VERDICTS[fault]}'`;
-  return { ...common, begin: [`host filter h${host} ${rule}`], end: [`host filter h${host}`] };
+  const mayIsolate = fault !== "slow" && !/metrics|http/.test(name);
+  return {
+    ...common,
+    mayIsolate,
+    begin: [`host filter h${host} ${rule}`],
+    end: [`host filter h${host}`],
+  };
 }
 
 const DAYS = 86_400;
@@ -204,6 +232,8 @@ async function clockFailure(site: Site, { fault, host, role }: Cell): Promise<Fa
     expected: isCompared
       ? { codes: ["clock-skew"] }
       : { excuse: "Only members compare their clocks." },
+    // Certificates and tokens have a period of validity.
+    mayIsolate: true,
     // Longer than a backup period.
     seconds: 40,
   };
@@ -217,7 +247,12 @@ function dnsFailure(site: Site, { fault, host, isAtStart }: Cell): Failure {
   };
   const whileRunning = { excuse: "Its connections to its peers stay open.", codes: CUT_OFF };
   const expected = fault === "slow" ? ONLY_SLOWER : isAtStart ? { codes: CUT_OFF } : whileRunning;
-  return { begin: set(fault as DnsFault), end: set(), expected };
+  return {
+    begin: set(fault as DnsFault),
+    end: set(),
+    expected,
+    mayIsolate: isAtStart && fault !== "slow",
+  };
 }
 
 const PATH_FAULTS = ["slow", "hung", "full", "read-only", "gone", "wrong"];
@@ -265,15 +300,16 @@ function complains(log: string, words: readonly string[]): boolean {
 
 /** Starts the host into the failure. Returns false if it exits or waits, which it must explain. */
 async function startInto(site: Site, host: number, failure: Failure, log: () => string) {
-  const { begin, named, isFatal } = failure;
+  const { begin, named, isFatal, mayStopStart = false } = failure;
   // The stop meets the failure too, unless that ends the host anyway.
   if (!isFatal) await act(site, begin);
   await site.sh(`host stop h${host}`);
   if (isFatal) await act(site, begin);
   const stopped = log().length;
-  await site.sh(`host start h${host}`, `host may-exit h${host}`);
-  // Any host is down for a moment when it starts.
-  if (named === undefined) return await site.sleep(15).then(() => site.isRunning(host));
+  await site.sh(`host start h${host}${mayStopStart ? " may-exit" : ""}`);
+  // Any host is down for a moment when it starts, and its metrics port may be the one that fails.
+  if (named === undefined) return await site.sleep(15).then(() => true);
+  if (!mayStopStart) return await site.ready(host).then(() => true);
   for (const since = performance.now(); !(await site.isReady(host)); await sleep(300)) {
     const seconds = (performance.now() - since) / 1_000;
     const isRunning = site.isRunning(host);
@@ -282,6 +318,7 @@ async function startInto(site: Site, host: number, failure: Failure, log: () => 
     const detail = `h${host} ${isRunning ? "waits" : "exited"}:\n${log().slice(-1_500)}`;
     throw new Violation("a host that cannot start says why", detail);
   }
+  if (!isFatal) await site.sh(`rm h${host}/may-exit`);
   return true;
 }
 
@@ -313,7 +350,17 @@ async function fail(site: Site, cell: Cell, failure: Failure): Promise<Mishap> {
     else await site.sh(`rm -f h${host}/may-exit`);
   };
   const seconds = failure.seconds ?? (expected.excuse === undefined ? 0 : 15);
-  return { ...expected, about: `h${host}`, seconds, byHand, ...(!isOfClients && { victim: host }) };
+  const others = site.hosts.filter((each) => each !== host);
+  const isSpared = isUp && !isFatal && !failure.mayIsolate;
+  const serving = isSpared ? site.hosts : others.length > site.members / 2 ? others : [];
+  return {
+    ...expected,
+    about: `h${host}`,
+    seconds,
+    serving,
+    byHand,
+    ...(!isOfClients && { victim: host }),
+  };
 }
 
 function stepOf({ weight, faults, atStartOnly = [], names, failure }: Kind): Step {

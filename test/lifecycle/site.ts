@@ -195,7 +195,7 @@ export class Site extends Shell implements Setup {
     }
     const command = holdfastCommand(program === "current" ? undefined : checkOutRelease(program));
     // As bin/holdfast sets them.
-    const tuning = "HOLDFAST_LAUNCHER=$0 MALLOC_ARENA_MAX=1 UV_THREADPOOL_SIZE=8";
+    const tuning = "HOLDFAST_LAUNCHER=$0 MALLOC_ARENA_MAX=1 UV_THREADPOOL_SIZE=16";
     const settings = `${tuning} NODE_COMPILE_CACHE=${COMPILED}`;
     mkdirSync(COMPILED, { recursive: true });
     chmodSync(COMPILED, 0o1777);
