@@ -149,6 +149,7 @@ export class Agent {
       unresolved: listings.filter(({ hosts }) => hosts === undefined).map((entry) => entry.name),
       setAside: this.#setAside,
       unfit: local === undefined ? this.#options.host.unfitness : undefined,
+      ...(this.#options.host.cannotRestart === true && { cannotRestart: true }),
       note: this.#note,
     };
   }

@@ -80,6 +80,8 @@ export interface MemberHost {
   findBackups(): FoundBackups;
   /** While no member runs: why one could not, if anything is known against it. */
   readonly unfitness?: string | undefined;
+  /** A secret or TLS file has become unusable, so the process would not start again. */
+  readonly cannotRestart?: boolean;
   /** Closes the agent and starts the installed program in its place. */
   restart(): void;
   /** The process has to end. */

@@ -112,6 +112,8 @@ export const HOST_REPORT = object({
   setAside: array(string),
   /** Why a host without a member could not run one, as its health report says. Since 0.5.0. */
   unfit: string.optional(),
+  /** A file that a start needs has become unusable. Since 0.5.0. */
+  cannotRestart: boolean.optional(),
   /** What the host is waiting for, if it is neither a member nor a standby. */
   note: string.optional(),
 });

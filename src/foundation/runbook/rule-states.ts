@@ -66,7 +66,7 @@ export const RULE_STATES = {
       warning(
         `the fleet's restart has stopped before ${list(facts.hosts)}: ${facts.reason}`,
         "the hosts may run different versions",
-        `start or replace the host that is down, then run \`${FLEET_RESTART}\` again`,
+        `start, repair or replace that host, then run \`${FLEET_RESTART}\` again`,
       ),
       FLEET_RESTART,
     ),

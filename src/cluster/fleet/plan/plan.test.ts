@@ -14,7 +14,8 @@ import { type FleetView, viewOf } from "./view.ts";
 
 /**
  * Builds a view from hosts written as "name:zone:traits"; the first host leads. Traits: learner,
- * standby, new (a standby for 15 s), behind, down, dead, wiped, and clone (has the host id of b).
+ * standby, new (a standby for 15 s), behind, down, dead, wiped, keyless (could not start again),
+ * and clone (has the host id of b).
  */
 function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs = 0): FleetView {
   const all = hosts.split(" ").map((text) => {
@@ -51,6 +52,7 @@ function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs
           id,
           zone,
           cluster: CLUSTER,
+          cannotRestart: is(/keyless/),
           ...(!is(/standby|wiped/) && { hasData: true, member: member(name) }),
         }),
       ),
@@ -163,6 +165,7 @@ test("plan: a fleet restart takes standbys, then followers, then the leader, and
   assert.equal(next("a b c d::standby", only("abcd")), "restart d");
   assert.equal(next("a b c", only("ac")), "restart c");
   assert.equal(next("a b::dead c", only("ac")), "stop the restart");
+  assert.equal(next("a b c::keyless", only("ac")), "stop the restart");
   assert.equal(next("a b::behind c", only("ac")), "[quorum]");
   assert.equal(next("a b c", only("a")), "transfer the leadership to b before a restarts");
   const waiting = { restart: { ...restart, current: { host: "b", name: "b", boot: "earlier" } } };

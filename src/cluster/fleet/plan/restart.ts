@@ -69,6 +69,10 @@ export function nextRestart(view: FleetView): Plan | undefined {
   if (current === undefined) {
     return step("all hosts have restarted", undefined, { restart: { state: "done", pending: [] } });
   }
+  if (reportOf(current)?.cannotRestart === true) {
+    const cause = "its secret or TLS files are unusable, as `holdfast health` explains";
+    return stop(restart, `${current.name} could not start again: ${cause}`);
+  }
   const followers = votersOf(view).filter(({ isLeader }) => !isLeader);
   const successor = successorAmong(followers, view);
   if (memberOf(current)?.isLeader === true && successor !== undefined) {

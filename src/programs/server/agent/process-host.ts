@@ -53,6 +53,8 @@ export class ProcessHost implements MemberHost {
   readonly #backupProbe: BackupProbe;
   #standbyPorts: ClientPorts | undefined;
   #standbyHealth: StandbyHealth | undefined;
+  /** Of the client ports that were bound last. */
+  #clientTls: ClientPorts["tls"];
   #serving: Promise<void> = Promise.resolve();
 
   constructor(options: ProcessHostOptions) {
@@ -113,6 +115,7 @@ export class ProcessHost implements MemberHost {
       this.#backupProbe.restoreFailed(error.message);
       throw new RestoreWithdrawn();
     });
+    this.#clientTls = running.clientTls;
     this.#serving = running.serving.then(onServing);
     const ended = running.failed.then((error) => {
       if (error instanceof MemberRemoved) return "removed";
@@ -147,6 +150,7 @@ export class ProcessHost implements MemberHost {
     });
     const clusterId = (): string | undefined => agent().report().cluster?.id;
     const ports = this.#standbyPorts;
+    this.#clientTls = ports.tls;
     const isAlone = (): boolean => agent().isAlone;
     this.#standbyHealth = new StandbyHealth({
       config,
@@ -169,6 +173,13 @@ export class ProcessHost implements MemberHost {
 
   get unfitness(): string | undefined {
     return this.#standbyHealth?.unfitness;
+  }
+
+  get cannotRestart(): boolean {
+    const { secret, tls, diallingTls } = this.#options.peerPorts;
+    return [secret, tls, diallingTls, this.#clientTls].some(
+      (files) => files?.failure !== undefined,
+    );
   }
 
   async releaseClientPorts(): Promise<void> {

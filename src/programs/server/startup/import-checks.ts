@@ -96,7 +96,7 @@ async function startWarnings(
     "takes this data for a copy and exits, unless the member's stored peer URL leads to it";
   const warnings = areFlagsForeign(config, newest.members) ? [foreign] : [];
   try {
-    for (const path of directories) await requireWritable("data-dir", path, false);
+    for (const path of directories) await requireWritable("data-dir", `${path}/.`, false);
   } catch (error) {
     warnings.push(`${errorText(error)}; a start by this user exits before it converts anything`);
   }

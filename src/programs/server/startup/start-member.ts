@@ -23,7 +23,7 @@ import { ThreadMonitor } from "#thread";
 import { openAuditOutput } from "./audit-log.ts";
 import { backupAccess } from "./backup-access.ts";
 import { announce, announceVersion } from "./announcement.ts";
-import { bindClientPorts } from "../listeners/client-ports.ts";
+import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import {
   checkInitialCluster,
@@ -89,7 +89,10 @@ export interface SupervisingAgent extends ApiExtension {
   readonly startMode: () => Promise<StartMode>;
 }
 
-type StartedMember = RunningMember & { readonly member: RaftMember };
+type StartedMember = RunningMember & {
+  readonly member: RaftMember;
+  readonly clientTls: ClientPorts["tls"];
+};
 
 /**
  * Resolves once the member has started, whether or not its cluster has a quorum. If `failed`
@@ -159,6 +162,7 @@ async function start(
   const scheme = isAgent ? undefined : followScheme(config, logger, member);
   return {
     member,
+    clientTls: ports.tls,
     clientUrls: ports.clientUrls,
     metricsUrls: ports.metricsUrls,
     memberId: formatId(member.id),
