@@ -155,3 +155,16 @@ test("report routes: a stranger, such as a browser → no report", async (t) => 
   assert.equal(response.status, 400);
   assert.doesNotMatch(await response.text(), /m2/);
 });
+
+test("collector: a standby's clock is ahead or behind → a finding, and none if it is right", async (t) => {
+  let offsetMs = 0;
+  const url = await serve(t, (request, response) =>
+    host(healthOf(undefined, { wallMs: Date.now() + offsetMs }))(request, response),
+  );
+  const standby = { name: "s1", peerUrls: [url], release: undefined };
+  const { collector } = await collectorOf(t, [], [standby]);
+  for (offsetMs of [0, 3_600_000, -3_600_000]) {
+    const expected = offsetMs === 0 ? [] : ["s1 clock-skew"];
+    assert.deepEqual(codesOf(await collector.picture(60_000, true)), expected);
+  }
+});

@@ -124,10 +124,12 @@ export class Collector {
     });
     const standbys = this.#options.standbys().map((standby) => {
       const { name, peerUrls, release } = standby;
-      const { report, absence } = shown(ofStandby(exchange.outcomeOf(peerUrls, sinceMs), release));
-      if (report === undefined) return { name, absence };
+      const outcome = ofStandby(exchange.outcomeOf(peerUrls, sinceMs), release);
+      const { report, absence } = shown(outcome);
+      if (outcome.health === undefined || report === undefined) return { name, absence };
       const findings = [...report.findings, ...this.#options.findingsOf(standby, isRoot)];
-      return { name, report: { ...report, findings } };
+      const skew = { peer: own.name, seconds: outcome.skewSeconds ?? 0 };
+      return { name, report: { ...report, findings }, skew };
     });
     const ofThisCluster = healths.filter((health) => isSameIncarnation(health, own));
     const count = isRoot ? 0 : hiddenCount(healths);

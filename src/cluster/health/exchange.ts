@@ -20,15 +20,21 @@ const BODY_BYTES_MAX = 16 * 1024 * 1024;
 /** Nothing listens at the address, so the host is up and the process is not. */
 const REFUSALS: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOENT"]);
 
+interface Reported {
+  readonly health: HostHealth;
+  /** The least difference between the sender's clock and this host's. */
+  readonly skewSeconds?: number;
+}
+
 export type Outcome =
-  | { readonly health: HostHealth; readonly absence?: undefined }
+  | (Reported & { readonly absence?: undefined })
   | { readonly health?: undefined; readonly absence: Absence };
 
 export interface ExchangeOptions {
   /** In hex. */
   readonly clusterId: string;
   readonly http: HttpClient;
-  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly clock: Pick<Clock, "monotonicMs" | "wallMs">;
   readonly timeoutMs: number;
   /** Called with each report before it counts. */
   readonly onReport: (health: HostHealth, sender: Sender) => Promise<void>;
@@ -104,7 +110,7 @@ export class Exchange {
   /** The first URL that gives a report counts. Otherwise the failure that tells the most. */
   async #outcomeAt(urls: PeerUrls): Promise<Outcome> {
     try {
-      return { health: await Promise.any(urls.map((url) => this.#reportAt(url, urls))) };
+      return await Promise.any(urls.map((url) => this.#reportAt(url, urls)));
     } catch (thrown) {
       const absences = ((thrown as AggregateError).errors as unknown[]).map(
         (error): Absence =>
@@ -117,11 +123,15 @@ export class Exchange {
     }
   }
 
-  async #reportAt(url: string, peerUrls: PeerUrls): Promise<HostHealth> {
+  async #reportAt(url: string, peerUrls: PeerUrls): Promise<Reported> {
+    const { clock } = this.#options;
+    const askedMs = clock.wallMs();
     const health = parseAs(HOST_HEALTH, await this.#get(url, REPORT_PATH));
     if (health === undefined) throw new Error(`the response of ${url} is not a health report`);
+    const { wallMs = askedMs } = health;
+    const skewSeconds = Math.max(0, askedMs - wallMs, wallMs - clock.wallMs()) / 1000;
     await this.#options.onReport(health, { peerUrls, get: (path) => this.#get(url, path) });
-    return health;
+    return { health, skewSeconds };
   }
 
   async #get(url: string, target: string): Promise<string> {

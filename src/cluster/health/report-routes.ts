@@ -25,6 +25,8 @@ export const HOST_HEALTH = object({
   settings: record(string),
   /** The time since the host started, or since a file changed one of `settings`. */
   unchangedSeconds: number,
+  /** The host's clock when it made the report, in Unix milliseconds. */
+  wallMs: number.optional(),
   encryptsBackups: boolean,
   /** Changes with what REVOCATIONS_PATH returns. Empty if the host revokes nothing. */
   revocations: string,

@@ -215,8 +215,12 @@ function addressFindings(member: PictureMember): Finding[] {
   return [diagnose("peer-url-differs", { name: nameOf(member), ...facts })];
 }
 
-function standbyFindings(picture: Picture, { name, report, absence }: PictureStandby): Finding[] {
-  if (report !== undefined) return [...report.findings];
+function standbyFindings(picture: Picture, standby: PictureStandby): Finding[] {
+  const { name, report, absence, skew: { peer = "", seconds = 0 } = {} } = standby;
+  if (report !== undefined) {
+    const skew = diagnose("clock-skew", { name, peer, skew: secondsText(seconds) });
+    return [...report.findings, ...(seconds > CLOCK_SECONDS_MAX ? [skew] : [])];
+  }
   if (absence?.kind === "old" || absence?.kind === "unreadable") return unchecked(name, absence);
   const cause = absence?.text ?? "no report";
   return [diagnose("standby-missing", { name, place: placeOf(picture), cause })];

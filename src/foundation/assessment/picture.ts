@@ -105,7 +105,11 @@ const PICTURE_MEMBER = object({
 });
 
 export type PictureStandby = Infer<typeof PICTURE_STANDBY>;
-const PICTURE_STANDBY = object(HOST);
+const PICTURE_STANDBY = object({
+  ...HOST,
+  /** The least difference between its clock and that of the member `peer`. */
+  skew: object({ peer: string, seconds: number }).optional(),
+});
 
 export type Picture = Infer<typeof PICTURE>;
 export const PICTURE = object({

@@ -32,6 +32,8 @@ export const AGREEMENT_STATES = {
       count: number;
       hosts: readonly string[];
       revoked: readonly string[];
+      /** Its file also has revocations that theirs lack. */
+      hasOwn?: boolean;
     }>,
   ) => {
     const { file, count, hosts, revoked } = facts;
@@ -40,8 +42,11 @@ export const AGREEMENT_STATES = {
     return warning(
       `its ${file} lacks ${count === 1 ? "1 revocation" : `${count} revocations`} of ${list(hosts)}${which}`,
       "the members refuse those certificates too, but a restored cluster that has this file would not",
-      `copy the file from ${list(hosts)} to this host, which needs no restart; if that file is ` +
-        "lost, revoke them again in this one",
+      facts.hasOwn === true
+        ? "this file has others that they lack, which a copy would lift; revoke the missing " +
+            "ones in this file, and then copy it to every host"
+        : `copy the file from ${list(hosts)} to this host, which needs no restart; if that file ` +
+            "is lost, revoke them again in this one",
     );
   },
   "backup-unencrypted": ({ cause, place }: Facts<{ cause: string }>) =>

@@ -73,6 +73,7 @@ export class HostReporter implements Reporter {
       findingsForUsers: [...findings(false), ...ofHost],
       settings,
       unchangedSeconds: this.#unchangedMs(fingerprint(settings)) / 1000,
+      wallMs: systemClock.wallMs(),
       encryptsBackups: flags["backup-location"] !== "" && flags["backup-encrypt-to"].length > 0,
       revocations: this.#options.revocations.published.digest,
     };

@@ -113,3 +113,11 @@ test("revocations: a member says what a standby's files lack, until they have it
   await learn(shared, hostWith(REVOKING, ["2a"]));
   assert.deepEqual(lacking(), []);
 });
+
+test("revocations: two files each lack one of the other's → the advice is not to copy one", async (t) => {
+  const shared = await opener(t).open(hostWith(FILE, ["2a"]));
+  await learn(shared, hostWith(FILE, ["2a", "2b"]));
+  assert.match(shared.findings(true)[0]?.action ?? "", /^copy the file from/);
+  await learn(shared, hostWith(FILE, ["2b"]));
+  assert.match(shared.findings(true)[0]?.action ?? "", /revoke the missing ones in this file/);
+});

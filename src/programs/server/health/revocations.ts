@@ -98,21 +98,41 @@ function lacking(lists: Lists, has: Holdings): Record<(typeof FILES)[number], st
   };
 }
 
-/** Only root learns which certificates they are. */
+/** `like` stands in for what the lists do not say: which files the host has. */
+function holdingsOf(lists: Lists | undefined, like: Holdings): Holdings {
+  return {
+    secretId: lists === undefined ? like.secretId : lists.secretIds[0],
+    serials: new Set(lists?.serials),
+    names: new Map(lists?.names.map((one) => [one.name, one.count])),
+    client: like.client && new Set(lists?.client),
+    peer: like.peer && new Set(lists?.peer),
+  };
+}
+
+interface Compared {
+  readonly name: string;
+  /** Undefined if the host revokes nothing. */
+  readonly lists: Lists | undefined;
+  readonly has: Holdings;
+}
+
+/** What a host lacks of `all`. Only root learns which certificates they are. */
 function missingFrom(
-  name: string,
+  { name, lists, has }: Compared,
   all: readonly Lists[],
-  has: Holdings,
   isRoot: boolean,
 ): Finding[] {
-  const byHost = all.map((lists) => ({ host: lists.host, by: lacking(lists, has) }));
   return FILES.flatMap((file) => {
-    const from = byHost.filter(({ by }) => by[file].length > 0);
-    const missing = [...new Set(from.flatMap(({ by }) => by[file]))];
+    const from = all.filter((other) => lacking(other, has)[file].length > 0);
+    const missing = [...new Set(from.flatMap((other) => lacking(other, has)[file]))];
     if (missing.length === 0) return [];
     const hosts = [...new Set(from.map(({ host }) => host))];
     const revoked = missing.slice(0, isRoot ? NAMED_MAX : 0);
-    return diagnose("revocations-missing", { name, file, count: missing.length, hosts, revoked });
+    const hasOwn = from.some(
+      (other) => lists !== undefined && lacking(lists, holdingsOf(other, has))[file].length > 0,
+    );
+    const facts = { name, file, count: missing.length, hosts, revoked };
+    return diagnose("revocations-missing", { ...facts, ...(hasOwn && { hasOwn }) });
   });
 }
 
@@ -183,21 +203,15 @@ export class SharedRevocations {
   /** What this host's files lack. */
   findings(isRoot: boolean): Finding[] {
     const others = this.#learned.flatMap(({ lists }) => lists);
-    return missingFrom(this.#options.name, others, this.#holdings, isRoot);
+    const [lists] = this.#own.published.lists;
+    return missingFrom({ name: this.#options.name, lists, has: this.#holdings }, others, isRoot);
   }
 
   /** What the files of a standby that has just reported lack. It fetches no lists itself. */
   findingsOf(name: string, peerUrls: readonly string[], isRoot: boolean): Finding[] {
     const [lists] = this.#learned.find(({ sender }) => sender === peerUrls.join())?.lists ?? [];
-    const own = this.#holdings;
-    const holdings = {
-      secretId: lists === undefined ? own.secretId : lists.secretIds[0],
-      serials: new Set(lists?.serials),
-      names: new Map(lists?.names.map((one) => [one.name, one.count])),
-      client: own.client && new Set(lists?.client),
-      peer: own.peer && new Set(lists?.peer),
-    };
-    return missingFrom(name, this.#own.published.lists, holdings, isRoot);
+    const has = holdingsOf(lists, this.#holdings);
+    return missingFrom({ name, lists, has }, this.#own.published.lists, isRoot);
   }
 
   /** Resolves when the last change is on disk. */
