@@ -136,9 +136,9 @@ async function checkWrites(site: Site): Promise<boolean> {
   return true;
 }
 
-/** Runs the commands of the findings with these codes, each once. */
+/** Runs the commands of the first finding with each of these codes, and none of them twice. */
 async function runCommands(site: Site, { findings = [] }: Health, codes: readonly string[]) {
-  const naming = findings.filter(({ state }) => codes.includes(state));
+  const naming = codes.flatMap((code) => findings.find(({ state }) => state === code) ?? []);
   await site.sh(...new Set(naming.flatMap(({ commands = [] }) => commands)));
 }
 

@@ -124,6 +124,19 @@ export const MISHAPS: Steps = {
       return { codes, about: `h${host}`, victim: host, byHand };
     },
   },
+  "restart-without-key": {
+    applies: (setup) => has(setup, "fleet") && has(setup, "secret", "own-ca"),
+    async take(site, { host }) {
+      await site.sh(`rm h${host}/etc/secret h${host}/etc/key.pem`);
+      await site.until(`holdfast health | grep -q 'h${host}:.*cannot restart'`);
+      await site.sh("if holdfast ctl fleet restart; then exit 1; fi");
+      const byHand = async (): Promise<void> => {
+        await site.sh("host distribute");
+        await site.until("! holdfast health | grep -q 'cannot restart'");
+      };
+      return { codes: ["fleet-restart-stopped"], about: `h${host}`, serving: site.hosts, byHand };
+    },
+  },
   // A manifest or a unit names etcd again, and is then corrected.
   "start-etcd": {
     async take(site, { host }) {
@@ -150,7 +163,10 @@ export const MISHAPS: Steps = {
         await site.ready(site.hosts[1]!);
         await site.start([host]);
       }
-      return { codes: ["preferred-leader-backoff"] };
+      return {
+        excuse: "Its wait may end between two checks.",
+        codes: ["preferred-leader-backoff"],
+      };
     },
   },
   wipe: {

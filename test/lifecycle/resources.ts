@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { STATE_NAMES } from "../../src/foundation/runbook/states.ts";
 import { FLAG_BY_NAME } from "../../src/programs/server/config/flag-table.ts";
 import { OF_THE_MACHINE } from "../harness/diagnosis.ts";
-import { DOWN, type Expectation, type Mishap } from "./checks.ts";
+import { DOWN, type Expectation, type Mishap, NO_ENDPOINT } from "./checks.ts";
 import type { DnsFault } from "./dns.ts";
 import { CUT_OFF } from "./drift.ts";
 import { flagsOf, has, type Setup } from "./features.ts";
@@ -209,6 +209,7 @@ function portFailure(site: Site, cell: Cell): Failure {
   };
 }
 
+const EXPIRED = ["tls-rejected", "certificate-expiring", "client-certificate-expiring"];
 const DAYS = 86_400;
 /** The clock's speed in percent, and its offset in seconds. */
 const CLOCKS: Readonly<Record<string, string>> = {
@@ -218,8 +219,7 @@ const CLOCKS: Readonly<Record<string, string>> = {
   behind: `100 ${-2 * DAYS}`,
 };
 
-async function clockFailure(site: Site, { fault, host, role }: Cell): Promise<Failure> {
-  const isCompared = site.members > 1 && role !== "standby";
+async function clockFailure(site: Site, { fault, host }: Cell): Promise<Failure> {
   const backups = await site.backupFiles();
   return {
     begin: [`host fault h${host} "clock $(date +%s) ${CLOCKS[fault]}"`],
@@ -229,9 +229,9 @@ async function clockFailure(site: Site, { fault, host, role }: Cell): Promise<Fa
       const lost = backups.filter((name) => !left.includes(name));
       if (lost.length > 0) throw new Violation("a wrong clock deletes no backup", lost.join("\n"));
     },
-    expected: isCompared
-      ? { codes: ["clock-skew"] }
-      : { excuse: "Only members compare their clocks." },
+    expected: hasPeers(site)
+      ? { codes: ["clock-skew", ...(site.tls === undefined ? [] : CUT_OFF)] }
+      : { excuse: "It has nothing to compare with.", codes: [NO_ENDPOINT, ...EXPIRED] },
     // Certificates and tokens have a period of validity.
     mayIsolate: true,
     // Longer than a backup period.
