@@ -292,6 +292,10 @@ test("disaster: the lost members return → following health's advice makes one 
   const hasBoth = async () =>
     /add m1, m2 with/.test((text = await advice(m3, "incarnation-conflict")));
   await poll("m3 has met both", hasBoth, WAIT_MS);
+  // The old members know nothing of it, and their side must not advise discarding m3's data.
+  const seenFromOld = codesIn((await health([m1], "-w", "json")).stdout).join();
+  assert.match(seenFromOld, /incarnation-conflict/);
+  assert.doesNotMatch(seenFromOld, /address-taken/);
   const [, flag = ""] =
     /keep the data of m3, stop m1, m2 .*? with (--join-incarnation=\w+)/.exec(text) ?? [];
   await Promise.all([m1.stop(), m2.stop()]);
