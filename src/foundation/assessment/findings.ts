@@ -113,10 +113,21 @@ const TRANSITION_STEPS: readonly string[] = [
   "tls-transition-done",
 ] satisfies StateName[];
 
-/** Drops the advice to take a step while another member still needs an earlier one. */
+/** These advise removing one of two clusters, which may be the one to keep. */
+const TAKES_SIDES: readonly string[] = ["address-taken", "backup-diverged"] satisfies StateName[];
+
+/**
+ * Drops advice that comes too early: to take a step while another member still needs an earlier
+ * one, or to take sides before the operator has chosen one.
+ */
 export function withoutLaterSteps(findings: readonly Finding[]): Finding[] {
-  const next = TRANSITION_STEPS.find((step) => findings.some(({ state }) => state === step));
-  return findings.filter(({ state }) => state === next || !TRANSITION_STEPS.includes(state));
+  const isFound = (code: string): boolean => findings.some(({ state }) => state === code);
+  const next = TRANSITION_STEPS.find(isFound);
+  const later = [
+    ...TRANSITION_STEPS.filter((step) => step !== next),
+    ...(isFound("incarnation-conflict") ? TAKES_SIDES : []),
+  ];
+  return findings.filter(({ state }) => !later.includes(state));
 }
 
 /** The findings about each member, then about each standby. */
@@ -143,8 +154,6 @@ function presenceFindings(picture: Picture, member: PictureMember, row: MemberRo
     return [diagnose("never-started", { name, id, peerUrls, isLearner, place: placeOf(picture) })];
   if (role === "silent") {
     if (absence?.kind === "foreign") {
-      // Its advice would be to discard one side of the conflict, which may be the one to keep.
-      if (picture.findings.some(({ state }) => state === "incarnation-conflict")) return [];
       return [diagnose("address-taken", { name, foreignMember: absence.text })];
     }
     const facts = { name, id, place: placeOf(picture) };

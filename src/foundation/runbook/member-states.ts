@@ -37,11 +37,15 @@ function choice(kept: IncarnationSide, other: IncarnationSide): string {
   return `to keep the data of ${list(kept.members)}, ${steps}`;
 }
 
-/** Advises which of two bootstraps to keep: a restored one, else the larger; an empty one last. */
+/** Advises which side to keep: a restored or recovered one, else the larger; an empty one last. */
 function choices(sides: readonly [IncarnationSide, IncarnationSide]): string {
-  const rank = ({ incarnation, keys, isEmpty }: IncarnationSide): number =>
-    isEmpty ? -1 : incarnation === undefined ? Number.MAX_SAFE_INTEGER : keys;
-  const [first, second] = rank(sides[1]) > rank(sides[0]) ? [sides[1], sides[0]] : sides;
+  const rank = (own: IncarnationSide, other: IncarnationSide): number => {
+    const isRecovered = (other.unlisted ?? []).length > 0 && own.revision > other.revision;
+    if (own.isEmpty) return -1;
+    return own.incarnation === undefined || isRecovered ? Number.MAX_SAFE_INTEGER : own.keys;
+  };
+  const [a, b] = sides;
+  const [first, second] = rank(b, a) > rank(a, b) ? [b, a] : sides;
   const both = [choice(first, second), choice(second, first)];
   return both.slice(0, second.isEmpty && !first.isEmpty ? 1 : 2).join("; ");
 }
