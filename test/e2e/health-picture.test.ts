@@ -296,6 +296,7 @@ test("disaster: the lost members return → following health's advice makes one 
   const seenFromOld = codesIn((await health([m1], "-w", "json")).stdout).join();
   assert.match(seenFromOld, /incarnation-conflict/);
   assert.doesNotMatch(seenFromOld, /address-taken/);
+  assert.match(text, /Next: to keep the data of m3,/);
   const [, flag = ""] =
     /keep the data of m3, stop m1, m2 .*? with (--join-incarnation=\w+)/.exec(text) ?? [];
   await Promise.all([m1.stop(), m2.stop()]);

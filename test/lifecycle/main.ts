@@ -30,7 +30,9 @@ In place of the seed's choice:
   --features a,b   ${Object.keys(FEATURES).join(" ")}
   --steps a,b=c    random ${Object.keys(STEPS).join(" ")}
                    After = comes a step's choice, as in downgrade=0.3.0, turn-on=quotas,
-                   drift=cors/standby or fail-store=wal-dir/hung/leader/start.
+                   drift=FLAG/voter|standby, or fail-store=FLAG/FAULT/ROLE/running|start
+                   with slow, hung, full, read-only, gone or wrong, on a leader, follower or standby.
+                   fail-input is for files that are read, and fail-output for logs and backups.
 
 docs/testing.md names the tables that say what each does. test/lifecycle/bin/ has the commands host
 and ca. A seed takes 2 to 10 minutes.
@@ -69,6 +71,7 @@ const untilMs = flags.minutes && startMs + positive("minutes", flags.minutes, US
 const missing = whatIsMissing();
 if (missing) misused(`The lifecycle test cannot run: ${missing}`, USAGE);
 
+const underTest = process.env["HOLDFAST_UNDER_TEST"];
 const covered = new Set<string>();
 
 function planOf(seed: number): Plan {
@@ -112,8 +115,9 @@ let seed = positive("seed", flags.seed, USAGE);
 do {
   const plan = planOf(seed);
   const { setup } = plan;
+  const build = (setup.program === "current" && underTest) || setup.program;
   console.log(
-    `Seed ${seed}: ${setup.members} of ${setup.program}, with ${setup.features.join(" ")}`,
+    `Seed ${seed}: ${setup.members} member(s) of ${build}, with ${setup.features.join(" ")}`,
   );
   const outcome = await runPlan(plan, follow);
   const skipped = steps?.find((step) => step !== "random" && !outcome.plan.steps.includes(step));
@@ -126,7 +130,10 @@ do {
     failures.push(`${outcome.failure.check}: ${commandOf(reduced.plan)}`);
   } else if (skipped !== undefined) {
     const forms = formsOf(skipped.split("=")[0]!, setup).join(" ") || "none";
-    console.log(`The step ${skipped} was not possible. Its forms for this cluster: ${forms}`);
+    console.log(
+      `The step ${skipped} was left out, since the cluster lacks a feature or members for it, or it is mistyped.`,
+    );
+    console.log(`Its forms for this cluster: ${forms}`);
     failures.push(`${skipped} was not possible`);
   } else console.log(`Seed ${seed} passed all checks after ${outcome.plan.steps.length} steps.`);
   seed += 1;

@@ -301,9 +301,9 @@ export const MISHAPS: Steps = {
     async take(site, { variant }) {
       const newest = `file=$(ls -t ${site.backupLocation}/*/*_r[0-9]* | head -1)`;
       const size = variant === "empty" ? "0" : "$(($(stat -c %s $file) / 2))";
-      await site.sh(`${newest} && truncate -s ${size} $file`);
+      const file = await site.sh(`${newest} && truncate -s ${size} $file && printf $file`);
       const codes = [...BACKUP_CODES, "backup-file-truncated"] as const;
-      return { ...BACKUP_NOTICE, codes, byHand: () => undefined };
+      return { ...BACKUP_NOTICE, codes, byHand: () => site.sh(`rm ${file}`) };
     },
   },
   "audit-reader-fails": {

@@ -1,7 +1,9 @@
 /** The manual's procedures after the loss of most hosts or all, for steps.ts. */
+import type { Finding } from "#runbook";
 import type { Mishap } from "./checks.ts";
 import { flagsOf, has } from "./features.ts";
 import { command } from "./manual.ts";
+import { deleteBackups } from "./mishaps.ts";
 import { bootstrapFlags, forgetBootstrap, join, NOT_YET, remove } from "./procedures.ts";
 import { Violation } from "./shell.ts";
 import type { Site } from "./site.ts";
@@ -144,12 +146,13 @@ export async function recover(
   await site.start(lost);
   return {
     codes: ["incarnation-conflict"],
-    byHand: ([finding]) => rejoin(site, survivor, finding!.action),
+    byHand: ([finding]) => rejoin(site, survivor, finding!),
   };
 }
 
-/** Does what `advice` says to keep the survivor's data. */
-async function rejoin(site: Site, survivor: number, advice: string): Promise<void> {
+/** Does what the finding says to keep the survivor's data. */
+async function rejoin(site: Site, survivor: number, finding: Finding): Promise<void> {
+  const advice = finding.action;
   const choice = advice
     .split("; ")
     .find((each) => each.startsWith(`to keep the data of h${survivor},`));
@@ -164,4 +167,7 @@ async function rejoin(site: Site, survivor: number, advice: string): Promise<voi
     await site.configure(host);
     await site.setEndpoints();
   });
+  // quorum-loss.md asks for this.
+  const old = finding.problem.match(/\b[0-9a-f]{16}\b/g)!.find((id) => !flag.endsWith(id));
+  if (has(site, "directory", "bucket")) await deleteBackups(site, old!);
 }
