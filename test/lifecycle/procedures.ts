@@ -60,7 +60,8 @@ export async function bootstrap(site: Site, members: number): Promise<void> {
 export async function addStandby(site: Site): Promise<number> {
   const host = await site.addHost(site.standbys);
   await site.start([host]);
-  await site.until(`${command("fleet.md: Commands", "status")} | grep -qw h${host}`);
+  const isListed = `${command("fleet.md: Commands", "status")} | grep -qw h${host}`;
+  await site.retry(isListed, /^$|leader|deadline|timed out/);
   return host;
 }
 
