@@ -35,8 +35,12 @@ function randomStep(): string {
   );
   const among = <T>(all: readonly T[], count: number) =>
     Array.from({ length: count }, () => random.pick(all));
-  const name = mostNovel(among(names, 2), (each) => stepPairs(setup, each), covered);
-  return mostNovel(among(formsOf(name, setup), 16), cellsOf, covered);
+  const candidates = among(names, 3).map((name) =>
+    mostNovel(among(formsOf(name, setup), 16), cellsOf, covered),
+  );
+  // A table soon meets every feature, while most of its cells have still not run.
+  const noveltyOf = (step: string) => (step.includes("/") ? cellsOf(step) : stepPairs(setup, step));
+  return mostNovel(candidates, noveltyOf, covered);
 }
 
 async function play(step: string): Promise<void> {
@@ -49,10 +53,10 @@ async function play(step: string): Promise<void> {
 }
 
 try {
+  cover(featurePairs(site));
   await bootstrap(site, plan.setup.members);
   await check(site);
   emit({ passed: { setup: setupOf(site), codes: [] } });
-  cover(featurePairs(site));
   for (const step of plan.steps) {
     if (step === "random" && Date.now() < (plan.untilMs ?? Infinity)) await play(randomStep());
     else if (possibleSteps(setupOf(site)).includes(step)) await play(step);
