@@ -71,9 +71,10 @@ const pathsFor = (use: string) => (setup: Setup) =>
   [...pathsOf(setup, 1)].flatMap(([name, each]) => (each.use === use ? name : []));
 
 /** The finding of a running host for each path. */
-const FINDINGS: readonly (readonly [RegExp, string])[] = [
+const FINDINGS: readonly (readonly [RegExp, ...string[]])[] = [
   [/^witness-dir$/, "witness-failing"],
-  [/^audit-log$/, "audit-log-failing"],
+  // It goes on writing to the open file if it cannot open another.
+  [/^audit-log$/, "audit-log-failing", "audit-log-not-rotated"],
   [/^log-outputs$/, "log-output-failing"],
   [/^backup-location$/, "backup-failing"],
   [/^auth-token$/, "standby-unfit"],
@@ -109,8 +110,8 @@ function expectedOfPath(site: Site, { name, fault, role, isAtStart }: Cell): Exp
   if (name === "witness-dir" && fault === "full" && role !== "standby") {
     return { excuse: "The file is rewritten in place.", codes: ["witness-failing"] };
   }
-  const own = FINDINGS.find(([pattern]) => pattern.test(name))?.[1];
-  const codes = isOfStore(name) ? STORE_FINDINGS[fault]! : own ? [own] : ANY_OWN;
+  const own = FINDINGS.find(([pattern]) => pattern.test(name))?.slice(1) as string[] | undefined;
+  const codes = isOfStore(name) ? STORE_FINDINGS[fault]! : (own ?? ANY_OWN);
   return { codes: role === "standby" ? ["standby-unfit", ...codes] : (codes as [string]) };
 }
 
