@@ -173,7 +173,7 @@ function isNaming(site: Site, finding: Finding, { codes = [], about }: Mishap): 
 }
 
 /** Waits until a finding names the mishap, and applies the remedy. Returns the codes that did. */
-async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
+async function remedy(site: Site, mishap: Mishap, isLast: boolean): Promise<string[]> {
   const { codes = [], excuse, seconds = 0, noticeSeconds = NOTICE_SECONDS } = mishap;
   let promises = new Promises();
   let naming: Finding[] = [];
@@ -193,7 +193,9 @@ async function remedy(site: Site, mishap: Mishap): Promise<string[]> {
     if (!isGreen) promises = new Promises();
     site.note(`health has: ${findings.map(({ state }) => state).join(", ") || "no finding"}`);
     if (excuse !== undefined) {
-      const isWell = isGreen && (await promises.hold(site, health)) && (await checkWrites(site));
+      // While another mishap waits for its remedy, findings and broken promises may be its.
+      const isWell =
+        !isLast || (isGreen && (await promises.hold(site, health)) && (await checkWrites(site)));
       if (isWell && elapsedSeconds >= seconds) break;
       await afterElections(health);
       if (elapsedSeconds * 1_000 < seconds * 1_000 + WAIT_MS_MAX) continue;
@@ -242,7 +244,8 @@ async function turnGreen(site: Site, named: readonly string[]): Promise<void> {
 /** Remedies the mishaps in turn. Returns the codes that named them. */
 export async function check(site: Site, mishaps: readonly Mishap[] = []): Promise<string[]> {
   const named: string[] = [];
-  for (const mishap of mishaps) named.push(...(await remedy(site, mishap)));
+  for (const mishap of mishaps)
+    named.push(...(await remedy(site, mishap, mishap === mishaps.at(-1))));
   await turnGreen(site, named);
   site.checkExits();
   const [problem] = site.application.problems();
