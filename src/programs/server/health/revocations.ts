@@ -122,14 +122,15 @@ function missingFrom(
   all: readonly Lists[],
   isRoot: boolean,
 ): Finding[] {
+  const compared = all.map((other) => ({ other, by: lacking(other, has) }));
   return FILES.flatMap((file) => {
-    const from = all.filter((other) => lacking(other, has)[file].length > 0);
-    const missing = [...new Set(from.flatMap((other) => lacking(other, has)[file]))];
+    const from = compared.filter(({ by }) => by[file].length > 0);
+    const missing = [...new Set(from.flatMap(({ by }) => by[file]))];
     if (missing.length === 0) return [];
-    const hosts = [...new Set(from.map(({ host }) => host))];
+    const hosts = [...new Set(from.map(({ other }) => other.host))];
     const revoked = missing.slice(0, isRoot ? NAMED_MAX : 0);
     const hasOwn = from.some(
-      (other) => lists !== undefined && lacking(lists, holdingsOf(other, has))[file].length > 0,
+      ({ other }) => lists !== undefined && lacking(lists, holdingsOf(other, has))[file].length > 0,
     );
     const facts = { name, file, count: missing.length, hosts, revoked };
     return diagnose("revocations-missing", { ...facts, ...(hasOwn && { hasOwn }) });
