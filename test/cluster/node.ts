@@ -1,7 +1,7 @@
 /** One host of a simulated cluster: its disk, its persisted store and its process. */
 import type { Backend } from "#backend";
 import { StableStorage } from "#fakes/memory-backend";
-import { Prng } from "#base";
+import { assert, Prng } from "#base";
 import { systemDigests } from "#host";
 import { type Discovery, type StartMode, type MemberSettings, openMember } from "#member";
 import type { Disk, LogFields, Logger } from "#io";
@@ -232,6 +232,7 @@ export class ClusterNode {
     });
     try {
       const member = await this.whileRunning(opened);
+      assert(member !== undefined, "the start was not called off");
       if (process === this.process) this.member = member;
       return member;
     } catch (error) {

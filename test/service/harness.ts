@@ -4,7 +4,7 @@
  * request to the bytes of the log and back.
  */
 import { MemoryBackend, StableStorage } from "#fakes/memory-backend";
-import { Prng } from "#base";
+import { assert, Prng } from "#base";
 import type { Code } from "#errors";
 import { ClientGroup, type ClientCall, type GrpcClient, GrpcServer } from "#grpc";
 import { systemDigests } from "#host";
@@ -115,7 +115,7 @@ export class Service {
   async #start(): Promise<void> {
     const settings = { ...MEMBER_SETTINGS, ...this.#options.settings };
     this.backend = new MemoryBackend({ storage: this.storage });
-    this.member = await this.until(
+    const member = await this.until(
       openMember({
         auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
         dataDirectory: "/data/default.etcd",
@@ -144,6 +144,8 @@ export class Service {
         onRemoved: () => undefined,
       }),
     );
+    assert(member !== undefined, "the start was not called off");
+    this.member = member;
     await this.until(this.member.published);
     await this.until(versionDecided(this.member, this.time));
     this.rpc = openRpc({

@@ -4,10 +4,12 @@ import { MemoryBackend } from "#fakes/memory-backend";
 import { systemDigests, systemTimers } from "#host";
 import type { Timer, Timers } from "#io";
 import { fakeLogger, ManualTime, plainHasher, SimulatedDisk } from "#fakes";
+import { pathsOf } from "#datadir";
+import { walExists } from "#wal";
 import { MEMBER_SETTINGS } from "../../../../test/fixtures/member-settings.ts";
 import { unreached } from "../../../../test/fixtures/local-store.ts";
 import { LogLost } from "./abandon-log.ts";
-import { openMember } from "./open-member.ts";
+import { openMember, type OpenMemberOptions } from "./open-member.ts";
 
 /** Real timers, and the set of periodic ones that have not been cancelled. */
 function countedTimers() {
@@ -31,16 +33,8 @@ function countedTimers() {
   return { timers, periodic };
 }
 
-/**
- * Regression: when the WAL turned out to be lost, only the open store's files were closed, and its
- * commit and compaction timers kept running. An interrupted compaction then crashed the process
- * while the member was rejoining its cluster.
- */
-test("openMember: a failure after the store was opened leaves none of its timers running", async () => {
-  const { timers, periodic } = countedTimers();
-  const backend = new MemoryBackend();
-  backend.setApplied({ index: 5, term: 1 });
-  const opened = openMember({
+function optionsOf(backend: MemoryBackend, timers: Timers): OpenMemberOptions {
+  return {
     auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
     dataDirectory: "/data",
     walDirectory: undefined,
@@ -57,9 +51,30 @@ test("openMember: a failure after the store was opened leaves none of its timers
     progressIntervalMs: 600_000,
     ...{ startMode: unreached, openNetwork: unreached },
     ...{ onFatal: unreached, onReplaced: unreached, onRemoved: unreached },
-  });
-  await assert.rejects(opened, LogLost);
+  };
+}
+
+/**
+ * Regression: when the WAL turned out to be lost, only the open store's files were closed, and its
+ * commit and compaction timers kept running. An interrupted compaction then crashed the process
+ * while the member was rejoining its cluster.
+ */
+test("openMember: a failure after the store was opened leaves none of its timers running", async () => {
+  const { timers, periodic } = countedTimers();
+  const backend = new MemoryBackend();
+  backend.setApplied({ index: 5, term: 1 });
+  await assert.rejects(openMember(optionsOf(backend, timers)), LogLost);
   const left = periodic.size;
   for (const timer of periodic) timer.cancel();
   assert.equal(left, 0);
+});
+
+test("openMember: a start that is called off → no member, no WAL and no running timer", async () => {
+  const { timers, periodic } = countedTimers();
+  const options = optionsOf(new MemoryBackend(), timers);
+  const member = await openMember({ ...options, startMode: () => Promise.resolve(undefined) });
+  const left = periodic.size;
+  for (const timer of periodic) timer.cancel();
+  const hasWal = await walExists(options.disk, pathsOf("/data").wal);
+  assert.deepEqual([member, hasWal, left], [undefined, false, 0]);
 });

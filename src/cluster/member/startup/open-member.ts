@@ -2,7 +2,7 @@
  * Opens a member from its data directory. A new member bootstraps a cluster or joins one; an
  * existing one resumes at its store's applied index, and Raft replays the rest of its WAL.
  */
-import { parentOf } from "#base";
+import { assert, parentOf } from "#base";
 import { migrateAuthMode } from "#auth";
 import type { Backend } from "#backend";
 import { EventLog } from "#integrity";
@@ -35,7 +35,7 @@ import type { PeerMember } from "#io";
 import { MaintenancePacer } from "#scheduler";
 import { type WalOptions, walExists } from "#wal";
 import { type ConfState, emptyConfState, type MemberAttributes } from "#wire";
-import type { StartMode } from "../core/cluster/start-mode.ts";
+import type { JoinMode, StartMode } from "../core/cluster/start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
 import { createLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
@@ -48,6 +48,7 @@ import type { BootState, MemberEnvironment, MemberOwner, RecoveredMember } from 
 import { rejoinNote } from "../core/cluster/discovery.ts";
 import { checkForce } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
+import { decideStart } from "./start-decision.ts";
 
 export interface OpenMemberOptions
   extends Omit<MemberEnvironment, "id" | "clusterId">,
@@ -55,8 +56,8 @@ export interface OpenMemberOptions
   readonly dataDirectory: string;
   readonly walDirectory: string | undefined;
   readonly clientUrls: readonly string[];
-  /** Called only if there is no WAL yet. */
-  readonly startMode: () => Promise<StartMode>;
+  /** Called only if there is no WAL yet. Undefined calls off the start. */
+  readonly startMode: () => Promise<StartMode | undefined>;
   readonly clusterToken: string;
   /** The cluster incarnation to join. Data of any other incarnation is moved aside. */
   readonly joinIncarnation?: string | undefined;
@@ -70,34 +71,62 @@ export interface OpenMemberOptions
   readonly acceptsRollback: boolean;
 }
 
-/** Settles when the member runs: it accepts peer messages, and Raft has started. */
-export async function openMember(given: OpenMemberOptions): Promise<RaftMember> {
-  const { disk } = given;
-  const rejoin = await resumeRejoin(disk, given.dataDirectory, given.walDirectory);
-  const paths = await openDataDirectory(disk, given.dataDirectory, given.walDirectory);
-  if (rejoin !== undefined && given.keptMinorVersion !== undefined) {
-    await writeCompat(disk, paths.root, given.keptMinorVersion);
+/** A start's options, with the data directory that it has opened. */
+interface Opening extends OpenMemberOptions {
+  readonly paths: DataDirectory;
+  readonly rejoin: Rejoin | undefined;
+  readonly eventLog: EventLog;
+  readonly walOptions: WalOptions;
+}
+
+/** An `Opening` whose store is open too. */
+interface Recovery extends Opening, OpenedStore, Pick<MemberOwner, "openStore"> {
+  readonly inbox: SnapshotInbox;
+  readonly maintenancePacer: MaintenancePacer;
+}
+
+/** A rejoin is now recorded on disk, so the next round moves the data aside. */
+const REJOIN = "rejoin";
+
+/**
+ * Settles when the member runs: it accepts peer messages, and Raft has started. Resolves to
+ * undefined if `startMode` called off the start.
+ */
+export async function openMember(options: OpenMemberOptions): Promise<RaftMember | undefined> {
+  for (;;) {
+    const opening = await openDirectory(options);
+    const outcome = await open(opening).catch((error: unknown) => openWithoutLog(opening, error));
+    if (typeof outcome === "object") return outcome;
+    await opening.eventLog.close();
+    if (outcome !== REJOIN) return undefined;
   }
-  const options = { ...given, forceNewCluster: await isForceDue(given, paths) };
+}
+
+async function openDirectory(options: OpenMemberOptions): Promise<Opening> {
+  const { disk, clock, dataDirectory, walDirectory, keptMinorVersion } = options;
+  const rejoin = await resumeRejoin(disk, dataDirectory, walDirectory);
+  const paths = await openDataDirectory(disk, dataDirectory, walDirectory);
+  if (rejoin !== undefined && keptMinorVersion !== undefined) {
+    await writeCompat(disk, paths.root, keptMinorVersion);
+  }
+  const isForced = await isForceDue(options, paths);
   const eventLog = await EventLog.open({ ...options, path: paths.eventLog });
-  const place = { paths, rejoin, eventLog };
-  try {
-    return await open(options, place);
-  } catch (error) {
-    if (error instanceof Rejoining) {
-      await eventLog.close();
-      return openMember(given);
-    }
-    // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
-    const isLeftover =
-      error instanceof StoreBehindLog && (await knownLoss(disk, paths)) !== undefined;
-    // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
-    // rollback must keep the data that it has.
-    const isForced = options.forceNewCluster || options.acceptsRollback;
-    if (!(isLeftover || isLogLost(error)) || isForced) throw error;
-    await abandonLog({ ...options, ...place, walOptions: walOptions(options) }, error);
-    return open(options, place);
-  }
+  const { logSegmentBytes: segmentBytes } = options.settings;
+  const walOptions = segmentBytes === undefined ? { clock } : { clock, segmentBytes };
+  return { ...options, forceNewCluster: isForced, paths, rejoin, eventLog, walOptions };
+}
+
+/** If `error` is the loss of the WAL, opens a member that asks to be replaced. Else throws it. */
+async function openWithoutLog(opening: Opening, error: unknown): ReturnType<typeof open> {
+  // An earlier start crashed while moving a bad WAL aside; the remaining segments are useless.
+  const isLeftover =
+    error instanceof StoreBehindLog && (await knownLoss(opening.disk, opening.paths)) !== undefined;
+  // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
+  // rollback must keep the data that it has.
+  const isForced = opening.forceNewCluster || opening.acceptsRollback;
+  if (!(isLeftover || isLogLost(error)) || isForced) throw error;
+  await abandonLog(opening, error);
+  return open(opening);
 }
 
 async function isForceDue(
@@ -116,178 +145,122 @@ async function isForceDue(
   return false;
 }
 
-/** Thrown once a rejoin is recorded on disk: startup then runs again and moves the data aside. */
-class Rejoining extends Error {}
-
-interface OpeningPlace {
-  readonly paths: DataDirectory;
-  readonly rejoin: Rejoin | undefined;
-  readonly eventLog: EventLog;
-}
-
-async function open(
-  options: OpenMemberOptions,
-  { paths, rejoin, eventLog }: OpeningPlace,
-): Promise<RaftMember> {
-  const { disk } = options;
+async function open(opening: Opening): Promise<RaftMember | typeof REJOIN | undefined> {
+  const { disk, paths, name, clientUrls } = opening;
   await checkLost(disk, paths);
   // Before the first compressed record, or an earlier release would take the store for corrupt.
-  if (options.settings.compressesValues === true) await recordFormat(disk, paths, "active");
-  await finishInstall({ ...options, disk, paths });
-  const inbox = await SnapshotInbox.open(options, paths.snapshots);
-  const maintenancePacer = new MaintenancePacer(options.clock, options.timers);
+  if (opening.settings.compressesValues === true) await recordFormat(disk, paths, "active");
+  await finishInstall(opening);
+  const inbox = await SnapshotInbox.open(opening, paths.snapshots);
+  const maintenancePacer = new MaintenancePacer(opening.clock, opening.timers);
+  const openLocal = (backend: Backend) => openLocalStore(opening, maintenancePacer, backend);
+  const parts = { ...opening, inbox, maintenancePacer, openStore: openLocal };
   // Open the store before the WAL, so that a disk too small for both gives an error, not a crash.
-  const opened = await openStore({
-    ...options,
-    paths,
-    eventLog,
-    openStore: (backend) => openLocalStore(options, { paths, maintenancePacer }, backend),
-  });
-  let start: (attributes: MemberAttributes) => RaftMember;
+  const opened = await openStore(parts);
+  let start: Start | typeof REJOIN | undefined;
   try {
-    const incarnation = await applyRecoveryFlags(options, opened, { paths, rejoin });
-    const mode = await chooseStartMode(options, opened, { paths, rejoin });
-    const boot = await beginBootEpoch(options, { paths, rejoin }, mode);
-    const knownPeers = await createWalIfMissing(options, opened, paths, mode);
-    const place = { ...opened, paths, knownPeers, incarnation, inbox, eventLog, boot };
-    start = await recover(options, { ...place, maintenancePacer });
-  } catch (error) {
-    await opened.local.close(true);
-    throw error;
+    start = await prepare({ ...parts, ...opened });
+  } finally {
+    if (typeof start !== "function") await opened.local.close(true);
   }
-  return start({ name: options.name, clientUrls: [...options.clientUrls] });
+  return typeof start === "function" ? start({ name, clientUrls: [...clientUrls] }) : start;
 }
 
-/**
- * Acts on --force-new-cluster and --join-incarnation, which both depend on what the peers say.
- * Returns the incarnation of the data, which peers.json remembers when the store is lost.
- */
-async function applyRecoveryFlags(
-  options: OpenMemberOptions,
-  { local }: OpenedStore,
-  { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
-): Promise<string | undefined> {
-  const { disk, discovery, settings, logger, joinIncarnation: wanted } = options;
-  const { machine, backend } = local;
+type Start = (attributes: MemberAttributes) => RaftMember;
+
+/** Gathers the facts for `decideStart`, and carries out its decision. */
+async function prepare(recovery: Recovery): Promise<Start | typeof REJOIN | undefined> {
+  const { disk, paths, rejoin, discovery, logger, local, loss } = recovery;
+  const appliedIndex = local.backend.applied.index;
   const known = await readPeers(disk, paths);
-  const own = machine.incarnation ?? known?.incarnation;
-  if (discovery === undefined) return own;
-  const knownMembers = [...machine.members(), ...(known?.members ?? [])];
-  const asking = { ...options, discovery, knownMembers };
-  if (options.forceNewCluster) {
-    const { electionTimeoutMs } = settings;
-    const revisionMax = () => reachableRevision(options, paths, local);
+  const own = local.machine.incarnation ?? known?.incarnation;
+  const knownMembers = [...local.machine.members(), ...(known?.members ?? [])];
+  // --force-new-cluster and --join-incarnation both depend on what the peers say.
+  const asking = discovery && { ...recovery, discovery, knownMembers };
+  if (asking?.forceNewCluster === true) {
+    const { electionTimeoutMs } = recovery.settings;
+    const revisionMax = () => reachableRevision(recovery);
     const { clusterId } = known ?? {};
     await checkForce({ ...asking, electionTimeoutMs, clusterId, incarnation: own, revisionMax });
   }
-  // A member that awaits replacement polls its peers again: they may have lost their quorum.
-  const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
-  const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
-  if (wanted === undefined || wanted === own || isUnderway) return own;
-  const hasData = backend.applied.index > 0 || own !== undefined;
-  const note = await planJoinIncarnation({ ...asking, wanted, own, hasData });
-  await writeRejoin(disk, paths.root, note);
-  logger.warn("moving this member's data aside to join another incarnation", {
-    "old-incarnation": own,
-    incarnation: wanted,
-    path: `${paths.root}/member.quarantine-${note.label}`,
-  });
-  throw new Rejoining();
+  const hasWal = await walExists(disk, paths.wal);
+  const facts = { hasWal, appliedIndex, own, rejoin, hasPeersFile: known !== undefined };
+  const decision = decideStart({ ...facts, wanted: asking?.joinIncarnation });
+  switch (decision.kind) {
+    case "change-incarnation": {
+      assert(asking !== undefined, "only a member that can ask its peers changes its incarnation");
+      const note = await planJoinIncarnation({ ...asking, ...decision, own });
+      await writeRejoin(disk, paths.root, note);
+      logger.warn("moving this member's data aside to join another incarnation", {
+        "old-incarnation": own,
+        incarnation: decision.wanted,
+        path: `${paths.root}/member.quarantine-${note.label}`,
+      });
+      return REJOIN;
+    }
+    case "log-lost":
+      throw new LogLost(
+        `the store in ${paths.store} is at index ${appliedIndex}, but there is no WAL in ` +
+          `${paths.wal}; check --wal-dir, or put back the WAL or a copy of the whole data directory`,
+      );
+    case "resume": {
+      const boot = await beginBootEpoch(recovery, undefined);
+      const hasMembers = loss === undefined && appliedIndex > 0;
+      const knownPeers = hasMembers ? [] : ((await readPeers(disk, paths))?.members ?? []);
+      return recover(recovery, { boot, knownPeers, incarnation: own });
+    }
+    case "create": {
+      const mode: StartMode | undefined =
+        rejoin === undefined ? await recovery.startMode() : { kind: "join", ...rejoin };
+      return mode && create(recovery, mode, own);
+    }
+  }
 }
 
 /** An upper bound on the revision after replaying the WAL: each entry adds at most one. */
-async function reachableRevision(
-  { disk, logger }: OpenMemberOptions,
-  { wal }: DataDirectory,
-  { store, backend }: LocalStore,
-): Promise<number> {
-  if (!(await walExists(disk, wal))) return store.currentRevision;
-  const { applied } = backend;
-  const log = await readRaftLog({ disk, walDirectory: wal, applied, catchUpEntries: 0, logger });
-  return store.currentRevision + log.entries.length;
+async function reachableRevision({ disk, logger, paths, local }: Recovery): Promise<number> {
+  const { store, backend } = local;
+  if (!(await walExists(disk, paths.wal))) return store.currentRevision;
+  const from = { walDirectory: paths.wal, applied: backend.applied, catchUpEntries: 0 };
+  return store.currentRevision + (await readRaftLog({ disk, logger, ...from })).entries.length;
 }
 
-/** Decides whether to bootstrap or join; undefined for a member that already has a WAL. */
-async function chooseStartMode(
-  options: OpenMemberOptions,
-  { local: { backend } }: OpenedStore,
-  { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
-): Promise<StartMode | undefined> {
-  const { disk } = options;
-  if (await walExists(disk, paths.wal)) return undefined;
-  if (backend.applied.index > 0) {
-    throw new LogLost(
-      `the store in ${paths.store} is at index ${backend.applied.index}, but there is no WAL in ` +
-        `${paths.wal}; check --wal-dir, or put back the WAL or a copy of the whole data directory`,
-    );
+/** Creates the WAL of a member that bootstraps a cluster or joins one. */
+async function create(
+  recovery: Recovery,
+  startMode: StartMode,
+  incarnation: string | undefined,
+): Promise<Start> {
+  const { disk, paths } = recovery;
+  const join = startMode.kind === "join" ? startMode : undefined;
+  if (join !== undefined) {
+    if (recovery.forceNewCluster) {
+      throw new DataDirectoryError(
+        `--force-new-cluster needs data, and ${paths.root} is empty; use it on a member that has data`,
+      );
+    }
+    // Write peers.json before the WAL, so that a member with a WAL can always find its peers.
+    const { clusterId, id, members, origin } = join;
+    await writePeers(disk, paths, { clusterId, id, members, origin });
   }
-  const mode: StartMode =
-    rejoin === undefined ? await options.startMode() : { kind: "join", ...rejoin };
-  if (mode.kind === "bootstrap") return mode;
-  if (options.forceNewCluster) {
-    throw new DataDirectoryError(
-      `--force-new-cluster needs data, and ${paths.root} is empty; use it on a member that has data`,
-    );
-  }
-  // Write peers.json before the WAL, so that a member with a WAL can always find its peers.
-  const { clusterId, id, members, origin } = mode;
-  await writePeers(disk, paths, { clusterId, id, members, origin });
-  return mode;
-}
-
-/** Creates the WAL of a member that has none. Returns the members known from outside the store. */
-async function createWalIfMissing(
-  options: OpenMemberOptions,
-  { local: { backend }, loss }: OpenedStore,
-  paths: DataDirectory,
-  startMode: StartMode | undefined,
-): Promise<readonly PeerMember[]> {
-  if (startMode === undefined) {
-    if (loss === undefined && backend.applied.index > 0) return [];
-    return (await readPeers(options.disk, paths))?.members ?? [];
-  }
-  await createLog({
-    ...options,
-    walDirectory: paths.wal,
-    startMode,
-    walOptions: walOptions(options),
-  });
-  return startMode.kind === "join" ? startMode.members : [];
-}
-
-function walOptions({ clock, settings }: OpenMemberOptions): WalOptions {
-  const { logSegmentBytes } = settings;
-  return logSegmentBytes === undefined ? { clock } : { clock, segmentBytes: logSegmentBytes };
-}
-
-interface MemberPlace extends OpenedStore {
-  readonly paths: DataDirectory;
-  readonly eventLog: EventLog;
-  readonly knownPeers: readonly PeerMember[];
-  readonly incarnation: string | undefined;
-  readonly inbox: SnapshotInbox;
-  readonly maintenancePacer: MaintenancePacer;
-  readonly boot: BootState;
+  const boot = await beginBootEpoch(recovery, join);
+  await createLog({ ...recovery, walDirectory: paths.wal, startMode });
+  return recover(recovery, { boot, knownPeers: join?.members ?? [], incarnation });
 }
 
 /** The new epoch is durable before any peer is told of it. */
-async function beginBootEpoch(
-  options: OpenMemberOptions,
-  { paths, rejoin: found }: Pick<BootState, "paths" | "rejoin">,
-  mode: StartMode | undefined,
-): Promise<BootState> {
-  const { disk, clock, entropy, logger, acceptsRollback, forceNewCluster } = options;
+async function beginBootEpoch(opening: Opening, join: JoinMode | undefined): Promise<BootState> {
+  const { disk, paths, clock, entropy, logger, acceptsRollback, forceNewCluster } = opening;
   const at = bootEpochPaths(paths);
   const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
   const wallMs = clock.wallMs();
   const { bootEpoch: next, isDamaged } = await nextBootEpoch(disk, at.bootEpoch, { nonce, wallMs });
   if (isDamaged)
     logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.bootEpoch });
-  const join = mode?.kind === "join" ? mode : undefined;
   const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
   const epoch = isForced ? withNewBase(next, wallMs) : next;
   const stored = join?.recovery === "replace" ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
-  let rejoin = found;
+  let { rejoin } = opening;
   if (rejoin === undefined && join?.replaces !== undefined) {
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
     await writeRejoin(disk, paths.root, rejoin);
@@ -299,7 +272,7 @@ async function beginBootEpoch(
       path: at.watermarks,
     });
   }
-  const witness = await openWitness(options);
+  const witness = await openWitness(opening);
   return { paths, stored, watermarks: watermarks ?? [], rejoin, witness };
 }
 
@@ -328,11 +301,10 @@ function withNewBase({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredB
 
 /** Replays the WAL into memory and builds the member. Returns the function that starts it. */
 async function recover(
-  options: OpenMemberOptions,
-  place: MemberPlace,
-): Promise<(attributes: MemberAttributes) => RaftMember> {
-  const { paths, local, loss, knownPeers, inbox, eventLog, boot } = place;
-  const { disk, logger, settings } = options;
+  recovery: Recovery,
+  { boot, knownPeers, incarnation }: Pick<RecoveredMember, "boot" | "incarnation" | "knownPeers">,
+): Promise<Start> {
+  const { disk, logger, settings, paths, local, loss, inbox, eventLog } = recovery;
   const base = loss?.base ?? local.backend.applied;
   const found = await readRaftLog({
     disk,
@@ -344,20 +316,20 @@ async function recover(
   const isLogEmpty = found.entries.length === 0;
   const isAbandoned = boot.stored.lost !== undefined && isLogEmpty;
   const confState = loss?.base?.confState ?? confStateOf(local, isAbandoned ? knownPeers : []);
-  const wal = await found.resume(walOptions(options));
-  const log = options.forceNewCluster
+  const wal = await found.resume(recovery.walOptions);
+  const log = recovery.forceNewCluster
     ? await forceNewCluster({ found, local, confState, wal, logger })
     : found;
-  if (options.forceNewCluster) await markForced(disk, paths);
+  if (recovery.forceNewCluster) await markForced(disk, paths);
   const applied = base.index;
   const { nodeId: id, clusterId } = found.metadata;
-  const { serverVersion, clock, timers, entropy, digests } = options;
+  const { serverVersion, clock, timers, entropy, digests, maintenancePacer } = recovery;
   const { core, start } = assembleMember(
     { id, clusterId, serverVersion, settings, disk, clock, timers, entropy, digests, logger },
     {
       paths,
       local,
-      maintenancePacer: place.maintenancePacer,
+      maintenancePacer,
       storeLoss: loss?.base === undefined ? undefined : loss.cause,
       wal,
       log: { ...log, confState, applied },
@@ -366,10 +338,10 @@ async function recover(
       eventLog,
       boot,
       knownPeers,
-      incarnation: place.incarnation,
+      incarnation,
       origin: log.entries[0]?.index === 1 ? "empty" : (await readPeers(disk, paths))?.origin,
     },
-    { ...options, openStore: (backend) => openLocalStore(options, place, backend) },
+    recovery,
   );
   logger.info("recovered", {
     "local-member-id": formatId(id),
@@ -382,10 +354,11 @@ async function recover(
 }
 
 async function openLocalStore(
-  options: OpenMemberOptions,
-  { paths, maintenancePacer }: Pick<RecoveredMember, "paths" | "maintenancePacer">,
+  options: Opening,
+  maintenancePacer: MaintenancePacer,
   backend: Backend,
 ): Promise<LocalStore> {
+  const { paths } = options;
   await compressImported(backend, options.logger);
   migrateAuthMode(backend);
   const onRewritten = (): Promise<void> => recordFormat(options.disk, paths, backend.compression);

@@ -56,16 +56,19 @@ export async function adoptEtcdData(
   return { ...config, minorVersion, keptMinorVersion: minorVersion };
 }
 
-/** Restarts the startup sequence because the member has adopted its cluster's etcd version. */
-export class VersionAdopted extends Error {}
-
-/** A joining member without --compat adopts the etcd version that its cluster runs as. */
-export async function adoptKeptVersion(config: ServerConfig, mode: StartMode): Promise<StartMode> {
+/**
+ * A joining member without --compat adopts the etcd version that its cluster runs as. The result is
+ * then undefined, since the start must begin again with that version.
+ */
+export async function adoptKeptVersion(
+  config: ServerConfig,
+  mode: StartMode,
+): Promise<StartMode | undefined> {
   const kept = mode.kind === "join" ? mode.keptMinorVersion : undefined;
   if (kept === undefined || givenVersion(config) !== undefined) return mode;
   if (kept >= config.minorVersion || !MINOR_VERSIONS.includes(kept)) return mode;
   await writeCompat(hostDisk, config.dataDirectory, kept);
-  throw new VersionAdopted();
+  return undefined;
 }
 
 async function convert(

@@ -32,7 +32,7 @@ import {
 } from "../config/bootstrap-checks.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { MemberHealth, type PreparedHealth, prepareHealth } from "../health/member-health.ts";
-import { adoptEtcdData, VersionAdopted } from "./etcd-import.ts";
+import { adoptEtcdData } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { type MemberEnds, memberOptions } from "./member-options.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
@@ -107,22 +107,27 @@ export async function startOnce(
   if (reason !== undefined) {
     logger.warn("cannot load @node-rs/crc32; checksums will use more CPU time", { error: reason });
   }
-  const undo: (() => Promise<void>)[] = [];
-  try {
-    return await start(config, logger, undo, supervisor);
-  } catch (error) {
-    for (const step of undo.reverse()) await step();
-    if (error instanceof VersionAdopted) return startOnce(config, logger, supervisor);
-    throw explainFileError(error, config.dataDirectory);
+  for (;;) {
+    const undo: (() => Promise<void>)[] = [];
+    let started: StartedMember | undefined;
+    try {
+      started = await start(config, logger, undo, supervisor);
+      if (started !== undefined) return started;
+    } catch (error) {
+      throw explainFileError(error, config.dataDirectory);
+    } finally {
+      if (started === undefined) for (const step of undo.reverse()) await step();
+    }
   }
 }
 
+/** Resolves to undefined if the member has adopted its cluster's etcd version instead. */
 async function start(
   given: ServerConfig,
   logger: Logger,
   undo: (() => Promise<void>)[],
   supervisor: SupervisingAgent | undefined,
-): Promise<StartedMember> {
+): Promise<StartedMember | undefined> {
   const auth = await openAuthSettings(given, logger);
   const threads = new ThreadMonitor(logger);
   const location = await openBackupLocation(given, logger, threads);
@@ -151,6 +156,7 @@ async function start(
   );
   const startMode = supervisor?.startMode ?? options.startMode;
   const member = await openMember({ ...options, startMode, auth });
+  if (member === undefined) return undefined;
   const audit = auditOutput?.attach(member);
   const health = servePeers(prepared, peerPorts, { member, ...network, supervisor, failure });
   const backups = startBackups(config, logger, { member, health }, location);
