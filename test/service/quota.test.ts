@@ -109,7 +109,7 @@ test("rate quota: authentication is off → applies to the certificate's name, i
   const { member, time } = service;
   const options = { member, clock: time, timers: time, logger: loggerInto([]) };
   const load = new ClientLoad({ ...options, slowMs: 300 });
-  const api = openV2Api({ ...options, load, traffic: () => [], trustsCertificates: true }, true);
+  const api = openV2Api({ ...options, load, traffic: () => [], trustsCertificates: true });
   t.after(() => api.close());
   const v2 = async (method: string, query: string): Promise<number> => {
     const path = "/v2/keys/a";

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { HttpChannel, HttpResponse, Logger } from "#io";
 import { ClientLoad } from "#load";
 import { openV2Api, type V2Api } from "#v2http";
+import { openV2Expiry } from "#v2http/expiry";
 import { Service } from "./harness.ts";
 
 const QUIET: Logger = {
@@ -19,7 +20,7 @@ function apiOf({ member, time }: Service, isServed = true): V2Api {
   const peers = { traffic: () => [], trustsCertificates: false };
   const host = { clock: time, timers: time, logger: QUIET };
   const load = new ClientLoad({ ...host, slowMs: 300 });
-  return openV2Api({ member, ...peers, ...host, load }, isServed);
+  return (isServed ? openV2Api : openV2Expiry)({ member, ...peers, ...host, load });
 }
 
 function ask(

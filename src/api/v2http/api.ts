@@ -17,16 +17,9 @@ export interface V2Api {
   close(): void;
 }
 
-/** With `isServed` false it serves nothing, and only expires keys while this member leads. */
-export function openV2Api(options: V2Options, isServed: boolean): V2Api {
-  const writer = new V2Writer(options, isServed);
+export function openV2Api(options: V2Options): V2Api {
+  const writer = new V2Writer(options, true);
   const storeStats = new StoreStats();
-  if (!isServed)
-    return {
-      handle: () => undefined,
-      counts: () => storeStats.counts(0),
-      close: () => writer.close(),
-    };
   const { member } = options;
   const memberStats = new MemberStats(options);
   const access = new V2Access(member.auth, options.trustsCertificates);

@@ -40,3 +40,11 @@ export function diagnose<State extends StateName>(state: State, facts: FactsOf[S
   const { name, place: _, ...parameters } = facts;
   return { state, ...(name === "" ? {} : { member: name }), ...STATES[state](facts), parameters };
 }
+
+type Failure = { readonly name: string; readonly cause: string };
+type FailureState = { [S in StateName]: Failure extends FactsOf[S] ? S : never }[StateName];
+
+/** The finding for something that fails with `cause`; none without a cause. */
+export function failing(state: FailureState, name: string, cause: string | undefined): Finding[] {
+  return cause ? [diagnose(state, { name, cause })] : [];
+}

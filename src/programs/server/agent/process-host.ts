@@ -103,10 +103,15 @@ export class ProcessHost implements MemberHost {
         },
       },
       startMode: async () => startModeOf(start, config),
-      routes: (next) => clientRoutes(agent, publicHostId, next),
-      services: [fleetService(agent)],
-      metrics: fleetMetrics(agent),
-      findings: () => agent.findings(),
+      feature: {
+        service: {
+          routes: (next) => clientRoutes(agent, publicHostId, next),
+          services: [fleetService(agent)],
+        },
+        close: undefined,
+        findings: () => agent.findings(),
+        metrics: fleetMetrics(agent),
+      },
       standbys: () => agent.standbys(),
     }).catch((error: unknown) => {
       // Another host may have an intact copy of the same state.

@@ -16,9 +16,9 @@ import {
 import type { Logger, Timer } from "#io";
 import { findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
-import { checkAuditOutput } from "../startup/audit-log.ts";
+import { prepareAudit } from "../features/audit-log.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
-import { agentWarnings } from "../startup/setting-warnings.ts";
+import { agentWarnings } from "../features/settings.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
 import { publicHostId } from "./host-id.ts";
 import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
@@ -56,7 +56,8 @@ export async function startAgent(
   for (const finding of agentWarnings(config)) logger.warn(findingText(finding));
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
-  await checkAuditOutput(config, logger);
+  // Fail now, and not only when this host is needed as a member.
+  await (await prepareAudit({ config, logger }))?.abandon?.();
   // Finish an interrupted recovery or etcd import first, or the directory could look empty.
   await finishRecovery(hostDisk, directory);
   await resumeConversion({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });

@@ -9,20 +9,19 @@ import {
   type KnownStandby,
   type PeerEncryption,
   type Reporter,
+  reportRoutes,
 } from "#health";
 import { hostDisk, systemClock, systemTimers } from "#host";
 import { type HttpClient, type Logger, type PeerMetrics, releaseText, waitAtMost } from "#io";
 import type { AuthSettings, RaftMember } from "#member";
 import { MemberStateReader } from "#metrics-and-probes";
-import type { MetricSource } from "#prometheus";
 import type { Finding, Place } from "#runbook";
 import { alarmName } from "#wire";
-import type { ServerConfig } from "../config/config.ts";
 import { FLAG_BY_NAME } from "../config/flag-table.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { serverVersionOf } from "../config/versions.ts";
-import type { ClientPorts } from "../listeners/client-ports.ts";
-import type { PeerPorts } from "../listeners/peer-ports.ts";
+import type { Feature } from "../features/feature.ts";
+import type { Running } from "../features/needs.ts";
 import { healthMetrics } from "../metrics/health-metrics.ts";
 import type { InEffect } from "./fingerprints.ts";
 import { HostReporter, type RoleState } from "./host-reporter.ts";
@@ -33,7 +32,7 @@ const REQUEST_TIMEOUT_MS = 5_000;
 /** A stop waits this long for the revocations to be saved. */
 const CLOSE_MS = 500;
 
-export interface MemberHealthOptions {
+interface MemberHealthOptions {
   readonly host: InEffect;
   readonly place: Place;
   readonly member: RaftMember;
@@ -41,26 +40,22 @@ export interface MemberHealthOptions {
   readonly peers: () => readonly PeerMetrics[];
   readonly standbys: () => readonly KnownStandby[];
   readonly revocations: SharedRevocations;
+  /** Those of all features of the server. */
+  readonly findings: (isRoot: boolean) => readonly Finding[];
   /** The member has lost its files, and the cluster goes on without it. */
   readonly onFatal: (error: Error) => void;
   readonly logger: Logger;
 }
 
-interface StartingHost {
-  readonly config: ServerConfig;
-  readonly isAgent: boolean;
-  readonly ports: ClientPorts;
-  readonly peerPorts: PeerPorts;
-  readonly auth: AuthSettings;
-  readonly logger: Logger;
-}
+type StartingHost = Omit<Running, "member" | "peers"> &
+  Pick<MemberHealthOptions, "standbys" | "onFatal"> & { readonly auth: AuthSettings };
 
 /** The options that need no member. */
-export type PreparedHealth = Omit<MemberHealthOptions, "member" | "peers" | "standbys" | "onFatal">;
+export type PreparedHealth = Omit<MemberHealthOptions, "member" | "peers" | "findings">;
 
 /** From here on, the other hosts' revocations apply. */
 export async function prepareHealth(starting: StartingHost): Promise<PreparedHealth> {
-  const { config, isAgent, ports, peerPorts, auth } = starting;
+  const { config, isAgent, ports, peerPorts, auth, standbys, onFatal } = starting;
   const logger = starting.logger.child("health");
   const tls = { secret: peerPorts.secret, clientTls: ports.tls, peerTls: peerPorts.tls };
   const path = pathsOf(config.dataDirectory).revocations;
@@ -75,19 +70,36 @@ export async function prepareHealth(starting: StartingHost): Promise<PreparedHea
       disk: hostDisk,
       logger,
     }),
+    standbys,
+    onFatal,
     logger,
+  };
+}
+
+/** Also opens the peer ports, for Raft and for health reports. */
+export function startHealth(
+  prepared: PreparedHealth,
+  { member, peers, peerPorts }: Running,
+  findings: MemberHealthOptions["findings"],
+): Feature<MemberHealth> {
+  const traffic = (): readonly PeerMetrics[] => peers?.metrics() ?? [];
+  const health = new MemberHealth({ ...prepared, member, peers: traffic, findings });
+  if (peers !== undefined) peerPorts.open(reportRoutes(health.reporter, peers.handle));
+  return {
+    service: health,
+    close: { stage: "member", run: () => health.close() },
+    findings: (isRoot) => [...member.files.warnings(), ...prepared.revocations.findings(isRoot)],
+    metrics: healthMetrics(() => health.clusterFindings),
   };
 }
 
 export class MemberHealth {
   readonly reporter: Reporter;
   readonly place: Place;
-  /** The findings of the server's other parts, which are built after this one. */
-  serverFindings: (isRoot: boolean) => readonly Finding[] = () => [];
+  /** Of the last background round; undefined before the first. */
+  clusterFindings: readonly Finding[] | undefined;
   readonly #options: MemberHealthOptions;
   readonly #collector: Collector;
-  /** Of the last background round; undefined before the first. */
-  #findings: readonly Finding[] | undefined;
   #wasLost = false;
 
   constructor(options: MemberHealthOptions) {
@@ -154,35 +166,24 @@ export class MemberHealth {
     return this.#collector.encryption;
   }
 
-  /** What `/health/details` shows beside the member's own warnings. */
-  warnings(isRoot: boolean): Finding[] {
-    const { member, revocations } = this.#options;
-    const own = [...member.files.warnings(), ...revocations.findings(isRoot)];
-    return [...this.serverFindings(isRoot), ...own];
-  }
-
-  metrics(): MetricSource[] {
-    return healthMetrics(() => this.#findings);
-  }
-
   async close(): Promise<void> {
     this.#collector.close();
     await waitAtMost(systemTimers, CLOSE_MS, this.#options.revocations.saved());
   }
 
   async #roleState(state: MemberStateReader): Promise<RoleState> {
-    const { member } = this.#options;
+    const { member, findings } = this.#options;
     return {
       member: { ...(await state.read()), peerUrls: advertisedPeerUrls(this.#options) },
       incarnation: member.incarnation,
       faults: member.findings(),
-      findings: (isRoot) => [...this.warnings(isRoot), ...member.warnings(isRoot)],
+      findings: (isRoot) => [...findings(isRoot), ...member.warnings(isRoot)],
     };
   }
 
   #onRound(picture: Picture): void {
     const { member, standbys, revocations, onFatal } = this.#options;
-    this.#findings = assess(picture).findings;
+    this.clusterFindings = assess(picture).findings;
     revocations.setHosts([...picture.members, ...standbys()].map(({ peerUrls }) => peerUrls));
     const self = formatId(member.id);
     // One round later, the others have noticed if their files were deleted at the same time.

@@ -4,13 +4,12 @@ import { requireSpaceForStore, WriteCheck } from "#datadir";
 import type { Reporter } from "#health";
 import { FileCheck, hostDisk, openJwtSigner, systemClock, systemTimers } from "#host";
 import { type Logger, type Timer, type TokenSigner, waitAtMost } from "#io";
-import { diagnose, type Finding } from "#runbook";
+import { failing, type Finding } from "#runbook";
 import { parseAuthToken } from "../config/auth-token.ts";
 import type { ServerConfig } from "../config/config.ts";
-import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
+import { agentWarnings, tlsFileWarnings } from "../features/settings.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
-import { agentWarnings, secretFileWarnings } from "../startup/setting-warnings.ts";
 import { requireWitness } from "../startup/writable-paths.ts";
 import { HostReporter } from "./host-reporter.ts";
 import { IdleOutput } from "./idle-output.ts";
@@ -117,19 +116,16 @@ export class StandbyHealth {
   #findings(): Finding[] {
     const { config, ports, peerPorts, logger } = this.#options;
     const { name } = config;
-    const causes = [
-      ["standby-unfit", this.unfitness],
-      ["audit-log-failing", this.#audit?.refusal ? undefined : this.#audit?.check()],
-      ["witness-failing", this.#start.failure ? undefined : this.#witness?.check()],
-      ["backup-failing", this.#backups?.check()],
-      ["log-output-failing", logger.outputProblem],
-    ] as const;
+    const audit = this.#audit?.refusal ? undefined : this.#audit?.check();
+    const witness = this.#start.failure ? undefined : this.#witness?.check();
     return [
-      ...causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : [])),
+      ...failing("standby-unfit", name, this.unfitness),
+      ...failing("audit-log-failing", name, audit),
+      ...failing("witness-failing", name, witness),
+      ...failing("backup-failing", name, this.#backups?.check()),
+      ...failing("log-output-failing", name, logger.outputProblem),
       ...agentWarnings(config),
-      ...secretFileWarnings(name, peerPorts.secret),
-      ...ownCertificateWarnings(name, config.clientTls.files && ports.tls, Date.now()),
-      ...ownCertificateWarnings(name, config.peerTls.files && peerPorts.tls, Date.now()),
+      ...tlsFileWarnings(config, ports, peerPorts),
     ];
   }
 }

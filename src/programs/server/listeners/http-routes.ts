@@ -15,7 +15,7 @@ export interface HttpRoutes {
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly scheduler: Scheduler;
   readonly isAuthEnabled: () => boolean;
-  readonly v2: Pick<V2Api, "handle">;
+  readonly v2: Pick<V2Api, "handle"> | undefined;
   readonly audit?: Audit | undefined;
   /** Serves the health, version and metrics paths, and responds with 404 to all others. */
   readonly monitoring: HttpHandler;
@@ -42,7 +42,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
           routes.isAuthEnabled(),
       })
     : undefined;
-  const plain: HttpHandler = (request) => routes.v2.handle(request) ?? routes.monitoring(request);
+  const plain: HttpHandler = (request) => routes.v2?.handle(request) ?? routes.monitoring(request);
   // The gateway's calls are audited as gRPC calls.
   const others = routes.audit?.observeHttp(plain) ?? plain;
   return withAccessControl(

@@ -1,10 +1,9 @@
-/** Metrics of scheduled backups. Empty if backups are disabled. */
+/** Metrics of scheduled backups. */
 import type { BackupMetrics } from "#backup";
 import { formerMetricName } from "#base";
 import { counter, gauge, type MetricSource, withAlias } from "#metrics-and-probes";
 
-export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[] {
-  if (metrics === undefined) return [];
+export function backupMetrics(metrics: BackupMetrics): MetricSource[] {
   const one = (name: string, help: string, read: () => number) =>
     counter(`holdfast_backup_${name}_total`, help, read);
   const now = (name: string, help: string, read: () => number) =>

@@ -196,11 +196,10 @@ test("metrics: repair events are counted under both the current and the former m
   assert.ok(page.includes('\nholdfast_care_events_total{kind="room"} 2\n'));
 });
 
-test("metrics: the latest backup is reported, and nothing if backups are disabled", async () => {
+test("metrics: the latest backup is reported", async () => {
   const page = await metricsPage();
   assert.ok(page.includes("\nholdfast_backup_images_total 3\n"));
   assert.ok(page.includes("\nholdfast_backup_last_image_timestamp_seconds 1800000000\n"));
-  assert.deepEqual(backupMetrics(undefined), []);
 });
 
 test("metrics: the backup metrics keep their names of 0.2.0 as aliases", async () => {

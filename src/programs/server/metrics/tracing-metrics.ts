@@ -2,8 +2,7 @@
 import { counter, type MetricSource } from "#metrics-and-probes";
 import type { Tracing } from "#tracing";
 
-export function tracingMetrics(tracing: Pick<Tracing, "droppedSpans"> | undefined): MetricSource[] {
-  if (tracing === undefined) return [];
+export function tracingMetrics(tracing: Pick<Tracing, "droppedSpans">): MetricSource[] {
   return [
     counter(
       "holdfast_trace_spans_dropped_total",

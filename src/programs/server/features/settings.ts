@@ -1,22 +1,12 @@
 /** The warnings about a member's settings, for its log, `holdfast health` and the console. */
-import type { Logger } from "#io";
-import type { RaftMember } from "#member";
 import { diagnose, type Finding, findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 import { ownCertificateWarnings } from "../listeners/certificate-warnings.ts";
-import type { ClientPorts } from "../listeners/client-ports.ts";
 import { agentExposure, harmfulPeerExposure, peerExposure } from "../listeners/peer-exposure.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { transitionStep } from "../listeners/transition-step.ts";
-
-interface RunningParts {
-  readonly config: ServerConfig;
-  readonly logger: Logger;
-  readonly member: RaftMember;
-  readonly ports: ClientPorts;
-  readonly peerPorts: PeerPorts;
-  readonly isAgent: boolean;
-}
+import type { Feature } from "./feature.ts";
+import type { Running } from "./needs.ts";
 
 /** An agent logs these when it starts, since a standby has no member. */
 export function agentWarnings(config: ServerConfig): Finding[] {
@@ -29,9 +19,22 @@ export function secretFileWarnings(name: string, secret: PeerPorts["secret"]): F
   return failure === undefined ? [] : [diagnose("secret-file-unusable", { name, failure })];
 }
 
-/** Logs unsafe settings. Returns a function that rechecks, as certificates and auth can change. */
-export function checkSettings(parts: RunningParts): () => Finding[] {
-  const { config, logger, member, ports, peerPorts, isAgent } = parts;
+/** About the host's own secret and certificates. A generated certificate renews itself. */
+export function tlsFileWarnings(
+  { name, clientTls, peerTls }: ServerConfig,
+  ports: Pick<Running["ports"], "tls">,
+  peerPorts: Pick<PeerPorts, "secret" | "tls">,
+): Finding[] {
+  return [
+    ...secretFileWarnings(name, peerPorts.secret),
+    ...ownCertificateWarnings(name, clientTls.files && ports.tls, Date.now()),
+    ...ownCertificateWarnings(name, peerTls.files && peerPorts.tls, Date.now()),
+  ];
+}
+
+/** Logs unsafe settings. The findings check them again, since auth can change. */
+export function startSettings(running: Running): Feature {
+  const { config, logger, member, ports, peerPorts, isAgent } = running;
   const { name, listenPeerUrls } = config;
   const fromAgent = isAgent ? agentWarnings(config) : [];
   // The agent's warning and the transition's already say that the peer port is open.
@@ -40,13 +43,9 @@ export function checkSettings(parts: RunningParts): () => Finding[] {
   const exposure = (find: typeof peerExposure): Finding[] =>
     isCovered ? [] : find({ ...settings, isAuthEnabled: member.auth.store.isEnabled });
   for (const finding of exposure(peerExposure)) logger.warn(findingText(finding));
-  return () => [
+  const findings = (): Finding[] => [
     ...fromAgent,
     ...exposure(harmfulPeerExposure),
-    ...secretFileWarnings(name, peerPorts.secret),
-    // A generated certificate renews itself.
-    ...ownCertificateWarnings(name, config.clientTls.files && ports.tls, Date.now()),
-    ...ownCertificateWarnings(name, config.peerTls.files && peerPorts.tls, Date.now()),
     ...transitionStep({
       config,
       peers: member.members().filter(({ id }) => id !== member.id),
@@ -55,4 +54,5 @@ export function checkSettings(parts: RunningParts): () => Finding[] {
       oldClients: ports.oldClients.addresses(),
     }),
   ];
+  return { service: undefined, close: undefined, findings, metrics: undefined };
 }

@@ -7,7 +7,7 @@ import { FakeMember } from "../../../../test/fixtures/rpc.ts";
 import { temporaryDirectory } from "../../../../test/harness/process.ts";
 import { readCommandLine } from "../config/command-line.ts";
 import { resolveConfig } from "../config/server-config.ts";
-import { openAuditOutput } from "./audit-log.ts";
+import { prepareAudit } from "./audit-log.ts";
 
 test("audit log: a file that ends with half a line → the next line is whole, and none is empty", async () => {
   const path = join(temporaryDirectory("audit"), "audit.log");
@@ -16,7 +16,7 @@ test("audit log: a file that ends with half a line → the next line is whole, a
   const logger = openLog({ level: "fatal", format: "json", outputs: [] });
   const member = Object.assign(new FakeMember(), { observeChanges() {} });
   for (let run = 0; run < 2; run += 1) {
-    await (await openAuditOutput(config, logger))?.attach(member).log.close();
+    await (await prepareAudit({ config, logger }))?.start({ member }).close?.run();
   }
   const [half, ...lines] = readFileSync(path, "utf8").trimEnd().split("\n");
   assert.equal(half, '{"time":"20');

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { ClusterSecret, createSecretFile, newSecretFile } from "#host/pki";
 import { RecordingLogger } from "../../../../test/fixtures/peer.ts";
 import { temporaryDirectory } from "../../../../test/harness/process.ts";
-import { secretFileWarnings } from "./setting-warnings.ts";
+import { secretFileWarnings } from "./settings.ts";
 
 test("secretFileWarnings: the file becomes world-readable → a warning until it is repaired", async () => {
   const path = join(temporaryDirectory("secret"), "secret");

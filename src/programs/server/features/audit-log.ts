@@ -1,4 +1,4 @@
-/** Opens the output of --audit-log. The audit module is loaded only if that flag is set. */
+/** The audit log (--audit-log). */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { text } from "node:stream/consumers";
@@ -7,46 +7,45 @@ import { errorText } from "#base";
 import { LineWriter, LogFile, systemClock, systemTimers } from "#host";
 import type { Logger } from "#io";
 import type { RaftMember } from "#member";
+import { failing } from "#runbook";
 import type { AuditSettings } from "../config/audit-config.ts";
-import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
+import type { Feature, Prepared } from "./feature.ts";
+import type { Starting } from "./needs.ts";
 
 /** The longest line, of a request of 1.5 MiB that is all keys, takes a fifth of this. */
 const BUFFER_BYTES_MAX = 16 * 1024 * 1024;
 const WRITING = { batchMs: 10, retryMs: 500 };
 const STDOUT = 1;
 
-export interface AuditOutput {
-  /** Starts recording. Call it in the event-loop iteration in which the member was opened. */
-  attach(member: AuditedMember & Pick<RaftMember, "observeChanges">): Audit;
-  /** Closes an output that was not attached. */
-  abandon(): Promise<void>;
-}
+type Needs = { readonly member: AuditedMember & Pick<RaftMember, "observeChanges"> };
 
-/** Undefined if the audit log is off. Throws ConfigError if the file cannot be opened. */
-export async function openAuditOutput(
-  { audit: settings }: ServerConfig,
-  parent: Logger,
-): Promise<AuditOutput | undefined> {
+/** Throws ConfigError if the file cannot be opened. */
+export async function prepareAudit(
+  starting: Pick<Starting, "config" | "logger">,
+): Promise<Prepared<Needs, Audit> | undefined> {
+  const settings = starting.config.audit;
   if (settings === undefined) return undefined;
   const { Audit } = await import("#audit");
-  const logger = parent.child("audit");
+  const logger = starting.logger.child("audit");
   const { target, isMidLine } = await openTarget(settings, logger);
   const sink = new LineWriter(target, BUFFER_BYTES_MAX, WRITING);
-  return {
-    attach: (member) => {
-      if (isMidLine) sink.write("\n");
-      const audit = new Audit(member, { sink, clock: systemClock, timers: systemTimers, logger });
-      member.observeChanges(audit.changes);
-      return audit;
-    },
-    abandon: async () => void (await sink.close(0)),
+  const start = ({ member }: Needs): Feature<Audit> => {
+    if (isMidLine) sink.write("\n");
+    const audit = new Audit(member, { sink, clock: systemClock, timers: systemTimers, logger });
+    member.observeChanges(audit.changes);
+    return {
+      service: audit,
+      // The member applies entries until it has closed.
+      close: { stage: "last", run: () => audit.log.close() },
+      findings: () => [
+        ...failing("audit-log-failing", member.name, audit.log.problem),
+        ...failing("audit-log-not-rotated", member.name, audit.log.rotationProblem),
+      ],
+      metrics: audit.log.metrics(),
+    };
   };
-}
-
-/** Lets an agent fail at its start, and not only when its standby host is needed as a member. */
-export async function checkAuditOutput(config: ServerConfig, logger: Logger): Promise<void> {
-  await (await openAuditOutput(config, logger))?.abandon();
+  return { start, abandon: async () => void (await sink.close(0)) };
 }
 
 /** A power loss can leave half a line, which would spoil the line that is appended to it. */

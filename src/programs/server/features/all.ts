@@ -1,0 +1,102 @@
+/** The features of the server around its member. They are prepared, and started, in this order. */
+import { systemClock, systemTimers } from "#host";
+import { ClientLoad, loadWarnings } from "#load";
+import { peerMetrics } from "#metrics-and-probes";
+import { diagnose, failing } from "#runbook";
+import { type PreparedHealth, startHealth } from "../health/member-health.ts";
+import { clientCertificateWarnings } from "../listeners/certificate-warnings.ts";
+import { clientMemoryWarnings } from "../listeners/client-memory.ts";
+import {
+  clientCertificateMetrics,
+  connectionMetrics,
+  hostMetrics,
+  timingMetrics,
+  tlsMetrics,
+} from "../metrics/host-metrics.ts";
+import { announceVersion } from "../startup/announcement.ts";
+import { prepareAudit } from "./audit-log.ts";
+import { prepareBackups } from "./backups.ts";
+import { prepareProfiles, prepareTracing } from "./diagnostics.ts";
+import type { Feature, Parts } from "./feature.ts";
+import type { Running, Starting } from "./needs.ts";
+import { startSettings, tlsFileWarnings } from "./settings.ts";
+import { prepareV2 } from "./v2.ts";
+
+/** Returns the function that starts the features. Its type is inferred to give `Services`. */
+export async function prepareFeatures(
+  starting: Starting,
+  parts: Parts,
+  prepareDirectories: () => Promise<void>,
+) {
+  // An invalid backup location must leave no data directory, and the audit log may be inside it.
+  const startBackups = parts.prepare(await prepareBackups(starting));
+  await prepareDirectories();
+  const startAudit = parts.prepare(await prepareAudit(starting));
+  const startProfiles = parts.prepare(await prepareProfiles(starting));
+  const startTracing = parts.prepare(await prepareTracing(starting));
+  const startV2 = parts.prepare(await prepareV2(starting));
+  return (running: Running, preparedHealth: PreparedHealth) => {
+    const audit = startAudit(running);
+    const health = parts.add(startHealth(preparedHealth, running, parts.findings));
+    startBackups({ ...running, health });
+    parts.add(startSettings(running));
+    parts.add(startCertificates(running));
+    parts.add(startProcess(running));
+    const load = parts.add(startLoad(running));
+    const tracing = startTracing(running);
+    const v2 = startV2({ ...running, audit, load });
+    return { audit, load, tracing, v2, profiles: startProfiles(running), health };
+  };
+}
+
+/** What the features offer to the client API. That of a feature that is off is undefined. */
+export type Services = ReturnType<Awaited<ReturnType<typeof prepareFeatures>>>;
+
+function startCertificates({ config, member: { name }, ports, peerPorts }: Running): Feature {
+  const { tls, certificates } = ports;
+  return {
+    service: undefined,
+    close: undefined,
+    findings: (isRoot) => [
+      ...tlsFileWarnings(config, ports, peerPorts),
+      ...clientCertificateWarnings(name, certificates, Date.now(), isRoot),
+    ],
+    metrics: tls && [...tlsMetrics(tls), ...clientCertificateMetrics(certificates)],
+  };
+}
+
+/** The process itself: its log, its threads and its connections. */
+function startProcess({ config, logger, threads, member, ports, peers }: Running): Feature {
+  const { name } = member;
+  const version = announceVersion(member, systemTimers, logger);
+  return {
+    service: undefined,
+    close: { stage: "last", run: () => version.close() },
+    findings: (isRoot) => [
+      ...failing("log-output-failing", name, logger.outputProblem),
+      ...threads.problems.map((problem) => diagnose("thread-failed", { name, ...problem })),
+      ...clientMemoryWarnings(name, ports.memories, isRoot),
+    ],
+    metrics: [
+      ...hostMetrics(),
+      ...timingMetrics(config.flags["election-timeout"]),
+      ...connectionMetrics(ports.gate),
+      ...peerMetrics(member.id, () => peers?.metrics() ?? []),
+    ],
+  };
+}
+
+function startLoad({ config, logger, member }: Running): Feature<ClientLoad> {
+  const load = new ClientLoad({
+    clock: systemClock,
+    timers: systemTimers,
+    logger: logger.child("rpc"),
+    slowMs: config.flags["warning-unary-request-duration"],
+  });
+  return {
+    service: load,
+    close: { stage: "calls", run: () => load.close() },
+    findings: (isRoot) => loadWarnings(member.name, load, isRoot),
+    metrics: undefined,
+  };
+}

@@ -1,0 +1,56 @@
+/** Scheduled backups (--backup-location). */
+import { hostDisk, lockDirectory, systemClock, systemDigests, systemTimers } from "#host";
+import { diagnose, failing } from "#runbook";
+import { IdleOutput } from "../health/idle-output.ts";
+import type { MemberHealth } from "../health/member-health.ts";
+import { backupMetrics } from "../metrics/backup-metrics.ts";
+import { backupAccess } from "../startup/backup-access.ts";
+import type { Feature, Prepared } from "./feature.ts";
+import type { Running, Starting } from "./needs.ts";
+
+type Needs = Pick<Running, "member"> & { readonly health: MemberHealth };
+
+export async function prepareBackups(starting: Starting): Promise<Prepared<Needs> | undefined> {
+  const { config, logger, threads } = starting;
+  const { backup, memory, dataDirectory } = config;
+  if (backup === undefined) return undefined;
+  const { BackupService, openLocation, ThreadSnapshotReader } = await import("#backup");
+  const location = await openLocation(backup.location, backupAccess(config, logger, threads));
+  const directory = IdleOutput.ofBackups(config);
+  const start = ({ member, health }: Needs): Feature => {
+    const backups = new BackupService({
+      source: member,
+      peerEncryption: () => health.encryption,
+      settings: { ...backup, ...(memory && { budgetBytes: memory.cache }) },
+      location,
+      pacer: member.maintenancePacer,
+      digests: systemDigests,
+      clock: systemClock,
+      timers: systemTimers,
+      logger: logger.child("backup"),
+      sizesFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-sizes` },
+      holdFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-hold` },
+      lock: (path) => lockDirectory(path, { kind: "backup" }),
+      openReader: (path, rest) => Promise.resolve(new ThreadSnapshotReader(path, rest)),
+    });
+    return {
+      service: undefined,
+      close: { stage: "member", run: () => backups.close() },
+      findings: () => {
+        const { name } = member;
+        const { isUploading, problem, hold, divergence, cutFiles: files } = backups.metrics;
+        const whileIdle = isUploading ? undefined : directory?.check();
+        return [
+          ...failing("backup-failing", name, problem ?? whileIdle),
+          ...(hold
+            ? [diagnose("backup-unencrypted", { name, place: health.place, cause: hold })]
+            : []),
+          ...(divergence ? [diagnose("backup-diverged", { name, ...divergence })] : []),
+          ...(files.length > 0 ? [diagnose("backup-file-truncated", { name, files })] : []),
+        ];
+      },
+      metrics: backupMetrics(backups.metrics),
+    };
+  };
+  return { start, abandon: () => location.close() };
+}

@@ -1,0 +1,118 @@
+/** What a feature of the server declares, and how the features are started and closed together. */
+import { errorText } from "#base";
+import type { Logger } from "#io";
+import type { MetricSource } from "#prometheus";
+import type { Finding } from "#runbook";
+
+/** The stages of a stop, in order. Within one, what started last closes first. */
+const STAGES = [
+  // Clients are still served. End here what would keep their calls open.
+  "serving",
+  // Open calls end, and then the client connections.
+  "calls",
+  // No client is left. The member runs until the end of this stage.
+  "member",
+  "last",
+] as const;
+
+interface Closing {
+  readonly stage: (typeof STAGES)[number];
+  readonly run: () => Promise<void> | void;
+}
+
+/** A started feature. Every field is required, and `undefined` says "not needed". */
+export interface Feature<Service = undefined> {
+  /** What the client API and later features may call. */
+  readonly service: Service;
+  readonly close: Closing | undefined;
+  /** For authenticated users. They do not show on /readyz, so they may name paths. */
+  readonly findings: ((isRoot: boolean) => readonly Finding[]) | undefined;
+  readonly metrics: readonly MetricSource[] | undefined;
+}
+
+/** A feature that has loaded its code and opened its output, before the member opens. */
+export interface Prepared<Needs, Service = undefined> {
+  /** Called in the event-loop iteration in which the member opened, before it applies an entry. */
+  readonly start: (needs: Needs) => Feature<Service>;
+  /** Called instead of `close` if the server's start fails before the feature has started. */
+  readonly abandon: Closing["run"] | undefined;
+}
+
+/** Everything that a server has started so far. */
+export class Parts {
+  readonly #logger: Pick<Logger, "error">;
+  readonly #closings = new Set<Closing>();
+  readonly #features: Feature<unknown>[] = [];
+  #closed: Promise<void> | undefined;
+
+  constructor(logger: Pick<Logger, "error">) {
+    this.#logger = logger;
+  }
+
+  /** For what is no feature: the directories, the ports and the member. */
+  atClose(stage: Closing["stage"], run: Closing["run"]): void {
+    this.#closings.add({ stage, run });
+  }
+
+  add<Service>(feature: Feature<Service>): Service {
+    this.#features.push(feature);
+    if (feature.close !== undefined) this.#closings.add(feature.close);
+    return feature.service;
+  }
+
+  /** Returns the function that starts the feature. `prepared` is undefined if that is off. */
+  prepare<Needs, Service>(
+    prepared: Prepared<Needs, Service> | undefined,
+  ): (needs: Needs) => Service | undefined {
+    if (prepared === undefined) return () => undefined;
+    const abandoning: Closing = { stage: "last", run: () => prepared.abandon?.() };
+    this.#closings.add(abandoning);
+    return (needs) => {
+      const service = this.add(prepared.start(needs));
+      this.#closings.delete(abandoning);
+      return service;
+    };
+  }
+
+  readonly findings = (isRoot: boolean): Finding[] =>
+    this.#features.flatMap(({ findings }) => findings?.(isRoot) ?? []);
+
+  metrics(): MetricSource[] {
+    return this.#features.flatMap(({ metrics }) => metrics ?? []);
+  }
+
+  /** Closes every part once, even if some fail. Logs each error, and rejects with the first. */
+  close(): Promise<void> {
+    return (this.#closed ??= this.#closeAll());
+  }
+
+  async #closeAll(): Promise<void> {
+    const latestFirst = [...this.#closings].reverse();
+    const ordered = STAGES.flatMap((now) => latestFirst.filter(({ stage }) => stage === now));
+    const errors: unknown[] = [];
+    for (const { run } of ordered) {
+      try {
+        await run();
+      } catch (error) {
+        errors.push(error);
+        this.#logger.error("failed to close a part of the server", { error: errorText(error) });
+      }
+    }
+    if (errors.length > 0) throw errors[0];
+  }
+}
+
+/** Runs `start`, which adds the parts. If it fails, closes those that it has added. */
+export async function compose<T>(
+  logger: Pick<Logger, "error">,
+  start: (parts: Parts) => Promise<T>,
+): Promise<T> {
+  const parts = new Parts(logger);
+  try {
+    return await start(parts);
+  } catch (error) {
+    // The caller needs the start's error. Those of closing are logged.
+    await Promise.allSettled([parts.close()]);
+    throw error;
+  }
+}

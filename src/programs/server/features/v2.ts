@@ -1,0 +1,36 @@
+/** The v2 API (--enable-v2). A member without it still expires v2 keys while it leads. */
+import type { Audit } from "#audit";
+import { systemClock, systemTimers } from "#host";
+import type { ClientLoad } from "#load";
+import type { V2Api } from "#v2http";
+import { openV2Expiry } from "#v2http/expiry";
+import { v2Metrics } from "../metrics/v2-metrics.ts";
+import type { Feature, Prepared } from "./feature.ts";
+import type { Running, Starting } from "./needs.ts";
+
+type Needs = Running & { readonly audit: Audit | undefined; readonly load: ClientLoad };
+
+export async function prepareV2({ config, logger }: Starting): Promise<Prepared<Needs, V2Api>> {
+  const open = config.flags["enable-v2"] ? (await import("#v2http")).openV2Api : openV2Expiry;
+  const start = ({ member, ports, peers, audit, load }: Needs): Feature<V2Api> => {
+    const options = {
+      clientMemory: ports.memories.calls,
+      audit,
+      member,
+      load,
+      traffic: () => peers?.metrics() ?? [],
+      trustsCertificates: config.flags["client-cert-auth"],
+      clock: systemClock,
+      timers: systemTimers,
+      logger: logger.child("v2"),
+    };
+    const v2 = open(options);
+    return {
+      service: v2,
+      close: { stage: "serving", run: () => v2.close() },
+      findings: undefined,
+      metrics: v2Metrics(v2),
+    };
+  };
+  return { start, abandon: undefined };
+}
