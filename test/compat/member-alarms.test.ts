@@ -126,20 +126,3 @@ test("member-scoped alarm: a member joins from etcd's snapshot while it is activ
   for (const name of ["cleared", "compared"]) await assertReplicated(cluster, ours, name);
   assert.doesNotMatch(joined.server.log, /digest mismatch/);
 });
-
-test("member-scoped alarm: 0.2.0 and etcd are both members → 0.2.0 sees the alarm, and a warning names the old release", {
-  skip: skipUnlessLong || skipWithoutRelease("0.2.0"),
-}, async (t) => {
-  const cluster = await Cluster.start("holdfast", { members: 1, series: "3.7", flags });
-  t.after(() => cluster.dispose());
-  const ours = cluster.member(0);
-  const old = await cluster.register(false);
-  old.root = checkOutRelease("0.2.0");
-  await old.start(PATIENCE_MS);
-  await (await cluster.register(true, "etcd")).startLearner();
-  await ours.server.says("older than 0.3.0", { deadlineMs: PATIENCE_MS });
-  const corrupt = { memberId, alarm: AlarmType.CORRUPT };
-  await ours.client.must(SCOPED_ALARM, { action, ...corrupt, isScoped: true });
-  assert.equal((await old.client.must(METHODS.alarm, {})).alarms.length, 1);
-  await assertReplicated(cluster, ours, "during the alarm");
-});

@@ -6,9 +6,7 @@ import { test } from "node:test";
 import { connect } from "#client";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { ctl } from "../harness/ctl.ts";
-import { SKIP_UNLESS_LONG } from "../harness/long-suite.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
-import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 
 const WAIT_MS = 60_000;
 
@@ -64,36 +62,4 @@ test("leader priority: the flag, a change at run time and move-leader decide the
   assert.match((await run("member priority m1 1001", [m1])).stderr, /must be 0 to 1000/);
   await m1.stop();
   assert.match(readFileSync(audit, "utf8"), /"PrioritySet","targetMember":"\w+","priority":9/);
-});
-
-test("leader priority: beside a 0.2.0 member → nobody diverges, and its upgrade brings it the priorities", {
-  skip: SKIP_UNLESS_LONG || skipWithoutRelease("0.2.0"),
-}, async (t) => {
-  const cluster = await Cluster.start("holdfast", { members: 3, root: checkOutRelease("0.2.0") });
-  t.after(() => cluster.dispose());
-  const [m1, m2, old] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
-  for (const member of [m1, m2]) {
-    await member.stop();
-    member.root = undefined;
-    await member.start();
-  }
-  await must("member priority m2 9", [m1]);
-  assert.match((await run("member priority m3 0", [m1])).stderr, /m3 runs Holdfast 0.2.0/);
-  for (let turn = 0; turn < 3; turn += 1) await must("member priority", [old, m1, m2]);
-  assert.match((await run("member priority", [old])).stderr, /has no leader priorities/);
-  await must(`move-leader ${(await old.id()).toString(16)}`, [m1, m2, old]);
-  await poll("health explains the leader", async () =>
-    (await run("health", [m1])).stdout.includes("m3 leads and ignores priorities"),
-  );
-  await must(`move-leader ${(await m1.id()).toString(16)}`, [m1, m2, old]);
-  await must("member priority --release", [m1]);
-  await leads(cluster, m2);
-  await must("put k v", [old]);
-  assert.equal(await must("alarm list", [m1]), "");
-  assert.doesNotMatch(await must("repair log", [m1]), /differ/);
-
-  await old.stop();
-  old.root = undefined;
-  await old.start();
-  await poll("the record", async () => /^m2 +\w+ +9 /m.test(await must("member priority", [old])));
 });

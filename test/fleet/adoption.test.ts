@@ -8,7 +8,7 @@ import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 import { Fleet, type Host, Load, withRole } from "./harness.ts";
 
 function skipRelease(): string | false {
-  return IS_LONG ? skipWithoutRelease("0.1.0") : "part of the long suite";
+  return IS_LONG ? skipWithoutRelease("0.3.0") : "part of the long suite";
 }
 
 function ready(host: Host): Promise<void> {
@@ -55,9 +55,8 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   assert.equal((await ctl([leader, "fleet", "drain", "h4"])).code, 0);
   t.diagnostic(await load.verify());
   await poll("all members have the same digest", async () => {
-    // 0.1.0 serves /health/details only under this name.
     const pages = await Promise.all(
-      members.map(({ url }) => fetch(`${url}/care`).then((page) => page.json())),
+      members.map(({ url }) => fetch(`${url}/health/details`).then((page) => page.json())),
     );
     const details = pages as { digest: { value: string }; log: unknown[] }[];
     assert.deepEqual(
@@ -70,8 +69,8 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
 
 test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(t, undefined));
 
-test("fleet: upgrades and adopts a cluster running Holdfast 0.1.0", { skip: skipRelease() }, (t) =>
-  adopt(t, checkOutRelease("0.1.0")),
+test("fleet: upgrades and adopts a cluster running Holdfast 0.3.0", { skip: skipRelease() }, (t) =>
+  adopt(t, checkOutRelease("0.3.0")),
 );
 
 test("fleet: agents start on the data of separate clusters → each warns, and health fails", async (t) => {

@@ -315,7 +315,7 @@ export function holdfastCommand(root?: string): { program: string; args: string[
 export const LAUNCHER_ENV = { MALLOC_ARENA_MAX: "1", NODE_OPTIONS: "--max-semi-space-size=8" };
 
 /** The path of main.ts in a copy of the sources. Releases up to 0.2.0 have it in src/server/. */
-function mainIn(root: string): string {
+export function mainIn(root: string): string {
   const main = join(root, "src", "main.ts");
   return existsSync(main) ? main : join(root, "src", "server", "main.ts");
 }

@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { globSync, mkdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { ROOT, temporaryDirectory } from "../harness/process.ts";
+import { mainIn, ROOT, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, type Release } from "../harness/release.ts";
 
 /** Files and directories of this machine, by their path in the image. */
@@ -89,7 +89,8 @@ export function forwarder(name: string, address: string, port: number): Files {
 export function releasedImage(tag: string, release: Release): string {
   const sources = checkOutRelease(release);
   const launcher = join(temporaryDirectory("launcher"), "holdfast");
-  writeFileSync(launcher, '#!/bin/sh\nexec node /app/src/server/main.ts "$@"\n', { mode: 0o755 });
+  const main = join("/app", relative(sources, mainIn(sources)));
+  writeFileSync(launcher, `#!/bin/sh\nexec node ${main} "$@"\n`, { mode: 0o755 });
   return buildImage(tag, ["holdfast"], {
     ...runtime(),
     "/app/src": join(sources, "src"),

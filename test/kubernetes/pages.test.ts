@@ -19,6 +19,7 @@ import { releasedChart } from "./parent-chart.ts";
 
 /** Release 0.2.0, whose manifest calls its image 0.1.0. */
 const RELEASE = { version: "0.2.0", image: "holdfast:0.1.0" } as const;
+const STEP_IMAGE = "holdfast:0.4.0-released";
 const BACKUP_CLAIM = {
   apiVersion: "v1",
   kind: "PersistentVolumeClaim",
@@ -100,6 +101,15 @@ test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet"
       assert.equal(original.length, 3);
     },
   );
+
+  await step("its members go through 0.4.0, since this release refuses them", async () => {
+    await importImage(node, releasedImage(STEP_IMAGE, "0.4.0"));
+    await node.sh(
+      "kubectl apply -f -; kubectl rollout status statefulset/holdfast",
+      releasedManifest().replaceAll(RELEASE.image, STEP_IMAGE),
+    );
+    await settled(node, 3);
+  });
 
   await step("the new manifest applies over it, and the chart takes it over", async () => {
     await node.sh("kubectl apply --dry-run=server -f deploy/kubernetes/holdfast.yaml");

@@ -82,6 +82,11 @@ export function setupOf({ program, members, features }: Setup): Setup {
 
 /** Migrates, upgrades or downgrades. First turns off what the new program lacks. */
 export async function changeProgram(site: Site, program: Program): Promise<void> {
+  // upgrade.md: only a single member may go between 0.2 and this release in one step.
+  const ends = [site.program, program];
+  if (ends.includes("0.2.0") && ends.includes("current") && site.machines.length > 1) {
+    await changeProgram(site, "0.4.0");
+  }
   const { features, program: old } = site;
   const kept = active(site).filter((name) => has({ ...setupOf(site), program }, name));
   await changeFeatures(site, kept);

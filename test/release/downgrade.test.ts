@@ -21,11 +21,12 @@ test("downgrade to 0.2.0: a quota was deleted → a former follower can bring a 
   await cluster.caughtUp();
 
   const root = checkOutRelease("0.2.0");
+  // This release does not run beside 0.2.0, so both members stop first.
   for (const member of [follower, leader]) {
     await member.stop();
     member.root = root;
-    await member.start();
   }
+  await Promise.all([follower.start(), leader.start()]);
   await cluster.moveLeader(follower);
   const added = await cluster.register(true);
   added.root = root;

@@ -1,29 +1,26 @@
-/** Feature negotiation between real processes, with a member down, starting, wiped or older. */
+/** Feature negotiation between real processes, with a member down, starting, wiped or etcd. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
-import { METHODS } from "../harness/client.ts";
 import { ClusterMember } from "../harness/cluster.ts";
+import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { v2 } from "../harness/http-api.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
-import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 
-test("feature gating: v2 writes and auth changes depend on the third member's release, even while it is down", {
-  skip: skipWithoutRelease("0.1.0"),
-}, async (t) => {
+test("feature gating: v2 writes and auth changes go on while the third member is down, starting or wiped", async (t) => {
   const network = new LoopbackNetwork();
   const places = { a: await network.place(), b: await network.place(), c: await network.place() };
   const initialCluster = Object.entries(places)
     .map(([name, { peerHost, peerPort }]) => `${name}=http://${peerHost}:${peerPort}`)
     .join(",");
   const data = temporaryDirectory("features");
-  const memberOf = (name: keyof typeof places, root?: string): ClusterMember => {
-    const flags = root === undefined ? ["--enable-v2"] : [];
-    const options = { directory: join(data, name), initialCluster, flags, env: {}, root };
+  const memberOf = (name: keyof typeof places): ClusterMember => {
+    const flags = ["--enable-v2"];
+    const options = { directory: join(data, name), initialCluster, flags, env: {} };
     const member = new ClusterMember("holdfast", name, places[name], { ...options, state: "new" });
     t.after(() => member.dispose());
     return member;
@@ -40,12 +37,6 @@ test("feature gating: v2 writes and auth changes depend on the third member's re
     await poll(`a v2 write ${when}`, async () => (await write()).status < 300);
     await poll(`a new role ${when}`, async () => (await addRole()).status === 200);
   };
-  const isRefused = async () => /cannot apply v2 writes/.test((await write()).body.cause ?? "");
-  /** After its restart, `a` knows the third member's release only from the replicated record. */
-  const stopThirdAndRestartFirst = async (third: ClusterMember): Promise<void> => {
-    await Promise.all([third.stop(), a.stop()]);
-    await a.start();
-  };
 
   await Promise.all([a.start(), b.start(), c.start()]);
   await served("in the whole cluster");
@@ -60,27 +51,33 @@ test("feature gating: v2 writes and auth changes depend on the third member's re
 
   await c.start();
   await served("after its start");
-  await c.stop();
-  const old = memberOf("c", checkOutRelease("0.1.0"));
-  await old.start();
-  await poll("the new record", async () => {
-    if ([a, b].some(({ server }) => /recorded the members' releases.*=0\.1\.0/.test(server.log)))
-      return true;
-    // Holdfast 0.1.0 does not record the members' releases, so move leadership away from it.
-    const status = await old.status();
-    if (status?.leader === status?.header?.memberId)
-      await old.client.call(METHODS.moveLeader, { targetId: await a.id() });
-    return false;
-  });
-  await stopThirdAndRestartFirst(old);
-  assert.ok(await isRefused(), "a downgraded member that is down would skip the write later");
-  assert.match((await addRole()).text, /runs a Holdfast without authentication/);
+  // After its restart, `a` knows the third member's release only from the replicated record.
+  await Promise.all([c.stop(), a.stop()]);
+  await a.start();
+  await served("while it is down");
 
   await c.start();
-  await served("after its upgrade");
+  await served("after its restart");
   await c.stop();
   rmSync(join(data, "c"), { recursive: true });
   await served("while it is wiped");
   await c.start();
   await served("after it has rejoined");
+});
+
+test("feature gating: a member runs etcd → v2 writes are refused", {
+  skip: etcdBinaries("3.7").skip,
+}, async (t) => {
+  const network = new LoopbackNetwork();
+  const [a, b] = [await network.place(), await network.place()];
+  const initialCluster = `a=http://${a.peerHost}:${a.peerPort},b=http://${b.peerHost}:${b.peerPort}`;
+  const data = temporaryDirectory("features");
+  const optionsOf = (name: string, flags: string[]) =>
+    ({ directory: join(data, name), initialCluster, flags, env: {}, state: "new" }) as const;
+  const ours = new ClusterMember("holdfast", "a", a, optionsOf("a", ["--enable-v2"]));
+  const theirs = new ClusterMember("etcd", "b", b, { ...optionsOf("b", []), series: "3.7" });
+  t.after(() => Promise.all([ours.dispose(), theirs.dispose()]));
+  await Promise.all([ours.start(), theirs.start()]);
+  const { body } = await v2(ours.clientUrl, "PUT", "/k", { value: "v" });
+  assert.match(body.cause, /cannot apply v2 writes; upgrade or remove it/);
 });

@@ -1,6 +1,7 @@
 /**
  * A rolling upgrade from each earlier release under writes, and the way back for one member. The
  * first member turns value compression on as it is upgraded, while the others are still old.
+ * 0.1 and 0.2 go through 0.4, as the manual says.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -15,6 +16,7 @@ import { poll, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../harness/release.ts";
 
 const NAMES = ["a", "b", "c"] as const;
+const TOO_OLD: readonly Release[] = ["0.1.0", "0.2.0"];
 const VALUE = "compressible ".repeat(20);
 
 for (const release of Object.keys(RELEASES) as Release[]) {
@@ -40,8 +42,9 @@ for (const release of Object.keys(RELEASES) as Release[]) {
         t.after(() => member.dispose());
         return member;
       });
-    const [old, current] = [membersOf(checkOutRelease(release)), membersOf()];
-    await Promise.all(old.map((member) => member.start()));
+    const [first, current] = [membersOf(checkOutRelease(release)), membersOf()];
+    const old = TOO_OLD.includes(release) ? membersOf(checkOutRelease("0.4.0")) : first;
+    await Promise.all(first.map((member) => member.start()));
     const endpoints = old.map(({ clientUrl }) => clientUrl);
     const [url = ""] = endpoints;
     if (hasAuthAndV2) {
@@ -75,6 +78,7 @@ for (const release of Object.keys(RELEASES) as Release[]) {
       const wanted = acknowledged.size + 50;
       await poll("writes go on", () => acknowledged.size >= wanted, 120_000);
     };
+    if (old !== first) for (const at of NAMES.keys()) await replace(at, first, old);
     for (const at of NAMES.keys()) await replace(at, old, current);
     await replace(2, current, old);
     await replace(2, old, current);
@@ -87,7 +91,7 @@ for (const release of Object.keys(RELEASES) as Release[]) {
       const stored = new Set(intact.map(({ key }) => String(key)));
       assert.deepEqual([...acknowledged.difference(stored)], []);
     }
-    for (const { server } of [...old, ...current])
+    for (const { server } of [...first, ...old, ...current])
       assert.doesNotMatch(server.log, /quarantin|CORRUPT|TIME_TRAVEL/);
     if (!hasAuthAndV2) return;
     const headers = { authorization: `Basic ${btoa("root:pw")}` };

@@ -61,22 +61,12 @@ test("txn: nested as deep as validation allows → applied, also for an anonymou
   assert.match(deeper.status, /too many operations/);
 });
 
-test("txn: a write nested deeper than 128 levels → applied, but refused while a 0.2.0 member would skip it", async (t) => {
+test("txn: a write nested deeper than 128 levels, within --max-txn-ops → applied", async () => {
   const store = await GuardedStore.open({ txnOpsMax: 200 });
-  const { member } = store.service;
+  const before = store.service.member.currentRevision;
   const put = request(METHODS.txn, { success: [{ put: { key } }] }).bytes;
-  const [self] = member.members();
-  t.mock.method(member, "members", () => [self, { ...self, id: 2n }]);
-  const releaseOf = t.mock.method(member.negotiation, "releaseOf");
-  const writes = async (levels: number, version: string): Promise<boolean> => {
-    releaseOf.mock.mockImplementation(() => ({ version, features: [] }));
-    const before = member.currentRevision;
-    const { status } = await store.send({ path: TXN, bytes: nestedTxn(levels, put) }, store.root);
-    assert.equal(status === "OK", member.currentRevision > before, status);
-    return status === "OK";
-  };
-  assert.deepEqual([await writes(127, "0.2.0"), await writes(128, "0.2.0")], [true, false]);
-  assert.deepEqual([await writes(128, "0.3.0"), await writes(128, "")], [true, true]);
+  const { status } = await store.send({ path: TXN, bytes: nestedTxn(128, put) }, store.root);
+  assert.deepEqual([status, store.service.member.currentRevision], ["OK", before + 1]);
 });
 
 test("rejected credentials → logged with their cause, ten lines a second, the rest counted", async () => {

@@ -36,7 +36,7 @@ import {
   type RpcContext,
 } from "./context.ts";
 import { meterTxn } from "./metering.ts";
-import { emptyResponseTo, isTooDeepForSomeMember, namesKey } from "./nested-txn.ts";
+import { emptyResponseTo, namesKey } from "./nested-txn.ts";
 import { ROOT_ONLY } from "./policy.ts";
 import { proposeWrite } from "./propose-write.ts";
 import { range, rangeStream } from "./range.ts";
@@ -180,7 +180,6 @@ function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest):
       respondTxn(context, call, { ...emptyResponseTo(request), revision: member.currentRevision });
     return afterReadIndex(context, call, respond);
   }
-  if (isTooDeepForSomeMember(context, request)) return failCall(call, errors.TooManyOps);
   proposeWrite(context, call, { kind: "txn", txn: request }, new WriteCall(context, call));
 }
 

@@ -1,6 +1,6 @@
 /**
  * Proposes v2 log entries, but only to a cluster in which every member applies them. etcd 3.6 and
- * later would crash on one, and Holdfast 0.1.0 would skip it and diverge.
+ * later would crash on one.
  */
 import type { Caller } from "#auth";
 import { Code, EtcdError } from "#errors";

@@ -164,7 +164,7 @@ export class ForwardedRequests {
     });
     const text = answer.body.toString("utf8");
     if (answer.status === 200) return decodeMembers(text);
-    // etcd, and Holdfast up to 0.2, lack this route, so assume that nothing blocks the removal.
+    // etcd lacks this route, so assume that nothing blocks the removal.
     if (answer.status === 404) return [];
     throw known(text) ?? unexpected(answer);
   }

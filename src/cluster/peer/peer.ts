@@ -210,16 +210,15 @@ export class Peer {
 
   send(message: Message): void {
     if (this.isHoldfast) return this.#send(message);
-    const entries = message.entries.map(entryForEtcd);
-    if (entries.every((entry, at) => entry === message.entries[at])) return this.#send(message);
-    // etcd needs these entries converted, older Holdfast does not. Drop them until we know which.
-    if (this.release === undefined) return this.#reportUnreachable();
-    this.#send({ ...message, entries });
+    // The peer may be etcd. To Holdfast, the converted entries mean the same.
+    this.#send({ ...message, entries: message.entries.map(entryForEtcd) });
   }
 
   #send(message: Message): void {
     const stream =
       message.type === MessageType.APP ? (this.#msgapp ?? this.#message) : this.#message;
+    // A release without the limit on version skew would accept the message by POST.
+    if (stream === undefined && this.#readers.some((reader) => reader.isIncompatible)) return;
     const isTaken =
       stream === undefined || message.type === MessageType.SNAP
         ? this.#pipeline.send(message)

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MessageType } from "#wire";
+import { entryForEtcd, MessageType } from "#wire";
 import {
   connected,
   messageOf,
@@ -12,14 +12,10 @@ import {
 import { releaseOf, skewError } from "./release.ts";
 import { HEADER } from "./versions.ts";
 
-test("releaseOf: distinguishes etcd, Holdfast 0.1.0, and 0.2.0 (which reports 0.1.0)", () => {
-  const first = { [HEADER.holdfastVersion]: "0.1.0" };
+test("releaseOf: distinguishes etcd and Holdfast", () => {
+  const headers = { [HEADER.holdfastVersion]: "0.3.0", [HEADER.features]: "auth,v2" };
   assert.deepEqual(releaseOf({}), { version: "", features: [] });
-  assert.deepEqual(releaseOf(first), { version: "0.1.0", features: [] });
-  assert.deepEqual(releaseOf({ ...first, [HEADER.features]: "auth,v2" }), {
-    version: "0.2.0",
-    features: ["auth", "v2"],
-  });
+  assert.deepEqual(releaseOf(headers), { version: "0.3.0", features: ["auth", "v2"] });
 });
 
 test("skewError: accepts etcd, two minor releases either way, and a later major release", () => {
@@ -29,7 +25,7 @@ test("skewError: accepts etcd, two minor releases either way, and a later major 
   for (const other of ["0.1.0", "0.3.7", "0.5.9", "1.0.0"])
     assert.ok(isAccepted("0.3.0", other), other);
   assert.ok(!isAccepted("0.3.0", "0.6.0"));
-  assert.ok(isAccepted("0.4.0", "0.1.0"));
+  assert.ok(!isAccepted("0.4.0", "0.1.0"));
   assert.ok(!isAccepted("0.5.0", "0.1.0"));
   assert.ok(!isAccepted("0.5.0", "0.2.0"));
   assert.ok(!isAccepted("1.0.0", "0.1.0"));
@@ -75,7 +71,7 @@ test("StreamReader: rejects excessive version skew even if the peer does not", a
   assert.equal(a.peers.network.releaseOf(b.id), undefined);
 });
 
-test("Peer: an alarm entry that etcd cannot take is dropped until the peer is known to be Holdfast, then sent unchanged", async (t) => {
+test("Peer: an alarm entry that etcd cannot take is converted until the peer is known to be Holdfast, then sent unchanged", async (t) => {
   const [a, b] = await startPair(t, { holdfastVersion: "0.3.0" });
   const data = Buffer.from("5209080110071801887d01", "hex");
   const append = (index: number) => {
@@ -83,7 +79,9 @@ test("Peer: an alarm entry that etcd cannot take is dropped until the peer is kn
     return messageOf({ type: MessageType.APP, from: a.id, to: b.id, term: 1, index, entries });
   };
   a.peers.network.send(append(1));
-  assert.equal(await a.handler.unreachables.next(), b.id);
+  const converted = append(1).entries.map(entryForEtcd);
+  assert.notDeepEqual(converted, append(1).entries);
+  assert.deepEqual((await b.handler.messages.next()).entries, converted);
   await connected(a, b);
   a.peers.network.send(append(2));
   assert.deepEqual((await b.handler.messages.next()).entries, append(2).entries);

@@ -1,5 +1,5 @@
 /** Which release a peer runs, and the limit on version skew between members. */
-import { correctedVersion, type HttpHeaders, type PeerRelease } from "#io";
+import type { HttpHeaders, PeerRelease } from "#io";
 import { HEADER, parseVersion } from "./versions.ts";
 
 /** Members of one cluster may be this many minor releases apart. */
@@ -10,30 +10,19 @@ export function releaseOf(headers: HttpHeaders): PeerRelease {
   const features = headers[HEADER.features]?.split(",") ?? [];
   const version = headers[HEADER.holdfastVersion] ?? "";
   const zone = Buffer.from(headers[HEADER.zone] ?? "", "base64url").toString();
-  return {
-    version: correctedVersion({ version, features }),
-    features,
-    ...(zone !== "" && { zone }),
-  };
-}
-
-/** 0.1 counts as 0.2: both print the same version, so an operator cannot tell them apart. */
-function minorOf([major, minor]: readonly [number, number, number]): number {
-  return major === 0 ? Math.max(minor, 2) : minor;
+  return { version, features, ...(zone !== "" && { zone }) };
 }
 
 /**
  * Why this member must not exchange Raft messages with the peer; undefined if it may. etcd has its
  * own rules (versions.ts). A later major release decides by itself which earlier ones it accepts.
+ * 0.2.0 reports itself as 0.1.0.
  */
 export function skewError(ownVersion: string, headers: HttpHeaders): string | undefined {
-  if (headers[HEADER.holdfastVersion] === undefined) return undefined;
-  const { version } = releaseOf(headers);
+  const version = headers[HEADER.holdfastVersion] ?? "";
   const [ours, theirs] = [parseVersion(ownVersion), parseVersion(version)];
   if (ours === undefined || theirs === undefined || theirs[0] > ours[0]) return undefined;
-  if (theirs[0] === ours[0] && Math.abs(minorOf(theirs) - minorOf(ours)) <= MINOR_SKEW_MAX) {
-    return undefined;
-  }
+  if (theirs[0] === ours[0] && Math.abs(theirs[1] - ours[1]) <= MINOR_SKEW_MAX) return undefined;
   return (
     `incompatible version: Holdfast ${ownVersion} and ${version} cannot be in one cluster; ` +
     `upgrade all members by at most ${MINOR_SKEW_MAX} minor releases at a time`

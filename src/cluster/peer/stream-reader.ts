@@ -59,6 +59,8 @@ export class StreamReader {
   readonly kind: StreamKind;
   /** Some dial has failed since the start. */
   hasFailed = false;
+  /** The peer accepted the last dial that it answered, but its version rules it out. */
+  isIncompatible = false;
   readonly #context: Context;
   readonly #options: StreamReaderOptions;
   readonly #stop = new AbortController();
@@ -135,6 +137,7 @@ export class StreamReader {
   async #accept(answer: HttpClientResponse): Promise<void> {
     const { handler, holdfastVersion, readTimeoutMs, serverVersion } = this.#context;
     const { status, headers, body } = answer;
+    this.isIncompatible = false;
     if (status !== 200) {
       const text = (await readAll(body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
       if (headers[HEADER.duplicate] !== undefined) this.#options.events.onDuplicate();
@@ -144,6 +147,7 @@ export class StreamReader {
       ? skewError(holdfastVersion, headers)
       : `version ${headers[HEADER.serverVersion]} does not support Raft streams`;
     if (mismatch !== undefined) {
+      this.isIncompatible = true;
       body.destroy();
       throw new Refusal(mismatch);
     }

@@ -1,4 +1,4 @@
-/** Names that releases up to 0.2.0 used, and that users or older members still rely on. */
+/** Names that releases up to 0.2.0 used, and that users still rely on. */
 
 /** Where they serve /health/details. */
 export const FORMER_DETAILS_PATH = "/care";

@@ -51,4 +51,3 @@ export {
 export type { CallMeter } from "./call-meter.ts";
 export type { CallStage, CallTrace, LogProgress } from "./call-trace.ts";
 export { backoffMs, sleep, waitAtMost, yieldToLoop } from "./waiting.ts";
-export * from "./old-releases.ts";

@@ -23,7 +23,7 @@ export const RULE_STATES = {
     const move = `ETCDCTL_ENDPOINTS=${shellWord(url)} holdfast ctl move-leader ${preferred}`;
     return withCommands(
       warning(
-        `${name} leads and ignores priorities, because it runs etcd or an older release`,
+        `${name} leads and ignores priorities, because it runs etcd`,
         PRIORITY_RISK,
         `upgrade it, or run \`${move}\``,
       ),

@@ -6,7 +6,7 @@
  * state machine: every member rejects the same entry.
  *
  * Optional alarms, which older releases skip, are kept apart and never affect the required ones.
- * Required alarms must follow the rules of 0.1.0, or mixed clusters would apply writes differently.
+ * Required alarms must follow the rules of 0.1.0, or stored entries would apply differently.
  *
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */

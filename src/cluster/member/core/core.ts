@@ -219,7 +219,6 @@ function openReplication(base: Base, ports: () => Ports): Replication {
     requestBytesMax: settings.requestBytesMax,
     memoryRefusalOf: (bytes) => ports().memory?.refusalOf(bytes),
     hasClusterVersion: () => state.current.machine.clusterVersion !== undefined,
-    hasOldRelease: () => negotiation.hasOldRelease,
     onQuotaExceeded: (quotaBytes, inUseBytes) => alarms.noSpace(quotaBytes, inUseBytes),
   });
   const forwarder = new LeaderForwarder({

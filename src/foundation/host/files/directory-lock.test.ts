@@ -127,11 +127,14 @@ test("lockDirectory: is refused while Holdfast 0.1 listens on its lock socket, a
   const directory = temporary(t);
   const place = join(directory, "lock");
   mkdirSync(place);
-  const released = createServer((socket) => socket.end("holding 4242\n")).unref();
+  const released = createServer((socket) => socket.destroy()).unref();
   await once(released.listen(join(place, "a.sock.tmp")), "listening");
   // Rename the socket as 0.1 does, so closing the server leaves its file behind, like a crash.
   renameSync(join(place, "a.sock.tmp"), join(place, "a.sock"));
-  await assert.rejects(lockDirectory(directory), /in use by process 4242: stop it first/);
+  await assert.rejects(
+    lockDirectory(directory),
+    /in use by a process of Holdfast 0\.1: stop it first/,
+  );
   await once(released.close(), "close");
   await (await lockDirectory(directory)).release();
   assert.deepEqual(readdirSync(place), ["holder"]);

@@ -24,7 +24,7 @@ import { unlessCode } from "#base";
 import { explainFileError } from "./file-error.ts";
 import { HostError } from "../system/host-error.ts";
 import { giveOwner } from "./owner.ts";
-import { findSocketHolder, findWalWriter } from "./released-lock.ts";
+import { hasSocketHolder } from "./released-lock.ts";
 
 export const LOCK_DIRECTORY = "lock";
 
@@ -60,7 +60,7 @@ export async function lockDirectory(
     makeIfMissing(place);
     descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
     giveOwner(ownerModel, place);
-    const holder = await acquire(descriptor, directory, kind);
+    const holder = await acquire(descriptor, place);
     if (holder !== undefined) {
       throw new DirectoryInUse(
         `${kind} directory ${directory} is in use by ${holder}: stop it first, or choose another ${FLAGS[kind]}`,
@@ -82,20 +82,13 @@ export function tryLockFile(descriptor: number): boolean {
 }
 
 /** Takes the lock. Returns undefined on success, or else a description of its holder. */
-async function acquire(
-  descriptor: number,
-  directory: string,
-  kind: string,
-): Promise<string | undefined> {
-  const isLocked = tryLockFile(descriptor);
-  const [, pid, host] = /^(\d+) (\S*)\n/.exec(readFileSync(descriptor, "utf8")) ?? [];
-  if (!isLocked) {
-    if (pid === undefined) return "another process";
-    return host === hostname() ? `process ${pid}` : `process ${pid} on host ${host}`;
+async function acquire(descriptor: number, place: string): Promise<string | undefined> {
+  if (tryLockFile(descriptor)) {
+    return (await hasSocketHolder(place)) ? "a process of Holdfast 0.1" : undefined;
   }
-  // Scanning all processes for a WAL writer is slow, so do it only if no holder was ever recorded.
-  if (kind === "WAL" && pid === undefined) return findWalWriter(directory);
-  return await findSocketHolder(join(directory, LOCK_DIRECTORY));
+  const [, pid, host] = /^(\d+) (\S*)\n/.exec(readFileSync(descriptor, "utf8")) ?? [];
+  if (pid === undefined) return "another process";
+  return host === hostname() ? `process ${pid}` : `process ${pid} on host ${host}`;
 }
 
 function recordHolder(descriptor: number): void {

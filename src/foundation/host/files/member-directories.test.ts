@@ -1,17 +1,8 @@
 import assert from "node:assert/strict";
-import {
-  closeSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { IS_LINUX } from "#native";
 import { explainFileError } from "./file-error.ts";
 import { lockMemberDirectories, makeMemberDirectories } from "./member-directories.ts";
 
@@ -49,20 +40,6 @@ test("member directories: a WAL directory inside a running member's data → ref
   );
   await first.release();
   await (await take(`${root}/d3`, `${root}/d3`)).release();
-});
-
-test("member directories: a WAL that is written without a lock, as by Holdfast 0.1 → refused", {
-  skip: !IS_LINUX && "Holdfast 0.1 ran only on Linux",
-}, async (t) => {
-  const root = temporary(t);
-  mkdirSync(`${root}/wal`);
-  const segment = `${root}/wal/0000000000000000-0000000000000000.wal`;
-  const writer = openSync(segment, "w");
-  const reader = openSync(segment, "r");
-  t.after(() => closeSync(reader));
-  await assert.rejects(take(`${root}/d`, `${root}/wal`), new RegExp(`process ${process.pid}:`));
-  closeSync(writer);
-  await (await take(`${root}/d`, `${root}/wal`)).release();
 });
 
 test("file errors: a file in the way, a nested cause, another error → explained or unchanged", async (t) => {

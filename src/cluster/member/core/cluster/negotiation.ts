@@ -3,13 +3,13 @@
  *
  * A member announces its release when it opens a Raft stream. The leader copies the announcements
  * into the replicated feature record, so they survive restarts and are known while a member is
- * down. It always writes the whole record, because releases before 0.3.0 skip it: their upgrade
- * changes the record, and so gives them all of it.
+ * down. It always writes the whole record, because etcd skips it: a member's migration changes
+ * the record, and so gives it all of it.
  */
 import { type FeatureName, NEGOTIATED_FEATURES, PEER_FEATURES } from "#apply";
 import { assert, errorText } from "#base";
 import { formatId } from "#datadir";
-import { lacksOptionalAlarms, type Logger, type PeerNetwork, type PeerRelease } from "#io";
+import type { Logger, PeerNetwork, PeerRelease } from "#io";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -51,7 +51,6 @@ export class Negotiation implements MemberNegotiation {
   readonly #superseded = new WeakSet<PeerRelease>();
   #updateAtMs = 0;
   #isProposing = false;
-  #wasUnsafeMix = false;
 
   constructor(options: NegotiationOptions) {
     this.#options = options;
@@ -59,27 +58,6 @@ export class Negotiation implements MemberNegotiation {
 
   releaseOf(id: bigint): PeerRelease | undefined {
     return decideRelease(this.#factsOf(id));
-  }
-
-  /** Whether some member is known to lack optional alarms. */
-  get hasOldRelease(): boolean {
-    return this.#releases().some(lacksOptionalAlarms);
-  }
-
-  #releases(): PeerRelease[] {
-    const { machine } = this.#options.state.current;
-    return machine.members().flatMap(({ id }) => this.releaseOf(id) ?? []);
-  }
-
-  #warnOfUnsafeMix(): void {
-    const isUnsafe = this.hasOldRelease && this.#releases().some(({ version }) => version === "");
-    if (isUnsafe && !this.#wasUnsafeMix) {
-      this.#options.logger.warn(
-        "the cluster has both etcd members and Holdfast members older than 0.3.0, whose alarms " +
-          "can make etcd drop acknowledged writes; upgrade those Holdfast members now",
-      );
-    }
-    this.#wasUnsafeMix = isUnsafe;
   }
 
   /** Whether the member can apply the feature's entries; undefined if nothing is known about it. */
@@ -162,7 +140,6 @@ export class Negotiation implements MemberNegotiation {
     const { id, state, driver, proposer } = this.#options;
     if (this.#isProposing || nowMs < this.#updateAtMs) return;
     this.#updateAtMs = nowMs + UPDATE_PERIOD_MS;
-    this.#warnOfUnsafeMix();
     if (!driver.isLeader) return;
     const { machine } = state.current;
     const members = machine.members();

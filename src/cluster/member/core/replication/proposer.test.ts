@@ -26,7 +26,7 @@ function setUp() {
   const time = new ManualTime();
   const proposals = new Proposals(0x1234);
   const answers: string[] = [];
-  const world = { isStopped: false, alarms: 0, wakes: 0, isFull: false, hasOldRelease: false };
+  const world = { isStopped: false, alarms: 0, wakes: 0, isFull: false };
   const backend = new MemoryBackend();
   const quota = new BackendQuota(backend, 0);
   quota.admits = () => !world.isFull;
@@ -46,7 +46,6 @@ function setUp() {
       world.alarms += 1;
     },
     hasClusterVersion: () => true,
-    hasOldRelease: () => world.hasOldRelease,
     clock: time,
     timers: time,
     lifecycle: world,
@@ -165,8 +164,8 @@ test("Proposer: at the lease limit, refuses grants but not revocations", () => {
   assert.deepEqual([answers, proposals.size], [["TooManyLeases"], 1]);
 });
 
-test("Proposer: a member-scoped alarm entry is marked isOptional unless a member runs an earlier release", () => {
-  const { proposals, world, propose } = setUp();
+test("Proposer: a member-scoped alarm entry is marked isOptional", () => {
+  const { proposals, propose } = setUp();
   const isOptional = (change: object): boolean => {
     const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.CORRUPT };
     propose({ kind: "alarm", alarm: { ...alarm, isScoped: true, ...change } });
@@ -179,8 +178,6 @@ test("Proposer: a member-scoped alarm entry is marked isOptional unless a member
   assert.equal(isOptional({ isScoped: false }), false);
   assert.equal(isOptional({ alarm: AlarmType.TIME_TRAVEL }), false);
   assert.equal(isOptional({ action: AlarmAction.DEACTIVATE }), false);
-  world.hasOldRelease = true;
-  assert.equal(isOptional({}), false);
 });
 
 test("Proposer: a full queue refuses the heaviest client, and the member's own proposals go first", () => {

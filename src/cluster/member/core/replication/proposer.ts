@@ -32,8 +32,6 @@ export interface ProposerOptions {
   readonly requestBytesMax: number;
   readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
   readonly hasClusterVersion: () => boolean;
-  /** Whether some member is known to lack optional alarms. */
-  readonly hasOldRelease: () => boolean;
   readonly driver: Pick<Driver, "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
   /** The error for a write of this size while memory is short. */
@@ -120,7 +118,7 @@ export class Proposer {
         username,
         authRevision,
       },
-      operation: operation.kind === "alarm" ? this.#alarmOperation(operation.alarm) : operation,
+      operation: operation.kind === "alarm" ? alarmOperation(operation.alarm) : operation,
     };
     const data = marshalRaftRequest(request);
     if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
@@ -135,13 +133,6 @@ export class Proposer {
     }
     proposals.add(proposal);
     driver.wake();
-  }
-
-  /** Marks a single-member alarm as skippable, unless an older member needs it for repairs. */
-  #alarmOperation(alarm: AlarmRequest): RaftOperation {
-    const isScoped = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
-    const isOptional = isScoped && !this.#options.hasOldRelease();
-    return { kind: "alarm", alarm: isOptional ? { ...alarm, isOptional } : alarm };
   }
 
   /** Call it when the cluster version may have been set. */
@@ -172,4 +163,10 @@ export class Proposer {
     this.failed += 1;
     this.#options.timers.soon(() => waiter.refused(error));
   }
+}
+
+/** An alarm of a single member is logged as optional, the form that etcd skips. */
+function alarmOperation(alarm: AlarmRequest): RaftOperation {
+  const isOptional = alarm.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(alarm);
+  return { kind: "alarm", alarm: isOptional ? { ...alarm, isOptional } : alarm };
 }

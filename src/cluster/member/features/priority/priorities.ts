@@ -1,14 +1,14 @@
 /**
  * Reads and changes the priority record on a running member.
  *
- * The record travels whole, in a field of the member attributes entry that etcd and older releases
- * skip. Any member may write it. The state machine takes only a higher revision than the one it
- * has, so of two concurrent changes one is repeated on top of the other.
+ * The record travels whole, in a field of the member attributes entry that etcd skips. Any member
+ * may write it. The state machine takes only a higher revision than the one it has, so of two
+ * concurrent changes one is repeated on top of the other.
  */
 import { errorText } from "#base";
 import { formatId } from "#datadir";
 import { Code, EtcdError, errors } from "#errors";
-import { lacksPriorities, type Logger, releaseText } from "#io";
+import type { Logger } from "#io";
 import { revisionOfRecord } from "#wire";
 import type { Negotiation } from "../../core/cluster/negotiation.ts";
 import type { Driver } from "../../core/replication/driver.ts";
@@ -146,13 +146,11 @@ export class Priorities implements MemberPriorities {
   }
 
   #requireSupport({ id, name }: ClusterMember): void {
-    const release = this.#options.negotiation.releaseOf(id);
-    if (release === undefined || !lacksPriorities(release)) return;
-    const runs = releaseText(release);
+    if (this.#options.negotiation.releaseOf(id)?.version !== "") return;
     throw new EtcdError(
       "PrioritiesNotSupported",
       Code.FAILED_PRECONDITION,
-      `holdfast: member ${name || formatId(id)} runs ${runs}, which has no leader priorities; ` +
+      `holdfast: member ${name || formatId(id)} runs etcd, which has no leader priorities; ` +
         "upgrade it first",
     );
   }
@@ -207,14 +205,13 @@ export class Priorities implements MemberPriorities {
   }
 
   /**
-   * Changes when a member is upgraded, since it skipped all earlier writes. Also changes when a
-   * member that skips them begins or ceases to lead, since its snapshots lack the record.
+   * Changes when a member is migrated, since it skipped all earlier writes. Also changes when an
+   * etcd member begins or ceases to lead, since its snapshots lack the record.
    */
   #releasesNow(): string {
     const { state, driver, negotiation } = this.#options;
-    const leader = negotiation.releaseOf(driver.leader);
-    const oldLeaderTerm = leader !== undefined && lacksPriorities(leader) ? driver.term : 0;
-    return `${oldLeaderTerm} ${state.current.machine.stored.features.text}`;
+    const etcdLeaderTerm = negotiation.releaseOf(driver.leader)?.version === "" ? driver.term : 0;
+    return `${etcdLeaderTerm} ${state.current.machine.stored.features.text}`;
   }
 
   #withOwnFlag(record: PriorityRecord): PriorityRecord | undefined {
