@@ -5,45 +5,54 @@
  * frames to `output`, which the driver takes in batches. The caller supplies the time. There are no
  * promises, timers or per-frame objects: a small request allocates only a `Stream`.
  *
- * See also hpack-*.ts (header blocks), output.ts (output buffering), flood-guard.ts (abuse),
- * frame.ts (layout) and limits.ts. Server push, priorities and CONNECT tunnels are not supported.
+ * This file has the states of the connection and its streams, and the receive windows. See also
+ * frame-reader.ts (reassembly), send-queue.ts (DATA and the send windows), hpack-*.ts (header
+ * blocks) and flood-guard.ts (abuse). Server push, priorities and CONNECT are not supported.
  *
  * Invariant: each stream in `#streams` has `isClosed` false; all others have it true.
- * Invariant: `#queuedBytes` is the sum of the streams' `queuedBytes`.
  */
 import { assert, compareShort, IdTable } from "#base";
 import { BANDWIDTH_PROBE, BandwidthProbe } from "./bandwidth-probe.ts";
-import { ConnectionError, ErrorCode } from "./error-code.ts";
+import {
+  ConnectionError,
+  ErrorCode,
+  flowControlError,
+  protocolError,
+  selfDependency,
+  sizeError,
+} from "./error-code.ts";
 import { FloodGuard } from "./flood-guard.ts";
 import {
   Flag,
-  FRAME_HEADER_BYTES,
   FrameType,
   INITIAL_WINDOW_BYTES,
   PREFACE,
   readUint31,
   readUint32,
   Setting,
-  writeFrameHeader,
   writeUint32,
 } from "./frame.ts";
+import { FrameReader } from "./frame-reader.ts";
 import type { HeaderBlock } from "./header-block.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
-import { type HeaderList, HpackEncoder, PreparedHeaders } from "./hpack-encoder.ts";
+import {
+  type HeaderList,
+  type HeaderSource,
+  HpackEncoder,
+  PreparedHeaders,
+} from "./hpack-encoder.ts";
 import {
   FRAME_BYTES_MAX,
   HANDSHAKE_MS,
   type Http2Limits,
-  OUTPUT_BULK_BYTES,
-  OUTPUT_DIRECT_BYTES,
   RAPID_RESET_MS,
   RESET_STREAMS_REMEMBERED,
   SENT_FRAME_BYTES_MAX,
   STREAM_QUEUE_HIGH_BYTES,
-  STREAM_QUEUE_LOW_BYTES,
   WINDOW_BYTES_MAX,
 } from "./limits.ts";
-import { Output, queueCopy, releaseQueued } from "./output.ts";
+import { Output } from "./output.ts";
+import { SendQueue } from "./send-queue.ts";
 import { Stream } from "./stream.ts";
 
 /** Callbacks to the connection's owner, made from inside `receive`, `takeOutput` and `tick`. */
@@ -78,11 +87,7 @@ export interface Http2Options<C> {
   readonly events: Http2Events<C>;
 }
 
-/** Header fields to send: prepared for repeated use, or a one-off list. */
-export type HeaderSource = PreparedHeaders | HeaderList;
-
 const FRAME_HEADERS = FrameType.HEADERS << 8;
-const FRAME_DATA = FrameType.DATA << 8;
 const DRAIN_PING = 0x6472_6169;
 const STREAM_ID_MAX = 0x7fff_ffff;
 /** How long a drain waits for the peer to acknowledge its PING. */
@@ -110,43 +115,17 @@ export class Http2Connection<C> {
   readonly #guard: FloodGuard;
   readonly #probe = new BandwidthProbe(() => this.#acknowledgePing(BANDWIDTH_PROBE, 0));
   readonly #streams = new IdTable<Stream<C>>();
+  readonly #reader: FrameReader<Stream<C>>;
+  readonly #sender: SendQueue<C>;
 
-  #prefaceLeft: number;
-  #settingsReceived = false;
   #startedMs = 0;
-  /** Buffers a partly received frame header, or a partly received frame other than DATA. */
-  #held = Buffer.alloc(0);
-  #heldLength = 0;
-  /** The incomplete header block: its stream (0 if none), HEADERS flags and fragments so far. */
-  #blockStreamId = 0;
-  #blockFlags = 0;
-  #blockParts: Buffer[] = [];
-  #blockBytes = 0;
-  /** The incomplete DATA frame: bytes left including padding, and the padding (-1 if unknown). */
-  #dataLeft = 0;
-  #dataPadding = 0;
-  #dataStream: Stream<C> | undefined = undefined;
-  #dataEndStream = false;
-
   #lastPeerStreamId = 0;
   #nextStreamId: number;
   /** A ring of the stream IDs that this side reset most recently. */
   readonly #resetIds: number[] = [];
   #resetIdsNext = 0;
-
-  #sendWindow = INITIAL_WINDOW_BYTES;
-  #peerInitialWindow = INITIAL_WINDOW_BYTES;
-  #peerFrameBytesMax = FRAME_BYTES_MAX;
   /** Bytes received since the connection's last WINDOW_UPDATE. */
   #receivedBytes = 0;
-  #queuedBytes = 0;
-  /** Streams for which `hasCapacity` returned false, and which are owed an `onDrain`. */
-  readonly #awaitingCapacity = new Set<Stream<C>>();
-  /** Round-robin queue of streams that have queued data and window. Starts at `#waitingHead`. */
-  #waiting: Stream<C>[] = [];
-  #waitingHead = 0;
-  #isPumping = false;
-  #isOutputBlocked = false;
 
   /** Streams of the peer above this are refused, because a GOAWAY said so. */
   #peerStreamIdMax = STREAM_ID_MAX;
@@ -161,9 +140,27 @@ export class Http2Connection<C> {
     this.#events = options.events;
     this.#decoder = new HpackDecoder(options.limits.headerListBytesMax);
     this.#guard = new FloodGuard(options.limits);
-    this.#prefaceLeft = this.#isServer ? PREFACE.length : 0;
     this.#nextStreamId = this.#isServer ? 2 : 1;
     this.output = new Output(() => options.events.onOutput());
+    this.#reader = new FrameReader(this.#isServer, options.limits, {
+      onDataBegin: (id, length) => this.#acceptData(id, length),
+      onData: (stream, chunk, lo, hi, end) => this.#deliverData(stream, chunk, lo, hi, end),
+      onDataEnd: () => this.#returnWindow(),
+      onHeaderBlock: (id, bytes, lo, hi, endStream) =>
+        this.#headerBlock(id, this.#decoder.decode(bytes, lo, hi), endStream),
+      onFrame: (type, flags, id, bytes, lo, length) =>
+        this.#receiveFrame(type, flags, id, bytes, lo, length),
+    });
+    this.#sender = new SendQueue(this.output, options.limits.queuedBytesMax, {
+      onData: (length) => {
+        this.sentSincePing = true;
+        this.#guard.useful();
+        this.#probe.sending(length);
+      },
+      onTrailers: (stream, trailers) => this.#writeHeaders(stream, trailers, true),
+      onEnd: (stream) => this.#endLocal(stream),
+      onDrain: (stream) => options.events.onDrain(stream),
+    });
   }
 
   /** Streams open now. */
@@ -173,13 +170,13 @@ export class Http2Connection<C> {
 
   /** Stream data that waits for window or for the socket, on all streams. */
   get queuedBytes(): number {
-    return this.#queuedBytes;
+    return this.#sender.queuedBytes;
   }
 
   /** Whether `openStream` may be called. False until the peer's SETTINGS have arrived. */
   get canOpenStream(): boolean {
     return (
-      this.#settingsReceived &&
+      this.#reader.hasSettings &&
       !this.isClosed &&
       !this.#refusesNewStreams &&
       this.#nextStreamId < STREAM_ID_MAX &&
@@ -204,7 +201,7 @@ export class Http2Connection<C> {
     this.#guard.tick(nowMs);
     const { output } = this;
     if (!this.#isServer) {
-      const offset = this.#reserveRaw(PREFACE.length);
+      const offset = this.output.reserve(PREFACE.length);
       output.buffer.set(PREFACE, offset);
     }
     const settings: number[] = this.#isServer
@@ -212,7 +209,7 @@ export class Http2Connection<C> {
       : [Setting.ENABLE_PUSH, 0];
     settings.push(Setting.INITIAL_WINDOW_SIZE, this.#limits.streamWindowBytes);
     settings.push(Setting.MAX_HEADER_LIST_SIZE, this.#limits.headerListBytesMax);
-    let at = this.#frame(settings.length * 3, FrameType.SETTINGS << 8, 0);
+    let at = this.output.frame(settings.length * 3, FrameType.SETTINGS << 8, 0);
     for (let position = 0; position < settings.length; position += 2) {
       output.buffer[at] = 0;
       output.buffer[at + 1] = settings[position] as number;
@@ -231,7 +228,7 @@ export class Http2Connection<C> {
     this.nowMs = nowMs;
     this.receivedMs = nowMs;
     try {
-      this.#receive(chunk);
+      this.#reader.read(chunk);
       if (this.output.pendingBytes > this.#limits.outputBytesMax) this.#overflow();
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
@@ -239,175 +236,13 @@ export class Http2Connection<C> {
     }
   }
 
-  #receive(chunk: Buffer): void {
-    const end = chunk.length;
-    let at = this.#prefaceLeft > 0 ? this.#receivePreface(chunk) : 0;
-    while (at < end && !this.isClosed) {
-      if (this.#dataLeft > 0) {
-        at = this.#continueData(chunk, at, end);
-        continue;
-      }
-      if (this.#heldLength > 0) {
-        at = this.#fillHeld(chunk, at, end);
-        continue;
-      }
-      if (end - at < FRAME_HEADER_BYTES) {
-        this.#hold(chunk, at, end, FRAME_HEADER_BYTES);
-        return;
-      }
-      const length = this.#frameLength(chunk, at);
-      const next = at + FRAME_HEADER_BYTES + length;
-      if (next <= end) {
-        this.#receiveFrame(chunk, at, length);
-        at = next;
-      } else if (chunk[at + 3] === FrameType.DATA) {
-        this.#beginData(chunk, at, length);
-        at += FRAME_HEADER_BYTES;
-      } else {
-        this.#hold(chunk, at, end, FRAME_HEADER_BYTES + length);
-        return;
-      }
-    }
-  }
-
-  #receivePreface(chunk: Buffer): number {
-    const length = Math.min(this.#prefaceLeft, chunk.length);
-    const lo = PREFACE.length - this.#prefaceLeft;
-    if (chunk.compare(PREFACE, lo, lo + length, 0, length) !== 0) {
-      throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "not an HTTP/2 client preface");
-    }
-    this.#prefaceLeft -= length;
-    return length;
-  }
-
-  #frameLength(bytes: Buffer, at: number): number {
-    const length =
-      ((bytes[at] as number) << 16) | ((bytes[at + 1] as number) << 8) | (bytes[at + 2] as number);
-    if (length > FRAME_BYTES_MAX) {
-      throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "frame larger than allowed");
-    }
-    return length;
-  }
-
-  #hold(chunk: Buffer, at: number, end: number, wantedBytes: number): void {
-    if (this.#held.length < wantedBytes) {
-      this.#held = Buffer.allocUnsafeSlow(Math.max(wantedBytes, 64));
-    }
-    chunk.copy(this.#held, 0, at, end);
-    this.#heldLength = end - at;
-  }
-
-  /** Appends bytes to the buffered partial frame, and handles the frame once it is complete. */
-  #fillHeld(chunk: Buffer, start: number, end: number): number {
-    let at = start;
-    if (this.#heldLength < FRAME_HEADER_BYTES) {
-      at = this.#holdMore(chunk, at, end, FRAME_HEADER_BYTES);
-      if (this.#heldLength < FRAME_HEADER_BYTES) return at;
-    }
-    const length = this.#frameLength(this.#held, 0);
-    if (this.#held[3] === FrameType.DATA && length > 0) {
-      this.#heldLength = 0;
-      this.#beginData(this.#held, 0, length);
-      return at;
-    }
-    const wanted = FRAME_HEADER_BYTES + length;
-    if (this.#held.length < wanted) {
-      const larger = Buffer.allocUnsafeSlow(wanted);
-      this.#held.copy(larger, 0, 0, this.#heldLength);
-      this.#held = larger;
-    }
-    at = this.#holdMore(chunk, at, end, wanted);
-    if (this.#heldLength === wanted) {
-      this.#heldLength = 0;
-      this.#receiveFrame(this.#held, 0, length);
-    }
-    return at;
-  }
-
-  #holdMore(chunk: Buffer, at: number, end: number, wanted: number): number {
-    const next = Math.min(end, at + wanted - this.#heldLength);
-    chunk.copy(this.#held, this.#heldLength, at, next);
-    this.#heldLength += next - at;
-    return next;
-  }
-
-  /** Handles one complete frame, whose header starts at `at`. */
-  #receiveFrame(chunk: Buffer, at: number, length: number): void {
-    const type = chunk[at + 3] as number;
-    const flags = chunk[at + 4] as number;
-    const id = readUint31(chunk, at + 5);
-    const lo = at + FRAME_HEADER_BYTES;
-    if (!this.#settingsReceived) this.#expectSettings(type, flags);
-    if (this.#blockStreamId !== 0 && type !== FrameType.CONTINUATION) {
-      throw protocolError("a frame inside a header block");
-    }
-    switch (type) {
-      case FrameType.DATA:
-        this.#receiveData(chunk, lo, length, flags, id);
-        break;
-      case FrameType.HEADERS:
-        this.#receiveHeaders(chunk, lo, lo + length, flags, id);
-        break;
-      case FrameType.PRIORITY:
-        this.#receivePriority(chunk, lo, length, id);
-        break;
-      case FrameType.RST_STREAM:
-        this.#receiveRstStream(chunk, lo, length, id);
-        break;
-      case FrameType.SETTINGS:
-        this.#receiveSettings(chunk, lo, length, flags, id);
-        break;
-      case FrameType.PUSH_PROMISE:
-        throw protocolError("PUSH_PROMISE");
-      case FrameType.PING:
-        this.#receivePing(chunk, lo, length, flags, id);
-        break;
-      case FrameType.GOAWAY:
-        this.#receiveGoaway(chunk, lo, length, id);
-        break;
-      case FrameType.WINDOW_UPDATE:
-        this.#receiveWindowUpdate(chunk, lo, length, id);
-        break;
-      case FrameType.CONTINUATION:
-        this.#receiveContinuation(chunk, lo, lo + length, flags, id);
-        break;
-      default:
-        // RFC 9113 4.1: unknown types are ignored.
-        this.#guard.overhead();
-    }
-  }
-
-  #expectSettings(type: number, flags: number): void {
-    if (type !== FrameType.SETTINGS || (flags & Flag.ACK) !== 0) {
-      throw protocolError("the first frame is not SETTINGS");
-    }
-    this.#settingsReceived = true;
-  }
-
   // ---- DATA ----
 
-  #receiveData(chunk: Buffer, lo: number, length: number, flags: number, id: number): void {
-    const stream = this.#acceptData(length, id);
-    if (stream !== undefined) {
-      let start = lo;
-      let padding = 0;
-      if ((flags & Flag.PADDED) !== 0) {
-        padding = length > 0 ? (chunk[lo] as number) + 1 : 1;
-        if (padding > length) throw protocolError("padding longer than its frame");
-        padding -= 1;
-        start += 1;
-      }
-      const endStream = (flags & Flag.END_STREAM) !== 0;
-      this.#deliverData(stream, chunk, start, lo + length - padding, endStream);
-    }
-    if (this.#receivedBytes * 2 >= this.#limits.connectionWindowBytes) this.#returnWindow();
-  }
-
   /** Charges a DATA frame to the receive windows. Returns undefined if it is to be discarded. */
-  #acceptData(length: number, id: number): Stream<C> | undefined {
+  #acceptData(id: number, length: number): Stream<C> | undefined {
     this.#receivedBytes += length;
     if (this.#receivedBytes > this.#limits.connectionWindowBytes) {
-      throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "connection window exceeded");
+      throw flowControlError("connection window exceeded");
     }
     const stream = this.#streams.get(id);
     if (stream === undefined || stream.remoteEnded || !stream.headersReceived) {
@@ -434,6 +269,7 @@ export class Http2Connection<C> {
   }
 
   #deliverData(stream: Stream<C>, chunk: Buffer, lo: number, hi: number, endStream: boolean): void {
+    if (stream.isClosed) return;
     if (stream.contentLengthLeft >= 0) {
       stream.contentLengthLeft -= hi - lo;
       if (stream.contentLengthLeft < 0 || (endStream && stream.contentLengthLeft > 0)) {
@@ -457,42 +293,8 @@ export class Http2Connection<C> {
     this.#forget(stream);
   }
 
-  /** Starts an incomplete DATA frame, whose payload is delivered as it arrives. */
-  #beginData(bytes: Buffer, at: number, length: number): void {
-    if (!this.#settingsReceived) throw protocolError("the first frame is not SETTINGS");
-    if (this.#blockStreamId !== 0) throw protocolError("a frame inside a header block");
-    const flags = bytes[at + 4] as number;
-    this.#dataStream = this.#acceptData(length, readUint31(bytes, at + 5));
-    this.#dataLeft = length;
-    this.#dataPadding = (flags & Flag.PADDED) !== 0 ? -1 : 0;
-    this.#dataEndStream = (flags & Flag.END_STREAM) !== 0;
-  }
-
-  #continueData(chunk: Buffer, start: number, end: number): number {
-    let lo = start;
-    if (this.#dataPadding < 0) {
-      this.#dataPadding = chunk[lo] as number;
-      this.#dataLeft -= 1;
-      lo += 1;
-      if (this.#dataPadding > this.#dataLeft) throw protocolError("padding longer than its frame");
-    }
-    const next = Math.min(end, lo + this.#dataLeft);
-    const payloadLeft = this.#dataLeft - this.#dataPadding;
-    const hi = Math.min(next, lo + payloadLeft);
-    this.#dataLeft -= next - lo;
-    const stream = this.#dataStream;
-    const endStream = this.#dataLeft === 0 && this.#dataEndStream;
-    if (stream !== undefined && !stream.isClosed && (hi > lo || endStream)) {
-      this.#deliverData(stream, chunk, lo, Math.max(lo, hi), endStream);
-    }
-    if (this.#dataLeft === 0) {
-      this.#dataStream = undefined;
-      if (this.#receivedBytes * 2 >= this.#limits.connectionWindowBytes) this.#returnWindow();
-    }
-    return next;
-  }
-
   #returnWindow(): void {
+    if (this.#receivedBytes * 2 < this.#limits.connectionWindowBytes) return;
     this.#writeUint32Frame(FrameType.WINDOW_UPDATE << 8, 0, this.#receivedBytes);
     this.#receivedBytes = 0;
   }
@@ -505,52 +307,7 @@ export class Http2Connection<C> {
     stream.receiveWindow = full;
   }
 
-  // ---- HEADERS, CONTINUATION ----
-
-  #receiveHeaders(chunk: Buffer, start: number, end: number, flags: number, id: number): void {
-    let lo = start;
-    let hi = end;
-    if ((flags & (Flag.PADDED | Flag.PRIORITY)) !== 0) {
-      if ((flags & Flag.PADDED) !== 0) {
-        if (lo >= hi) throw sizeError("HEADERS too short");
-        hi -= chunk[lo] as number;
-        lo += 1;
-      }
-      if ((flags & Flag.PRIORITY) !== 0) lo += 5;
-      if (lo > end) throw sizeError("HEADERS too short");
-      if (lo > hi) throw protocolError("padding longer than its frame");
-      if ((flags & Flag.PRIORITY) !== 0 && id !== 0 && readUint31(chunk, lo - 5) === id) {
-        throw selfDependency();
-      }
-    }
-    if (id === 0) throw protocolError("HEADERS on stream 0");
-    if ((flags & Flag.END_HEADERS) === 0) {
-      this.#blockStreamId = id;
-      this.#blockFlags = flags;
-      this.#blockBytes = hi - lo;
-      this.#blockParts.push(Buffer.from(chunk.subarray(lo, hi)));
-      return;
-    }
-    this.#headerBlock(id, this.#decoder.decode(chunk, lo, hi), (flags & Flag.END_STREAM) !== 0);
-  }
-
-  #receiveContinuation(chunk: Buffer, lo: number, hi: number, flags: number, id: number): void {
-    if (this.#blockStreamId === 0 || id !== this.#blockStreamId) {
-      throw protocolError("CONTINUATION without its HEADERS");
-    }
-    this.#blockBytes += hi - lo;
-    const { headerBlockBytesMax, continuationFramesMax } = this.#limits;
-    if (this.#blockBytes > headerBlockBytesMax || this.#blockParts.length > continuationFramesMax) {
-      throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "header block too large");
-    }
-    this.#blockParts.push(Buffer.from(chunk.subarray(lo, hi)));
-    if ((flags & Flag.END_HEADERS) === 0) return;
-    const whole = Buffer.concat(this.#blockParts, this.#blockBytes);
-    this.#blockParts = [];
-    this.#blockStreamId = 0;
-    const endStream = (this.#blockFlags & Flag.END_STREAM) !== 0;
-    this.#headerBlock(id, this.#decoder.decode(whole, 0, whole.length), endStream);
-  }
+  // ---- header blocks ----
 
   #headerBlock(id: number, block: HeaderBlock, endStream: boolean): void {
     const stream = this.#streams.get(id);
@@ -618,7 +375,7 @@ export class Http2Connection<C> {
     if (
       id > this.#peerStreamIdMax ||
       this.#streams.size >= limits.concurrentStreamsMax ||
-      this.#queuedBytes > limits.queuedBytesRefuse
+      this.#sender.queuedBytes > limits.queuedBytesRefuse
     ) {
       this.#guard.overhead();
       this.#writeReset(id, ErrorCode.REFUSED_STREAM);
@@ -639,6 +396,28 @@ export class Http2Connection<C> {
   }
 
   // ---- the other frames ----
+
+  #receiveFrame(type: number, flags: number, id: number, chunk: Buffer, lo: number, size: number) {
+    switch (type) {
+      case FrameType.PRIORITY:
+        return this.#receivePriority(chunk, lo, size, id);
+      case FrameType.RST_STREAM:
+        return this.#receiveRstStream(chunk, lo, size, id);
+      case FrameType.SETTINGS:
+        return this.#receiveSettings(chunk, lo, size, flags, id);
+      case FrameType.PUSH_PROMISE:
+        throw protocolError("PUSH_PROMISE");
+      case FrameType.PING:
+        return this.#receivePing(chunk, lo, size, flags, id);
+      case FrameType.GOAWAY:
+        return this.#receiveGoaway(chunk, lo, size, id);
+      case FrameType.WINDOW_UPDATE:
+        return this.#receiveWindowUpdate(chunk, lo, size, id);
+      default:
+        // RFC 9113 4.1: unknown types are ignored.
+        return this.#guard.overhead();
+    }
+  }
 
   /** Priorities are checked and then ignored. */
   #receivePriority(chunk: Buffer, lo: number, length: number, id: number): void {
@@ -678,7 +457,7 @@ export class Http2Connection<C> {
       const name = ((chunk[at] as number) << 8) | (chunk[at + 1] as number);
       this.#applySetting(name, readUint32(chunk, at + 2));
     }
-    this.#frame(0, (FrameType.SETTINGS << 8) | Flag.ACK, 0);
+    this.output.frame(0, (FrameType.SETTINGS << 8) | Flag.ACK, 0);
     this.#events.onSettings();
   }
 
@@ -698,7 +477,7 @@ export class Http2Connection<C> {
         break;
       case Setting.MAX_FRAME_SIZE:
         if (value < FRAME_BYTES_MAX || value > 0xff_ffff) throw protocolError("MAX_FRAME_SIZE");
-        this.#peerFrameBytesMax = Math.min(value, SENT_FRAME_BYTES_MAX);
+        this.#sender.frameBytesMax = Math.min(value, SENT_FRAME_BYTES_MAX);
         break;
       default:
         // RFC 9113 6.5.2: unknown settings are ignored.
@@ -707,21 +486,16 @@ export class Http2Connection<C> {
   }
 
   #setPeerInitialWindow(bytes: number): void {
-    if (bytes > WINDOW_BYTES_MAX) {
-      throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "INITIAL_WINDOW_SIZE too large");
-    }
-    const isMore = bytes > this.#peerInitialWindow;
-    this.#peerInitialWindow = bytes;
+    if (bytes > WINDOW_BYTES_MAX) throw flowControlError("INITIAL_WINDOW_SIZE too large");
+    const isMore = bytes > this.#sender.initialWindow;
+    this.#sender.initialWindow = bytes;
     if (!isMore) return;
     // The loop visits every stream, so count it as more frames against the flood limit.
     this.#guard.overhead(this.#streams.size >>> 6);
     for (const stream of this.#streams.select()) {
-      if (stream.sendWindowDelta + bytes > WINDOW_BYTES_MAX) {
-        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "a stream's window overflows");
-      }
-      if (stream.queuedBytes > 0) this.#scheduleSend(stream);
+      if (!this.#sender.addWindow(stream, 0)) throw flowControlError("a stream's window overflows");
     }
-    this.#pump();
+    this.#sender.pump();
   }
 
   #receivePing(chunk: Buffer, lo: number, length: number, flags: number, id: number): void {
@@ -730,7 +504,7 @@ export class Http2Connection<C> {
     this.#guard.overhead();
     if ((flags & Flag.ACK) === 0) {
       if (this.#isServer && compareShort(chunk, lo, lo + 8, BANDWIDTH_PROBE, 0, 8) === 0) {
-        this.#probe.received(this.nowMs, this.#queuedBytes > 0);
+        this.#probe.received(this.nowMs, this.#sender.queuedBytes > 0);
       } else {
         this.#probe.release();
         this.#acknowledgePing(chunk, lo);
@@ -744,7 +518,7 @@ export class Http2Connection<C> {
   }
 
   #acknowledgePing(payload: Buffer, lo: number): void {
-    const at = this.#frame(8, (FrameType.PING << 8) | Flag.ACK, 0);
+    const at = this.output.frame(8, (FrameType.PING << 8) | Flag.ACK, 0);
     payload.copy(this.output.buffer, at, lo, lo + 8);
   }
 
@@ -776,25 +550,18 @@ export class Http2Connection<C> {
     this.#guard.overhead();
     if (id === 0) {
       if (increment === 0) throw protocolError("WINDOW_UPDATE of 0");
-      this.#sendWindow += increment;
-      if (this.#sendWindow > WINDOW_BYTES_MAX) {
-        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "connection window overflows");
+      if (!this.#sender.addConnectionWindow(increment)) {
+        throw flowControlError("connection window overflows");
       }
-      this.#pump();
-      return;
+      return this.#sender.pump();
     }
     if (this.#isIdle(id)) throw protocolError("WINDOW_UPDATE on an idle stream");
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
-    stream.sendWindowDelta += increment;
-    if (increment === 0) {
-      this.#streamError(stream, ErrorCode.PROTOCOL_ERROR);
-    } else if (stream.sendWindowDelta + this.#peerInitialWindow > WINDOW_BYTES_MAX) {
+    if (increment === 0) this.#streamError(stream, ErrorCode.PROTOCOL_ERROR);
+    else if (!this.#sender.addWindow(stream, increment)) {
       this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR);
-    } else if (stream.queuedBytes > 0) {
-      this.#scheduleSend(stream);
-      this.#pump();
-    }
+    } else if (stream.queuedBytes > 0) this.#sender.pump();
   }
 
   #isOwn(id: number): boolean {
@@ -853,7 +620,7 @@ export class Http2Connection<C> {
     const length = block.length;
     const endFlag = endStream ? Flag.END_STREAM : 0;
     if (length <= 64) {
-      const at = this.#frame(length, FRAME_HEADERS | Flag.END_HEADERS | endFlag, stream.id);
+      const at = this.output.frame(length, FRAME_HEADERS | Flag.END_HEADERS | endFlag, stream.id);
       const { buffer } = this.output;
       for (let position = 0; position < length; position += 1) {
         buffer[at + position] = block[position] as number;
@@ -869,8 +636,12 @@ export class Http2Connection<C> {
   #writeLongHeaderBlock(id: number, block: Uint8Array, endFlag: number): void {
     let type = FRAME_HEADERS | endFlag;
     for (let lo = 0; lo < block.length; ) {
-      const hi = Math.min(block.length, lo + this.#peerFrameBytesMax);
-      const at = this.#frame(hi - lo, type | (hi === block.length ? Flag.END_HEADERS : 0), id);
+      const hi = Math.min(block.length, lo + this.#sender.frameBytesMax);
+      const at = this.output.frame(
+        hi - lo,
+        type | (hi === block.length ? Flag.END_HEADERS : 0),
+        id,
+      );
       this.output.buffer.set(block.subarray(lo, hi), at);
       type = FrameType.CONTINUATION << 8;
       lo = hi;
@@ -883,21 +654,9 @@ export class Http2Connection<C> {
    * socket prevents sending now; use `sendData` then.
    */
   reserveData(stream: Stream<C>, length: number, endStream: boolean): number {
-    if (
-      length > this.#peerFrameBytesMax ||
-      length > this.#sendWindow ||
-      length > this.#peerInitialWindow + stream.sendWindowDelta ||
-      stream.queuedBytes > 0 ||
-      stream.isClosed ||
-      this.#isOutputBlocked ||
-      this.output.pendingBytes >= OUTPUT_DIRECT_BYTES
-    ) {
-      return -1;
-    }
+    if (stream.isClosed) return -1;
     assert(!endStream || !this.#isServer, "a server must end a stream with trailers or sendData");
-    const at = this.#dataFrame(stream, length, endStream);
-    if (endStream) this.#endLocal(stream);
-    return at;
+    return this.#sender.reserve(stream, length, endStream);
   }
 
   /**
@@ -905,20 +664,7 @@ export class Http2Connection<C> {
    * the connection; `onDrain` follows.
    */
   hasCapacity(stream: Stream<C>): boolean {
-    if (stream.isClosed || this.#queuedBytes * 2 < this.#limits.queuedBytesMax) return true;
-    this.#awaitingCapacity.add(stream);
-    return false;
-  }
-
-  #notifyCapacity(): void {
-    if (this.#awaitingCapacity.size === 0 || this.#queuedBytes * 4 > this.#limits.queuedBytesMax)
-      return;
-    const streams = [...this.#awaitingCapacity];
-    this.#awaitingCapacity.clear();
-    for (const stream of streams) {
-      // A stream whose own queue is full gets its `onDrain` later, when that queue drains.
-      if (!stream.isClosed && !stream.wantsDrain) this.#events.onDrain(stream);
-    }
+    return stream.isClosed || this.#sender.hasCapacity(stream);
   }
 
   /**
@@ -930,61 +676,18 @@ export class Http2Connection<C> {
     if (stream.isClosed) return true;
     assert(!stream.endPending, "data after the end of a stream");
     if (endStream) stream.endPending = true;
-    const sent = stream.queuedBytes === 0 ? this.#sendNow(stream, bytes, endStream) : 0;
+    const sent = this.#sender.sendNow(stream, bytes, endStream);
     if (sent < bytes.length && !stream.isClosed) {
       // Count only previously queued bytes, so that a single large message can always be sent.
-      if (this.#queuedBytes > this.#limits.queuedBytesMax) {
+      if (this.#sender.queuedBytes > this.#limits.queuedBytesMax) {
         this.fail(ErrorCode.ENHANCE_YOUR_CALM, "too much data is blocked by flow control");
         return true;
       }
-      const rest = bytes.subarray(sent);
-      stream.queue ??= [];
-      if (isBorrowed) queueCopy(stream.queue, rest);
-      else stream.queue.push(rest);
-      stream.queuedBytes += rest.length;
-      this.#queuedBytes += rest.length;
-      this.#scheduleSend(stream);
+      this.#sender.enqueue(stream, bytes.subarray(sent), isBorrowed);
     }
     if (stream.queuedBytes < STREAM_QUEUE_HIGH_BYTES) return true;
     stream.wantsDrain = true;
     return false;
-  }
-
-  /** Writes DATA frames while flow control and the output allow. Returns the bytes written. */
-  #sendNow(stream: Stream<C>, bytes: Buffer, endStream: boolean): number {
-    if (bytes.length === 0) {
-      if (!endStream) return 0;
-      this.#frame(0, FRAME_DATA | Flag.END_STREAM, stream.id);
-      this.#endLocal(stream);
-      return 0;
-    }
-    const outputMax = bytes.length > FRAME_BYTES_MAX ? OUTPUT_BULK_BYTES : OUTPUT_DIRECT_BYTES;
-    let sent = 0;
-    while (sent < bytes.length && !this.#isOutputBlocked && this.output.pendingBytes < outputMax) {
-      const length = Math.min(
-        bytes.length - sent,
-        this.#sendWindow,
-        this.#peerInitialWindow + stream.sendWindowDelta,
-        this.#peerFrameBytesMax,
-      );
-      if (length <= 0) break;
-      const isLast = endStream && sent + length === bytes.length;
-      const at = this.#dataFrame(stream, length, isLast);
-      bytes.copy(this.output.buffer, at, sent, sent + length);
-      sent += length;
-      if (isLast) this.#endLocal(stream);
-    }
-    return sent;
-  }
-
-  /** Starts a DATA frame that fits the windows. Returns the offset for the caller's payload. */
-  #dataFrame(stream: Stream<C>, length: number, endStream: boolean): number {
-    this.#sendWindow -= length;
-    stream.sendWindowDelta -= length;
-    this.sentSincePing = true;
-    this.#guard.useful();
-    this.#probe.sending(length);
-    return this.#frame(length, endStream ? FRAME_DATA | Flag.END_STREAM : FRAME_DATA, stream.id);
   }
 
   /** Sends RST_STREAM, even if this side has already sent END_STREAM. No event follows. */
@@ -1013,7 +716,7 @@ export class Http2Connection<C> {
 
   sendPing(value: number): void {
     if (this.isClosed) return;
-    const at = this.#frame(8, FrameType.PING << 8, 0);
+    const at = this.output.frame(8, FrameType.PING << 8, 0);
     writeUint32(this.output.buffer, at, 0);
     writeUint32(this.output.buffer, at + 4, value);
   }
@@ -1040,8 +743,7 @@ export class Http2Connection<C> {
   #closeIfDrained(): void {
     if (this.#streams.size > 0 || this.isClosed) return;
     if (this.#isDrained || (this.#refusesNewStreams && !this.#isServer)) {
-      this.isClosed = true;
-      this.#events.onClose(ErrorCode.NO_ERROR, "drained");
+      this.#close(ErrorCode.NO_ERROR, "drained");
     }
   }
 
@@ -1059,17 +761,14 @@ export class Http2Connection<C> {
 
   #close(code: number, reason: string): void {
     this.isClosed = true;
+    this.#reader.close();
+    this.#sender.close();
     for (const stream of this.#streams.select()) {
       if (stream.isClosed) continue;
       this.#forget(stream);
       this.#events.onReset(stream, code === ErrorCode.NO_ERROR ? ErrorCode.CANCEL : code);
     }
     this.#streams.clear();
-    this.#awaitingCapacity.clear();
-    this.#held = Buffer.alloc(0);
-    this.#blockParts = [];
-    this.#waiting = [];
-    this.#waitingHead = 0;
     this.#events.onClose(code, reason);
   }
 
@@ -1079,9 +778,9 @@ export class Http2Connection<C> {
     this.#guard.tick(nowMs);
     if (this.isClosed) return;
     this.#probe.tick(nowMs);
-    this.#notifyCapacity();
+    this.#sender.notifyCapacity();
     if (this.output.pendingBytes > this.#limits.outputBytesMax) this.#overflow();
-    if (!this.#settingsReceived && nowMs - this.#startedMs > HANDSHAKE_MS) {
+    if (!this.#reader.hasSettings && nowMs - this.#startedMs > HANDSHAKE_MS) {
       this.fail(ErrorCode.SETTINGS_TIMEOUT, "no SETTINGS");
     }
     if (this.#drainStartedMs >= 0 && nowMs - this.#drainStartedMs > DRAIN_PING_MS) {
@@ -1098,107 +797,19 @@ export class Http2Connection<C> {
   /** Transfers all pending output, in order, to the driver, which writes it immediately. */
   takeOutput(): Buffer[] {
     const taken = this.output.take();
-    if (this.#waiting.length > this.#waitingHead) this.#pump();
+    if (this.#sender.hasWaiting) this.#sender.pump();
     return taken;
   }
 
   /** While blocked, stream data waits in the streams' queues instead of in the output. */
   setOutputBlocked(isBlocked: boolean): void {
-    this.#isOutputBlocked = isBlocked;
-    if (!isBlocked) this.#pump();
+    this.#sender.isBlocked = isBlocked;
+    if (!isBlocked) this.#sender.pump();
   }
 
   /** Closes the connection to a peer that does not read, rather than buffering more for it. */
   #overflow(): void {
     this.fail(ErrorCode.ENHANCE_YOUR_CALM, "the peer does not read its responses");
-  }
-
-  #canSendQueued(stream: Stream<C>): boolean {
-    return (
-      stream.queuedBytes > 0 &&
-      this.#sendWindow > 0 &&
-      this.#peerInitialWindow + stream.sendWindowDelta > 0
-    );
-  }
-
-  /** Adds a stream with queued data to the send queue, if it has window. */
-  #scheduleSend(stream: Stream<C>): void {
-    if (stream.isWaiting || this.#peerInitialWindow + stream.sendWindowDelta <= 0) return;
-    stream.isWaiting = true;
-    this.#waiting.push(stream);
-  }
-
-  /** Sends one frame of each waiting stream in turn, while flow control and the socket allow. */
-  #pump(): void {
-    if (this.#isPumping || this.isClosed) return;
-    this.#isPumping = true;
-    while (
-      this.#waitingHead < this.#waiting.length &&
-      this.#sendWindow > 0 &&
-      !this.#isOutputBlocked &&
-      this.output.pendingBytes < OUTPUT_BULK_BYTES
-    ) {
-      const stream = this.#waiting[this.#waitingHead] as Stream<C>;
-      this.#waitingHead += 1;
-      stream.isWaiting = false;
-      if (stream.isClosed) continue;
-      if (this.#canSendQueued(stream)) this.#sendQueued(stream);
-      if (stream.queuedBytes > 0) this.#scheduleSend(stream);
-      if (stream.wantsDrain && stream.queuedBytes <= STREAM_QUEUE_LOW_BYTES && !stream.isClosed) {
-        stream.wantsDrain = false;
-        this.#events.onDrain(stream);
-      }
-    }
-    if (this.#waitingHead * 2 >= this.#waiting.length) {
-      this.#waiting = this.#waiting.slice(this.#waitingHead);
-      this.#waitingHead = 0;
-    }
-    this.#isPumping = false;
-    this.#notifyCapacity();
-  }
-
-  /** Sends one DATA frame from the queue, then any trailers or END_STREAM if the queue is empty. */
-  #sendQueued(stream: Stream<C>): void {
-    const length = Math.min(
-      stream.queuedBytes,
-      this.#sendWindow,
-      this.#peerInitialWindow + stream.sendWindowDelta,
-      this.#peerFrameBytesMax,
-    );
-    const isLast = length === stream.queuedBytes;
-    const endStream = isLast && stream.endPending && stream.trailers === undefined;
-    const trailers = stream.trailers;
-    const at = this.#dataFrame(stream, length, endStream);
-    this.#dequeue(stream, at, length);
-    if (!isLast) return;
-    stream.queue = undefined;
-    stream.queueHead = 0;
-    if (trailers !== undefined) this.#writeHeaders(stream, trailers, true);
-    else if (endStream) this.#endLocal(stream);
-  }
-
-  #dequeue(stream: Stream<C>, offset: number, length: number): void {
-    const { buffer } = this.output;
-    const queue = stream.queue as Buffer[];
-    let at = offset;
-    const end = offset + length;
-    while (at < end) {
-      const chunk = queue[stream.queueHead] as Buffer;
-      const hi = Math.min(chunk.length, stream.queueOffset + end - at);
-      at += chunk.copy(buffer, at, stream.queueOffset, hi);
-      stream.queueOffset = hi;
-      if (hi === chunk.length) {
-        releaseQueued(chunk);
-        stream.queueOffset = 0;
-        stream.queueHead += 1;
-      }
-    }
-    if (stream.queueHead > 64 && stream.queueHead * 2 > queue.length) {
-      stream.queue = queue.slice(stream.queueHead);
-      stream.queueHead = 0;
-    }
-    stream.queuedBytes -= length;
-    this.#queuedBytes -= length;
   }
 
   #endLocal(stream: Stream<C>): void {
@@ -1218,11 +829,7 @@ export class Http2Connection<C> {
 
   #forget(stream: Stream<C>): void {
     stream.isClosed = true;
-    if (this.#awaitingCapacity.size > 0) this.#awaitingCapacity.delete(stream);
-    this.#queuedBytes -= stream.queuedBytes;
-    stream.queuedBytes = 0;
-    stream.queue = undefined;
-    stream.trailers = undefined;
+    this.#sender.forget(stream);
   }
 
   /** The peer caused a stream error. */
@@ -1240,7 +847,7 @@ export class Http2Connection<C> {
   }
 
   #writeGoaway(lastStreamId: number, code: number, debugText: string): void {
-    const at = this.#frame(8 + debugText.length, FrameType.GOAWAY << 8, 0);
+    const at = this.output.frame(8 + debugText.length, FrameType.GOAWAY << 8, 0);
     const { buffer } = this.output;
     writeUint32(buffer, at, lastStreamId);
     writeUint32(buffer, at + 4, code);
@@ -1248,31 +855,7 @@ export class Http2Connection<C> {
   }
 
   #writeUint32Frame(typeAndFlags: number, id: number, value: number): void {
-    const at = this.#frame(4, typeAndFlags, id);
+    const at = this.output.frame(4, typeAndFlags, id);
     writeUint32(this.output.buffer, at, value);
   }
-
-  /** Writes a frame header and reserves the payload. Returns its offset in `output.buffer`. */
-  #frame(length: number, typeAndFlags: number, id: number): number {
-    const at = this.#reserveRaw(FRAME_HEADER_BYTES + length);
-    writeFrameHeader(this.output.buffer, at, length, typeAndFlags, id);
-    return at + FRAME_HEADER_BYTES;
-  }
-
-  #reserveRaw(bytes: number): number {
-    return this.output.reserve(bytes);
-  }
-}
-
-/** The error for a priority that makes a stream depend on itself (RFC 7540 5.3.1). */
-function selfDependency(): ConnectionError {
-  return protocolError("a stream depends on itself");
-}
-
-function protocolError(message: string): ConnectionError {
-  return new ConnectionError(ErrorCode.PROTOCOL_ERROR, message);
-}
-
-function sizeError(message: string): ConnectionError {
-  return new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, message);
 }

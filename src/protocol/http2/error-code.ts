@@ -32,3 +32,20 @@ export class ConnectionError extends Error {
     this.code = code;
   }
 }
+
+/** The error for a priority that makes a stream depend on itself (RFC 7540 5.3.1). */
+export function selfDependency(): ConnectionError {
+  return protocolError("a stream depends on itself");
+}
+
+export function protocolError(message: string): ConnectionError {
+  return new ConnectionError(ErrorCode.PROTOCOL_ERROR, message);
+}
+
+export function sizeError(message: string): ConnectionError {
+  return new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, message);
+}
+
+export function flowControlError(message: string): ConnectionError {
+  return new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, message);
+}

@@ -16,6 +16,9 @@ let scratch = Buffer.allocUnsafeSlow(4096);
 /** Name, value, name, value ... in order; names lower case, pseudo-header fields first. */
 export type HeaderList = readonly string[];
 
+/** Header fields to send: prepared for repeated use, or a one-off list. */
+export type HeaderSource = PreparedHeaders | HeaderList;
+
 /** Fields that one connection sends many times; indexed in the dynamic table where they fit. */
 export class PreparedHeaders {
   readonly list: HeaderList;

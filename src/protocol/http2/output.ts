@@ -2,6 +2,7 @@
  * Output buffer of a connection. Frames accumulate until the driver takes them. Taken bytes are not
  * overwritten until the driver calls `recycle`, so they can go to the socket without a copy.
  */
+import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frame.ts";
 import { OUTPUT_CHUNK_BYTES_MAX, OUTPUT_CHUNK_BYTES_MIN } from "./limits.ts";
 
 const EMPTY = Buffer.alloc(0);
@@ -80,6 +81,13 @@ export class Output {
     if (offset + bytes > this.buffer.length) return this.#grow(bytes);
     this.#at = offset + bytes;
     return offset;
+  }
+
+  /** Writes a frame header and reserves the payload. Returns its offset in `buffer`. */
+  frame(length: number, typeAndFlags: number, streamId: number): number {
+    const at = this.reserve(FRAME_HEADER_BYTES + length);
+    writeFrameHeader(this.buffer, at, length, typeAndFlags, streamId);
+    return at + FRAME_HEADER_BYTES;
   }
 
   #grow(bytes: number): number {

@@ -1,8 +1,8 @@
 /**
- * One stream of a connection. Only the connection modifies its fields; the layer above reads them
+ * One stream of a connection. Only this module modifies its fields; the layer above reads them
  * and keeps its own state in `context`.
  */
-import type { HeaderList, PreparedHeaders } from "./hpack-encoder.ts";
+import type { HeaderSource } from "./hpack-encoder.ts";
 
 export class Stream<C> {
   readonly id: number;
@@ -37,7 +37,7 @@ export class Stream<C> {
   queueOffset = 0;
   queuedBytes = 0;
   /** Trailers to send after the queued data. If none, `endPending` puts END_STREAM on the data. */
-  trailers: PreparedHeaders | HeaderList | undefined = undefined;
+  trailers: HeaderSource | undefined = undefined;
   endPending = false;
   /** Whether the stream is in the connection's send queue. */
   isWaiting = false;
