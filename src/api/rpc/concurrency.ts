@@ -1,6 +1,6 @@
 /** v3lockpb.Lock and v3electionpb.Election, built from KV, Lease and Watch calls as the caller. */
 import { bytesFromLatin1, type Key } from "#base";
-import { Code, EtcdError, errors } from "#errors";
+import { type EtcdError, errors } from "#errors";
 import type { MethodTable, ServerStream } from "#grpc";
 import { systemCaller } from "#member";
 import {
@@ -37,11 +37,6 @@ import {
   release,
   WaitQueue,
 } from "./wait-queue.ts";
-
-const SESSION_EXPIRED = new EtcdError("SessionExpired", Code.UNKNOWN, "mutex: session is expired");
-const NOT_LEADER = new EtcdError("ElectionNotLeader", Code.UNKNOWN, "election: not leader");
-const NO_LEADER = new EtcdError("ElectionNoLeader", Code.UNKNOWN, "election: no leader");
-const NO_LEADER_KEY = new EtcdError("NoLeaderKey", Code.UNKNOWN, '"leader" field must be provided');
 
 /** Attempts to delete the key of a waiter that gave up, made one election timeout apart. */
 const WITHDRAW_ATTEMPTS_MAX = 60;
@@ -92,7 +87,7 @@ export function concurrencyServices(methods: MethodTable): Service[] {
 
 async function lock(session: Session, bytes: Buffer): Promise<void> {
   const { name, lease } = decodeMessage(LockRequestSchema, bytes);
-  const contender = { name, lease, value: undefined, removed: SESSION_EXPIRED };
+  const contender = { name, lease, value: undefined, removed: errors.SessionExpired };
   await contend(session, contender, ({ key }, revision) => {
     const response = { header: headerAt(session, revision), key: bytesFromLatin1(key) };
     return encodeMessage(LockResponseSchema, response);
@@ -107,13 +102,17 @@ async function unlock(session: Session, bytes: Buffer): Promise<void> {
 async function campaign(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(CampaignRequestSchema, bytes);
   // Fail a candidate whose lease expires while it waits, although etcd reports success to it.
-  await contend(session, { ...request, removed: NOT_LEADER }, (place, _revision, lease) => {
-    const key = bytesFromLatin1(place.key);
-    return encodeMessage(CampaignResponseSchema, {
-      header: headerAt(session, place.modRevision),
-      leader: { name: request.name, key, rev: BigInt(place.createRevision), lease },
-    });
-  });
+  await contend(
+    session,
+    { ...request, removed: errors.ElectionNotLeader },
+    (place, _revision, lease) => {
+      const key = bytesFromLatin1(place.key);
+      return encodeMessage(CampaignResponseSchema, {
+        header: headerAt(session, place.modRevision),
+        leader: { name: request.name, key, rev: BigInt(place.createRevision), lease },
+      });
+    },
+  );
 }
 
 interface Contender {
@@ -180,7 +179,7 @@ async function withdraw(
 
 async function proclaim(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(ProclaimRequestSchema, bytes);
-  if (request.leader === undefined) throw NO_LEADER_KEY;
+  if (request.leader === undefined) throw errors.MissingLeaderKey;
   const lease = await leaseOrDefault(session.client, request.leader.lease);
   const place = placeOf(request.leader);
   const put = { ...emptyPutRequest(), key: place.key, value: request.value, lease };
@@ -189,13 +188,13 @@ async function proclaim(session: Session, bytes: Buffer): Promise<void> {
     success: [{ kind: "put", put }],
     failure: [],
   });
-  if (!succeeded) throw NOT_LEADER;
+  if (!succeeded) throw errors.ElectionNotLeader;
   respondWithHeader(session, revision);
 }
 
 async function resign(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(ResignRequestSchema, bytes);
-  if (request.leader === undefined) throw NO_LEADER_KEY;
+  if (request.leader === undefined) throw errors.MissingLeaderKey;
   const { key, createRevision } = placeOf(request.leader);
   respondWithHeader(session, await release(session.client, key, createRevision));
 }
@@ -203,7 +202,7 @@ async function resign(session: Session, bytes: Buffer): Promise<void> {
 async function leader(session: Session, bytes: Buffer): Promise<void> {
   const { name } = decodeMessage(LeaderRequestSchema, bytes);
   const { kv, revision } = await new WaitQueue(session.client, name).first();
-  if (kv === undefined) throw NO_LEADER;
+  if (kv === undefined) throw errors.ElectionNoLeader;
   session.call.respond(leaderResponse(session, kv, revision));
 }
 
