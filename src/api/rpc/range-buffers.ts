@@ -58,6 +58,10 @@ export class HeldBuffers {
     return this.#held.length === 0;
   }
 
+  get mayGrow(): boolean {
+    return !this.#pool.isExhausted;
+  }
+
   get last(): ByteWriter {
     return this.#held.at(-1) as ByteWriter;
   }

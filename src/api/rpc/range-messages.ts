@@ -27,8 +27,8 @@ const RECORDS_PER_SLICE = 512;
 /** LMDB copies a record to tell its size, which takes about half as long as to encode it. */
 const MEASURED_BYTES_PER_SLICE = 2 * RANGE_BUFFER_BYTES;
 /** Most bytes that one response buffers, enough for the pages that Kubernetes asks for. */
-const HELD_BYTES_MAX = 4 * 1024 * 1024;
-/** Records in a stream's first message. The count then doubles or halves with its size (RS-03). */
+const HELD_MAX: Amount = { records: Number.POSITIVE_INFINITY, bytes: 4 * 1024 * 1024 };
+/** Records in a stream's first message. */
 const FIRST_MESSAGE_RECORDS = 10;
 
 export interface OpenRange {
@@ -38,6 +38,12 @@ export interface OpenRange {
   readonly cursor: RangeCursor;
   /** Keys in the whole range, whatever the limit and the filters. */
   readonly count: number;
+}
+
+/** A number of records, and their size in the response. */
+interface Amount {
+  records: number;
+  bytes: number;
 }
 
 /** The records of a sorted or filtered range, in memory. */
@@ -71,44 +77,25 @@ export function* sendInOneMessage(context: RpcContext, call: ServerStream, open:
   const held = new HeldBuffers(rangeBuffers);
   try {
     encodeRangeHead(held.open(), header);
-    let bytes = encodeSlice(cursor, held.open()).bytes;
+    let start = encodeSlice(cursor, held.open());
     if (cursor.isAtEnd) {
       encodeRangeTail(held.last, more, count);
       return call.respond(held.last.view());
     }
-    if (rangeBuffers.isExhausted) {
+    if (!held.mayGrow) {
       // Any number of ranges can start at once, so these must not even keep their first slice.
       held.release();
-      bytes = 0;
+      start = { records: 0, bytes: 0 };
       cursor.restart();
-    } else {
-      while (!cursor.isAtEnd && bytes < HELD_BYTES_MAX && !rangeBuffers.isExhausted) {
-        yield;
-        yield* prepared(cursor);
-        bytes += encodeSlice(cursor, held.open()).bytes;
-      }
-    }
+    } else yield* encodeAhead(cursor, held, start, HELD_MAX);
     const rest = yield* measureRest(cursor);
-    call.beginMessage(sizeRangeResponse(header, bytes + rest.bytes, more, count));
+    call.beginMessage(sizeRangeResponse(header, start.bytes + rest.bytes, more, count));
     if (held.isEmpty) {
       writer.reset();
       encodeRangeHead(writer, header);
       call.sendChunk(writer.view());
-    }
-    // One buffer in each slice, so that the connection need not copy it to a queue.
-    while (!held.isEmpty) {
-      if (!held.sendFirst(call)) yield "drain";
-      else if (!held.isEmpty) yield;
-    }
-    for (let left = rest.records; left > 0; ) {
-      yield* prepared(cursor);
-      writer.reset();
-      const wanted = Math.min(RECORDS_PER_SLICE, left);
-      const records = uncompacted(cursor.encode(writer, wanted, RANGE_BUFFER_BYTES));
-      assert(records > 0, "both passes over a range must find the same records");
-      left -= records;
-      yield call.sendChunk(writer.view()) ? undefined : "drain";
-    }
+    } else if (!(yield* sendHeld(call, held))) yield "drain";
+    yield* sendRest(call, cursor, writer, rest.records);
     writer.reset();
     encodeRangeTail(writer, more, count);
     call.sendChunk(writer.view());
@@ -117,79 +104,36 @@ export function* sendInOneMessage(context: RpcContext, call: ServerStream, open:
   }
 }
 
-/** Encodes the next records straight from the store's read buffer. */
-function encodeSlice(
-  cursor: RangeCursor,
-  buffer: ByteWriter,
-  recordsMax = RECORDS_PER_SLICE,
-): { records: number; bytes: number } {
-  const start = buffer.length;
-  const wanted = Math.min(recordsMax, RECORDS_PER_SLICE);
-  const space = Math.max(1, RANGE_BUFFER_BYTES - start);
-  const records = uncompacted(cursor.encode(buffer, wanted, space));
-  return { records, bytes: buffer.length - start };
-}
-
-/** Adds up the records that are left, and returns the cursor to the first of them. */
-function* measureRest(cursor: RangeCursor): Sliced<{ records: number; bytes: number }> {
-  const rest = { records: 0, bytes: 0 };
-  cursor.mark();
-  while (!cursor.isAtEnd) {
-    yield;
-    yield* prepared(cursor);
-    const sizes = uncompacted(cursor.sizes(RECORDS_PER_SLICE, MEASURED_BYTES_PER_SLICE));
-    rest.records += sizes.length;
-    for (const size of sizes) rest.bytes += sizeFramedPair(size);
-  }
-  cursor.restart();
-  return rest;
-}
-
 /** The messages of a RangeStream. Merged, they are the response of a unary Range (RS-04). */
 export function* sendInManyMessages(
-  { rangeBuffers, writer, requestBytesMax }: RpcContext,
+  context: RpcContext,
   call: ServerStream,
-  { request, cursor, header, count }: OpenRange,
+  open: OpenRange,
 ): Read {
-  const more = hasMore(request, count);
+  const { rangeBuffers, writer, requestBytesMax } = context;
+  const { cursor, header, count } = open;
+  const more = hasMore(open.request, count);
   const held = new HeldBuffers(rangeBuffers);
-  let recordsMax = FIRST_MESSAGE_RECORDS;
+  const limit = { records: FIRST_MESSAGE_RECORDS, bytes: 2 * requestBytesMax };
   try {
-    for (let left = count; ; ) {
-      let isLast: boolean;
-      let records = 0;
-      let bytes = 0;
-      for (;;) {
-        const slice = encodeSlice(cursor, held.open(), recordsMax - records);
-        records += slice.records;
-        bytes += slice.bytes;
-        isLast = records === left || cursor.isAtEnd;
-        const isFull = records === recordsMax || bytes >= 2 * requestBytesMax;
-        // Short of buffers, a message ends early, so that each stream holds only one.
-        if (isLast || isFull || rangeBuffers.isExhausted) break;
-        yield;
-        yield* prepared(cursor);
-      }
-      left -= records;
-      if (records === recordsMax && bytes < requestBytesMax / 2) recordsMax *= 2;
-      if (bytes > 2 * requestBytesMax) recordsMax = Math.max(1, Math.floor(recordsMax / 2));
-      const responseBytes = isLast ? sizeRangeResponse(header, bytes, more, count) : bytes;
-      writer.reset();
-      encodeRangeStreamHead(writer, responseBytes);
-      call.beginMessage(writer.length + responseBytes);
-      if (isLast) {
-        encodeRangeHead(writer, header);
-        encodeRangeTail(held.last, more, count);
-      }
+    let left = count;
+    let message = yield* encodeMessage(cursor, held, limit, left);
+    while (message.records < left && !cursor.isAtEnd) {
+      beginStreamMessage(call, writer, message.bytes);
       call.sendChunk(writer.view());
-      for (;;) {
-        const isOpen = held.sendFirst(call);
-        if (isLast && held.isEmpty) return call.end();
-        yield isOpen ? undefined : "drain";
-        if (held.isEmpty) break;
-      }
+      yield (yield* sendHeld(call, held)) ? undefined : "drain";
+      left -= message.records;
+      limit.records = nextRecordsMax(limit.records, message, requestBytesMax);
       yield* prepared(cursor);
+      message = yield* encodeMessage(cursor, held, limit, left);
     }
+    // Only the last message has the header and the totals.
+    beginStreamMessage(call, writer, sizeRangeResponse(header, message.bytes, more, count));
+    encodeRangeHead(writer, header);
+    encodeRangeTail(held.last, more, count);
+    call.sendChunk(writer.view());
+    yield* sendHeld(call, held);
+    call.end();
   } finally {
     held.release();
   }
@@ -217,4 +161,109 @@ export function* sendSelected(
   encodeRangeTail(writer, more, count);
   call.sendChunk(writer.view());
   call.end();
+}
+
+/** The count doubles after a small message and halves after a large one (RS-03). */
+function nextRecordsMax(recordsMax: number, sent: Amount, requestBytesMax: number): number {
+  if (sent.bytes > 2 * requestBytesMax) return Math.max(1, Math.floor(recordsMax / 2));
+  const isSmall = sent.records === recordsMax && sent.bytes < requestBytesMax / 2;
+  return isSmall ? recordsMax * 2 : recordsMax;
+}
+
+/** Announces a message of a RangeStream, and leaves its first bytes in `writer`. */
+function beginStreamMessage(call: ServerStream, writer: ByteWriter, responseBytes: number): void {
+  writer.reset();
+  encodeRangeStreamHead(writer, responseBytes);
+  call.beginMessage(writer.length + responseBytes);
+}
+
+/** Encodes the records of a stream's next message. `left` are still to be sent. */
+function* encodeMessage(
+  cursor: RangeCursor,
+  held: HeldBuffers,
+  limit: Amount,
+  left: number,
+): Sliced<Amount> {
+  const message = encodeSlice(cursor, held.open(), limit.records);
+  yield* encodeAhead(cursor, held, message, { ...limit, records: Math.min(limit.records, left) });
+  return message;
+}
+
+/** Adds slices to `held`, and counts them in `sum`. Short of buffers, it stops before `limit`. */
+function* encodeAhead(
+  cursor: RangeCursor,
+  held: HeldBuffers,
+  sum: Amount,
+  limit: Amount,
+): Sliced<void> {
+  while (
+    !cursor.isAtEnd &&
+    sum.records < limit.records &&
+    sum.bytes < limit.bytes &&
+    held.mayGrow
+  ) {
+    yield;
+    yield* prepared(cursor);
+    const slice = encodeSlice(cursor, held.open(), limit.records - sum.records);
+    sum.records += slice.records;
+    sum.bytes += slice.bytes;
+  }
+}
+
+/** Encodes the next records straight from the store's read buffer. */
+function encodeSlice(
+  cursor: RangeCursor,
+  buffer: ByteWriter,
+  recordsMax = RECORDS_PER_SLICE,
+): Amount {
+  const start = buffer.length;
+  const wanted = Math.min(recordsMax, RECORDS_PER_SLICE);
+  const space = Math.max(1, RANGE_BUFFER_BYTES - start);
+  const records = uncompacted(cursor.encode(buffer, wanted, space));
+  return { records, bytes: buffer.length - start };
+}
+
+/** Adds up the records that are left, and returns the cursor to the first of them. */
+function* measureRest(cursor: RangeCursor): Sliced<Amount> {
+  const rest = { records: 0, bytes: 0 };
+  cursor.mark();
+  while (!cursor.isAtEnd) {
+    yield;
+    yield* prepared(cursor);
+    const sizes = uncompacted(cursor.sizes(RECORDS_PER_SLICE, MEASURED_BYTES_PER_SLICE));
+    rest.records += sizes.length;
+    for (const size of sizes) rest.bytes += sizeFramedPair(size);
+  }
+  cursor.restart();
+  return rest;
+}
+
+/**
+ * Sends one buffer in each slice, so that the connection need not copy it to a queue. Returns false
+ * if the client must read before more is sent.
+ */
+function* sendHeld(call: ServerStream, held: HeldBuffers): Read<boolean> {
+  let isOpen = held.sendFirst(call);
+  while (!held.isEmpty) {
+    yield isOpen ? undefined : "drain";
+    isOpen = held.sendFirst(call);
+  }
+  return isOpen;
+}
+
+/** Encodes and sends the records that `measureRest` has counted, and holds none of them. */
+function* sendRest(
+  call: ServerStream,
+  cursor: RangeCursor,
+  writer: ByteWriter,
+  count: number,
+): Read {
+  for (let left = count; left > 0; ) {
+    yield* prepared(cursor);
+    writer.reset();
+    const { records } = encodeSlice(cursor, writer, left);
+    assert(records > 0, "both passes over a range must find the same records");
+    left -= records;
+    yield call.sendChunk(writer.view()) ? undefined : "drain";
+  }
 }
