@@ -13,7 +13,7 @@ import { after, before, describe, test } from "node:test";
 import { openLmdbBackend, type Table, PAGE_BYTES } from "#backend";
 import { checkPages } from "../../src/storage/backend/page-check.ts";
 import { MemoryPageFile } from "../fakes/memory-page-file.ts";
-import { DamagedPages } from "../../src/storage/backend/page-tree.ts";
+import { DamagedPages } from "../../src/storage/backend/errors.ts";
 import { Prng } from "#base";
 import { feed } from "../harness/feed.ts";
 import { IS_LONG } from "../harness/long-suite.ts";

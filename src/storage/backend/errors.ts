@@ -58,6 +58,16 @@ export class DamagedFile extends BackendFailed {
   }
 }
 
+/** The file does not start with valid LMDB meta pages. */
+export class DamagedHeader extends DamagedFile {
+  constructor(message: string) {
+    super(message, "DAMAGED");
+  }
+}
+
+/** The page structure is not one that LMDB writes. */
+export class DamagedPages extends Error {}
+
 /** LMDB error codes that indicate a bad file, as opposed to lack of space or readers, or misuse. */
 const DAMAGE_CODES: ReadonlySet<string> = new Set([
   "DAMAGED",

@@ -24,7 +24,7 @@ import { mergeRows } from "./merge.ts";
 import { checkAfter, markUse, unmarkUse, type UseMark } from "./use-mark.ts";
 import { newestSequence, storeFileOf } from "./read-only-backend.ts";
 import { APPEND_TABLE, type Batch, Overlay } from "./overlay.ts";
-import type { TableRoot } from "./page-scan.ts";
+import type { TableRoot } from "./page-tree.ts";
 import { ScanMemory } from "./scan-memory.ts";
 import {
   KEY_BYTES_MAX,

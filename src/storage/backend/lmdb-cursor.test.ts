@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { isStoreDamage } from "./errors.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
-import { NODE_HEADER_BYTES, PAGE_HEADER_BYTES } from "./page-tree.ts";
+import { NODE_HEADER_BYTES, PAGE_HEADER_BYTES } from "./page-layout.ts";
 import { storeFileOf } from "./read-only-backend.ts";
 import { type Backend, PAGE_BYTES } from "./types.ts";
 

@@ -2,10 +2,10 @@
 import * as lmdb from "lmdb";
 import { open, type Database, type RootDatabase } from "lmdb";
 import type { Decompressor } from "./compressed-record.ts";
-import { checkHeader } from "./lmdb-header.ts";
 import { TABLE_NAMES } from "./overlay.ts";
-import type { TableRoot } from "./page-scan.ts";
-import { fail, readTree, TREE_BYTES } from "./page-tree.ts";
+import { checkHeader } from "./page-file.ts";
+import { checkedTree, fail, readTree, TREE_BYTES } from "./page-layout.ts";
+import type { TableRoot } from "./page-tree.ts";
 import { PAGE_BYTES, type Table } from "./types.ts";
 
 /** Store files are accessible to their owner only. */
@@ -161,7 +161,7 @@ export function keyTableRoot({ root }: Environment, transaction: object): TableR
   // LMDB's main table maps the names of the others, which lmdb-js ends with NUL, to their trees.
   const found = (root as FastDatabase).getBinaryFast(Buffer.from("key\0"), { transaction });
   if (found?.length !== TREE_BYTES) fail('table "key" is missing');
-  const tree = readTree(copyOf(found, TREE_BYTES), 0, 0);
+  const tree = checkedTree(readTree(copyOf(found, TREE_BYTES), 0));
   const { lastTxnId, lastPageNumber, pageSize } = root.getStats() as EnvironmentStats;
   return { tree, transaction: lastTxnId, lastPage: lastPageNumber, pageBytes: pageSize };
 }

@@ -9,7 +9,7 @@
 import { close, closeSync, constants, fstatSync, openSync, read } from "node:fs";
 import { unlessCode } from "#base";
 import { BackendFailed } from "./errors.ts";
-import { readHead } from "./lmdb-header.ts";
+import { readHead } from "./page-file.ts";
 import type { ReadView, StoreFile, Table } from "./types.ts";
 
 /**
@@ -20,8 +20,8 @@ export function openStoreFile(path: string, view: ReadView): StoreFile {
   let descriptor = -1;
   try {
     descriptor = openSync(path, "r");
-    const { head, endByte } = readHead(descriptor);
-    const sizeBytes = Math.min(endByte, fstatSync(descriptor).size);
+    const { head, lastPage, pageBytes } = readHead(descriptor);
+    const sizeBytes = Math.min((lastPage + 1) * pageBytes, fstatSync(descriptor).size);
     return new LmdbStoreFile(view, { descriptor, head, sizeBytes });
   } catch (error) {
     view.close();

@@ -19,13 +19,12 @@ import {
   openCompressor,
   openStoreEnvironment,
 } from "./dictionaries.ts";
-import { CorruptRecord, DamagedTable, errorCodeName } from "./errors.ts";
+import { CorruptRecord, DamagedPages, DamagedTable, errorCodeName } from "./errors.ts";
 import { environmentSize, isFreelistEmpty } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { verifyTable } from "./lmdb-rows.ts";
 import { DELETE_MARK, FLAG_APPEND, OPERATION_HEADER_BYTES, TABLE_NAMES } from "./overlay.ts";
 import { checkFile, type PageCheck } from "./page-check.ts";
-import { DamagedPages } from "./page-tree.ts";
 import { CHECKSUM_BYTES } from "./record-checksum.ts";
 import { rewriteStore } from "./rewrite-store.ts";
 import type { SentSegment } from "./segment-pool.ts";

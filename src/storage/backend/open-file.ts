@@ -7,7 +7,7 @@ import { ThreadMonitor } from "#thread";
 import { closeGradually } from "./close-gradually.ts";
 import { closeStoreEnvironment, decompressorOf, openStoreEnvironment } from "./dictionaries.ts";
 import { type BinaryDatabase, type Environment } from "./lmdb-env.ts";
-import { readHead } from "./lmdb-header.ts";
+import { readHead } from "./page-file.ts";
 import { borrowRecord, readRecord, recordSize } from "./lmdb-rows.ts";
 import { Prefetcher } from "./prefetcher.ts";
 import type { PrefetchSettings, Table } from "./types.ts";

@@ -2,7 +2,8 @@
 import { compareShort, copyShort } from "#base";
 import type { Decompressor } from "./compressed-record.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
-import { PageScan, type TableRoot } from "./page-scan.ts";
+import { PageScan } from "./page-scan.ts";
+import type { TableRoot } from "./page-tree.ts";
 
 /** The main thread handles a slice in one step. */
 const SLICE = { bytes: 1024 * 1024, rows: 2048 };

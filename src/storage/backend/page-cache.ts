@@ -2,6 +2,9 @@
 import { readSync } from "node:fs";
 import { constants } from "node:os";
 import { bindNative, type NativeLibrary } from "#native";
+import { DamagedPages } from "./errors.ts";
+import type { PageFile } from "./page-file.ts";
+import type { Run } from "./page-layout.ts";
 
 const SIGNATURES = {
   // As a system call, because older C libraries lack the function.
@@ -15,6 +18,14 @@ const UNSUPPORTED: ReadonlySet<number> = new Set([ENOSYS, EOPNOTSUPP, EPERM]);
 const POSIX_FADV_WILLNEED = 3;
 /** Linux reads no more than its read-ahead size for one request, which can be this small. */
 const ADVICE_BYTES_MAX = 128 * 1024;
+export const READ_BYTES_MAX = 2 * 1024 * 1024;
+/** Reads are joined up to this size, which stays in the processor's cache. */
+export const JOINED_BYTES_MAX = 256 * 1024;
+/** They are joined across this many pages, since leaves lie between the rows' overflow pages. */
+const GAP_PAGES_MAX = 2;
+/** Where the kernel cannot tell, a read is a miss if it takes this long, and again per size. */
+const SLOW_READ_MS = 0.1;
+const SLOW_READ_BYTES = 64 * 1024;
 
 let native: { readonly library: NativeLibrary<keyof typeof SIGNATURES> | undefined } | undefined;
 
@@ -22,48 +33,122 @@ function library(): NativeLibrary<keyof typeof SIGNATURES> | undefined {
   return (native ??= { library: bindNative(SIGNATURES) }).library;
 }
 
+/** Joins each run from index `from` on with those that follow it closely. Drops empty runs. */
+export function* joinRuns(runs: readonly Run[], pageBytes: number, from = 0): Generator<Run> {
+  let page = 0;
+  let bytes = 0;
+  for (let at = from; at < runs.length; at += 1) {
+    const run = runs[at] as Run;
+    if (run.bytes === 0) continue;
+    const start = (run.page - page) * pageBytes;
+    const isClose = bytes > 0 && start >= bytes && start - bytes < (GAP_PAGES_MAX + 1) * pageBytes;
+    if (isClose && start + run.bytes <= JOINED_BYTES_MAX) {
+      bytes = start + run.bytes;
+      continue;
+    }
+    if (bytes > 0) yield { page, bytes };
+    ({ page, bytes } = run);
+  }
+  if (bytes > 0) yield { page, bytes };
+}
+
 /** Starts reading into the page cache, so that the disk can work on many reads at once. */
-export function requestRead(descriptor: number, offset: number, bytes: number): void {
-  for (let at = 0; at < bytes; at += ADVICE_BYTES_MAX) {
-    const count = Math.min(bytes - at, ADVICE_BYTES_MAX);
-    library()?.functions.fadvise(descriptor, offset + at, count, POSIX_FADV_WILLNEED);
+export function requestRuns(descriptor: number, pageBytes: number, runs: readonly Run[]): void {
+  const sorted = runs.filter(({ bytes }) => bytes > 0).sort((a, b) => a.page - b.page);
+  for (const { page, bytes } of joinRuns(sorted, pageBytes)) {
+    for (let at = 0; at < bytes; at += ADVICE_BYTES_MAX) {
+      const count = Math.min(bytes - at, ADVICE_BYTES_MAX);
+      library()?.functions.fadvise(descriptor, page * pageBytes + at, count, POSIX_FADV_WILLNEED);
+    }
   }
 }
 
-/** Each read returns a view that the next one overwrites. It is short at the end of the file. */
-export class CachedFile {
-  /** False once it is known that `readCached` does not work for this file. */
-  knowsCache: boolean;
+/** For readers that hold no transaction: a page that makes no sense may just have been reused. */
+export function unlessDamaged(read: () => void): void {
+  try {
+    read();
+  } catch (error) {
+    if (!(error instanceof DamagedPages)) throw error;
+  }
+}
+
+/** Each read gives a view that the next one overwrites. */
+export class CachedFile implements PageFile {
+  /** Reads so far that were not in the page cache. */
+  misses = 0;
+  readonly pageBytes: number;
+  /** The file grows while it is read. */
+  readonly sizeBytes = Number.POSITIVE_INFINITY;
   readonly #descriptor: number;
+  readonly #mayWait: boolean;
   readonly #library = library();
   readonly #preadv2 = PREADV2[process.arch] ?? 0;
-  readonly #buffer: Buffer;
+  /** False once it is known that `#readCached` does not work for this file. */
+  #knowsCache = this.#library !== undefined && this.#preadv2 !== 0;
+  readonly #buffer = Buffer.allocUnsafeSlow(READ_BYTES_MAX);
   /** A `struct iovec`. */
   readonly #vector = new Uint32Array(4);
 
-  /** No read may be longer than `bytesMax`. The caller keeps the descriptor. */
-  constructor(descriptor: number, bytesMax: number) {
+  /** Without `mayWait`, what is not cached is only counted. The caller keeps the descriptor. */
+  constructor(descriptor: number, pageBytes: number, mayWait: boolean) {
     this.#descriptor = descriptor;
-    this.knowsCache = this.#library !== undefined && this.#preadv2 !== 0;
-    this.#buffer = Buffer.allocUnsafeSlow(bytesMax);
+    this.pageBytes = pageBytes;
+    this.#mayWait = mayWait;
     new BigUint64Array(this.#vector.buffer)[0] = this.#library?.addressOf(this.#buffer) ?? 0n;
   }
 
-  /** Never waits. Undefined unless all bytes are in the page cache, or if that cannot be known. */
-  readCached(offset: number, bytes: number): Buffer | undefined {
-    if (!this.knowsCache || this.#library === undefined) return undefined;
+  read(page: number): Buffer | undefined {
+    let found: Buffer | undefined;
+    this.readAll([{ page, bytes: this.pageBytes }], (bytes) => (found = bytes));
+    return found;
+  }
+
+  request(runs: readonly Run[]): void {
+    requestRuns(this.#descriptor, this.pageBytes, runs);
+  }
+
+  /** As ReadAll of page-tree.ts. No run may be longer than READ_BYTES_MAX. */
+  readAll<R extends Run>(runs: readonly R[], use: (bytes: Buffer, run: R) => void): void {
+    const useRead = (run: R): void =>
+      unlessDamaged(() => use(this.#buffer.subarray(0, run.bytes), run));
+    const missed: R[] = [];
+    for (const run of runs) {
+      if (!Number.isSafeInteger(run.page * this.pageBytes + run.bytes)) continue;
+      if (this.#readCached(run)) useRead(run);
+      else missed.push(run);
+    }
+    if (this.#knowsCache || !this.#mayWait) this.misses += missed.length;
+    if (!this.#mayWait || missed.length === 0) return;
+    this.request(missed.sort((a, b) => a.page - b.page));
+    for (const run of missed) {
+      const { page, bytes } = run;
+      const startMs = performance.now();
+      const count = readSync(this.#descriptor, this.#buffer, 0, bytes, page * this.pageBytes);
+      const cachedMs = SLOW_READ_MS * (1 + bytes / SLOW_READ_BYTES);
+      if (!this.#knowsCache && performance.now() - startMs > cachedMs) this.misses += 1;
+      if (count === bytes) useRead(run);
+    }
+  }
+
+  /** Only brings runs of any length into the page cache. */
+  load(runs: readonly Run[]): void {
+    const parts = runs.flatMap(({ page, bytes }) =>
+      Array.from({ length: Math.ceil(bytes / READ_BYTES_MAX) }, (_, part) => ({
+        page: page + (part * READ_BYTES_MAX) / this.pageBytes,
+        bytes: Math.min(READ_BYTES_MAX, bytes - part * READ_BYTES_MAX),
+      })),
+    );
+    this.readAll(parts, () => {});
+  }
+
+  /** Never waits. False unless all bytes are in the page cache, or if that cannot be known. */
+  #readCached({ page, bytes }: Run): boolean {
+    if (!this.#knowsCache || this.#library === undefined) return false;
     this.#vector[2] = Math.min(bytes, this.#buffer.length);
     const { syscall } = this.#library.functions;
+    const offset = page * this.pageBytes;
     const count = syscall(this.#preadv2, this.#descriptor, this.#vector, 1, offset, 0, RWF_NOWAIT);
-    if (count === -1 && UNSUPPORTED.has(this.#library.errno())) this.knowsCache = false;
-    return count === bytes ? this.#buffer.subarray(0, bytes) : undefined;
-  }
-
-  request(offset: number, bytes: number): void {
-    requestRead(this.#descriptor, offset, bytes);
-  }
-
-  read(offset: number, bytes: number): Buffer {
-    return this.#buffer.subarray(0, readSync(this.#descriptor, this.#buffer, 0, bytes, offset));
+    if (count === -1 && UNSUPPORTED.has(this.#library.errno())) this.#knowsCache = false;
+    return count === bytes;
   }
 }

@@ -8,7 +8,7 @@ import { Worker } from "node:worker_threads";
 import { open } from "lmdb";
 import { Prng } from "#base";
 import { openLmdbBackend } from "./lmdb-backend.ts";
-import { checkHeader } from "./lmdb-header.ts";
+import { checkHeader } from "./page-file.ts";
 import { checkFile, checkPages } from "./page-check.ts";
 import { MemoryPageFile } from "../../../test/fakes/memory-page-file.ts";
 import { storeFileOf } from "./read-only-backend.ts";

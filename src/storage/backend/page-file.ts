@@ -1,11 +1,17 @@
-/** Reads a file's pages through a cache of chunks, since pages mostly lie in key order. */
-import { fstatSync, readSync } from "node:fs";
+/** Reads the meta pages and the other pages of an LMDB file, without the library. */
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { unlessCode } from "#base";
+import { DamagedHeader } from "./errors.ts";
+import { checkFormat, META_BYTES, newerMeta, readMeta } from "./page-layout.ts";
+import type { Meta, Run } from "./page-layout.ts";
 
 export interface PageFile {
   readonly pageBytes: number;
   readonly sizeBytes: number;
   /** The result must not be modified. Undefined if the page lies past the end of the file. */
   read(page: number): Buffer | undefined;
+  /** Announces reads, so that the disk can work on them in parallel. */
+  readonly request?: ((runs: readonly Run[]) => void) | undefined;
 }
 
 /** Chunk size for callers that read most pages. */
@@ -13,6 +19,48 @@ export const LARGE_CHUNK_BYTES = 256 * 1024;
 /** Number of most recently loaded chunks to cache. */
 const CHUNKS_MAX = 32;
 
+/**
+ * Validates the meta pages before LMDB opens the file, since it crashes the process on a file in
+ * another format. Returns the page size, or undefined for a missing or empty (new) file. Throws
+ * DamagedHeader.
+ */
+export function checkHeader(path: string): number | undefined {
+  const descriptor = unlessCode(["ENOENT"], () => openSync(path, "r"));
+  if (descriptor === undefined) return undefined;
+  try {
+    if (fstatSync(descriptor).size === 0) return undefined;
+    const { pageBytes, main } = readHead(descriptor);
+    const { size } = fstatSync(descriptor);
+    if (main.root * pageBytes < size) return pageBytes;
+    throw new DamagedHeader(`the file ends at byte ${size}, before its root page ${main.root}`);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** The current meta page, and the bytes of both. Checks only the format. Throws DamagedHeader. */
+export function readHead(descriptor: number): Meta & { readonly head: Buffer } {
+  const readStart = (bytes: number): Buffer => {
+    const start = Buffer.alloc(bytes);
+    const count = readSync(descriptor, start, 0, bytes, 0);
+    if (count === bytes) return start;
+    throw new DamagedHeader(`the file ends at byte ${count}, within its meta pages`);
+  };
+  const start = readMeta(readStart(META_BYTES));
+  checkFormat(start, 0);
+  const { pageBytes } = start;
+  const head = readStart(2 * pageBytes);
+  const second = readMeta(head.subarray(pageBytes));
+  checkFormat(second, pageBytes);
+  if (second.pageBytes !== pageBytes) {
+    throw new DamagedHeader(
+      `the meta pages disagree on the page size: ${pageBytes} and ${second.pageBytes} bytes`,
+    );
+  }
+  return { ...newerMeta(readMeta(head), second), head };
+}
+
+/** Reads through a cache of chunks, since pages mostly lie in key order. */
 export class DiskPageFile implements PageFile {
   readonly pageBytes: number;
   readonly sizeBytes: number;

@@ -1,144 +1,129 @@
 /**
- * Walks the pages of an LMDB file and validates what the library trusts. LMDB memory-maps the file,
+ * Walks the trees of an LMDB file and validates what the library trusts. LMDB memory-maps the file,
  * so one flipped byte in a page header, node length or page number can cause a crash, an endless
  * loop, or reuse of a live page. This checks only the tree structure; rows have their own
- * checksums, which are verified on read.
- *
- * Source: MDB_page_header, MDB_node, MDB_ovpage and MDB_db in lmdb-js's liblmdb/mdb.c,
- * little-endian and with 8-byte page numbers; free lists as mdb_midl_xmerge reads them.
+ * checksums, which are verified on read. Everything here throws DamagedPages.
  */
 import { compareShort } from "#base";
 import type { PageFile } from "./page-file.ts";
-import { KEY_BYTES_MAX } from "./types.ts";
+import * as layout from "./page-layout.ts";
+import { fail, type Key, type Meta, type PageNode, type Run, type Tree } from "./page-layout.ts";
+import type { Table } from "./types.ts";
 
-/** The page structure is not one that LMDB writes. */
-export class DamagedPages extends Error {}
+/** Leaves that a walk requests at once, doubling from the first group on. */
+const LEAF_GROUP = { first: 2, max: 256 };
 
-export interface Tree {
-  readonly flags: number;
-  readonly depth: number;
-  readonly branchPages: number;
-  readonly leafPages: number;
-  readonly overflowPages: number;
-  readonly entries: number;
-  readonly root: number;
-}
-
-export const TREE_BYTES = 48;
-const NO_ROOT = 0xffff_ffff_ffff_ffffn;
-/** Flags for custom key order and duplicate values, which Holdfast's tables never use. */
-const ORDER_FLAGS = 0x7e;
-export const DEPTH_MAX = 32;
-
-export const PAGE_HEADER_BYTES = 24;
-export const NODE_HEADER_BYTES = 8;
-const OVERFLOW_BYTES = 24;
-export const BRANCH = 0x01;
-export const LEAF = 0x02;
-const OVERFLOW = 0x04;
-export const NODE_BIG = 0x01;
-const NODE_TREE = 0x02;
-
-/** Reads the tree record (MDB_db) at `at`. Its ordering flags must equal `orderFlags`. */
-export function readTree(bytes: Buffer, at: number, orderFlags: number): Tree {
-  const root = bytes.readBigUInt64LE(at + 40);
-  const tree = {
-    flags: bytes.readUInt16LE(at + 4),
-    depth: bytes.readUInt16LE(at + 6),
-    branchPages: readNumber(bytes, at + 8),
-    leafPages: readNumber(bytes, at + 16),
-    overflowPages: readNumber(bytes, at + 24),
-    entries: readNumber(bytes, at + 32),
-    root: root === NO_ROOT ? -1 : Number(root),
-  };
-  if ((tree.flags & ORDER_FLAGS) !== orderFlags) fail(`invalid tree flags ${tree.flags}`);
-  if (tree.depth > DEPTH_MAX) fail(`invalid tree depth ${tree.depth}`);
-  const isEmpty = tree.root < 0;
-  if (isEmpty !== (tree.depth === 0) || isEmpty !== (tree.entries === 0)) {
-    fail(`inconsistent tree: depth ${tree.depth}, ${tree.entries} rows, root page ${tree.root}`);
-  }
-  return tree;
-}
-
-export interface LeafVisitor {
-  /** An inline row; `key` and `value` are its bounds in `page`. */
-  row?(page: Buffer, key: readonly [number, number], value: readonly [number, number]): void;
-  /** A value stored in overflow pages. */
-  large?(page: number, valueBytes: number, key: Buffer, pages: number): void;
-  /** The root of another tree. */
-  tree?(key: string, tree: Tree): void;
+/** A tree as one transaction sees it, with upper bounds of its transaction IDs and page numbers. */
+export interface TableRoot extends Pick<Meta, "transaction" | "lastPage" | "pageBytes"> {
+  readonly tree: Tree;
 }
 
 export interface WalkOptions {
-  readonly file: PageFile;
-  /** The latest transaction ID. No page may have a higher one. */
-  readonly transaction: number;
-  /** The highest valid page number. */
-  readonly lastPage: number;
   /** One flag per page, set once a tree or the free list claims it. Only for full walks. */
-  readonly taken?: Uint8Array;
-  /** Called with the leaves under a branch page, before any of them is read or checked. */
-  readonly onLeaves?: (pages: readonly number[]) => void;
-  /** Reads no overflow page. The caller calls `checkOverflow` when it does. */
-  readonly defersOverflow?: boolean;
+  readonly taken?: Uint8Array | undefined;
+  /** The rows are the records of other trees. */
+  readonly holdsTrees?: boolean;
 }
 
-/** A table's rows from `lo` on, until `isEnough` returns true. */
-export interface Part {
-  readonly lo: Buffer;
-  isEnough(): boolean;
+/** A page, and the range [lo, hi) in which its keys must lie. */
+interface Place extends Run {
+  readonly lo?: Key | undefined;
+  readonly hi?: Key | undefined;
 }
 
-/** The range [lo, hi) in which a page's keys must lie. */
-interface Bounds {
-  readonly lo: Buffer | undefined;
-  readonly hi: Buffer | undefined;
-}
+/** Reads runs in parallel. Leaves out those that it cannot read, or that `use` finds damaged. */
+export type ReadAll = <R extends Run>(runs: R[], use: (bytes: Buffer, run: R) => void) => void;
 
-const EVERYWHERE: Bounds = { lo: undefined, hi: undefined };
-
-/** Walks trees of one file, in the order of their keys. Throws DamagedPages. */
-export class PageWalk {
+/** A row points into the buffer that the file returned for its leaf. */
+export class TreeWalk {
+  readonly #file: PageFile;
+  readonly #root: TableRoot;
   readonly #options: WalkOptions;
   #branchPages = 0;
-  #leafPages = 0;
   #overflowPages = 0;
-  #entries = 0;
 
-  constructor(options: WalkOptions) {
+  constructor(file: PageFile, root: TableRoot, options: WalkOptions = {}) {
+    this.#file = file;
+    this.#root = root;
     this.#options = options;
   }
 
-  /** Walks a whole tree. Without `visitor`, leaf pages are counted but not read. */
-  walk(name: string, tree: Tree, visitor: LeafVisitor | undefined): void {
-    this.#branchPages = 0;
-    this.#leafPages = 0;
-    this.#overflowPages = 0;
-    this.#entries = 0;
+  /** Walks the whole tree, as this object's only use. Without `visit`, leaves are only counted. */
+  check(name: string, visit: ((row: PageNode) => void) | undefined): void {
+    const { tree } = this.#root;
     if (tree.root < 0) return;
-    this.#page(tree.root, tree.depth, EVERYWHERE, { visitor, isIntegerKey: name === FREE });
-    const isRead = visitor !== undefined;
-    const found = [this.#branchPages, this.#leafPages];
-    const wanted = [tree.branchPages, tree.leafPages];
-    if (isRead) {
-      found.push(this.#overflowPages, this.#entries);
-      wanted.push(tree.overflowPages, tree.entries);
+    let leafPages = 0;
+    let entries = 0;
+    for (const leaves of this.#leaves((children) => children)) {
+      leafPages += leaves.length;
+      if (visit === undefined) continue;
+      for (const leaf of leaves) {
+        const rows = this.#rowsOf(leaf);
+        entries += rows.length;
+        for (const row of rows) visit(row);
+      }
     }
+    const found = [this.#branchPages, leafPages, this.#overflowPages, entries];
+    const wanted = [tree.branchPages, tree.leafPages, tree.overflowPages, tree.entries];
+    if (visit === undefined) found.length = wanted.length = 2;
     if (found.some((count, at) => count !== wanted[at])) {
       fail(`${name} has ${found.join(", ")} pages and rows, expected ${wanted.join(", ")}`);
     }
   }
 
-  /** Reads only the pages that hold the rows of `part`. Returns the next key after them, if any. */
-  walkPart(tree: Tree, part: Part, visitor: LeafVisitor): Buffer | undefined {
-    const of: WalkedTree = { visitor, isIntegerKey: false, part };
-    if (tree.root >= 0) this.#page(tree.root, tree.depth, EVERYWHERE, of);
-    return of.next;
+  /** The rows from `start` on, or with `isReverse` those below it. Reads no overflow page. */
+  *rows(start: Buffer, isReverse = false): Generator<PageNode, undefined, void> {
+    const from = { memory: start, keyAt: 0, keyEnd: start.length };
+    const choose = (children: Place[]): Place[] => {
+      const at = children.findIndex(({ hi }) => this.#isBelow(from, hi));
+      if (!isReverse) return children.slice(at);
+      return (at < 0 ? children : children.slice(0, at + 1)).reverse();
+    };
+    let groupSize = LEAF_GROUP.first;
+    for (const leaves of this.#leaves(choose)) {
+      for (; leaves.length > 0; groupSize = Math.min(2 * groupSize, LEAF_GROUP.max)) {
+        const group = leaves.splice(0, groupSize);
+        this.#file.request?.(group);
+        for (const leaf of group) {
+          const rows = this.#rowsOf(leaf);
+          const at = rows.findIndex((row) => !this.#isBelow(row, from));
+          const below = rows.splice(0, at < 0 ? rows.length : at);
+          for (const row of isReverse ? below.reverse() : rows) yield row;
+        }
+      }
+    }
+  }
+
+  /**
+   * Looks for the rows with these keys. It reads one level of the tree for all keys at once, and
+   * checks only the nodes on their paths.
+   */
+  find(
+    keys: readonly Buffer[],
+    readAll: ReadAll,
+    visit: (key: Buffer, row: PageNode) => void,
+  ): void {
+    const { tree, transaction, pageBytes } = this.#root;
+    let level = [{ page: tree.root, bytes: pageBytes, keys }];
+    for (let height = tree.depth; height > 0; height -= 1) {
+      const below: typeof level = [];
+      readAll(level, (memory, { page, keys }) => {
+        layout.checkPageHeader(memory, page, height > 1 ? layout.BRANCH : layout.LEAF, transaction);
+        const groups = Map.groupBy(keys, (key) => layout.searchPage(memory, page, key));
+        for (const [index, group] of groups) {
+          const node = layout.readNode(memory, page, index);
+          if (height > 1) below.push({ page: node.page, bytes: pageBytes, keys: group });
+          else for (const key of group) if (hasKey(node, key)) visit(key, node);
+        }
+      });
+      level = below;
+    }
   }
 
   /** Marks `count` pages as in use, to detect pages that are referenced twice. */
   take(page: number, count: number): void {
-    const { lastPage, taken } = this.#options;
+    const { lastPage } = this.#root;
+    const { taken } = this.#options;
     if (!(page >= 2 && count >= 1 && page + count - 1 <= lastPage)) {
       fail(`pages ${page} to ${page + count - 1} are out of range (2 to ${lastPage})`);
     }
@@ -149,257 +134,118 @@ export class PageWalk {
     }
   }
 
-  /** Checks the header at `at`, which must be that of a run of `count` overflow pages. */
-  checkOverflow(bytes: Buffer, at: number, page: number, count: number): void {
-    this.#checkHeader(bytes, at, page, OVERFLOW);
-    if (bytes.readUInt32LE(at + 20) !== count)
-      fail(`page ${page} does not start a run of ${count} pages`);
+  /** The leaves under `places` and the children that `choose` returns, grouped by their parent. */
+  *#leaves(
+    choose: (children: Place[]) => Place[],
+    height = this.#root.tree.depth,
+    places: Place[] = [{ page: this.#root.tree.root, bytes: this.#root.pageBytes }],
+  ): Generator<Place[], void, void> {
+    if (height === 0) return;
+    for (const place of places) {
+      this.take(place.page, 1);
+      if (height > 1) yield* this.#leaves(choose, height - 1, choose(this.#childrenOf(place)));
+    }
+    if (height === 1) yield places;
   }
 
-  #page(page: number, height: number, bounds: Bounds, of: WalkedTree): void {
-    if (!isPageWanted(bounds, of)) return;
-    this.take(page, 1);
-    if (height > 1) {
-      this.#branchPages += 1;
-      return this.#branch(page, height, bounds, of);
-    }
-    this.#leafPages += 1;
-    if (of.visitor !== undefined) this.#leaf(page, bounds, of, of.visitor);
+  #childrenOf({ page, lo, hi }: Place): Place[] {
+    this.#branchPages += 1;
+    // The children's bounds point into the page, and outlive the file's buffer.
+    const nodes = layout.readNodes(Buffer.from(this.#read(page, layout.BRANCH)), page);
+    return nodes.map((node, index) => {
+      const from = index === 0 ? lo : node;
+      const to = nodes[index + 1] ?? hi;
+      if (this.#isBelow(from, to)) return { page: node.page, bytes: node.bytes, lo: from, hi: to };
+      if (!this.#isBelow(from, hi)) fail(`page ${page}: key ${index} is out of range`);
+      return fail(`page ${page}: key ${index + 1} is out of order`);
+    });
   }
 
-  #branch(page: number, height: number, bounds: Bounds, of: WalkedTree): void {
-    const bytes = this.#read(page, BRANCH);
-    const count = nodesOf(bytes, page);
-    if (count < 2) fail(`branch page ${page} has ${count} children`);
-    const keys: (Buffer | undefined)[] = [];
-    const children: number[] = [];
-    let usedBytes = 0;
-    for (let node = 0; node < count; node += 1) {
-      const at = nodeAt(bytes, node, page);
-      const keyBytes = bytes.readUInt16LE(at + 6);
-      const end = at + NODE_HEADER_BYTES + keyBytes;
-      if (end > bytes.length) fail(`page ${page}: node ${node} ends at ${end}`);
-      usedBytes += even(NODE_HEADER_BYTES + keyBytes);
-      // The first child has no key of its own and covers everything below the second key.
-      keys.push(node === 0 ? bounds.lo : bytes.subarray(at + NODE_HEADER_BYTES, end));
-      children.push(bytes.readUInt32LE(at) + bytes.readUInt16LE(at + 4) * 0x1_0000_0000);
-    }
-    checkUsed(bytes, usedBytes, page);
-    if (height === 2) this.#options.onLeaves?.(children);
-    for (let node = 0; node < count; node += 1) {
-      const hi = node + 1 < count ? keys[node + 1] : bounds.hi;
-      const child = { lo: keys[node], hi };
-      if (node > 0 && !isWithin(keys[node] as Buffer, bounds, of)) {
-        fail(`page ${page}: key ${node} is out of range`);
+  #rowsOf({ page, lo, hi }: Place): PageNode[] {
+    const rows = layout.readNodes(this.#read(page, layout.LEAF), page);
+    let previous: PageNode | undefined;
+    for (const row of rows) {
+      if (!this.#isBelow(previous, row)) {
+        fail(`page ${page}: key ${rows.indexOf(row)} is out of order`);
       }
-      if (!isAscending(child, of)) fail(`page ${page}: key ${node + 1} is out of order`);
-      this.#page(children[node] as number, height - 1, child, of);
-    }
-  }
-
-  #leaf(page: number, bounds: Bounds, of: WalkedTree, visitor: LeafVisitor): void {
-    const bytes = this.#read(page, LEAF);
-    const count = nodesOf(bytes, page);
-    let usedBytes = 0;
-    let previousLo = 0;
-    let previousHi = 0;
-    for (let node = 0; node < count; node += 1) {
-      const at = nodeAt(bytes, node, page);
-      const flags = bytes.readUInt16LE(at + 4);
-      const keyLo = at + NODE_HEADER_BYTES;
-      const keyHi = keyLo + bytes.readUInt16LE(at + 6);
-      const valueBytes = bytes.readUInt32LE(at);
-      const end = keyHi + (flags === NODE_BIG ? OVERFLOW_BYTES : valueBytes);
-      if (keyHi - keyLo > KEY_BYTES_MAX || keyHi === keyLo || end > bytes.length) {
-        fail(`page ${page}: row ${node} has ${keyHi - keyLo} and ${valueBytes} bytes`);
+      previous = row;
+      if (row.flags === layout.NODE_BIG) this.#takeOverflow(row);
+      if (row.flags !== layout.NODE_TREE) continue;
+      if (this.#options.holdsTrees !== true || row.size !== layout.TREE_BYTES) {
+        fail("unexpected subtree in a table");
       }
-      usedBytes += even(end - at);
-      const isAfter =
-        node === 0 || compare(bytes, previousLo, previousHi, bytes, keyLo, keyHi, of) < 0;
-      if (!isAfter) fail(`page ${page}: key ${node} is out of order`);
-      previousLo = keyLo;
-      previousHi = keyHi;
-      if (!isRowWanted(bytes, keyLo, keyHi, of)) continue;
-      if (flags === NODE_BIG) this.#large(bytes, [keyLo, keyHi], valueBytes, visitor);
-      else if (flags === NODE_TREE) subtree(bytes, [keyLo, keyHi], valueBytes, visitor);
-      else if (flags !== 0) fail(`page ${page}: row ${node} has flags ${flags}`);
-      else visitor.row?.(bytes, [keyLo, keyHi], [keyHi, end]);
     }
-    checkUsed(bytes, usedBytes, page);
-    this.#entries += count;
-    checkEnds(bytes, count, { page, bounds, of, previousLo, previousHi });
+    if ((lo !== undefined && this.#isBelow(rows[0], lo)) || !this.#isBelow(previous, hi)) {
+      fail(`page ${page}: its ${rows.length} keys are outside its range`);
+    }
+    return rows;
   }
 
-  #large(
-    bytes: Buffer,
-    [keyLo, at]: readonly [number, number],
-    valueBytes: number,
-    visitor: LeafVisitor,
-  ): void {
-    const page = readNumber(bytes, at);
-    const transaction = readNumber(bytes, at + 8);
-    const count = readNumber(bytes, at + 16);
-    const { file } = this.#options;
-    if (transaction > this.#options.transaction)
-      fail(`a value names future transaction ${transaction}`);
-    if (PAGE_HEADER_BYTES + valueBytes > count * file.pageBytes) {
-      fail(`a value of ${valueBytes} bytes does not match its ${count} pages`);
-    }
-    this.take(page, count);
-    if (this.#options.defersOverflow !== true) {
-      this.checkOverflow(this.#read(page, OVERFLOW), 0, page, count);
-    }
-    if ((page + count) * file.pageBytes > file.sizeBytes) fail(`page ${page}: the file ends there`);
+  #takeOverflow(row: PageNode): void {
+    const { pageBytes, sizeBytes } = this.#file;
+    const count = layout.overflowPagesOf(row, this.#root.transaction);
+    this.take(row.page, count);
+    if ((row.page + count) * pageBytes > sizeBytes) fail(`page ${row.page}: the file ends there`);
     this.#overflowPages += count;
-    visitor.large?.(page, valueBytes, bytes.subarray(keyLo, at), count);
   }
 
   #read(page: number, kind: number): Buffer {
-    const bytes = this.#options.file.read(page);
-    if (bytes === undefined) fail(`page ${page} is beyond the end of the file`);
-    this.#checkHeader(bytes, 0, page, kind);
+    const bytes = readPage(this.#file, page);
+    layout.checkPageHeader(bytes, page, kind, this.#root.transaction);
     return bytes;
   }
 
-  #checkHeader(bytes: Buffer, at: number, page: number, kind: number): void {
-    const found = readNumber(bytes, at);
-    if (found !== page) fail(`page ${page} has page number ${found}`);
-    const transaction = readNumber(bytes, at + 8);
-    if (transaction > this.#options.transaction) {
-      fail(`page ${page} names future transaction ${transaction}`);
+  /** Undefined is below every key as `a`, and above every key as `b`. */
+  #isBelow(a: Key | undefined, b: Key | undefined): boolean {
+    if (a === undefined || b === undefined) return true;
+    if ((this.#root.tree.flags & layout.INTEGER_KEYS) === 0) {
+      return compareShort(a.memory, a.keyAt, a.keyEnd, b.memory, b.keyAt, b.keyEnd) < 0;
     }
-    const flags = bytes.readUInt16LE(at + 18);
-    if (flags !== kind) fail(`page ${page} has type ${flags}, expected ${kind}`);
+    if (a.keyEnd - a.keyAt !== 8 || b.keyEnd - b.keyAt !== 8) fail("invalid key in the free list");
+    return layout.readNumber(a.memory, a.keyAt) < layout.readNumber(b.memory, b.keyAt);
   }
 }
 
-interface WalkedTree {
-  readonly visitor: LeafVisitor | undefined;
-  /** Keys are 8-byte integers, compared numerically. */
-  readonly isIntegerKey: boolean;
-  readonly part?: Part;
-  /** The first key after the requested range (`part`), once the walk has reached it. */
-  next?: Buffer;
+function hasKey({ memory, keyAt, keyEnd }: Key, key: Buffer): boolean {
+  return compareShort(memory, keyAt, keyEnd, key, 0, key.length) === 0;
 }
 
-function isPageWanted({ hi }: Bounds, of: WalkedTree): boolean {
-  if (of.part === undefined) return true;
-  return of.next === undefined && isAscending({ lo: of.part.lo, hi }, of);
+export function readPage(file: PageFile, page: number): Buffer {
+  return file.read(page) ?? fail(`page ${page} is beyond the end of the file`);
 }
 
-/** Whether the row is in the requested range. Saves the first key after that in `of.next`. */
-function isRowWanted(bytes: Buffer, keyLo: number, keyHi: number, of: WalkedTree): boolean {
-  const { part } = of;
-  if (part === undefined) return true;
-  if (compareShort(bytes, keyLo, keyHi, part.lo, 0, part.lo.length) < 0) return false;
-  if (part.isEnough()) of.next ??= bytes.subarray(keyLo, keyHi);
-  return of.next === undefined;
-}
-
-/** Copies a value from the overflow pages that start at page `first`. */
-export function largeValue(file: PageFile, first: number, valueBytes: number): Buffer {
-  const end = PAGE_HEADER_BYTES + valueBytes;
-  const pages: Buffer[] = [];
-  for (let at = first; (at - first) * file.pageBytes < end; at += 1) {
-    pages.push(file.read(at) ?? fail(`page ${at} is beyond the end of the file`));
+/** The caller must have checked the magic, version and page size. */
+export function currentMeta(file: PageFile): Meta {
+  const [first, second] = [0, 1].map((page) => {
+    const bytes = file.read(page) ?? fail(`the file ends before meta page ${page}`);
+    return layout.checkedMeta(bytes, page, file.sizeBytes);
+  }) as [Meta, Meta];
+  const meta = layout.newerMeta(first, second);
+  const page = meta === first ? 0 : 1;
+  // LMDB picks a transaction's meta page by the lowest bit of its ID, so the two must match.
+  if (meta.transaction % 2 !== page) {
+    fail(`unexpected transaction ${meta.transaction} in meta page ${page}`);
   }
-  return Buffer.concat(pages).subarray(PAGE_HEADER_BYTES, end);
+  return { ...meta, pageBytes: file.pageBytes };
 }
 
-/** The tree of free pages. */
-export const FREE = "the free list";
+/** lmdb-js stores table names as NUL-terminated strings. */
+export const storedName = (table: Table): string => `${table}\0`;
 
-function subtree(
-  bytes: Buffer,
-  [keyLo, keyHi]: readonly [number, number],
-  valueBytes: number,
-  visitor: LeafVisitor,
-): void {
-  if (visitor.tree === undefined || valueBytes !== TREE_BYTES)
-    fail("unexpected subtree in a table");
-  visitor.tree(bytes.latin1Slice(keyLo, keyHi), readTree(bytes, keyHi, 0));
+/** The tables by their stored names. */
+export function readTables(file: PageFile, meta: Meta, taken?: Uint8Array): Map<string, TableRoot> {
+  const tables = new Map<string, TableRoot>();
+  const walk = new TreeWalk(file, { ...meta, tree: meta.main }, { taken, holdsTrees: true });
+  walk.check("the list of tables", (row) => {
+    if (row.flags !== layout.NODE_TREE) fail("unexpected row in the list of tables");
+    const tree = layout.checkedTree(layout.readTree(row.memory, row.keyEnd));
+    tables.set(layout.keyOf(row).latin1Slice(), { ...meta, tree });
+  });
+  return tables;
 }
 
-/** Validates a page's free space bounds and returns its node count. */
-function nodesOf(bytes: Buffer, page: number): number {
-  const lower = bytes.readUInt16LE(20);
-  const upper = bytes.readUInt16LE(22);
-  const isRight = lower % 2 === 0 && lower <= upper && PAGE_HEADER_BYTES + upper <= bytes.length;
-  if (!isRight || lower === 0) fail(`page ${page}: invalid free space from ${lower} to ${upper}`);
-  return lower / 2;
-}
-
-function nodeAt(bytes: Buffer, node: number, page: number): number {
-  const offset = bytes.readUInt16LE(PAGE_HEADER_BYTES + 2 * node);
-  const upper = bytes.readUInt16LE(22);
-  const at = PAGE_HEADER_BYTES + offset;
-  if (offset < upper || offset % 2 !== 0 || at + NODE_HEADER_BYTES > bytes.length) {
-    fail(`page ${page}: node ${node} has invalid offset ${offset}`);
-  }
-  return at;
-}
-
-/** Checks that the nodes exactly fill the space up to the end of the page. */
-function checkUsed(bytes: Buffer, usedBytes: number, page: number): void {
-  const wanted = bytes.length - PAGE_HEADER_BYTES - bytes.readUInt16LE(22);
-  if (usedBytes !== wanted) fail(`page ${page}: ${usedBytes} bytes in use, expected ${wanted}`);
-}
-
-function checkEnds(
-  bytes: Buffer,
-  count: number,
-  at: {
-    page: number;
-    bounds: Bounds;
-    of: WalkedTree;
-    previousLo: number;
-    previousHi: number;
-  },
-): void {
-  const { page, bounds, of, previousLo, previousHi } = at;
-  const first = nodeAt(bytes, 0, page) + NODE_HEADER_BYTES;
-  const firstHi = first + bytes.readUInt16LE(first - 2);
-  const { lo, hi } = bounds;
-  const isLow = lo !== undefined && compare(bytes, first, firstHi, lo, 0, lo.length, of) < 0;
-  const isHigh =
-    hi !== undefined && compare(bytes, previousLo, previousHi, hi, 0, hi.length, of) >= 0;
-  if (isLow || isHigh) fail(`page ${page}: its ${count} keys are outside its range`);
-}
-
-function isWithin(key: Buffer, { lo, hi }: Bounds, of: WalkedTree): boolean {
-  const isLow = lo !== undefined && compare(key, 0, key.length, lo, 0, lo.length, of) < 0;
-  const isHigh = hi !== undefined && compare(key, 0, key.length, hi, 0, hi.length, of) >= 0;
-  return !isLow && !isHigh;
-}
-
-function isAscending({ lo, hi }: Bounds, of: WalkedTree): boolean {
-  if (lo === undefined || hi === undefined) return true;
-  return compare(lo, 0, lo.length, hi, 0, hi.length, of) < 0;
-}
-
-function compare(
-  a: Buffer,
-  aLo: number,
-  aHi: number,
-  b: Buffer,
-  bLo: number,
-  bHi: number,
-  { isIntegerKey }: WalkedTree,
-): number {
-  if (!isIntegerKey) return compareShort(a, aLo, aHi, b, bLo, bHi);
-  if (aHi - aLo !== 8 || bHi - bLo !== 8) fail("invalid key in the free list");
-  return readNumber(a, aLo) - readNumber(b, bLo);
-}
-
-/** Reads a u64. Values above 2^53 are rounded, but still fail every bounds check. */
-export function readNumber(bytes: Buffer, at: number): number {
-  return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 0x1_0000_0000;
-}
-
-function even(count: number): number {
-  return count + (count % 2);
-}
-
-export function fail(what: string): never {
-  throw new DamagedPages(what);
+/** A table as the last commit left it. */
+export function findTable(file: PageFile, table: Table): TableRoot {
+  const tables = readTables(file, currentMeta(file));
+  return tables.get(storedName(table)) ?? fail(`table "${table}" is missing`);
 }

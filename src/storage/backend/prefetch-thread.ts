@@ -5,10 +5,9 @@
 import { workerData } from "node:worker_threads";
 import { serveParent } from "#thread";
 import { Decompressor } from "./compressed-record.ts";
-import { isStoreDamage } from "./errors.ts";
+import { DamagedPages, isStoreDamage } from "./errors.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
 import { type PackedSlice, type PackJob, RowPacker } from "./packed-rows.ts";
-import { DamagedPages } from "./page-tree.ts";
 import { checkedValue } from "./record-checksum.ts";
 import { RecordPages } from "./record-pages.ts";
 
@@ -90,7 +89,7 @@ function readRows(texts: readonly string[], start: number, end: number): number[
 function serve({ job, start, end, ...request }: PrefetchRequest): PrefetchReply {
   if (request.commits !== commits) pages.refresh();
   commits = request.commits;
-  pages.misses = 0;
+  pages.file.misses = 0;
   let found: number[] = [];
   let slice: PackedSlice | undefined;
   try {
@@ -102,7 +101,7 @@ function serve({ job, start, end, ...request }: PrefetchRequest): PrefetchReply 
     const isDamage = isStoreDamage(error) || error instanceof DamagedPages;
     if (!isDamage && (error as { syscall?: string }).syscall !== "read") throw error;
   }
-  return { misses: pages.misses, found, slice };
+  return { misses: pages.file.misses, found, slice };
 }
 
 const port = serveParent((request: PrefetchRequest | "close") => {

@@ -7,7 +7,7 @@
  */
 import { type Wait, withinBudget } from "#base";
 import type { ThreadMonitor } from "#thread";
-import type { TableRoot } from "./page-scan.ts";
+import type { TableRoot } from "./page-tree.ts";
 import { PrefetchLane } from "./prefetch-lane.ts";
 import { RecordPages } from "./record-pages.ts";
 import { keyAfter } from "./scan.ts";
@@ -147,15 +147,11 @@ export class Prefetcher {
   #areCached(keys: Buffer[]): boolean {
     const { descriptor, pageBytes } = this.#options;
     const pages = (this.#cachedPages ??= new RecordPages(descriptor, pageBytes, false));
-    pages.misses = 0;
-    pages.readRows(
-      "key",
-      keys.sort((a, b) => a.compare(b)),
-      () => {},
-    );
+    pages.file.misses = 0;
+    pages.readRows("key", keys, () => {});
     // A miss is counted by the thread that then reads the rows.
-    if (pages.misses === 0) this.#noteReads(keys.length, 0);
-    return pages.misses === 0;
+    if (pages.file.misses === 0) this.#noteReads(keys.length, 0);
+    return pages.file.misses === 0;
   }
 
   #noteReads(rows: number, misses: number): void {

@@ -18,7 +18,7 @@ import {
   keyTableRoot,
   openEnvironment,
 } from "./lmdb-env.ts";
-import { checkHeader } from "./lmdb-header.ts";
+import { checkHeader } from "./page-file.ts";
 import { rowsOf } from "./lmdb-rows.ts";
 import { TABLE_NAMES } from "./overlay.ts";
 import { PageScan } from "./page-scan.ts";
