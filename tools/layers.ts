@@ -126,6 +126,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     "core/log",
     "core/replication",
     "core/cluster",
+    "core/repair",
     "core/snapshot",
     "core/reads",
     "core",

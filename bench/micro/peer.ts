@@ -67,7 +67,6 @@ async function open(id: bigint, onMessage: (message: Message) => void) {
   });
   const url = listener?.url ?? "";
   const peers = openPeers({
-    handler: handlerOf(id, onMessage),
     http: openHttpClient(),
     clock: systemClock,
     timers: systemTimers,
@@ -79,6 +78,7 @@ async function open(id: bigint, onMessage: (message: Message) => void) {
     peerUrls: [url],
     electionTimeoutMs: 1000,
   });
+  peers.network.listen(handlerOf(id, onMessage));
   holder.handle = peers.handle;
   return { url, peers };
 }

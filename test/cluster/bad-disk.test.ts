@@ -36,7 +36,7 @@ test("full disk: on the leader of three → leadership moves and writes continue
   const [second, third] = cluster.followers() as [ClusterNode, ClusterNode];
   fill(full);
   await cluster.until(() => full.running.alarms().length > 0, "the alarm");
-  await cluster.until(() => !full.running.core.driver.isLeader, "another leader");
+  await cluster.until(() => !full.running.core.raft.isLeader, "another leader");
   await cluster.settled(cluster.putOn(third, "goes on", "v"));
   fill(second);
   const isCapped = () => third.running.core.state.current.alarmSet.isCapped;

@@ -124,9 +124,9 @@ test("election: a leader 60 ms from its peers is stopped at any moment → it tr
     const first = await cluster.untilLeader();
     await cluster.run(3_000 + offsetMs);
     const { id } = first.running;
-    const { driver } = first.running.core;
+    const { raft } = first.running.core;
     await cluster.settled(first.stop());
-    assert.notEqual(driver.leader, id, `after ${offsetMs} ms`);
+    assert.notEqual(raft.leader, id, `after ${offsetMs} ms`);
     await cluster.close();
   }
 });

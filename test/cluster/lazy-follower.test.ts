@@ -11,7 +11,7 @@ async function entriesBehindMax(cluster: Cluster, leader: ClusterNode): Promise<
   let behindMax = 0;
   for (let count = 0; count < 100; count += 1) {
     await cluster.settled(cluster.putOn(leader, "k", String(count)));
-    const ends = cluster.live.map(({ running }) => running.core.driver.lastIndex);
+    const ends = cluster.live.map(({ running }) => running.core.raft.lastIndex);
     behindMax = Math.max(behindMax, Math.max(...ends) - Math.min(...ends));
   }
   return behindMax;

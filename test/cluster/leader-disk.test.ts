@@ -34,19 +34,19 @@ test("writes: the leader's disk hangs while it persists the commit of a membersh
   const leader = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(10_000);
-  const { driver } = leader.running.core;
-  const { committed } = driver;
+  const { raft } = leader.running.core;
+  const { committed } = raft;
   const { delay } = leader.disk;
   // The entry itself is written, but disk operations started after its commit never finish.
   Object.defineProperty(leader.disk, "delay", {
-    value: () => (driver.committed > committed ? new Promise(() => undefined) : delay()),
+    value: () => (raft.committed > committed ? new Promise(() => undefined) : delay()),
   });
   const added = cluster.ask(leader, (member, waiter) =>
     member.cluster.add(["http://new:2380"], true, waiter),
   );
   added.catch(() => undefined);
   await cluster.run(100);
-  assert.equal(driver.isChangeWaiting, true);
+  assert.equal(raft.isChangeWaiting, true);
   await assertWritable(cluster, leader);
   cluster.abandon();
 });

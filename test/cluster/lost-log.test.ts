@@ -1,6 +1,7 @@
 /** A member whose log is damaged or missing rejoins under a new ID, and no write is lost. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { pathsOf, readPeers, writePeers } from "#datadir";
 import { Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
@@ -183,5 +184,25 @@ test("lost log: saving peers.json fails on a full disk → it is retried later",
   isFull = false;
   await cluster.run(20_000);
   assert.ok(await listed());
+  await cluster.close();
+});
+
+test("lost log: --join-incarnation applies only once the store is set aside → the member rejoins", async () => {
+  const cluster = await Cluster.start({ seed: 910, size: 3 });
+  await cluster.untilLeader();
+  await cluster.run(1_000);
+  const victim = cluster.followers()[0] as ClusterNode;
+  const { id: before, incarnation = "" } = victim.running;
+  await cluster.settled(victim.stop());
+  victim.wasRolledBack = true;
+  await whileDown(victim, async (node) => {
+    await LOSSES["it is gone"]?.(node);
+    const paths = pathsOf("/data/member.etcd");
+    const known = await readPeers(node.disk, paths);
+    assert.ok(known !== undefined);
+    await writePeers(node.disk, paths, { ...known, incarnation: "0123456789abcdef" });
+  });
+  await cluster.settled(victim.start({ joinIncarnation: incarnation }));
+  await cluster.until(() => isVoter(cluster, victim) && victim.id !== before, "the member back");
   await cluster.close();
 });

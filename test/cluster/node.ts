@@ -227,8 +227,7 @@ export class ClusterNode {
         const configured = await this.startMode();
         return this.wasWiped ? startAfterWipe(configured, discovery) : configured;
       },
-      openNetwork: (handler) =>
-        network.open({ host: this.host, urls: this.peerUrls, process, handler }),
+      openNetwork: () => network.open({ host: this.host, urls: this.peerUrls, process }),
     });
     try {
       const member = await this.whileRunning(opened);

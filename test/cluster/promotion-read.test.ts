@@ -14,18 +14,18 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   const learner = await cluster.join("other", { isLearner: true });
   await cluster.settled(cluster.putOn(leader, "x", "old"));
   await cluster.untilApplied();
-  const { driver, state } = leader.running.core;
+  const { raft, state } = leader.running.core;
   const local = state.current;
-  const base = driver.applied;
+  const base = raft.applied;
   // Simulate a store backlog above the limit from index `heldFrom` on.
   let heldFrom = Number.POSITIVE_INFINITY;
   Object.defineProperty(local.backend, "overlayBytes", {
-    get: () => (driver.applied >= heldFrom ? 2 ** 30 : 0),
+    get: () => (raft.applied >= heldFrom ? 2 ** 30 : 0),
   });
   // These puts form one batch, which is being written to the log when the store falls behind.
   for (let number = 0; number < 1_000; number += 1) void cluster.putOn(leader, `k${number}`, "v");
   await cluster.quiesce();
-  assert.equal(driver.applied, base);
+  assert.equal(raft.applied, base);
   heldFrom = base;
   await cluster.run(20);
   void cluster.ask(leader, (member, waiter) => member.cluster.promote(learner.id, waiter));
@@ -35,12 +35,12 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   await cluster.run(20);
   // Let the leader apply up to entry `base + 512`, where its store falls behind again.
   heldFrom = base + 512;
-  driver.storeCaughtUp();
+  leader.running.runner.loop.storeCaughtUp();
   await cluster.settled(written, 5_000);
   const read = cluster.getOn(leader, "x");
   await cluster.run(20);
   heldFrom = Number.POSITIVE_INFINITY;
-  driver.storeCaughtUp();
+  leader.running.runner.loop.storeCaughtUp();
   assert.equal(await cluster.settled(read), "new");
   await cluster.close();
 });

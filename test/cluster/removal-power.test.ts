@@ -90,8 +90,8 @@ async function removalFromFour(informed: "the removed member" | "a member with a
   const leader = await cluster.untilLeader();
   await cluster.untilApplied();
   const [removed, first, second] = cluster.followers() as [ClusterNode, ClusterNode, ClusterNode];
-  const { driver } = leader.running.core;
-  const index = driver.lastIndex + 1;
+  const { raft } = leader.running.core;
+  const index = raft.lastIndex + 1;
   const isShorter = informed === "a member with a shorter log";
   const { network } = leader.running.core;
   const send = network.send.bind(network);
@@ -107,7 +107,7 @@ async function removalFromFour(informed: "the removed member" | "a member with a
     .ask<MembershipChange>(leader, (member, waiter) => member.cluster.remove(id, waiter))
     .then(() => (isAnswered = true))
     .catch(() => undefined);
-  await cluster.until(() => driver.lastIndex === index, "the proposal");
+  await cluster.until(() => raft.lastIndex === index, "the proposal");
   cluster.putOn(leader, "after", "the removal").catch(() => undefined);
   await cluster.run(200);
   assert.equal(leader.running.members().length, 3, "the leader has applied it");

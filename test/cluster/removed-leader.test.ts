@@ -21,7 +21,7 @@ test("get: on a leader removed from a cluster of two → needs confirmation from
       isRemoved = true;
       cluster.network.cut(leader.host, other.host);
       assert.deepEqual(member.core.cluster.voters, [other.id]);
-      assert.equal(member.core.driver.isLeader, true);
+      assert.equal(member.core.raft.isLeader, true);
       member.readIndex({
         done: () => void reads.push("done"),
         refused: (error: EtcdError) => void reads.push(error.id),

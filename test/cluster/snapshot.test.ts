@@ -113,19 +113,20 @@ test("snapshot: a second one arrives while the first is being installed → it i
   const install = snapshots.install.bind(snapshots);
   let sendAgain;
   let outcome;
-  snapshots.receive = async (arrival) => {
+  snapshots.receive = async (arrival, loop) => {
     const chunks = await Array.fromAsync(arrival.chunks, (chunk) => Buffer.from(chunk));
     async function* replay() {
       yield* chunks;
     }
-    sendAgain = () => receive({ ...arrival, chunks: replay(), checksum: () => arrival.checksum() });
+    sendAgain = () =>
+      receive({ ...arrival, chunks: replay(), checksum: () => arrival.checksum() }, loop);
     await sendAgain();
   };
   // Raft has accepted the first snapshot, whose store waits in the directory for incoming stores.
-  snapshots.install = async (snapshot) => {
+  snapshots.install = async (snapshot, loop) => {
     await late.process.sleep(10);
     outcome ??= await sendAgain().then(() => "accepted", String);
-    await install(snapshot);
+    await install(snapshot, loop);
   };
   await allWell(cluster, workload);
   assert.match(outcome, /another snapshot is being installed/);
@@ -150,9 +151,9 @@ for (const when of ["before", "during"]) {
     };
     let defragmented: Promise<void> | undefined;
     const install = snapshots.install.bind(snapshots);
-    snapshots.install = (snapshot) => {
+    snapshots.install = (snapshot, loop) => {
       if (when === "before") defragmented = late.running.maintenance.defragment();
-      return install(snapshot);
+      return install(snapshot, loop);
     };
     const retire = old.retire.bind(old);
     old.retire = async () => {
@@ -217,8 +218,11 @@ test("snapshot: the transfer outlasts the request timeout → the receiver logs 
     await new Promise<void>((resolve) => void cluster.time.after(20_000, resolve));
     yield* chunks;
   }
-  snapshots.receive = (arrival) =>
-    receive({ ...arrival, chunks: slowly(arrival.chunks), checksum: () => arrival.checksum() });
+  snapshots.receive = (arrival, loop) =>
+    receive(
+      { ...arrival, chunks: slowly(arrival.chunks), checksum: () => arrival.checksum() },
+      loop,
+    );
   await cluster.run(25_000);
   const lines = note.mock.calls.map((call) => call.arguments[0]).join("\n");
   assert.doesNotMatch(lines, new RegExp(`${late.host} warn`));

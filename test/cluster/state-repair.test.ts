@@ -363,7 +363,7 @@ test("state repair: corruption is reported from the store that was just replaced
 
 /** Makes the member, like etcd, neither send, compare nor keep state hashes until it restarts. */
 function actAsEtcd({ running }: ClusterNode): void {
-  const consistency = running.ports.repair.digests;
+  const consistency = running.core.consistency;
   consistency.report = () => undefined;
   consistency.entryDigest = () => undefined;
   consistency.entry = () => undefined;
@@ -427,7 +427,7 @@ test("state repair: puts and a member add are pending on a member whose store is
     );
     asked.push(noted);
   };
-  for (let at = 0; !wrong.running.ports.repair.store.isApplyHeld; at += 1) {
+  for (let at = 0; !wrong.running.core.stateRepair.needsStore; at += 1) {
     note(cluster.putOn(wrong, `k${at}`, "v"));
     await cluster.run(0.2);
   }

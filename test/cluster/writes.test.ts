@@ -198,13 +198,13 @@ test("writes: a range is deleted → all members apply it at the same time", asy
   const leader = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(1_000);
-  const { applied } = leader.running.core.driver;
+  const { applied } = leader.running.core.raft;
   const deleteRange = { key: "a", rangeEnd: "b", prevKv: false };
   const deleted = cluster.propose(leader, { kind: "deleteRange", deleteRange });
-  await cluster.until(() => leader.running.core.driver.applied > applied, "the leader to apply it");
+  await cluster.until(() => leader.running.core.raft.applied > applied, "the leader to apply it");
   // Wait one network delay: a delete's commit index is sent at once, a put's only 2 ms later.
   await cluster.run(1);
-  for (const { running } of cluster.followers()) assert.ok(running.core.driver.applied > applied);
+  for (const { running } of cluster.followers()) assert.ok(running.core.raft.applied > applied);
   await cluster.settled(deleted);
   await cluster.close();
 });

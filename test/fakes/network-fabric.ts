@@ -25,7 +25,6 @@ export interface OpenEndpointOptions {
   /** The URLs on which the member listens for peers. */
   readonly urls: readonly string[];
   readonly process: SimulatedProcess;
-  readonly handler: PeerHandler;
 }
 
 /** One direction of a link. */
@@ -53,6 +52,7 @@ export class SimulatedLink {
 
 /** A listening member, for one run of its process. */
 export interface Endpoint extends OpenEndpointOptions {
+  readonly handler: PeerHandler;
   readonly openedMs: number;
   readonly peers: Map<bigint, readonly string[]>;
   /** The URLs of senders that are not in `peers`, learned from their messages. */

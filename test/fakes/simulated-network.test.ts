@@ -130,7 +130,8 @@ class Fixture {
   open(station: StubMember): void {
     const { host, process } = station;
     const urls = [`http://${host}:2380`];
-    station.network = this.network.open({ host, urls, process, handler: station });
+    station.network = this.network.open({ host, urls, process });
+    station.network.listen(station);
     for (const { id, host: name } of this.stations) {
       if (id !== station.id) station.network.add(id, [`http://${name}:2380`]);
     }

@@ -102,18 +102,21 @@ export class SimulatedNetwork implements NetworkFabric {
     this.#observe = options.observe;
   }
 
-  /** Opens a member's endpoint, which listens until its process ends or `close` is called. */
+  /** A member's network. Its endpoint listens until its process ends or `close` is called. */
   open(options: OpenEndpointOptions): PeerNetwork {
-    const endpoint: Endpoint = {
-      ...options,
-      openedMs: this.time.monotonicMs(),
-      peers: new Map(),
-      remotes: new Map(),
-      isListening: true,
-    };
-    this.#endpoints.add(endpoint);
-    options.process.onEnd(() => this.#end(endpoint));
-    return new EndpointNetwork(this, endpoint);
+    return new EndpointNetwork(this, (handler) => {
+      const endpoint: Endpoint = {
+        ...options,
+        handler,
+        openedMs: this.time.monotonicMs(),
+        peers: new Map(),
+        remotes: new Map(),
+        isListening: true,
+      };
+      this.#endpoints.add(endpoint);
+      options.process.onEnd(() => this.#end(endpoint));
+      return endpoint;
+    });
   }
 
   /* Links */
@@ -398,7 +401,9 @@ export class SimulatedNetwork implements NetworkFabric {
 /** The network as one member sees it. */
 class EndpointNetwork implements PeerNetwork {
   readonly #network: SimulatedNetwork;
-  readonly #endpoint: Endpoint;
+  /** Set by `listen`. */
+  #endpoint!: Endpoint;
+  readonly listen: PeerNetwork["listen"];
   readonly versions: PeerNetwork["versions"];
   readonly keepAlive: PeerNetwork["keepAlive"];
   readonly leaseTimes: PeerNetwork["leaseTimes"];
@@ -407,11 +412,11 @@ class EndpointNetwork implements PeerNetwork {
   readonly removalBlockers: PeerNetwork["removalBlockers"];
   readonly replace: NonNullable<PeerNetwork["replace"]>;
 
-  constructor(network: SimulatedNetwork, endpoint: Endpoint) {
+  constructor(network: SimulatedNetwork, open: (handler: PeerHandler) => Endpoint) {
     this.#network = network;
-    this.#endpoint = endpoint;
+    this.listen = (handler) => void (this.#endpoint = open(handler));
     const ask = <T>(id: bigint, request: (handler: PeerHandler) => T | Promise<T>) =>
-      askPeer(network, endpoint, id, request);
+      askPeer(network, this.#endpoint, id, request);
     this.versions = (id) => ask(id, (peer) => peer.versions());
     this.keepAlive = (id, leaseId) => ask(id, (peer) => peer.renewForPeer(leaseId));
     this.leaseTimes = (id, leaseId, withKeys) =>
@@ -419,7 +424,8 @@ class EndpointNetwork implements PeerNetwork {
     this.promote = (id, learnerId) => ask(id, (peer) => peer.promoteForPeer(learnerId));
     this.hashKv = (id, revision) => ask(id, (peer) => peer.hashKvForPeer(revision));
     this.removalBlockers = (id, member) => ask(id, (peer) => peer.blockersForPeer(member.id));
-    this.replace = (id, lost) => ask(id, (peer) => peer.replaceForPeer(lost, endpoint.handler.id));
+    this.replace = (id, lost) =>
+      ask(id, (peer) => peer.replaceForPeer(lost, this.#endpoint.handler.id));
   }
 
   add(id: bigint, urls: readonly string[]): void {

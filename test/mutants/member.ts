@@ -185,7 +185,7 @@ export const MEMBER: readonly Mutant[] = [
     patches: [
       {
         file: "src/cluster/member/core/runner.ts",
-        search: "if (!driver.isLeader && lessor.isPrimary) lessor.demote();",
+        search: "if (!raft.isLeader && lessor.isPrimary) lessor.demote();",
         replace: "",
       },
       {

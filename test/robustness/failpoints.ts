@@ -32,7 +32,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   { name: "raftAfterSave", file: STORAGE_QUEUE, before: "write.isDone = true;" },
   {
     name: "raftBeforeSend",
-    file: "src/cluster/member/core/replication/driver.ts",
+    file: "src/cluster/member/core/replication/ready-loop.ts",
     before: "this.#send(ready.messages);",
   },
   {
@@ -44,7 +44,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "raftAfterSaveSnap",
     file: SNAPSHOTS,
-    before: "await driver.allApplied(",
+    before: "await loop.allApplied(",
     way: "stayAway",
   },
   {

@@ -46,6 +46,7 @@ const MEMBERS = [{ name: "default", peerUrls: ["http://localhost:2380"] }];
 const refuse = () => Promise.reject(new Error("there is no other member"));
 /** The network of a cluster of one. */
 const NO_PEERS: PeerNetwork = {
+  listen: () => undefined,
   add: () => undefined,
   update: () => undefined,
   remove: () => undefined,

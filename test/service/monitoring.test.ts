@@ -240,7 +240,7 @@ test("monitoring: /debug/vars names each Raft role as etcd does (HT-08)", async 
   const { get, service } = await setUp();
   const states = [];
   for (const role of ["follower", "preCandidate", "candidate", "leader"] as const) {
-    const { mock } = t.mock.getter(service.member.core.driver, "role", () => role);
+    const { mock } = t.mock.getter(service.member.core.raft, "role", () => role);
     states.push(JSON.parse(String((await get("/debug/vars")).body))["raft.status"].raftState);
     mock.restore();
   }

@@ -40,7 +40,7 @@ export function assembleMember(
   recovered: RecoveredMember,
   owner: MemberOwner,
 ): { readonly core: Core; readonly start: (attributes: MemberAttributes) => RaftMember } {
-  const core = openCore(environment, { recovered, owner }, (): Ports => ports);
+  const core = openCore(environment, { recovered, owner });
   const { features, ports } = openFeatures(core);
   const start = (attributes: MemberAttributes): RaftMember => {
     const member = new RunningMember(core, Object.values(features), ports, attributes);
@@ -61,9 +61,8 @@ class RunningMember implements CoreMember {
   readonly appliedLog: AppliedLog;
   /** Both are public for tests and the simulator, which inject faults into single components. */
   readonly core: Core;
-  readonly ports: Ports;
+  readonly runner: Runner;
   readonly #features: readonly Feature[];
-  readonly #runner: Runner;
   #closing: Promise<void> | undefined;
 
   constructor(
@@ -82,36 +81,35 @@ class RunningMember implements CoreMember {
     this.maintenance = core.maintenance;
     this.appliedLog = core.appliedLog;
     this.core = core;
-    this.ports = ports;
     this.#features = features;
-    this.#runner = new Runner(core, features, ports, attributes);
+    this.runner = new Runner(core, features, ports, attributes);
   }
 
   /* Status */
 
   /** Resolves when the cluster has applied this member's attributes; false if it stopped first. */
   get published(): Promise<boolean> {
-    return this.#runner.published;
+    return this.runner.published;
   }
 
   get raftTerm(): number {
-    return this.core.driver.term;
+    return this.core.raft.term;
   }
 
   get leader(): bigint {
-    return this.core.lifecycle.hasFailed ? NONE : this.core.driver.leader;
+    return this.core.lifecycle.hasFailed ? NONE : this.core.raft.leader;
   }
 
   get isLearner(): boolean {
-    return this.core.driver.progressOf(this.id)?.isLearner ?? false;
+    return this.core.raft.progressOf(this.id)?.isLearner ?? false;
   }
 
   get isQuarantined(): boolean {
-    return this.ports.repair.faults.isQuarantined;
+    return this.core.repair.isQuarantined;
   }
 
   get rollbackEvidence(): string | undefined {
-    return this.ports.repair.rollback.quarantine;
+    return this.core.repair.rollbackEvidence;
   }
 
   get currentRevision(): number {
@@ -145,15 +143,15 @@ class RunningMember implements CoreMember {
   }
 
   status(): MemberStatus {
-    const { driver, state } = this.core;
+    const { raft, state } = this.core;
     const size = state.current.backend.sizeBytes();
     return {
       leader: this.leader,
       raftTerm: this.raftTerm,
-      raftVote: driver.vote,
-      raftRole: this.core.lifecycle.hasFailed ? "follower" : driver.role,
-      raftIndex: driver.committed,
-      raftAppliedIndex: driver.applied,
+      raftVote: raft.vote,
+      raftRole: this.core.lifecycle.hasFailed ? "follower" : raft.role,
+      raftIndex: raft.committed,
+      raftAppliedIndex: raft.applied,
       isLearner: this.isLearner,
       dbSizeBytes: size.total,
       dbSizeInUseBytes: size.inUse,
@@ -183,13 +181,14 @@ class RunningMember implements CoreMember {
 
   metrics(): MetricSource[] {
     const ofFeatures = this.#features.flatMap(({ metrics }) => metrics?.() ?? []);
-    return [...coreMetrics(this.core, this.#runner.applier), ...ofFeatures];
+    return [...coreMetrics(this.core, this.runner.applier), ...ofFeatures];
   }
 
   findings(): readonly MemberFinding[] {
-    return this.#features.flatMap(({ findings }) =>
+    const ofFeatures = this.#features.flatMap(({ findings }) =>
       findings?.shownTo === "anyone" ? findings.list() : [],
     );
+    return [...this.core.repair.findings(), ...ofFeatures];
   }
 
   warnings(isRoot: boolean): readonly Finding[] {
@@ -247,25 +246,25 @@ class RunningMember implements CoreMember {
   reportCorruption(error: Error): void {
     // A read of a store that was just replaced may hit the corruption that caused the replacement.
     // Corruption in the new store is found again by the next read or by the scrubber.
-    if (!this.core.snapshots.isOldStoreRead) this.ports.repair.faults.report(error);
+    if (!this.core.snapshots.isOldStoreRead) this.core.stateRepair.report(error);
   }
 
   /** Calls `listener` after each applied batch, so that its responses leave in one write. */
   onBatchApplied(listener: () => void): void {
-    this.#runner.applier.onBatchApplied(listener);
+    this.runner.applier.onBatchApplied(listener);
   }
 
   timeApplies(timer: ApplyTimer): void {
-    this.#runner.applier.timer = timer;
+    this.runner.applier.timer = timer;
   }
 
   observeLog(progress: LogProgress): void {
-    this.core.driver.logProgress = progress;
+    this.runner.loop.logProgress = progress;
   }
 
   observeChanges(observer: ChangeObserver): void {
     const { proposer, cluster, state } = this.core;
-    for (const part of [proposer, this.#runner.applier, cluster]) part.observer = observer;
+    for (const part of [proposer, this.runner.applier, cluster]) part.observer = observer;
     state.onReplaced(() => observer.storeReplaced());
   }
 
@@ -278,7 +277,7 @@ class RunningMember implements CoreMember {
 
   /** Transfers leadership, completes pending requests, flushes the store and closes all files. */
   close(): Promise<void> {
-    this.#closing ??= this.#runner.close();
+    this.#closing ??= this.runner.close();
     return this.#closing;
   }
 }

@@ -1,5 +1,6 @@
 /** State shared across the peer transport: options with their defaults, and common headers. */
 import { PEER_FEATURES } from "#apply";
+import { assert } from "#base";
 import { formatId } from "#datadir";
 import type { HttpHeaders, PeerHandler } from "#io";
 import {
@@ -12,6 +13,8 @@ import type { PeerOptions } from "./types.ts";
 import { COMPRESSED_RECORDS, HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";
 
 export interface Context extends PeerOptions {
+  readonly handler: PeerHandler;
+  listen(handler: PeerHandler): void;
   readonly processId: string;
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
@@ -26,8 +29,14 @@ export type Identity = Pick<
 > & { readonly handler: Pick<PeerHandler, "id" | "clusterId"> & Partial<PeerHandler> };
 
 export function makeContext(options: PeerOptions): Context {
+  let listener: PeerHandler | undefined;
   return {
     ...options,
+    get handler() {
+      assert(listener !== undefined, "the peer network is used only after `listen`");
+      return listener;
+    },
+    listen: (handler) => void (listener = handler),
     logger: options.logger.child("peer"),
     processId: options.entropy.bytes(8).toString("hex"),
     readTimeoutMs: options.readTimeoutMs ?? READ_TIMEOUT_MS,

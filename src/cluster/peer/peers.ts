@@ -5,6 +5,7 @@ import { formatId } from "#datadir";
 import {
   type LeaseAnswer,
   type LostMember,
+  type PeerHandler,
   type PeerHash,
   type PeerMember,
   type PeerMetrics,
@@ -71,6 +72,10 @@ class Network implements PeerNetwork {
         for (const peer of this.#peers.values()) peer.probe();
       }),
     ];
+  }
+
+  listen(handler: PeerHandler): void {
+    this.#context.listen(handler);
   }
 
   peerOf(id: bigint): Peer | undefined {

@@ -7,7 +7,6 @@ import type {
   HttpClient,
   HttpStreamHandler,
   Logger,
-  PeerHandler,
   PeerMetrics,
   PeerTraffic,
   PeerNetwork,
@@ -15,7 +14,6 @@ import type {
 } from "#io";
 
 export interface PeerOptions {
-  readonly handler: PeerHandler;
   readonly http: HttpClient;
   readonly clock: Clock;
   readonly timers: Timers;

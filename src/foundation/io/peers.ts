@@ -150,6 +150,8 @@ export const RUNS_ELSEWHERE = new EtcdError(
  * peer returned a known error, and with a plain Error if it could not be reached.
  */
 export interface PeerNetwork {
+  /** Sets who gets the peers' messages and requests. Call it once, before any other method. */
+  listen(handler: PeerHandler): void;
   /** Keeps connections to a member from now on. */
   add(id: bigint, urls: readonly string[]): void;
   update(id: bigint, urls: readonly string[]): void;

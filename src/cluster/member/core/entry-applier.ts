@@ -10,6 +10,8 @@ import type { Entry, RaftRequest } from "#wire";
 import type { ChangeObserver } from "./common/change-observer.ts";
 import type { Negotiation } from "./cluster/negotiation.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
+import type { Elections } from "./cluster/elections.ts";
+import type { Repair } from "./repair/repair.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
 import type { Applier } from "./replication/apply-queue.ts";
 import type { Driver } from "./replication/driver.ts";
@@ -18,12 +20,16 @@ import type { AlarmRaiser } from "./cluster/alarm-raiser.ts";
 import type { MemberSettings } from "./common/settings.ts";
 import type { CurrentState } from "./store/state-ref.ts";
 import type { WatchPump } from "./reads/watch-pump.ts";
+import type { RaftStatus } from "./replication/raft-status.ts";
 
 export interface EntryApplierOptions {
   readonly state: CurrentState;
-  readonly driver: Pick<Driver, "isLeader" | "leader" | "term" | "proposals" | "reads">;
+  readonly driver: Pick<Driver, "proposals" | "reads">;
+  readonly raft: Pick<RaftStatus, "isLeader" | "leader" | "term">;
   readonly storage: Pick<RaftStorage, "setApplied">;
-  readonly cluster: Pick<ClusterService, "changes" | "elections" | "leadership" | "versions">;
+  readonly cluster: Pick<ClusterService, "changes" | "leadership" | "versions">;
+  readonly elections: Pick<Elections, "campaignIfAlone">;
+  readonly repair: Pick<Repair, "files">;
   readonly proposer: Pick<Proposer, "isOfEarlierRun" | "releaseHeld">;
   readonly alarms: Pick<AlarmRaiser, "applied">;
   readonly consistency: Pick<Consistency, "entry">;
@@ -138,13 +144,14 @@ export class EntryApplier implements Applier {
     if (operation.kind === "memberAttributesSet") this.#options.negotiation.reloadRecord();
     if (outcome instanceof EtcdError) return;
     if (operation.kind === "txn") return void (this.operations.txns += 1);
-    const { state, cluster, proposer, alarms, listeners } = this.#options;
+    const { state, cluster, proposer, alarms, repair, listeners } = this.#options;
     if (operation.kind === "compaction") state.current.compactionWorker.wake();
     else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
     else if (operation.kind === "clusterVersionSet") proposer.releaseHeld();
-    else if (operation.kind === "alarm" && !proposer.isOfEarlierRun(header)) {
-      alarms.applied(operation.alarm);
+    else if (operation.kind === "alarm") {
+      if (proposer.isOfEarlierRun(header)) repair.files.recheckSpaceAlarm();
+      else alarms.applied(operation.alarm);
     }
     listeners.get(operation.kind)?.(request);
   }
@@ -163,10 +170,10 @@ export class EntryApplier implements Applier {
   }
 
   pass(entry: Entry): void {
-    const { state, driver, cluster, settings, timers } = this.#options;
+    const { state, driver, raft, cluster, settings, timers } = this.#options;
     state.current.machine.advance(entry.index, entry.term);
     if (entry.data.length > 0) return;
-    if (driver.isLeader && entry.term === driver.term) this.#becamePrimary();
+    if (raft.isLeader && entry.term === raft.term) this.#becamePrimary();
     // An empty entry starts a term. Proposals sent to an earlier leader are lost if they are not in
     // the log by now, unless that leader is alive and forwards them, which can take longer than a
     // heartbeat on distant or busy members.
@@ -187,12 +194,12 @@ export class EntryApplier implements Applier {
   }
 
   appliedTo(index: number): void {
-    const { state, driver, storage, cluster, watch, timers } = this.#options;
+    const { state, driver, raft, storage, elections, watch, timers } = this.#options;
     storage.setApplied(index);
     driver.reads.appliedTo(index);
     for (const listener of this.#batchListeners) listener();
     state.current.pacer.applied();
     watch.step();
-    if (driver.leader === NONE) timers.soon(() => cluster.elections.campaignIfAlone());
+    if (raft.leader === NONE) timers.soon(() => elections.campaignIfAlone());
   }
 }

@@ -2,17 +2,13 @@
  * How features plug into the core, which imports none of them. The core tells every `Feature` what
  * happens, and puts its few questions to the `Ports`.
  */
-import type { Consistency } from "#integrity";
-import type { EtcdError } from "#errors";
 import type { StoredFeature } from "#feature";
-import type { LeaseAnswer, LostMember, PeerCaller, PeerMember } from "#io";
+import type { LeaseAnswer } from "#io";
 import type { MetricSource } from "#prometheus";
-import type { Evidence } from "#raft";
 import type { Finding } from "#runbook";
 import type { Message, RaftRequest } from "#wire";
 import type { MemberFinding, Waiter } from "./common/types.ts";
-import type { PeerFilter } from "./replication/driver.ts";
-import type { IntegrityGate } from "./snapshot/snapshots.ts";
+import type { MemoryLimit } from "./replication/proposer.ts";
 import type { LocalStore } from "./store/local-store.ts";
 
 /** The first group is required, so that no feature forgets one. `undefined` says "not needed". */
@@ -34,8 +30,6 @@ export interface Feature<Service = unknown> {
   /** Called once for each scrape. */
   readonly metrics: (() => MetricSource[]) | undefined;
 
-  /** Raft is about to start. */
-  readonly start?: () => void;
   /** Raft is about to be ticked. */
   readonly heartbeat?: () => void;
   /** The leader or this member's role changed. */
@@ -52,43 +46,12 @@ export type Findings =
   | { readonly shownTo: "user" | "root"; readonly list: () => readonly Finding[] };
 
 export interface Ports {
-  readonly repair: RepairPort;
   readonly leases: LeasePort;
   readonly leaderChoice: LeaderChoice;
   /** Passes a fatal error on to the owner, unless the member's files are gone: then it halts. */
   readonly files: { failed(error: Error): void };
   /** Undefined without a memory limit. */
-  readonly memory: { refusalOf(bytes: number): EtcdError | undefined } | undefined;
-}
-
-/** Whether this member's state and its peers can be trusted. */
-export interface RepairPort {
-  readonly faults: {
-    /** The member serves no client: its state is corrupt, diverged, or was rolled back. */
-    readonly isQuarantined: boolean;
-    /** Starts a repair, or else raises the CORRUPT alarm. */
-    report(error: Error): void;
-    /** Starts a repair, or else returns false. */
-    tryRepair(error: Error): boolean;
-  };
-  readonly store: IntegrityGate & { readonly isApplyHeld: boolean };
-  readonly digests: Pick<Consistency, "areKnownToDiffer" | "entry" | "entryDigest" | "report">;
-  readonly rollback: {
-    /** The evidence of a disk rollback; undefined when there is none. */
-    readonly quarantine: string | undefined;
-    evidence(found: Evidence): void;
-    /** A peer has found another process at this member's peer URL. */
-    duplicated(): void;
-  };
-  readonly filter: PeerFilter & { mayVote(): boolean };
-  readonly peers: {
-    admits(caller: PeerCaller): boolean;
-    isOfThisIncarnation(message: Message): boolean;
-    /** A peer says that this member was removed. Calls `removed` if that is true. */
-    checkRemoval(removed: () => void): void;
-    /** Gives a member that lost acknowledged state a new ID, and returns the members. */
-    replace(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
-  };
+  readonly memory: (MemoryLimit & { tick(): void }) | undefined;
 }
 
 /** Serves the lease requests that followers forward. False: this is not the primary lessor. */

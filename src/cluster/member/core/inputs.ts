@@ -1,6 +1,6 @@
 /** What a member's components are built from. */
 import type { Backend } from "#backend";
-import type { DataDirectory, Rejoin, SnapshotInbox, StoredBootEpoch } from "#datadir";
+import type { DataDirectory, SnapshotInbox } from "#datadir";
 import type { EventLog } from "#integrity";
 import type {
   Clock,
@@ -9,7 +9,6 @@ import type {
   Disk,
   Entropy,
   Logger,
-  PeerHandler,
   PeerMember,
   PeerNetwork,
   ProcessMemory,
@@ -18,9 +17,9 @@ import type {
 import type { Place } from "#runbook";
 import type { MaintenancePacer } from "#scheduler";
 import type { Wal } from "#wal";
-import type { Watermark } from "#wire";
 import type { StoredLog } from "./log/raft-storage.ts";
 import type { AuthSettings, MemberSettings } from "./common/settings.ts";
+import type { BootState } from "./repair/rollback-recovery.ts";
 import type { SnapshotsOptions } from "./snapshot/snapshots.ts";
 import type { LocalStore } from "./store/local-store.ts";
 import type { Discovery } from "./cluster/discovery.ts";
@@ -38,18 +37,6 @@ export interface MemberEnvironment {
   readonly entropy: Entropy;
   readonly digests: Digests;
   readonly logger: Logger;
-}
-
-/** What startup read from the disk, and the boot epoch that it chose. */
-export interface BootState {
-  readonly paths: DataDirectory;
-  readonly stored: StoredBootEpoch;
-  readonly watermarks: readonly Watermark[];
-  readonly rejoin: Rejoin | undefined;
-  /** The witness file on another volume, and the watermarks that it held. */
-  readonly witness:
-    | { readonly path: string; readonly watermarks: readonly Watermark[] }
-    | undefined;
 }
 
 /** What startup recovered from the data directory. */
@@ -93,7 +80,7 @@ export interface MemberOwner {
   /** Opens the store in a directory, with the storage engine that the owner chose. */
   readonly openBackend: SnapshotsOptions["openBackend"];
   readonly openStore: (backend: Backend) => Promise<LocalStore>;
-  readonly openNetwork: (handler: PeerHandler) => PeerNetwork;
+  readonly openNetwork: () => PeerNetwork;
   /** The member was given a new id after a disk rollback: close it and open it again. */
   readonly onReplaced: () => void;
   /** The member cannot continue, and the process is expected to exit. Called once. */

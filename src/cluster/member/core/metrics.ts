@@ -3,6 +3,7 @@ import { type ErrorId, errors } from "#errors";
 import { counter, gauge, histogramOf, type MetricSource, type Sample } from "#prometheus";
 import type { Core } from "./core.ts";
 import type { EntryApplier } from "./entry-applier.ts";
+import { repairMetrics } from "./repair/metrics.ts";
 
 export function coreMetrics(core: Core, { operations }: EntryApplier): MetricSource[] {
   return [
@@ -13,20 +14,21 @@ export function coreMetrics(core: Core, { operations }: EntryApplier): MetricSou
     ...maintenanceMetrics(core),
     ...diskMetrics(core),
     ...watchMetrics(core),
+    ...repairMetrics(core),
   ];
 }
 
-function proposalMetrics({ driver, proposer }: Core): MetricSource[] {
+function proposalMetrics({ driver, raft, proposer }: Core): MetricSource[] {
   return [
     gauge(
       "etcd_server_proposals_committed_total",
       "Index of the last committed entry.",
-      () => driver.committed,
+      () => raft.committed,
     ),
     gauge(
       "etcd_server_proposals_applied_total",
       "Index of the last applied entry.",
-      () => driver.applied,
+      () => raft.applied,
     ),
     gauge(
       "etcd_server_proposals_pending",

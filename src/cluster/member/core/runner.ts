@@ -1,23 +1,24 @@
 /** Runs a core with its features: passes events to them, and starts and closes all in order. */
 import { assert, withinBudget } from "#base";
-import { formatId } from "#datadir";
 import { type EtcdError, errors } from "#errors";
 import { type Timer, waitAtMost } from "#io";
 import type { MemberAttributes } from "#wire";
-import { FeatureFence } from "./cluster/feature-fence.ts";
 import { publish } from "./cluster/publish.ts";
 import { CLOSE_WAIT_MS, OVERLAY_BYTES_MAX, TICK_INTERVAL_MS } from "./common/limits.ts";
 import { requestTimeoutMsOf } from "./common/settings.ts";
 import type { Core } from "./core.ts";
 import { EntryApplier } from "./entry-applier.ts";
 import type { Feature, Ports } from "./feature.ts";
+import { openOutbox } from "./outbox.ts";
+import { PeerSide } from "./peer-side.ts";
 import { answerCovered } from "./replication/covered-proposals.ts";
-import type { DriverEvents } from "./replication/driver.ts";
 import type { Proposal } from "./replication/proposals.ts";
+import { type ReadyEvents, ReadyLoop } from "./replication/ready-loop.ts";
 import type { StateReplacement } from "./store/state-ref.ts";
 
 export class Runner {
   readonly applier: EntryApplier;
+  readonly loop: ReadyLoop;
   /** Resolves when the cluster has applied this member's attributes; false if it stopped first. */
   readonly published: Promise<boolean>;
   readonly #core: Core;
@@ -38,14 +39,11 @@ export class Runner {
     this.#features = features;
     this.#ports = ports;
     this.#attributes = attributes;
-    this.applier = new EntryApplier({
-      ...core,
-      consistency: ports.repair.digests,
-      listeners: listenersOf(features),
-    });
-    core.peerSide.attach({ ...core, ...ports });
-    this.#attachDriver();
-    core.state.onReplaced((replacement) => this.#storeReplaced(replacement));
+    this.applier = new EntryApplier({ ...core, listeners: listenersOf(features) });
+    this.loop = this.#openLoop();
+    core.proposer.memoryLimit = ports.memory;
+    cluster.leaderChoice = ports.leaderChoice;
+    this.#listen();
 
     cluster.connect(recovered.knownPeers);
     const tickMs = TICK_INTERVAL_MS / (settings.heartbeatMs < TICK_INTERVAL_MS ? 2 : 1);
@@ -54,62 +52,82 @@ export class Runner {
       timers.every(tickMs, () => this.#onTick()),
     ];
     core.negotiation.reloadRecord();
-    for (const feature of features) feature.start?.();
+    core.repair.start();
     driver.wake();
-    cluster.elections.campaignIfAlone();
+    core.elections.campaignIfAlone();
     this.published = publish({ ...core, attributes, tokenId: owner.tokenId });
     void this.published.then((isPublished) => (lifecycle.isPublished = isPublished));
   }
 
-  /* Events */
-
-  #attachDriver(): void {
-    const { state, driver, watch, reads, settings } = this.#core;
-    const { repair, leaderChoice } = this.#ports;
-    const { filter, store } = repair;
-    const overlayBytesMax = withinBudget(OVERLAY_BYTES_MAX, settings.memory?.overlay);
-    const fence = new FeatureFence(this.#core);
-    driver.attach({
+  #openLoop(): ReadyLoop {
+    const core = this.#core;
+    const { state, stateRepair, snapshots } = core;
+    const overlayBytesMax = withinBudget(OVERLAY_BYTES_MAX, core.settings.memory?.overlay);
+    return new ReadyLoop({
+      ...core,
+      hardState: core.recovered.log.hardState,
       applier: this.applier,
       isHeldBack: () => state.current.backend.overlayBytes > overlayBytesMax,
-      isApplyHeld: () => store.isApplyHeld,
-      isRead: () => watch.hub.hasWatchers || reads.isRecent,
-      disconnected: () => leaderChoice.disconnected,
-      digests: repair.digests,
-      filter: { ...filter, sends: (message) => fence.allows(message) && filter.sends(message) },
-      events: this.#driverEvents(fence),
+      isApplyHeld: () => stateRepair.needsStore && !snapshots.isInstalling,
+      detector: core.repair.detector,
+      outbox: openOutbox(core, this.#ports.leaderChoice),
+      events: this.#readyEvents(),
     });
   }
 
-  #driverEvents(fence: FeatureFence): DriverEvents {
-    const { state, driver, cluster, snapshots, lifecycle, logger } = this.#core;
-    const { repair } = this.#ports;
+  /* Events */
+
+  /** Everything that a component reports to those built after it. */
+  #listen(): void {
+    const { lifecycle, state, network, driver, proposer, alarms, cluster, owner } = this.#core;
+    const { stateRepair, repair, releaser, snapshots } = this.#core;
+    const { loop } = this;
+    lifecycle.onFailed = (error) => {
+      loop.stop();
+      cluster.stop();
+      if (error !== undefined) this.#ports.files.failed(error);
+    };
+    state.listen({
+      durable: (point) => {
+        releaser.durable(point);
+        loop.storeCaughtUp();
+      },
+      failed: (error) => stateRepair.repairOrFail(error),
+    });
+    state.onReplaced((replacement) => this.#storeReplaced(replacement));
+    proposer.onQuotaExceeded = (quotaBytes, inUseBytes) => alarms.noSpace(quotaBytes, inUseBytes);
+    stateRepair.onResync = (id) => snapshots.resync(id);
+    stateRepair.onResumed = () => loop.storeCaughtUp();
+    cluster.onRemoved = () => {
+      // A rolled-back member's old ID is removed as part of its replacement, so it must not exit.
+      if (repair.rollbackEvidence !== undefined) return;
+      // No peer replicates to this member any more, so waiting requests could only time out.
+      lifecycle.beginClose();
+      driver.refuseAll();
+      owner.onRemoved();
+    };
+    network.listen(new PeerSide(this.#core, loop, this.#ports.leases));
+  }
+
+  #readyEvents(): ReadyEvents {
+    const { state, raft, cluster, snapshots, lifecycle, repair, stateRepair } = this.#core;
     const answered = this.#features.flatMap(({ followerAnswered }) => followerAnswered ?? []);
     return {
       leadershipChanged: () => {
         const { lessor } = state.current;
-        if (!driver.isLeader && lessor.isPrimary) lessor.demote();
+        if (!raft.isLeader && lessor.isPrimary) lessor.demote();
         for (const feature of this.#features) feature.leaderChanged?.();
         cluster.leaderChanged();
       },
-      evidence: (evidence) => {
-        const { kind, from, ...rest } = evidence;
-        logger.error(
-          "raft invariant violated by peer message; possible log loss or disk rollback",
-          { kind, from: formatId(from), ...rest },
-        );
-        repair.rollback.evidence(evidence);
-      },
+      evidence: (evidence) => repair.evidence(evidence),
       followerAnswered: (message) => {
+        stateRepair.consistency.reported(message.from, message.digest);
         for (const listener of answered) listener(message);
       },
-      sendSnapshot: (message) => {
-        if (fence.allows(message)) snapshots.send(message);
-      },
-      installSnapshot: (snapshot) => snapshots.install(snapshot),
+      installSnapshot: (snapshot) => snapshots.install(snapshot, this.loop),
       damaged: (error) => {
         state.current.abandon();
-        return repair.faults.tryRepair(error);
+        return stateRepair.tryRepair(error);
       },
       broken: (error) => lifecycle.fail(error),
     };
@@ -117,25 +135,27 @@ export class Runner {
 
   /** Membership comes first. Waiting reads come last, when revoked tokens have been dropped. */
   #storeReplaced({ previous, confState, isRepair }: StateReplacement): void {
-    const { cluster, driver, negotiation, watch, proposer, timers, settings } = this.#core;
+    const { cluster, driver, raft, negotiation, watch, proposer, timers, settings } = this.#core;
     this.applier.followStore();
     cluster.restored(confState, previous.machine.members());
     negotiation.reloadRecord();
+    this.#core.repair.storeReplaced();
     for (const feature of this.#features) feature.storeReplaced?.(previous);
     if (isRepair) watch.hub.endStreams();
     watch.hub.storeReplaced();
-    driver.reads.appliedTo(driver.applied);
-    answerCovered(driver, timers, settings.heartbeatMs + 2 * driver.roundTrips.requestMs);
+    driver.reads.appliedTo(raft.applied);
+    const waitMs = settings.heartbeatMs + 2 * driver.distance.roundTrips.requestMs;
+    answerCovered(driver.proposals, raft, timers, waitMs);
     proposer.releaseHeld();
   }
 
   /* Timers */
 
   #onHeartbeat(): void {
-    const { driver, cluster } = this.#core;
+    const { driver, elections, repair } = this.#core;
     for (const feature of this.#features) feature.heartbeat?.();
-    driver.tick();
-    cluster.elections.tick();
+    driver.tick(repair.detector.mayCampaign);
+    elections.tick();
   }
 
   #onTick(): void {
@@ -145,9 +165,12 @@ export class Runner {
     const deadlineMs = nowMs - requestTimeoutMsOf(core.settings);
     driver.nowMs = nowMs;
     driver.proposals.expire(deadlineMs, (proposal) => this.#timedOut(proposal));
-    driver.expireChanges(deadlineMs);
+    driver.changes.expire(deadlineMs);
     driver.reads.tick(nowMs, deadlineMs, (atMs) => cluster.leadership.timeoutError(atMs));
     cluster.tick(nowMs, deadlineMs);
+    // Before repair, which must not clear a NOSPACE alarm that the memory limit needs.
+    this.#ports.memory?.tick();
+    core.repair.tick(nowMs, this.loop);
     for (const feature of this.#features) feature.tick?.(nowMs);
     core.watch.hub.tick(nowMs);
     core.reads.tick(nowMs);
@@ -176,7 +199,8 @@ export class Runner {
     lifecycle.beginClose();
     cluster.versions.close();
     const stopped = this.#stopRaft();
-    await Promise.all([stopped, ...this.#features.map(async (one) => one.close?.(stopped))]);
+    const parts = [core.repair, ...this.#features];
+    await Promise.all([stopped, ...parts.map(async (one) => one.close?.(stopped))]);
     await core.network.close();
     await core.snapshots.close();
     await recovered.eventLog.close();
@@ -187,14 +211,14 @@ export class Runner {
   }
 
   async #stopRaft(): Promise<void> {
-    const { lifecycle, cluster, driver, timers } = this.#core;
+    const { lifecycle, cluster, repair, timers } = this.#core;
     // Nothing that a rolled-back member has proposed can complete.
-    if (!lifecycle.hasFailed && this.#ports.repair.rollback.quarantine === undefined) {
-      await waitAtMost(timers, CLOSE_WAIT_MS, driver.idle());
+    if (!lifecycle.hasFailed && repair.rollbackEvidence === undefined) {
+      await waitAtMost(timers, CLOSE_WAIT_MS, this.loop.idle());
     }
     for (const timer of this.#timers) timer.cancel();
     cluster.stop();
-    driver.stop();
+    this.loop.stop();
   }
 }
 

@@ -10,30 +10,26 @@ import { openLeases } from "./leases/feature.ts";
 import { openMemory } from "./memory/feature.ts";
 import { openPriorities } from "./priority/feature.ts";
 import { openQuotas } from "./quotas/feature.ts";
-import { openRepair } from "./repair/feature.ts";
 
 /** Events reach the features in this order. The return type is inferred to give `Services`. */
 export function openFeatures(core: Core) {
   const memory = openMemory(core);
-  const repair = openRepair(core, memory.port);
   const leases = openLeases(core);
-  const priorities = openPriorities(core, repair.port.digests);
-  const files = openFiles(core, repair.witness);
+  const priorities = openPriorities(core);
+  const files = openFiles(core);
   const features = {
     memory,
-    repair,
     leases,
     priorities,
-    capacity: openCapacity(core, repair.disks, memory.port),
+    capacity: openCapacity(core, memory.port),
     files,
     auth: openAuth(core),
     quotas: openQuotas(core),
     compaction: openCompaction(core),
-    fleet: openFleet(core, priorities.port, repair.detector),
+    fleet: openFleet(core, priorities.port),
   } satisfies Record<string, Feature>;
   const ports: Ports = {
     memory: memory.port,
-    repair: repair.port,
     leases: leases.port,
     leaderChoice: priorities.port,
     files: files.port,

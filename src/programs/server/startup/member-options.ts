@@ -14,7 +14,7 @@ import {
 } from "#host";
 import type { MemberSettings, OpenMemberOptions } from "#member";
 import { openPeers, type Peers } from "#peer";
-import type { Logger, PeerHandler } from "#io";
+import type { Logger } from "#io";
 import type { Place } from "#runbook";
 import type { ThreadMonitor } from "#thread";
 import { adoptKeptVersion } from "./etcd-import.ts";
@@ -99,9 +99,8 @@ export function memberOptions(
     logger: logger.child("member"),
     openBackend: backendOpener(config, ports.threads),
     openReadOnly: openStoreReadOnly,
-    openNetwork: (handler: PeerHandler) => {
+    openNetwork: () => {
       const peers = openPeers({
-        handler,
         http: ports.peers.http,
         ...SYSTEM,
         compressor: systemCompressor,

@@ -20,6 +20,7 @@ import {
   marshal,
 } from "#wire";
 import { ClusterChanges } from "./cluster-changes.ts";
+import { ConfStates } from "../log/conf-states.ts";
 import { CHANGES_WAITING_MAX } from "../common/limits.ts";
 import type { MembershipChange } from "../common/types.ts";
 
@@ -74,17 +75,19 @@ async function setUp(options: { isStrict?: boolean } = {}) {
     dropConfChange: (change: ConfChange) => void proposed.splice(proposed.indexOf(change), 1),
   };
   let requests = 0n;
+  const confStates = new ConfStates({ ...emptyConfState(), voters: [1n, 2n], learners: [LEARNER] });
   const changes = new ClusterChanges({
     id: 1n,
     state: { current: { machine } },
     driver,
+    raft: driver,
     network: { connectedSinceMs: () => world.connectedSinceMs },
     leadership: { timeoutError: () => errors.Timeout },
     clock: time,
     digests: systemDigests,
     isStrict: options.isStrict ?? true,
     learnersMax: 2,
-    confState: { ...emptyConfState(), voters: [1n, 2n], learners: [LEARNER] },
+    confStates,
     newRequestId: () => {
       requests += 1n;
       return requests;
@@ -105,7 +108,7 @@ async function setUp(options: { isStrict?: boolean } = {}) {
     changes.apply(entryOf(marshal(encodeConfChange, change)));
   };
   const setup = { time, machine, proposed, answers, effects, reconfigured, world, changes };
-  return { ...setup, waiterOf, entryOf, applyNext };
+  return { ...setup, confStates, waiterOf, entryOf, applyNext };
 }
 
 /**
@@ -258,19 +261,19 @@ test("ClusterChanges: too many pending changes give TooManyRequests (FR-10)", as
   assert.equal(proposed.length, CHANGES_WAITING_MAX);
 });
 
-test("ClusterChanges: confStateAt returns the configuration at an index, as far back as it is kept", async () => {
-  const { changes, waiterOf, applyNext, world } = await setUp({ isStrict: false });
+test("ClusterChanges: confStates.at returns the configuration at an index, as far back as it is kept", async () => {
+  const { changes, confStates, waiterOf, applyNext, world } = await setUp({ isStrict: false });
   world.index = 10;
-  const initial = changes.confState;
+  const initial = confStates.current;
   for (const name of ["a", "b"]) {
     changes.update(2n, [`http://${name}:2380`], waiterOf(name));
     applyNext();
   }
-  assert.equal(changes.confStateAt(10), initial);
-  assert.deepEqual(changes.confStateAt(11).voters, [1n]);
-  assert.deepEqual(changes.confStateAt(12).voters, [2n]);
-  assert.equal(changes.confState, changes.confStateAt(99));
+  assert.equal(confStates.at(10), initial);
+  assert.deepEqual(confStates.at(11).voters, [1n]);
+  assert.deepEqual(confStates.at(12).voters, [2n]);
+  assert.equal(confStates.current, confStates.at(99));
   const restored = { ...emptyConfState(), voters: [7n] };
-  changes.restore(restored);
-  assert.equal(changes.confStateAt(5), restored);
+  confStates.restore(restored);
+  assert.equal(confStates.at(5), restored);
 });

@@ -41,28 +41,26 @@ import {
 } from "./reconfig-checks.ts";
 import type { ClusterMember, MembershipChange, Waiter } from "../common/types.ts";
 import type { CurrentState } from "../store/state-ref.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
+import type { ConfStates } from "../log/conf-states.ts";
 
 export type MatchIndexes = { readonly progress: ReadonlyMap<bigint, { readonly match: number }> };
 
 export interface ClusterChangesOptions {
   readonly id: bigint;
   readonly state: CurrentState<"machine">;
-  readonly driver: MatchIndexes &
-    Pick<Driver, "applyConfChange" | "dropConfChange" | "proposeConfChange" | "hasSnapshot">;
+  readonly driver: Pick<Driver, "applyConfChange" | "dropConfChange" | "proposeConfChange">;
+  readonly raft: MatchIndexes & Pick<RaftStatus, "hasSnapshot">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs">;
   readonly leadership: Pick<Leadership, "timeoutError">;
   readonly clock: Clock;
   readonly digests: Digests;
   readonly isStrict: boolean;
   readonly learnersMax: number;
-  /** The configuration at the applied index. */
-  readonly confState: ConfState;
+  readonly confStates: ConfStates;
   readonly newRequestId: () => bigint;
   readonly onEffect: (effect: MembershipEffect) => void;
 }
-
-/** Past configurations kept, since a snapshot being sent may be from a slightly earlier index. */
-const CONF_STATES_MAX = 64;
 
 interface Pending {
   readonly change: ConfChange;
@@ -76,30 +74,11 @@ export class ClusterChanges {
   readonly #pending = new Map<bigint, Pending>();
   /** The error for all requests after `stop`. */
   #stopError: EtcdError | undefined;
-  /** Recent configurations and the indexes at which they took effect, oldest first. */
-  #confStates: { readonly index: number; readonly confState: ConfState }[];
   promotions = 0;
   readonly promotionFailures = new Map<string, number>();
 
   constructor(options: ClusterChangesOptions) {
     this.#options = options;
-    this.#confStates = [{ index: 0, confState: options.confState }];
-  }
-
-  /** The configuration at the applied index. */
-  get confState(): ConfState {
-    return this.confStateAt(Number.POSITIVE_INFINITY);
-  }
-
-  /** The configuration at `index`, or the oldest one kept if `index` is before that. */
-  confStateAt(index: number): ConfState {
-    const found = this.#confStates.findLast((row) => row.index <= index) ?? this.#confStates[0];
-    return (found as { confState: ConfState }).confState;
-  }
-
-  /** Resets the configuration history, as after a snapshot was installed. */
-  restore(confState: ConfState): void {
-    this.#confStates = [{ index: 0, confState }];
   }
 
   add(
@@ -155,8 +134,7 @@ export class ClusterChanges {
     const target = this.#members().find((member) => member.id === id);
     if (target === undefined) return waiter.refused(errors.MemberNotFound);
     if (!target.isLearner) return waiter.refused(errors.MemberNotLearner);
-    const { driver } = this.#options;
-    const { progress } = driver;
+    const { progress } = this.#options.raft;
     const leaderMatch = progress.get(this.#options.id)?.match ?? 0;
     const refusal = checkLearnerReady(progress.get(id)?.match, leaderMatch);
     if (refusal !== undefined) return waiter.refused(refusal);
@@ -203,10 +181,7 @@ export class ClusterChanges {
     const outcome = applyConfChangeEntry(entry.data, machine);
     const confState = this.#takeEffect(outcome.change);
     machine.putConfState(confState);
-    this.#confStates = [
-      ...this.#confStates.slice(1 - CONF_STATES_MAX),
-      { index: entry.index, confState },
-    ];
+    this.#options.confStates.add(entry.index, confState);
     machine.advance(entry.index, entry.term);
     if (outcome.kind === "applied") this.#options.onEffect(outcome.effect);
     const pending = this.#pending.get(outcome.change.id);
@@ -224,12 +199,13 @@ export class ClusterChanges {
     if (change === undefined) return;
     const isV1 = entry.type === EntryType.CONF_CHANGE;
     // An addition that was rejected when the peer applied it is not in the store's configuration.
-    const known = configOf(this.#options.state.current.machine.confState() ?? this.confState);
+    const { state, confStates } = this.#options;
+    const known = configOf(state.current.machine.confState() ?? confStates.current);
     const changes = change.changes.filter(
       ({ type, nodeId }) =>
         type === ConfChangeType.REMOVE_NODE || known === undefined || isMember(known, nodeId),
     );
-    this.restore(this.#takeEffect({ ...change, changes: isV1 ? changes : [] }));
+    confStates.restore(this.#takeEffect({ ...change, changes: isV1 ? changes : [] }));
     if (!isV1) return;
     const { id } = decodeConfChange(entry.data);
     const pending = this.#pending.get(id);
@@ -244,12 +220,12 @@ export class ClusterChanges {
    * is computed without Raft.
    */
   #takeEffect(change: ConfChange | ConfChangeV2): ConfState {
-    const { driver } = this.#options;
-    if (!driver.hasSnapshot) return driver.applyConfChange(change);
-    const config = configOf(this.confState);
-    if (config === undefined) return this.confState;
+    const { driver, raft, confStates } = this.#options;
+    if (!raft.hasSnapshot) return driver.applyConfChange(change);
+    const config = configOf(confStates.current);
+    if (config === undefined) return confStates.current;
     const outcome = applyConfChange(config, "changes" in change ? change : asConfChangeV2(change));
-    return outcome.kind === "refused" ? this.confState : confStateOf(outcome.config);
+    return outcome.kind === "refused" ? confStates.current : confStateOf(outcome.config);
   }
 
   expire(deadlineMs: number): void {

@@ -4,6 +4,7 @@
  */
 import { formatId } from "#datadir";
 import { errors } from "#errors";
+import type { Consistency } from "#integrity";
 import { NONE } from "#raft";
 import type {
   Clock,
@@ -20,16 +21,17 @@ import type { ChangeObserver, MembershipEffect } from "../common/change-observer
 import { ClusterChanges, type ClusterChangesOptions } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";
-import { Elections, type ElectionsOptions } from "./elections.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import { removalBlockers, wrongRemovalOrder } from "./reconfig-checks.ts";
 import { confirmRemoval, needsConfirmation } from "./removal-confirmation.ts";
-import { electionTicksOf, type MemberSettings } from "../common/settings.ts";
+import type { MemberSettings } from "../common/settings.ts";
 import { LeadershipTransfers } from "./leadership-transfers.ts";
 import type { MemberCluster, MembershipChange, Waiter } from "../common/types.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
+import type { ConfStates } from "../log/conf-states.ts";
 
 export interface ClusterServiceOptions {
   readonly id: bigint;
@@ -37,13 +39,11 @@ export interface ClusterServiceOptions {
   /** This member's version, such as "3.7.1". */
   readonly serverVersion: string;
   readonly state: CurrentState<"alarmSet" | "checkpointer" | "machine">;
-  readonly driver: Pick<Driver, "isChangeWaiting" | "isLeader" | "term" | "transferLeader"> &
-    Pick<Driver, "progress" | "progressOf"> &
-    (ClusterChangesOptions & ElectionsOptions)["driver"];
+  readonly driver: ClusterChangesOptions["driver"] & Pick<Driver, "transferLeader">;
+  readonly raft: RaftStatus;
   readonly network: PeerNetwork;
   readonly forwarder: LeaderForwarder;
-  /** The configuration at the applied index. */
-  readonly confState: ConfState;
+  readonly confStates: ConfStates;
   readonly settings: MemberSettings;
   readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader">;
   readonly clock: Clock;
@@ -51,23 +51,19 @@ export interface ClusterServiceOptions {
   readonly entropy: Entropy;
   readonly digests: Digests;
   readonly logger: Logger;
-  /** The cluster has removed this member. Called once. */
-  readonly onRemoved: () => void;
   /** Queries peers. If undefined, a removal does not wait until a quorum has applied it. */
   readonly survey: PeerSurvey | undefined;
-  /** On the leader: whether these members have different state digests. */
-  readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
-  /** Whether rollback protection allows this member to campaign. */
-  readonly mayVote: () => boolean;
-  /** On the leader: the healthy voter with the highest priority; undefined if all are equal. */
-  readonly preferredSuccessor: () => bigint | undefined;
+  readonly consistency: Pick<Consistency, "areKnownToDiffer">;
 }
 
 export class ClusterService implements MemberCluster {
   observer: ChangeObserver | undefined;
+  /** The cluster has removed this member. Called once. */
+  onRemoved: (() => void) | undefined;
+  /** On a leader that must resign: the voter that should follow it, if one is preferred. */
+  leaderChoice: { successor(): bigint | undefined } | undefined;
   readonly changes: ClusterChanges;
   readonly leadership: Leadership;
-  readonly elections: Elections;
   readonly versions: ClusterVersionMonitor;
   readonly #options: ClusterServiceOptions;
   readonly #transfers: LeadershipTransfers;
@@ -79,23 +75,12 @@ export class ClusterService implements MemberCluster {
 
   constructor(options: ClusterServiceOptions) {
     this.#options = options;
-    const { id, driver, network, settings, state, proposer } = options;
-    const voters = () => this.voters;
+    const { id, driver, raft, network, settings, state, proposer } = options;
     this.leadership = new Leadership({
       id,
       electionTimeoutMs: settings.electionTimeoutMs,
       connectedSinceMs: (other) => network.connectedSinceMs(other),
-      voters,
-    });
-    this.elections = new Elections({
-      ...options,
-      electionTicks: electionTicksOf(settings),
-      heartbeatMs: settings.heartbeatMs,
-      isAdvancing: settings.electionTickAdvance,
-      hasPreVote: settings.preVote,
-      voters,
-      // Do not fast-forward election ticks while this member may not campaign.
-      isConnected: (other) => options.mayVote() && network.connectedSinceMs(other) !== undefined,
+      voters: () => this.voters,
     });
     this.#transfers = new LeadershipTransfers(driver, settings.electionTimeoutMs);
     this.changes = new ClusterChanges({
@@ -114,12 +99,12 @@ export class ClusterService implements MemberCluster {
       clusterVersion: () => state.current.machine.clusterVersion,
       downgrade: () => state.current.machine.downgrade,
       incarnation: () => state.current.machine.incarnation,
-      isLeader: () => driver.isLeader,
+      isLeader: () => raft.isLeader,
     });
   }
 
   get voters(): readonly bigint[] {
-    return this.changes.confState.voters;
+    return this.#options.confStates.current.voters;
   }
 
   get isRemoved(): boolean {
@@ -150,7 +135,7 @@ export class ClusterService implements MemberCluster {
   }
 
   remove(id: bigint, waiter: Waiter<MembershipChange>): void {
-    const { state, settings, forwarder, driver, network } = this.#options;
+    const { state, settings, forwarder, raft, network } = this.#options;
     const { alarmSet, machine } = state.current;
     const member = machine.members().find((row) => row.id === id);
     if (member === undefined || !settings.strictReconfig || !alarmSet.isCorrupt) {
@@ -159,8 +144,8 @@ export class ClusterService implements MemberCluster {
     forwarder.ask<readonly PeerMember[]>(
       {
         here: (answer) => {
-          if (driver.isLeader) answer.done(this.removalBlockers(id));
-          return driver.isLeader;
+          if (raft.isLeader) answer.done(this.removalBlockers(id));
+          return raft.isLeader;
         },
         there: (leader) => network.removalBlockers(leader, member),
       },
@@ -176,14 +161,15 @@ export class ClusterService implements MemberCluster {
 
   /** On the leader: the members that must be removed before `id`. */
   removalBlockers(id: bigint): readonly PeerMember[] {
-    const { state, driver, areKnownToDiffer } = this.#options;
-    const isReplicating = (one: bigint): boolean => driver.progressOf(one)?.state === "replicate";
+    const { state, raft, consistency } = this.#options;
+    const areKnownToDiffer = (ids: readonly bigint[]) => consistency.areKnownToDiffer(ids);
+    const isReplicating = (one: bigint): boolean => raft.progressOf(one)?.state === "replicate";
     const members = state.current.machine.members();
     return removalBlockers({ members, isReplicating, areKnownToDiffer }, id);
   }
 
   #remove(id: bigint, waiter: Waiter<MembershipChange>): void {
-    const { id: self, driver } = this.#options;
+    const { id: self, raft } = this.#options;
     const wasVoter = this.voters.includes(id);
     const confirming: Waiter<MembershipChange> = {
       done: (change) => {
@@ -195,7 +181,7 @@ export class ClusterService implements MemberCluster {
       },
       refused: (error) => waiter.refused(error),
     };
-    if (id !== self || !driver.isLeader) return this.changes.remove(id, confirming);
+    if (id !== self || !raft.isLeader) return this.changes.remove(id, confirming);
     // Transfer leadership first, or the others would have no leader for an election timeout.
     void this.tryTransferLeadership().then(() => this.changes.remove(id, confirming));
   }
@@ -221,11 +207,11 @@ export class ClusterService implements MemberCluster {
 
   /** `token` is the caller's, which a leader that runs etcd checks again. */
   promote(id: bigint, waiter: Waiter<MembershipChange>, token?: string): void {
-    const { forwarder, driver, network } = this.#options;
+    const { forwarder, raft, network } = this.#options;
     forwarder.ask(
       {
         here: (answer) => {
-          if (!driver.isLeader) return false;
+          if (!raft.isLeader) return false;
           this.changes.promote(id, answer);
           return true;
         },
@@ -239,9 +225,9 @@ export class ClusterService implements MemberCluster {
   }
 
   moveLeader(target: bigint, waiter: Waiter<void>): void {
-    const { id, driver, logger, clock } = this.#options;
+    const { id, raft, logger, clock } = this.#options;
     if (this.#isStopped) return waiter.refused(errors.Stopped);
-    if (!driver.isLeader) return waiter.refused(errors.NotLeader);
+    if (!raft.isLeader) return waiter.refused(errors.NotLeader);
     if (!this.voters.includes(target)) return waiter.refused(errors.BadLeaderTransferee);
     if (target === id) return waiter.done();
     logger.info("leadership transfer starting", {
@@ -261,11 +247,11 @@ export class ClusterService implements MemberCluster {
   }
 
   #bestFollower(): bigint | undefined {
-    const { id: self, driver, network } = this.#options;
-    if (!driver.isLeader) return undefined;
-    const preferred = this.#options.preferredSuccessor();
+    const { id: self, raft, network } = this.#options;
+    if (!raft.isLeader) return undefined;
+    const preferred = this.leaderChoice?.successor();
     if (preferred !== undefined) return preferred;
-    const others = [...driver.progress].filter(
+    const others = [...raft.progress].filter(
       ([id, { isLearner }]) =>
         id !== self && !isLearner && network.connectedSinceMs(id) !== undefined,
     );
@@ -279,20 +265,20 @@ export class ClusterService implements MemberCluster {
 
   /** The leader or this member's role changed. */
   leaderChanged(): void {
-    const { id, driver, clock, logger } = this.#options;
+    const { id, raft, clock, logger } = this.#options;
     const before = this.leadership.leader;
-    this.leadership.update(driver.leader, clock.monotonicMs());
-    this.#transfers.leaderIs(driver.leader);
-    if (driver.isLeader) this.versions.wake();
-    if (before === driver.leader) return;
+    this.leadership.update(raft.leader, clock.monotonicMs());
+    this.#transfers.leaderIs(raft.leader);
+    if (raft.isLeader) this.versions.wake();
+    if (before === raft.leader) return;
     const fields = {
       "local-member-id": formatId(id),
-      "leader-member-id": formatId(driver.leader),
+      "leader-member-id": formatId(raft.leader),
       "previous-leader-member-id": formatId(before),
-      term: driver.term,
+      term: raft.term,
     };
-    if (driver.leader === NONE) logger.warn("lost the leader", fields);
-    else if (driver.isLeader) logger.info("became leader", fields);
+    if (raft.leader === NONE) logger.warn("lost the leader", fields);
+    else if (raft.isLeader) logger.info("became leader", fields);
     else logger.info("elected leader", fields);
   }
 
@@ -316,9 +302,9 @@ export class ClusterService implements MemberCluster {
 
   /** A new member will likely need a snapshot, so checkpoint the key index while it starts. */
   #prepareForMember(id: bigint, peerUrls: readonly string[]): void {
-    const { network, driver, state } = this.#options;
+    const { network, raft, state } = this.#options;
     network.add(id, peerUrls);
-    if (driver.isLeader) void state.current.checkpointer.refresh();
+    if (raft.isLeader) void state.current.checkpointer.refresh();
   }
 
   /**
@@ -326,8 +312,8 @@ export class ClusterService implements MemberCluster {
    * removal is committed. Otherwise the others may not know yet, and still need this member's vote.
    */
   #leave(): void {
-    const { id, driver, logger } = this.#options;
-    if (driver.leader !== id && driver.leader !== NONE) return this.removed();
+    const { id, raft, logger } = this.#options;
+    if (raft.leader !== id && raft.leader !== NONE) return this.removed();
     logger.info(
       "removed from the cluster; waiting for a remaining member to confirm before exiting",
       {
@@ -339,24 +325,23 @@ export class ClusterService implements MemberCluster {
   /** A remaining member has applied this member's removal. Pending changes are answered first. */
   removalReported(): void {
     this.#isRemovalReported = true;
-    if (!this.#options.driver.isChangeWaiting) this.removed();
+    if (!this.#options.raft.isChangeWaiting) this.removed();
   }
 
   /** Marks this member as removed, and calls `onRemoved` after any needed confirmation. */
   removed(): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
-    const { id, onRemoved } = this.#options;
     // This member keeps voting until its removal is confirmed, or the wait times out.
-    const confirmation = this.#confirmRemoval(id);
-    if (confirmation === undefined) return onRemoved();
-    void confirmation.then(() => this.#isStopped || onRemoved());
+    const confirmation = this.#confirmRemoval(this.#options.id);
+    if (confirmation === undefined) return this.onRemoved?.();
+    void confirmation.then(() => this.#isStopped || this.onRemoved?.());
   }
 
   /** Updates the peer connections after a snapshot. `before` is the previous member list. */
   restored(confState: ConfState, before: readonly PeerMember[]): void {
     const { id: self, state, network } = this.#options;
-    this.changes.restore(confState);
+    this.#options.confStates.restore(confState);
     const gone = new Set(before.map(({ id }) => id));
     for (const { id, peerUrls } of state.current.machine.members()) {
       if (gone.delete(id)) network.update(id, peerUrls);

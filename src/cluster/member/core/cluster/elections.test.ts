@@ -28,7 +28,6 @@ function setUp(
       driver.leader = 0n;
     },
     tick: () => void steps.push("tick"),
-    updateRoundTrips: () => ({ ...LOCAL_ROUND_TRIPS, quorumMs: options.quorumMs ?? 0 }),
   };
   const prng = new Prng(1);
   const bytes = (count: number) => {
@@ -39,6 +38,9 @@ function setUp(
   const elections = new Elections({
     id: 1n,
     driver,
+    raft: driver,
+    distance: { update: () => ({ ...LOCAL_ROUND_TRIPS, quorumMs: options.quorumMs ?? 0 }) },
+    detector: { mayCampaign: true },
     timers: time,
     entropy: { bytes },
     electionTicks: ELECTION_TICKS,

@@ -8,13 +8,15 @@ import { Prng, quorumSize } from "#base";
 import { NONE } from "#raft";
 import { backoffMs, type Entropy, type Timers } from "#io";
 import type { Driver } from "../replication/driver.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
+import type { Distance } from "../replication/round-trips.ts";
 
 export interface ElectionsOptions {
   readonly id: bigint;
-  readonly driver: Pick<
-    Driver,
-    "leader" | "campaign" | "forgetLeader" | "tick" | "transferTerm" | "updateRoundTrips"
-  >;
+  readonly driver: Pick<Driver, "campaign" | "forgetLeader" | "tick">;
+  readonly raft: Pick<RaftStatus, "leader" | "transferTerm">;
+  readonly distance: Pick<Distance, "update">;
+  readonly detector: { readonly mayCampaign: boolean };
   readonly timers: Timers;
   readonly entropy: Entropy;
   readonly electionTicks: number;
@@ -44,7 +46,7 @@ export class Elections {
   readonly #prng: Prng;
   #startTicks = 0;
   #isTrying = false;
-  /** The driver's `transferTerm` when the leader was found missing. */
+  /** Raft's `transferTerm` when the leader was found missing. */
   #transferTerm = 0;
 
   constructor(options: ElectionsOptions) {
@@ -55,10 +57,10 @@ export class Elections {
 
   /** Campaigns at once if this member is the only voter. */
   campaignIfAlone(): void {
-    const { driver, id, voters } = this.#options;
-    if (driver.leader !== NONE) return;
+    const { driver, raft, detector, id, voters } = this.#options;
+    if (raft.leader !== NONE) return;
     const all = voters();
-    if (all.length === 1 && all[0] === id) driver.campaign();
+    if (all.length === 1 && all[0] === id) driver.campaign(detector.mayCampaign);
   }
 
   /**
@@ -68,7 +70,7 @@ export class Elections {
   tick(): void {
     if (this.#startTicks >= START_TICKS) return;
     this.#startTicks += 1;
-    const { driver, id, voters, isConnected, electionTicks } = this.#options;
+    const { driver, detector, id, voters, isConnected, electionTicks } = this.#options;
     if (!this.#lacksLeader) {
       this.#startTicks = START_TICKS;
       return;
@@ -77,39 +79,39 @@ export class Elections {
     const present = all.filter((voter) => voter === id || isConnected(voter)).length;
     if (all.length === 0 || present < quorumSize(all.length)) return;
     this.#startTicks = START_TICKS;
-    for (let tick = TICKS_LEFT; tick < electionTicks; tick += 1) driver.tick();
+    for (let tick = TICKS_LEFT; tick < electionTicks; tick += 1) driver.tick(detector.mayCampaign);
     if (this.#options.hasPreVote && all.includes(id)) this.#tryAfter(this.#options.heartbeatMs);
   }
 
   processGone(gone: bigint): void {
-    const { driver, id, voters } = this.#options;
-    if (gone !== driver.leader || gone === id || !voters().includes(id)) return;
+    const { driver, raft, id, voters } = this.#options;
+    if (gone !== raft.leader || gone === id || !voters().includes(id)) return;
     driver.forgetLeader();
-    this.#transferTerm = driver.transferTerm;
+    this.#transferTerm = raft.transferTerm;
     this.#tryAfter(0, gone);
   }
 
   get #lacksLeader(): boolean {
-    const { leader, transferTerm } = this.#options.driver;
+    const { leader, transferTerm } = this.#options.raft;
     return leader === NONE && transferTerm === this.#transferTerm;
   }
 
   #tryAfter(delayMs: number, gone = NONE): void {
-    const { driver, id, voters, isConnected } = this.#options;
+    const { distance, id, voters, isConnected } = this.#options;
     if (this.#isTrying) return;
     this.#isTrying = true;
     const ahead = voters().filter((voter) => voter < id && voter !== gone && isConnected(voter));
-    const staggerMs = STAGGER_ROUND_TRIPS * driver.updateRoundTrips().quorumMs;
+    const staggerMs = STAGGER_ROUND_TRIPS * distance.update().quorumMs;
     this.#tryLater(delayMs + ahead.length * staggerMs + this.#prng.below(JITTER_MS), 1);
   }
 
   #tryLater(delayMs: number, attempt: number): void {
-    const { driver, timers } = this.#options;
+    const { driver, distance, detector, timers } = this.#options;
     timers.after(delayMs, () => {
       this.#isTrying = this.#lacksLeader && attempt <= TRIES_MAX;
       if (!this.#isTrying) return;
-      driver.campaign();
-      const retryMs = Math.max(RETRY_MS, RETRY_ROUND_TRIPS * driver.updateRoundTrips().quorumMs);
+      driver.campaign(detector.mayCampaign);
+      const retryMs = Math.max(RETRY_MS, RETRY_ROUND_TRIPS * distance.update().quorumMs);
       const waitMs = backoffMs(attempt - 1, retryMs);
       this.#tryLater(waitMs + this.#prng.below(waitMs), attempt + 1);
     });

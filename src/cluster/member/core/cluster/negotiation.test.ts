@@ -21,7 +21,7 @@ async function setUp() {
   const negotiation = new Negotiation({
     id: 1n,
     state: { current: { machine } },
-    driver: { isLeader: true },
+    raft: { isLeader: true },
     network: { releaseOf: (id: bigint) => announced.get(id), connectedSinceMs: () => undefined },
     proposer: {
       propose: (operation, waiter) => {

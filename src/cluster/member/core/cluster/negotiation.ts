@@ -32,7 +32,7 @@ const EMPTY: FeatureRecord = { members: {}, inUse: [] };
 export interface NegotiationOptions {
   readonly id: bigint;
   readonly state: CurrentState<"machine">;
-  readonly driver: { readonly isLeader: boolean };
+  readonly raft: { readonly isLeader: boolean };
   readonly network: Pick<PeerNetwork, "releaseOf" | "connectedSinceMs">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly logger: Logger;
@@ -137,10 +137,10 @@ export class Negotiation implements MemberNegotiation {
 
   /** On the leader, proposes an updated feature record if needed, in a member attributes entry. */
   tick(nowMs: number, attributes: MemberAttributes): void {
-    const { id, state, driver, proposer } = this.#options;
+    const { id, state, raft, proposer } = this.#options;
     if (this.#isProposing || nowMs < this.#updateAtMs) return;
     this.#updateAtMs = nowMs + UPDATE_PERIOD_MS;
-    if (!driver.isLeader) return;
+    if (!raft.isLeader) return;
     const { machine } = state.current;
     const members = machine.members();
     const used = NEGOTIATED_FEATURES.filter(({ name, isInUse }) => isInUse(machine.stored[name]));

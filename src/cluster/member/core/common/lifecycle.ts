@@ -2,15 +2,11 @@
 export class Lifecycle {
   /** The cluster has applied this member's attributes, so the member has caught up once. */
   isPublished = false;
-  readonly #onFailed: (error: Error | undefined) => void;
+  /** Called once: for the first fatal error, or without one for `halt`. */
+  onFailed: ((error: Error | undefined) => void) | undefined;
   #hasFailed = false;
   #isClosing = false;
   #isHalted = false;
-
-  /** `onFailed` is called once: for the first fatal error, or without one for `halt`. */
-  constructor(onFailed: (error: Error | undefined) => void) {
-    this.#onFailed = onFailed;
-  }
 
   get hasFailed(): boolean {
     return this.#hasFailed;
@@ -42,6 +38,6 @@ export class Lifecycle {
   #end(error: Error | undefined): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    this.#onFailed(error);
+    this.onFailed?.(error);
   }
 }

@@ -27,7 +27,6 @@ class History {
   appliedTerm = 0;
   term = 1;
   reads = { memory: 0, disk: 0, compacted: 0 };
-  #onLoaded: (() => void) | undefined;
   #failures: Error[] = [];
 
   constructor(seed: number) {
@@ -53,7 +52,6 @@ class History {
       log,
       load: (lo, hi, bytesMax, termOf) => ranges.read(lo, hi, bytesMax, termOf),
       snapshotMetadata: () => undefined,
-      onLoaded: () => this.#onLoaded?.(),
       onLoadFailed: (error) => failures.push(error),
       cacheBytesMax: this.prng.below(12_000),
       cacheEntriesMax: this.prng.below(80),
@@ -148,7 +146,7 @@ class History {
   async #loaded(lo: number): Promise<void> {
     while (this.storage.entries(lo, lo + 1, 1) === "pending") {
       await new Promise<void>((resolve) => {
-        this.#onLoaded = resolve;
+        this.storage.onLoaded = () => resolve();
       });
     }
   }

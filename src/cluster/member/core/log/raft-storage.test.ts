@@ -44,11 +44,11 @@ function newWorld(count = 0, cached = 10, options: Partial<RaftStorageOptions> =
     },
     load,
     snapshotMetadata: () => undefined,
-    onLoaded: (lo) => loaded.push(lo),
     onLoadFailed: (error) => failures.push(error),
     cacheBytesMax: cached * (sizeEntry(entry(1)) + 160),
     ...options,
   });
+  storage.onLoaded = (lo) => loaded.push(lo);
   storage.append(run(1, count + 1));
   storage.setApplied(count);
   return { storage, loads, loaded, failures };
@@ -152,7 +152,8 @@ test("RaftStorage: each batch of entries is read from the WAL only once, even if
     await Promise.resolve();
     return run(lo, Math.min(lo + 30, hi));
   };
-  const { storage } = newWorld(500, 10, { load, onLoaded: send });
+  const { storage } = newWorld(500, 10, { load });
+  storage.onLoaded = send;
   send();
   while (next <= 490) await settled();
   assert.deepEqual(sent.slice(0, 490), run(1, 491));

@@ -53,17 +53,15 @@ export interface RaftStorageOptions {
   readonly load: EntryLoader;
   /** Metadata of a snapshot to send; its data is streamed separately. Undefined if none yet. */
   readonly snapshotMetadata: () => Snapshot | undefined;
-  /** Entries that were `pending` are now loaded or `compacted`: call `resumeSending`. */
-  readonly onLoaded: (lo: number) => void;
   /**
    * The WAL is unreadable below `cachedFrom`. Followers that need those entries get a snapshot, so
    * the caller only has to log this.
    */
   readonly onLoadFailed: (error: Error) => void;
   /** Bytes of entries kept in memory, applied ones included. */
-  readonly cacheBytesMax?: number;
+  readonly cacheBytesMax?: number | undefined;
   /** Limit on the bytes in memory, which unapplied entries can reach. See `isFull`. */
-  readonly memoryBytesMax?: number;
+  readonly memoryBytesMax?: number | undefined;
   /** Lowers both limits. */
   readonly memory?: Pick<MemoryBudgets, "cache" | "log"> | undefined;
   /** Entries kept in memory, applied ones included. */
@@ -115,6 +113,8 @@ interface MovedEntry extends Entry {
 }
 
 export class RaftStorage implements Storage {
+  /** Entries that were `pending` are now loaded or `compacted`: call `resumeSending`. */
+  onLoaded: ((lo: number) => void) | undefined;
   readonly #options: RaftStorageOptions;
   /** Reaches back before `#baseIndex`: see `retainedTerm`. */
   readonly #terms: TermRuns;
@@ -351,7 +351,7 @@ export class RaftStorage implements Storage {
       if (generation !== this.#generation) continue;
       this.#wanted.shift();
       if (refused !== undefined) this.#compactUncached(refused);
-      this.#options.onLoaded(lo);
+      this.onLoaded?.(lo);
     }
     this.#isLoading = false;
   }

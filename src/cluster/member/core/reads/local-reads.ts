@@ -13,7 +13,8 @@ import type { WatchPump } from "./watch-pump.ts";
 
 export interface LocalReadsOptions {
   readonly state: CurrentState<"openRange" | "prepareRange" | "range" | "readTxn">;
-  readonly integrity: () => { readonly isQuarantined: boolean; report(error: Error): void };
+  readonly repair: { readonly isQuarantined: boolean };
+  readonly stateRepair: { report(error: Error): void };
   readonly watch: Pick<WatchPump, "openStream">;
 }
 
@@ -75,13 +76,13 @@ export class LocalReads implements MemberKv {
   #admits(): boolean {
     this.isRecent = true;
     this.#lastAtMs = this.#nowMs;
-    return !this.#options.integrity().isQuarantined;
+    return !this.#options.repair.isQuarantined;
   }
 
   /** Turns corruption into an EtcdError, since a throw inside the Ready loop stops the member. */
   #failed(error: unknown): EtcdError {
     if (!isDamage(error)) throw error;
-    this.#options.integrity().report(error);
+    this.#options.stateRepair.report(error);
     return errors.Corrupt;
   }
 }

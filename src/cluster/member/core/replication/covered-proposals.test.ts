@@ -10,7 +10,7 @@ const HEARTBEAT_MS = 100;
 
 function setUp() {
   const proposals = new Proposals(7);
-  const driver = { proposals, applied: 10, committed: 10 };
+  const raft = { applied: 10, committed: 10 };
   const time = new ManualTime();
   const answers: string[] = [];
   const add = (sequence: number): Buffer => {
@@ -31,8 +31,8 @@ function setUp() {
     assert.ok(batch !== undefined);
     proposals.submitted(batch, 3);
   };
-  const replaced = (): void => answerCovered(driver, time, HEARTBEAT_MS);
-  return { proposals, driver, time, answers, add, transferLeadership, replaced };
+  const replaced = (): void => answerCovered(proposals, raft, time, HEARTBEAT_MS);
+  return { proposals, raft, time, answers, add, transferLeadership, replaced };
 }
 
 // Regression: a joining member received a snapshot that contained its own attributes entry. It
@@ -50,16 +50,16 @@ test("answerCovered: after a snapshot is installed, proposals already given to R
 });
 
 test("answerCovered: waits until the committed entries are applied", () => {
-  const { proposals, driver, time, answers, add, transferLeadership, replaced } = setUp();
+  const { proposals, raft, time, answers, add, transferLeadership, replaced } = setUp();
   const first = add(1);
   add(2);
   transferLeadership();
-  driver.committed = 20;
+  raft.committed = 20;
   replaced();
   time.advance(HEARTBEAT_MS);
   assert.deepEqual(answers, []);
   assert.ok(proposals.claim(first) !== undefined);
-  driver.applied = 20;
+  raft.applied = 20;
   time.advance(HEARTBEAT_MS);
   assert.deepEqual(answers, ["2: Timeout"]);
 });

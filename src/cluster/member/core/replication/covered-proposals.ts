@@ -5,7 +5,8 @@
  */
 import { errors } from "#errors";
 import type { Timers } from "#io";
-import type { Driver } from "./driver.ts";
+import type { Proposals } from "./proposals.ts";
+import type { RaftStatus } from "./raft-status.ts";
 
 /**
  * Call it after the store was replaced. Once all committed entries are applied, fails the proposals
@@ -13,16 +14,17 @@ import type { Driver } from "./driver.ts";
  * `waitMs` is the time in which a proposal that is still on its way would be applied.
  */
 export function answerCovered(
-  driver: Pick<Driver, "proposals" | "applied" | "committed">,
+  proposals: Proposals,
+  status: Pick<RaftStatus, "applied" | "committed">,
   timers: Timers,
   waitMs: number,
 ): void {
-  let covered = driver.proposals.underWay;
+  let covered = proposals.underWay;
   const check = (): void => {
-    covered = covered.filter((proposal) => driver.proposals.isOpen(proposal));
+    covered = covered.filter((proposal) => proposals.isOpen(proposal));
     if (covered.length === 0) return;
-    if (driver.applied < driver.committed) return void timers.after(waitMs, check);
-    for (const proposal of covered) driver.proposals.refuse(proposal, errors.Timeout);
+    if (status.applied < status.committed) return void timers.after(waitMs, check);
+    for (const proposal of covered) proposals.refuse(proposal, errors.Timeout);
   };
   if (covered.length > 0) timers.after(waitMs, check);
 }

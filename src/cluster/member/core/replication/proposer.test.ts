@@ -42,14 +42,12 @@ function setUp() {
         world.wakes += 1;
       },
     },
-    onQuotaExceeded: () => {
-      world.alarms += 1;
-    },
     hasClusterVersion: () => true,
     clock: time,
     timers: time,
     lifecycle: world,
   });
+  proposer.onQuotaExceeded = () => void (world.alarms += 1);
   const waiter = {
     done: () => void answers.push("done"),
     refused: (error: EtcdError) => void answers.push(error.id),

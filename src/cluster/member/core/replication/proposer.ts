@@ -34,11 +34,14 @@ export interface ProposerOptions {
   readonly hasClusterVersion: () => boolean;
   readonly driver: Pick<Driver, "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
-  /** The error for a write of this size while memory is short. */
-  readonly memoryRefusalOf?: (bytes: number) => EtcdError | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly onQuotaExceeded: (quotaBytes: number, inUseBytes: number) => void;
+}
+
+export interface MemoryLimit {
+  /** The error for a write of this size while memory is short. */
+  refusalOf(bytes: number): EtcdError | undefined;
+  readonly isStateFull: boolean;
 }
 
 const TOO_MANY_LEASES = new EtcdError(
@@ -58,6 +61,8 @@ export class Proposer {
   /** Proposals that were rejected before Raft saw them, or timed out. */
   failed = 0;
   observer: ChangeObserver | undefined;
+  onQuotaExceeded: ((quotaBytes: number, inUseBytes: number) => void) | undefined;
+  memoryLimit: MemoryLimit | undefined;
 
   constructor(options: ProposerOptions) {
     this.#options = options;
@@ -102,10 +107,10 @@ export class Proposer {
     if (cost > 0) {
       const { quota, backend } = state.current;
       if (!quota.admits(cost, nowMs)) {
-        this.#options.onQuotaExceeded(quota.limitBytes, backend.sizeBytes().inUse);
+        this.onQuotaExceeded?.(quota.limitBytes, backend.sizeBytes().inUse);
         return this.#refuse(waiter, errors.NoSpace);
       }
-      const refusal = this.#options.memoryRefusalOf?.(cost);
+      const refusal = this.memoryLimit?.refusalOf(cost);
       if (refusal !== undefined) return this.#refuse(waiter, refusal);
     }
     if (operation.kind === "leaseGrant" && !state.current.hasLeaseCapacity) {

@@ -5,14 +5,16 @@ import type { Lifecycle } from "../common/lifecycle.ts";
 import type { CurrentState } from "../store/state-ref.ts";
 import type { Waiter } from "../common/types.ts";
 import type { Driver } from "./driver.ts";
+import type { RaftStatus } from "./raft-status.ts";
 
 export interface ReadBarrierOptions {
   readonly id: bigint;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
   readonly state: CurrentState<"lessor">;
-  readonly driver: Pick<Driver, "applied" | "committed" | "isLeader" | "nowMs" | "reads" | "wake">;
+  readonly driver: Pick<Driver, "nowMs" | "reads" | "wake">;
+  readonly raft: Pick<RaftStatus, "applied" | "committed" | "isLeader">;
   readonly cluster: { readonly voters: readonly bigint[] };
-  readonly isRolledBack: () => boolean;
+  readonly repair: { readonly rollbackEvidence: string | undefined };
 }
 
 export class ReadBarrier {
@@ -24,12 +26,12 @@ export class ReadBarrier {
 
   /** May call the waiter before it returns. For `isProbe` see `Member.probe`. */
   readIndex(waiter: Waiter<void>, isProbe = false, requester?: Requester): void {
-    const { lifecycle, isRolledBack, driver } = this.#options;
+    const { lifecycle, repair, driver, raft } = this.#options;
     if (lifecycle.isStopped) return waiter.refused(errors.Stopped);
-    if (isRolledBack()) return waiter.refused(errors.Corrupt);
+    if (repair.rollbackEvidence !== undefined) return waiter.refused(errors.Corrupt);
     // A sole voter needs no ReadIndex round (KV-10), unless entries wait to be applied: one of them
     // may promote another member, which may already have acknowledged it to a client.
-    const isCaughtUp = driver.applied >= driver.committed;
+    const isCaughtUp = raft.applied >= raft.committed;
     if (isCaughtUp && this.isPrimary && this.#isOnlyVoter()) return waiter.done();
     driver.reads.add(waiter, driver.nowMs, isProbe, requester);
     driver.wake();
@@ -37,8 +39,8 @@ export class ReadBarrier {
 
   /** This member leads and has applied the first entry of its term (RA-07). */
   get isPrimary(): boolean {
-    const { driver, state } = this.#options;
-    return driver.isLeader && state.current.lessor.isPrimary;
+    const { raft, state } = this.#options;
+    return raft.isLeader && state.current.lessor.isPrimary;
   }
 
   #isOnlyVoter(): boolean {

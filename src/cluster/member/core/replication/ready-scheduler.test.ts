@@ -12,11 +12,8 @@ function setUp(during: (scheduler: ReadyScheduler) => void = () => undefined) {
     seen.works += 1;
     during(scheduler);
   };
-  const scheduler: ReadyScheduler = new ReadyScheduler({
-    timers,
-    work,
-    ended: () => (seen.ends += 1),
-  });
+  const scheduler = new ReadyScheduler(timers);
+  scheduler.listener = { work, ended: () => (seen.ends += 1) };
   return { scheduler, seen, planned };
 }
 

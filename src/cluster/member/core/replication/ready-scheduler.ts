@@ -8,8 +8,7 @@ import { afterCallback } from "#base";
 import type { Timers } from "#io";
 import { READY_RUNS_MAX } from "../common/limits.ts";
 
-export interface ReadySchedulerOptions {
-  readonly timers: Timers;
+export interface ReadyListener {
   /** One run of the Ready loop. Must not throw. */
   readonly work: () => void;
   /** Called after the last of a series of consecutive `work` calls. */
@@ -17,22 +16,24 @@ export interface ReadySchedulerOptions {
 }
 
 export class ReadyScheduler {
-  readonly #options: ReadySchedulerOptions;
+  /** The Ready loop, which is built before the first wake-up. */
+  listener: ReadyListener | undefined;
+  isStopped = false;
+  readonly #timers: Timers;
   #isScheduled = false;
   #isHurried = false;
   /** There was a wake-up since the last `work` began. */
   #hasWork = false;
-  #isStopped = false;
 
-  constructor(options: ReadySchedulerOptions) {
-    this.#options = options;
+  constructor(timers: Timers) {
+    this.#timers = timers;
   }
 
   wake(): void {
     this.#hasWork = true;
-    if (this.#isScheduled || this.#isStopped) return;
+    if (this.#isScheduled || this.isStopped) return;
     this.#isScheduled = true;
-    this.#options.timers.soon(this.#runPass);
+    this.#timers.soon(this.#runPass);
   }
 
   /**
@@ -47,7 +48,7 @@ export class ReadyScheduler {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.isStopped = true;
   }
 
   readonly #runHurriedPass = (): void => {
@@ -60,12 +61,12 @@ export class ReadyScheduler {
   /** Wake-ups that `work` itself causes are handled in the same pass, up to a limit. */
   readonly #runPass = (): void => {
     for (let round = 0; round < READY_RUNS_MAX; round += 1) {
-      if (!this.#hasWork || this.#isStopped) break;
+      if (!this.#hasWork || this.isStopped) break;
       this.#hasWork = false;
-      this.#options.work();
+      this.listener?.work();
     }
     this.#isScheduled = false;
     if (this.#hasWork) this.wake();
-    this.#options.ended();
+    this.listener?.ended();
   };
 }

@@ -1,7 +1,13 @@
 /** How far away a member's peers are, for its timers and windows (docs/design/replication.md). */
 import type { PeerNetwork } from "#io";
-import type { RawNode } from "#raft";
-import { COMMIT_NOTIFY_DELAY_MS, LOCAL_ROUND_TRIP_MS_MAX } from "../common/limits.ts";
+import { ETCD_RAFT_OPTIONS, type RawNode } from "#raft";
+import {
+  COMMIT_NOTIFY_DELAY_MS,
+  INFLIGHT_APPENDS_MAX,
+  INFLIGHT_APPENDS_PER_MS,
+  LOCAL_ROUND_TRIP_MS_MAX,
+  ROUND_TRIPS_UPDATE_MS,
+} from "../common/limits.ts";
 
 /** Times are 0 on a local network, and until they have been measured. */
 export interface RoundTrips {
@@ -21,6 +27,47 @@ export const LOCAL_ROUND_TRIPS: RoundTrips = {
   farthestMs: 0,
   distant: [],
 };
+
+export class Distance {
+  /** As of a recent Raft tick. */
+  roundTrips = LOCAL_ROUND_TRIPS;
+  readonly #raft: RawNode["raft"];
+  readonly #network: Pick<PeerNetwork, "roundTripMs">;
+  readonly #nowMs: () => number;
+  #dueMs = 0;
+
+  constructor(
+    raft: RawNode["raft"],
+    network: Pick<PeerNetwork, "roundTripMs">,
+    nowMs: () => number,
+  ) {
+    this.#raft = raft;
+    this.#network = network;
+    this.#nowMs = nowMs;
+  }
+
+  /** The leader or the members changed, so the next tick updates. */
+  changed(): void {
+    this.#dueMs = 0;
+  }
+
+  tick(): void {
+    if (this.#nowMs() >= this.#dueMs) this.update();
+  }
+
+  /** Updates `roundTrips`, and widens the windows of appends to distant followers. */
+  update(): RoundTrips {
+    const { tracker } = this.#raft;
+    this.roundTrips = roundTripsOf(this.#raft, this.#network);
+    this.#dueMs = this.#nowMs() + ROUND_TRIPS_UPDATE_MS;
+    for (const id of tracker.ids) {
+      const wanted = Math.ceil(INFLIGHT_APPENDS_PER_MS * (this.#network.roundTripMs?.(id) ?? 0));
+      const appends = Math.max(wanted, ETCD_RAFT_OPTIONS.inflightMessagesMax);
+      tracker.progress(id)?.inflights.resize(Math.min(appends, INFLIGHT_APPENDS_MAX));
+    }
+    return this.roundTrips;
+  }
+}
 
 export function roundTripsOf(
   { id: self, lead, tracker }: Pick<RawNode["raft"], "id" | "lead" | "tracker">,

@@ -6,21 +6,22 @@ import { isDamage } from "#integrity";
 import type { SnapshotSource } from "#io";
 import type { CurrentState } from "../store/state-ref.ts";
 import { withRead } from "./with-read.ts";
+import type { StateRepair } from "../repair/state-repair.ts";
 
 export interface DamageReporter {
   readonly state: CurrentState;
-  readonly onDamage: (error: Error) => void;
+  readonly stateRepair: Pick<StateRepair, "report">;
 }
 
 /** Opens a snapshot of the current store. Corruption is both reported and thrown. */
 export async function reportingDamage<T extends { readonly snapshot: SnapshotSource }>(
-  { state, onDamage }: DamageReporter,
+  { state, stateRepair }: DamageReporter,
   open: () => Promise<T>,
 ): Promise<T> {
   const local = state.current;
   const fail = (error: unknown): never => {
     // The store may have been replaced meanwhile, by a healthy one.
-    if (isDamage(error) && state.current === local) onDamage(error);
+    if (isDamage(error) && state.current === local) stateRepair.report(error);
     throw error;
   };
   const opened = await open().catch(fail);

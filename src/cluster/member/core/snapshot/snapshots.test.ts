@@ -11,6 +11,7 @@ import { fakeLogger, SimulatedDisk } from "#fakes";
 import { emptyConfState, emptyRaftMessage, type Message, MessageType } from "#wire";
 import type { LocalStore } from "../store/local-store.ts";
 import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
+import { ConfStates } from "../log/conf-states.ts";
 import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
 
 const APPLIED = { index: 5, term: 2 };
@@ -27,20 +28,24 @@ class FileBackend extends MemoryBackend {
   }
 }
 
-const GATE = { isQuarantined: false, wantsStore: false, attested: unreached, reaches: unreached };
+const GATE = {
+  isQuarantined: false,
+  wantsStore: false,
+  attested: unreached,
+  reaches: unreached,
+  report: unreached,
+};
 
 /** A member whose parts must not be called, except those that a test replaces. */
 const IDLE: Omit<SnapshotsOptions, "state"> = {
   id: 1n,
-  driver: {
-    ...{ committed: 0, term: 2, isInstalling: () => false },
-    ...{ allApplied: unreached, receive: unreached, snapshotSent: unreached },
-  },
+  driver: { snapshotSent: unreached },
+  raft: { committed: 0, term: 2, isInstalling: () => false },
   network: { isHoldfast: () => true, sendSnapshot: unreached },
-  changes: { confState: emptyConfState(), confStateAt: () => emptyConfState() },
-  logHold: { hold: () => {}, unhold: () => {} },
+  confStates: new ConfStates(emptyConfState()),
+  releaser: { hold: () => {}, unhold: () => {} },
   pacer: new MaintenancePacer(clock, timers),
-  integrity: () => GATE,
+  stateRepair: GATE,
   inbox: { offset: unreached, receive: unreached, remove: () => Promise.resolve() },
   disk: new SimulatedDisk(),
   paths: pathsOf("/data"),
@@ -48,7 +53,6 @@ const IDLE: Omit<SnapshotsOptions, "state"> = {
   storage: { installSnapshot: () => undefined, isFull: false },
   openBackend: () => Promise.resolve(new MemoryBackend()),
   openStore: unreached,
-  onDamage: unreached,
   clock,
   timers,
   logger: fakeLogger(),
@@ -62,8 +66,8 @@ async function sending(backend: MemoryBackend, takesStores: boolean, isAttested 
   const snapshots = new Snapshots({
     ...IDLE,
     state: { current: await openLocalStore(backend), replace: unreached },
-    integrity: () => ({ ...GATE, attested }),
-    driver: { ...IDLE.driver, snapshotSent: (_to, isFailure) => told.resolve(isFailure) },
+    stateRepair: { ...GATE, attested },
+    driver: { snapshotSent: (_to, isFailure) => told.resolve(isFailure) },
     network: {
       isHoldfast: () => takesStores,
       takesStores: () => takesStores,
@@ -164,7 +168,6 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
   const snapshots = new Snapshots({
     ...IDLE,
     state,
-    driver: { ...IDLE.driver, allApplied: () => Promise.resolve() },
     disk,
     paths,
     openStore: async () => {
@@ -174,7 +177,10 @@ test("Snapshots: a defragmentation waits for the store swap, then runs on the ne
     },
   });
   const metadata = { ...APPLIED, confState: emptyConfState() };
-  const installed = snapshots.install({ data: Buffer.alloc(0), metadata });
+  const installed = snapshots.install(
+    { data: Buffer.alloc(0), metadata },
+    { allApplied: () => Promise.resolve() },
+  );
   await opening.promise;
   const defragmented = snapshots.swapped().then(() => state.current.defragment());
   opened.resolve();
@@ -204,14 +210,7 @@ async function healing(context = Buffer.from("resync")) {
       current: Object.assign(await openLocalStore(), { retire }),
       replace: () => void steps.push("replaced"),
     },
-    driver: {
-      ...IDLE.driver,
-      receive: () => {
-        steps.push("offered");
-        return "taken";
-      },
-    },
-    integrity: () => ({ ...GATE, wantsStore: true, reaches: () => reached.promise }),
+    stateRepair: { ...GATE, wantsStore: true, reaches: () => reached.promise },
     disk,
     paths,
     inbox: { ...IDLE.inbox, receive: async () => "/data/snapshot" },
@@ -223,12 +222,12 @@ async function healing(context = Buffer.from("resync")) {
   });
   const snapshot = { data: Buffer.alloc(0), metadata: { ...APPLIED, confState: emptyConfState() } };
   const message = { ...emptyRaftMessage(), type: MessageType.SNAP, term: 2, context, snapshot };
-  const received = snapshots.receive({
-    message,
-    offset: 0,
-    chunks: Readable.from([]),
-    checksum: unreached,
-  });
+  const offer = () => {
+    steps.push("offered");
+    return "taken" as const;
+  };
+  const arrival = { message, offset: 0, chunks: Readable.from([]), checksum: unreached };
+  const received = snapshots.receive(arrival, { receive: offer });
   return { snapshots, received, steps, reached, opening, opened, disk, paths };
 }
 

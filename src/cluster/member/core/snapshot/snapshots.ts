@@ -47,11 +47,14 @@ import { OLD_STORE_KEPT_MS } from "../common/limits.ts";
 import type { LocalStore } from "../store/local-store.ts";
 import { pacedSnapshot } from "./paced-snapshot.ts";
 import { type DamageReporter, reportingDamage } from "./report-damage.ts";
-import type { ClusterChanges } from "../cluster/cluster-changes.ts";
 import type { LogReleaser, SentSnapshot } from "../log/log-releaser.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { StateRef } from "../store/state-ref.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
+import type { ConfStates } from "../log/conf-states.ts";
+import type { ReadyLoop } from "../replication/ready-loop.ts";
+import type { StateRepair } from "../repair/state-repair.ts";
 
 /** Marks a MsgSnap that replaces only the store, and leaves the log alone. */
 const RESYNC = Buffer.from("resync", "latin1");
@@ -62,30 +65,21 @@ class StoreNotWanted extends Error {
   }
 }
 
-/** Keeps a corrupt or diverged state from spreading, and says when one needs replacing. */
-export interface IntegrityGate {
-  readonly isQuarantined: boolean;
-  /** This member's store is bad, and it would accept a peer's now. */
-  readonly wantsStore: boolean;
-  /** Resolves when the state at `index` may be sent to `to`; rejects if peers contradict it. */
-  attested(index: number, to: bigint): Promise<void>;
-  /** Resolves when the local log reaches `point`, so that applying can continue from there. */
-  reaches(point: AppliedPoint): Promise<void>;
-}
-
 export interface SnapshotsOptions extends DamageReporter {
   readonly id: bigint;
   readonly state: Pick<StateRef, "current" | "replace">;
-  readonly driver: Pick<
-    Driver,
-    "allApplied" | "committed" | "isInstalling" | "receive" | "snapshotSent" | "term"
-  >;
+  readonly driver: Pick<Driver, "snapshotSent">;
+  readonly raft: Pick<RaftStatus, "committed" | "isInstalling" | "term">;
   readonly network: Pick<PeerNetwork, "isHoldfast" | "sendSnapshot" | "takesStores">;
-  readonly changes: Pick<ClusterChanges, "confState" | "confStateAt">;
+  readonly confStates: ConfStates;
   /** Keeps the log from being released while a snapshot is in flight. */
-  readonly logHold: Pick<LogReleaser, "hold" | "unhold">;
+  readonly releaser: Pick<LogReleaser, "hold" | "unhold">;
   readonly pacer: MaintenancePacer;
-  readonly integrity: () => IntegrityGate;
+  /** Keeps a corrupt or diverged state from spreading, and says when one needs replacing. */
+  readonly stateRepair: Pick<
+    StateRepair,
+    "attested" | "isQuarantined" | "reaches" | "report" | "wantsStore"
+  >;
   readonly inbox: Pick<SnapshotInbox, "offset" | "receive" | "remove">;
   readonly disk: Disk;
   readonly paths: DataDirectory;
@@ -164,18 +158,18 @@ export class Snapshots {
    * member up to date, so it is not involved.
    */
   resync(to: bigint): void {
-    const { id, driver } = this.#options;
+    const { id, raft } = this.#options;
     const message = { ...emptyRaftMessage(), type: MessageType.SNAP, from: id, to };
-    this.send({ ...message, term: driver.term, context: RESYNC });
+    this.send({ ...message, term: raft.term, context: RESYNC });
   }
 
   /** The snapshot may be newer than the one Raft asked for; the message is updated to match. */
   async #send(message: Message): Promise<void> {
-    const { state, driver, network, changes, logHold, integrity } = this.#options;
+    const { state, driver, network, confStates, releaser, stateRepair } = this.#options;
     const { logger, pacer } = this.#options;
     const { to, context } = message;
     this.#sending.set(to, undefined);
-    logHold.hold();
+    releaser.hold();
     try {
       // etcd up to 3.6 reads the membership from here, so it must match the snapshot.
       const v2Store = (): Buffer => encodeV2Store(membershipIn(state.current.backend));
@@ -186,13 +180,13 @@ export class Snapshots {
         if (!this.#isClosed && source.format !== "store" && !data.equals(v2Store())) {
           throw new Error("the membership changed meanwhile; it will be created again");
         }
-        if (!this.#isClosed) await integrity().attested(applied.index, to);
+        if (!this.#isClosed) await stateRepair.attested(applied.index, to);
       } catch (error) {
         source.close();
         throw error;
       }
       if (this.#isClosed) return source.close();
-      const metadata = { ...applied, confState: changes.confStateAt(applied.index) };
+      const metadata = { ...applied, confState: confStates.at(applied.index) };
       const snapshot = { data, metadata };
       const digest = state.current.chain.at(applied.index);
       const named = digest === undefined ? message : { ...message, digest };
@@ -227,19 +221,23 @@ export class Snapshots {
     if (isFailure && !this.#bboltNext.has(to)) this.#bboltNext.add(to);
     else this.#bboltNext.delete(to);
     const delivered = isFailure ? undefined : this.#sending.get(to);
-    if (this.#sending.delete(to)) this.#options.logHold.unhold(delivered);
+    if (this.#sending.delete(to)) this.#options.releaser.unhold(delivered);
   }
 
   /* Receiving */
+
+  get #wantsStore(): boolean {
+    return this.#options.stateRepair.wantsStore && !this.isInstalling;
+  }
 
   offset(name: SnapshotName): Promise<number> {
     return this.#options.inbox.offset(name);
   }
 
-  async receive(arrival: SnapshotArrival): Promise<void> {
+  async receive(arrival: SnapshotArrival, loop: Pick<ReadyLoop, "receive">): Promise<void> {
     this.#arrivingCount += 1;
     try {
-      await this.#receive(arrival);
+      await this.#receive(arrival, loop);
     } catch (error) {
       this.#options.logger.warn("failed to receive a snapshot; the sender may retry", {
         error: errorText(error),
@@ -250,12 +248,11 @@ export class Snapshots {
     }
   }
 
-  async #receive(arrival: SnapshotArrival): Promise<void> {
+  async #receive(arrival: SnapshotArrival, loop: Pick<ReadyLoop, "receive">): Promise<void> {
     const isResync = arrival.message.context.equals(RESYNC);
-    const { wantsStore } = this.#options.integrity();
     // Accept even an unrequested replacement store once unapplied entries fill the memory limit, or
     // this member would stop acknowledging entries.
-    if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
+    if (isResync && !this.#wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
     const { inbox } = this.#options;
     const { message, format = "bbolt" } = arrival;
     const metadata = message.snapshot?.metadata;
@@ -277,7 +274,7 @@ export class Snapshots {
     try {
       // There is only one directory for an incoming store.
       if (this.#isTaken) throw new Error("another snapshot is being installed");
-      await this.#importAndOffer({ path, format }, message, metadata);
+      await this.#importAndOffer({ path, format }, message, metadata, loop);
     } finally {
       await inbox.remove(path);
     }
@@ -287,36 +284,37 @@ export class Snapshots {
     file: { readonly path: string; readonly format: SnapshotFormat },
     message: Message,
     metadata: SnapshotMetadata,
+    loop: Pick<ReadyLoop, "receive">,
   ): Promise<void> {
-    const { driver, disk, paths } = this.#options;
+    const { raft, disk, paths } = this.#options;
     this.#isTaken = true;
     try {
       await this.#import(file, message, metadata);
       const isResync = message.context.equals(RESYNC);
       // A full in-memory log cannot reach the snapshot's index, so let Raft install the snapshot.
-      const isBeyondLog = this.#options.storage.isFull && metadata.index > driver.committed;
-      if (!isResync || isBeyondLog) driver.receive(message);
-      if (driver.isInstalling(metadata.index)) return;
+      const isBeyondLog = this.#options.storage.isFull && metadata.index > raft.committed;
+      if (!isResync || isBeyondLog) loop.receive(message);
+      if (raft.isInstalling(metadata.index)) return;
       if (isResync) await this.#replace(message, metadata);
       // Raft has no use for it, and it is as large as the store.
       else await disk.remove(paths.incoming);
     } finally {
       // Allow the next snapshot to be received, unless Raft is still installing this one.
-      if (!driver.isInstalling(metadata.index)) this.#isTaken = false;
+      if (!raft.isInstalling(metadata.index)) this.#isTaken = false;
     }
   }
 
   /** Replaces the store and keeps the log. Entries that the new store covers are skipped. */
   async #replace(message: Message, point: AppliedPoint): Promise<void> {
-    const { state, driver, changes, integrity, logger } = this.#options;
-    if (message.term < driver.term) throw new Error("the sender is no longer the leader");
-    await integrity().reaches(point);
+    const { state, raft, confStates, stateRepair, logger } = this.#options;
+    if (message.term < raft.term) throw new Error("the sender is no longer the leader");
+    await stateRepair.reaches(point);
     const { index } = state.current.backend.applied;
     if (point.index < index)
       throw new Error(`the snapshot's index ${point.index} is below the applied index ${index}`);
     // Check again after the wait: a store that is healthy again is not replaced.
-    if (!integrity().wantsStore || this.#isClosed) throw new StoreNotWanted();
-    await this.#swap(() => changes.confState, { keepsReplaced: true });
+    if (!this.#wantsStore || this.#isClosed) throw new StoreNotWanted();
+    await this.#swap(() => confStates.current, { keepsReplaced: true });
     logger.info("replaced the store with a peer's snapshot", {
       index: point.index,
       revision: state.current.store.currentRevision,
@@ -348,25 +346,25 @@ export class Snapshots {
   }
 
   /** Installs a snapshot that Raft has accepted, discarding the log before it. */
-  install(snapshot: Snapshot): Promise<void> {
-    this.#installing = this.#install(snapshot.metadata).finally(() => {
+  install(snapshot: Snapshot, loop: Pick<ReadyLoop, "allApplied">): Promise<void> {
+    this.#installing = this.#install(snapshot.metadata, loop).finally(() => {
       this.#installing = undefined;
       this.#isTaken = false;
     });
     return this.#installing;
   }
 
-  async #install(metadata: SnapshotMetadata): Promise<void> {
-    const { state, driver, integrity, wal, storage, logger } = this.#options;
+  async #install(metadata: SnapshotMetadata, loop: Pick<ReadyLoop, "allApplied">): Promise<void> {
+    const { state, stateRepair, wal, storage, logger } = this.#options;
     const { index, term, confState } = metadata;
     await wal.installSnapshot({ index, term, confState });
-    await driver.allApplied(() => integrity().isQuarantined);
+    await loop.allApplied(() => stateRepair.isQuarantined);
     const confStateOf = (local: LocalStore): ConfState => {
       if (local.machine.confState() === undefined) local.machine.putConfState(confState);
       storage.installSnapshot({ index, term });
       return confState;
     };
-    await this.#swap(confStateOf, { keepsReplaced: integrity().isQuarantined });
+    await this.#swap(confStateOf, { keepsReplaced: stateRepair.isQuarantined });
     logger.info("applied snapshot", {
       index,
       term,

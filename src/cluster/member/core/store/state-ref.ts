@@ -17,14 +17,17 @@ export interface StateReplacement {
 
 export class StateRef {
   #current: LocalStore;
-  readonly #storeListener: StoreListener;
+  #storeListener: StoreListener | undefined;
   readonly #listeners: ((replacement: StateReplacement) => void)[] = [];
 
-  /** `storeListener` receives the events of `initial` and of every store that replaces it. */
-  constructor(initial: LocalStore, storeListener: StoreListener) {
+  constructor(initial: LocalStore) {
     this.#current = initial;
-    this.#storeListener = storeListener;
-    initial.listen(storeListener);
+  }
+
+  /** `listener` receives the events of the current store and of every store that replaces it. */
+  listen(listener: StoreListener): void {
+    this.#storeListener = listener;
+    this.#current.listen(listener);
   }
 
   get current(): LocalStore {
@@ -40,7 +43,7 @@ export class StateRef {
   replace(next: LocalStore, confState: ConfState, isRepair: boolean): void {
     const previous = this.#current;
     this.#current = next;
-    next.listen(this.#storeListener);
+    if (this.#storeListener !== undefined) next.listen(this.#storeListener);
     for (const listener of this.#listeners) listener({ previous, confState, isRepair });
   }
 }

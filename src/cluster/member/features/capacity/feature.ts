@@ -1,6 +1,5 @@
 /** What a member says about its space, its memory and the speed of its disk. */
 import { diskReserveOf } from "#integrity";
-import type { DiskSpaceFound } from "#io";
 import type { History } from "#runbook";
 import type { Core } from "../../core/core.ts";
 import type { Feature } from "../../core/feature.ts";
@@ -13,23 +12,15 @@ export interface MemberCapacity {
   readonly history: Required<History>;
 }
 
-interface Disks {
-  readonly isDiskLow: boolean;
-  readonly storeDiskSpace: DiskSpaceFound | undefined;
-}
-
 interface Memory {
   readonly usedBytes: number;
   readonly stateBytes: number;
   readonly budgets: { readonly limit: number; readonly state: number };
 }
 
-export function openCapacity(
-  core: Core,
-  disks: Disks,
-  memory: Memory | undefined,
-): Feature<MemberCapacity> {
+export function openCapacity(core: Core, memory: Memory | undefined): Feature<MemberCapacity> {
   const { state, alarms, owner, recovered } = core;
+  const disks = core.repair.files;
   const syncs = new RecentSyncs(recovered.wal.metrics.fsyncSeconds);
   const service: MemberCapacity = {
     get fsyncSeconds() {

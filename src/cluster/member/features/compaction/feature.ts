@@ -4,14 +4,14 @@ import type { Feature } from "../../core/feature.ts";
 import { AutoCompactor, proposeAutoCompaction } from "./auto-compactor.ts";
 
 export function openCompaction(core: Core): Feature<undefined> {
-  const { state, driver, proposer, logger } = core;
+  const { state, raft, proposer, logger } = core;
   const compactor = new AutoCompactor({
     ...core,
     retention: core.settings.retention,
     currentRevision: () => state.current.store.currentRevision,
     compactRevision: () => state.current.store.compactRevision,
     compact: (revision) => {
-      if (driver.isLeader) proposeAutoCompaction(revision, proposer, logger);
+      if (raft.isLeader) proposeAutoCompaction(revision, proposer, logger);
     },
   });
   return {

@@ -24,10 +24,7 @@ export interface MemberFiles {
   warnings(): Finding[];
 }
 
-export function openFiles(
-  core: Core,
-  witness: Pick<WriteCheck, "problem"> | undefined,
-): Feature<MemberFiles> & { readonly port: Ports["files"] } {
+export function openFiles(core: Core): Feature<MemberFiles> & { readonly port: Ports["files"] } {
   const { disk, clock, timers, lifecycle, logger, owner, recovered } = core;
   const { name } = owner;
   const { identify } = disk;
@@ -61,7 +58,7 @@ export function openFiles(
         const nowMs = clock.monotonicMs();
         const causes = [
           ["disk-unwritable", lost === undefined && writes.problem(nowMs)],
-          ["witness-failing", witness?.problem(nowMs)],
+          ["witness-failing", core.repair.witness?.problem(nowMs)],
         ] as const;
         return causes.flatMap(([state, cause]) => (cause ? diagnose(state, { name, cause }) : []));
       },

@@ -49,14 +49,13 @@ export interface FleetAccess {
 export function openFleet(
   core: Core,
   transfers: { allows: (id: bigint) => boolean },
-  detector: { silentMs(id: bigint): number },
 ): Feature<FleetAccess> {
-  const { id: self, driver, state, network, proposer, cluster } = core;
+  const { id: self, raft, state, network, proposer, cluster } = core;
   const [wal, store] = [new StallClock(), new StallClock()];
   const storeBytes = (): number => state.current.backend.sizeBytes().total;
   const service: FleetAccess = {
     logPosition: () => {
-      const { committed, applied, lastTerm, lastIndex } = driver;
+      const { committed, applied, lastTerm, lastIndex } = raft;
       return { committed, applied, lastTerm, lastIndex };
     },
     record: () => state.current.machine.stored.fleet.text,
@@ -66,8 +65,8 @@ export function openFleet(
     isConnected: (id) => network.connectedSinceMs(id) !== undefined,
     redirect: (id, peerUrls) => network.update(id, peerUrls),
     limitPriorityTransfers: (allows) => void (transfers.allows = allows),
-    silentMs: (id) => (id === self ? 0 : detector.silentMs(id)),
-    matchIndex: (id) => driver.progressOf(id)?.match ?? 0,
+    silentMs: (id) => (id === self ? 0 : core.repair.detector.silentMs(id)),
+    matchIndex: (id) => raft.progressOf(id)?.match ?? 0,
     commitRecord: (fleet, attributes, waiter) =>
       proposer.proposeAsLeader(
         { kind: "memberAttributesSet", memberId: self, attributes, fleet },
@@ -87,7 +86,7 @@ export function openFleet(
     service,
     stored: STORED_FEATURES.fleet,
     tick: (nowMs) => {
-      const { durableIndex, lastIndex, applied, committed } = driver;
+      const { durableIndex, lastIndex, applied, committed } = raft;
       const { isInstalling } = core.snapshots;
       wal.observe(durableIndex, durableIndex < lastIndex && !isInstalling, nowMs);
       store.observe(applied, applied < committed && !isInstalling, nowMs);

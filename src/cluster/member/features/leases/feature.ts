@@ -17,7 +17,7 @@ export function openLeases(core: Core): Feature<MemberLeases> & { readonly port:
   const stalls = new StallDetector({
     clock: core.clock,
     heartbeatMs,
-    isLeader: () => core.driver.isLeader,
+    isLeader: () => core.raft.isLeader,
     readIndex: (waiter) => core.barrier.readIndex(waiter),
   });
   const leases = new LeaseService({ ...core, stalls, electionTimeoutMs });

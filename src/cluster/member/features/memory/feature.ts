@@ -12,7 +12,8 @@ export function openMemory(
     service: guard,
     stored: undefined,
     port: guard,
-    tick: guard && (() => guard.tick()),
+    // The core ticks the port.
+    tick: undefined,
     storeReplaced: undefined,
     close: undefined,
     findings: undefined,

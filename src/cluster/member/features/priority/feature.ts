@@ -2,20 +2,15 @@
 import { STORED_FEATURES } from "#apply";
 import { counter, gauge } from "#prometheus";
 import type { Core } from "../../core/core.ts";
-import type { Feature, RepairPort } from "../../core/feature.ts";
+import type { Feature } from "../../core/feature.ts";
 import { type MemberPriorities, Priorities } from "./priorities.ts";
 import { PriorityTransfers } from "./priority-transfers.ts";
 
 export function openPriorities(
   core: Core,
-  digests: Pick<RepairPort["digests"], "areKnownToDiffer">,
 ): Feature<MemberPriorities> & { readonly port: PriorityTransfers } {
   const priorities = new Priorities(core);
-  const transfers = new PriorityTransfers({
-    ...core,
-    priorities,
-    areKnownToDiffer: (ids) => digests.areKnownToDiffer(ids),
-  });
+  const transfers = new PriorityTransfers({ ...core, priorities });
   return {
     service: priorities,
     stored: STORED_FEATURES.priorities,
@@ -34,7 +29,7 @@ export function openPriorities(
       gauge(
         "holdfast_leader_held",
         "1 while this member leads because of move-leader, and priorities do not apply.",
-        () => Number(core.driver.isLeader && priorities.isHeld),
+        () => Number(core.raft.isLeader && priorities.isHeld),
       ),
       counter(
         "holdfast_leader_transfers_total",

@@ -11,7 +11,6 @@ import { Code, EtcdError, errors } from "#errors";
 import type { Logger } from "#io";
 import { revisionOfRecord } from "#wire";
 import type { Negotiation } from "../../core/cluster/negotiation.ts";
-import type { Driver } from "../../core/replication/driver.ts";
 import type { Proposer } from "../../core/replication/proposer.ts";
 import type { MemberSettings } from "../../core/common/settings.ts";
 import type { CurrentState } from "../../core/store/state-ref.ts";
@@ -27,6 +26,7 @@ import {
   withFlag,
   withOverride,
 } from "./record.ts";
+import type { RaftStatus } from "../../core/replication/raft-status.ts";
 
 /** How often a member compares the record with its flag. */
 const CHECK_PERIOD_MS = 500;
@@ -69,7 +69,7 @@ export interface PrioritiesOptions {
   readonly id: bigint;
   readonly settings: Pick<MemberSettings, "leaderPriority">;
   readonly state: CurrentState<"machine">;
-  readonly driver: Pick<Driver, "leader" | "term">;
+  readonly raft: Pick<RaftStatus, "leader" | "term">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly negotiation: Pick<Negotiation, "releaseOf">;
   readonly logger: Logger;
@@ -126,7 +126,7 @@ export class Priorities implements MemberPriorities {
   }
 
   get isHeld(): boolean {
-    return this.record.heldTerm === this.#options.driver.term;
+    return this.record.heldTerm === this.#options.raft.term;
   }
 
   async set(id: bigint, priority: number | undefined): Promise<void> {
@@ -157,8 +157,8 @@ export class Priorities implements MemberPriorities {
 
   hold(): void {
     if (this.areEqual) return;
-    const { driver, logger } = this.#options;
-    const { leader, term } = driver;
+    const { raft, logger } = this.#options;
+    const { leader, term } = raft;
     const fields = { "leader-member-id": formatId(leader), term };
     const held = (record: PriorityRecord): PriorityRecord => ({
       ...record,
@@ -209,8 +209,8 @@ export class Priorities implements MemberPriorities {
    * etcd member begins or ceases to lead, since its snapshots lack the record.
    */
   #releasesNow(): string {
-    const { state, driver, negotiation } = this.#options;
-    const etcdLeaderTerm = negotiation.releaseOf(driver.leader)?.version === "" ? driver.term : 0;
+    const { state, raft, negotiation } = this.#options;
+    const etcdLeaderTerm = negotiation.releaseOf(raft.leader)?.version === "" ? raft.term : 0;
     return `${etcdLeaderTerm} ${state.current.machine.stored.features.text}`;
   }
 

@@ -3,6 +3,7 @@
  * choice.ts says so. Every member counts the failures of the others, since any may lead next.
  */
 import { formatId } from "#datadir";
+import type { Consistency } from "#integrity";
 import type { Logger, PeerNetwork } from "#io";
 import { NONE } from "#raft";
 import { diagnose, type Finding } from "#runbook";
@@ -20,20 +21,18 @@ import {
 } from "./choice.ts";
 import type { Priorities } from "./priorities.ts";
 import type { PriorityRecord } from "./record.ts";
+import type { RaftStatus } from "../../core/replication/raft-status.ts";
 
 export interface PriorityTransfersOptions {
   readonly id: bigint;
   readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
   readonly priorities: Pick<Priorities, "areEqual" | "isHeld" | "of" | "record">;
   readonly state: CurrentState<"alarmSet" | "backend" | "machine">;
-  readonly driver: Pick<
-    Driver,
-    "committed" | "isLeader" | "leader" | "nowMs" | "progressOf" | "term" | "transferTerm"
-  >;
+  readonly driver: Pick<Driver, "nowMs">;
+  readonly raft: RaftStatus;
   readonly cluster: Pick<ClusterService, "isTransferring" | "moveLeader" | "voters">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs">;
-  /** Whether these members have different state digests. */
-  readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
+  readonly consistency: Pick<Consistency, "areKnownToDiffer">;
   readonly logger: Logger;
 }
 
@@ -74,17 +73,17 @@ export class PriorityTransfers {
 
   /** The leader or this member's role changed. */
   leaderChanged(): void {
-    const { driver, priorities, network } = this.#options;
+    const { raft, priorities, network } = this.#options;
     this.#forgetFollowers();
-    if (driver.leader === NONE) return;
+    if (raft.leader === NONE) return;
     const previous = this.#lastLeader;
-    this.#lastLeader = driver.leader;
+    this.#lastLeader = raft.leader;
     if (previous === NONE || priorities.areEqual) return;
     this.#forgetFailures();
-    const wasTransferred = driver.transferTerm === driver.term;
+    const wasTransferred = raft.transferTerm === raft.term;
     // A transfer for a clean restart is no failure, and only the new leader can tell if it was one.
-    if (wasTransferred && !driver.isLeader) return;
-    if (priorities.of(previous) > priorities.of(driver.leader)) this.#failed(previous);
+    if (wasTransferred && !raft.isLeader) return;
+    if (priorities.of(previous) > priorities.of(raft.leader)) this.#failed(previous);
     if (!wasTransferred) return;
     this.#resigned = { id: previous, connectedSinceMs: network.connectedSinceMs(previous) };
   }
@@ -102,8 +101,8 @@ export class PriorityTransfers {
 
   /** For a leader that must resign: the healthy voter with the highest priority, if they differ. */
   successor(): bigint | undefined {
-    const { priorities, driver } = this.#options;
-    const matchOf = (id: bigint): number => driver.progressOf(id)?.match ?? 0;
+    const { priorities, raft } = this.#options;
+    const matchOf = (id: bigint): number => raft.progressOf(id)?.match ?? 0;
     const healthy = [...this.#followers].filter(([id, one]) => this.#isHealthy(id, one));
     return healthy
       .map(([id]) => id)
@@ -117,15 +116,15 @@ export class PriorityTransfers {
   }
 
   tick(): void {
-    const { id, driver, priorities, cluster, state } = this.#options;
+    const { id, raft, priorities, cluster, state } = this.#options;
     const { areEqual } = priorities;
     this.disconnected = areEqual ? undefined : this.#ownDisconnected();
-    if (!driver.isLeader || areEqual) return this.#forgetFollowers();
+    if (!raft.isLeader || areEqual) return this.#forgetFollowers();
     this.#forgetFailures();
     this.#sampleCommit();
     const candidates = cluster.voters.flatMap((one) => (one === id ? [] : this.#observe(one)));
     // Until it has applied an entry of its own term, this leader may have an outdated record.
-    const isCurrent = state.current.backend.applied.term === driver.term;
+    const isCurrent = state.current.backend.applied.term === raft.term;
     if (!isCurrent || priorities.isHeld || cluster.isTransferring) return;
     const target = chooseLeader(priorities.of(id), candidates);
     if (target !== undefined) this.#transfer(target);
@@ -209,15 +208,16 @@ export class PriorityTransfers {
   }
 
   #sampleCommit(): void {
-    const { driver, settings } = this.#options;
+    const { driver, raft, settings } = this.#options;
     const oldestMs = driver.nowMs - settings.electionTimeoutMs;
     this.#commits = this.#commits.filter(({ atMs }) => atMs >= oldestMs);
-    this.#commits.push({ atMs: driver.nowMs, index: driver.committed });
+    this.#commits.push({ atMs: driver.nowMs, index: raft.committed });
   }
 
   /** The commit index of `agoMs` ago, or the oldest one known. */
   #committed(agoMs: number): number {
-    const { nowMs, committed } = this.#options.driver;
+    const { nowMs } = this.#options.driver;
+    const { committed } = this.#options.raft;
     return this.#commits.find(({ atMs }) => atMs >= nowMs - agoMs)?.index ?? committed;
   }
 
@@ -269,14 +269,14 @@ export class PriorityTransfers {
 
   /** Writes pause until the new leader has the whole log, and reads until it has applied it. */
   #isHealthy(id: bigint, follower: Follower): boolean {
-    const { id: self, driver, state, settings, areKnownToDiffer } = this.#options;
+    const { id: self, raft, state, settings, consistency } = this.#options;
     const { electionTimeoutMs } = settings;
-    const progress = driver.progressOf(id);
+    const progress = raft.progressOf(id);
     if (progress?.state !== "replicate" || this.#isSilent(follower)) return false;
     if (progress.match < this.#committed(electionTimeoutMs / 2)) return false;
     if ((follower.applied ?? progress.match) < this.#committed(electionTimeoutMs)) return false;
     const hasAlarm = state.current.alarmSet.list().some(({ memberId }) => memberId === id);
-    return !hasAlarm && !areKnownToDiffer([self, id]);
+    return !hasAlarm && !consistency.areKnownToDiffer([self, id]);
   }
 
   #transfer({ id, priority }: Candidate): void {

@@ -54,7 +54,7 @@ export interface MemberQuotas {
 
 export interface QuotaServiceOptions {
   readonly state: CurrentState<"machine">;
-  readonly driver: { readonly isLeader: boolean };
+  readonly raft: { readonly isLeader: boolean };
   readonly proposer: Pick<Proposer, "propose" | "proposeAsLeader">;
   readonly negotiation: Pick<Negotiation, "obstacles">;
   readonly clock: Clock;
@@ -133,8 +133,8 @@ export class QuotaService implements MemberQuotas {
 
   /** On the leader, proposes the steps of an unfinished initial count, one after the other. */
   tick(): void {
-    const { driver, proposer, logger } = this.#options;
-    if (this.#isCounting || !driver.isLeader) return;
+    const { raft, proposer, logger } = this.#options;
+    if (this.#isCounting || !raft.isLeader) return;
     const counting = this.#table.prefixes.find(({ uncountedFrom }) => uncountedFrom !== undefined);
     if (counting === undefined) return;
     this.#isCounting = true;

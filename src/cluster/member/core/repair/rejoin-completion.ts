@@ -8,21 +8,22 @@ import { EtcdError } from "#errors";
 import type { EventLog } from "#integrity";
 import type { Disk } from "#io";
 import { NONE } from "#raft";
-import { AlarmAction, AlarmType, type ConfState } from "#wire";
-import type { ClusterService } from "../../core/cluster/cluster-service.ts";
-import type { Proposer } from "../../core/replication/proposer.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
-import type { MembershipChange } from "../../core/common/types.ts";
-import { promised } from "../../core/common/waiter.ts";
+import { AlarmAction, AlarmType } from "#wire";
+import type { ClusterService } from "../cluster/cluster-service.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { MembershipChange } from "../common/types.ts";
+import { promised } from "../common/waiter.ts";
+import type { ConfStates } from "../log/conf-states.ts";
 
 export interface RejoinCompletionOptions {
   readonly id: bigint;
   readonly rejoin: Rejoin | undefined;
   readonly dataDirectory: string;
   readonly cluster: Pick<ClusterService, "promote"> & {
-    readonly changes: { readonly confState: ConfState };
     readonly leadership: { readonly leader: bigint };
   };
+  readonly confStates: ConfStates;
   readonly state: CurrentState<"alarmSet">;
   readonly proposer: Pick<Proposer, "propose">;
   readonly disk: Disk;
@@ -40,19 +41,17 @@ export class RejoinCompletion {
 
   /** This member has replaced a voter, and is still a learner. */
   get awaitsPromotion(): boolean {
-    const { id, cluster } = this.#options;
+    const { id, confStates } = this.#options;
     const row = this.#rejoin?.members.find((member) => member.id === id);
-    return (
-      row?.isLearner === true && !row.staysLearner && !cluster.changes.confState.voters.includes(id)
-    );
+    return row?.isLearner === true && !row.staysLearner && !confStates.current.voters.includes(id);
   }
 
   /** Takes the next step, if one is left and possible. Not to be called while one is running. */
   async step(): Promise<void> {
-    const { id, cluster, disk, dataDirectory, eventLog } = this.#options;
+    const { id, cluster, confStates, disk, dataDirectory, eventLog } = this.#options;
     const rejoin = this.#rejoin;
     if (rejoin === undefined || cluster.leadership.leader === NONE) return;
-    const { learners, voters } = cluster.changes.confState;
+    const { learners, voters } = confStates.current;
     const isLearner = learners.includes(id);
     const staysLearner = rejoin.members.some((row) => row.id === id && row.staysLearner);
     if (isLearner && !staysLearner) return this.#promote();

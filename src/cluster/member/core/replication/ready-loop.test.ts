@@ -14,7 +14,9 @@ import {
 } from "#wire";
 import { TermRuns } from "#wal";
 import { unreached } from "../../../../../test/fixtures/local-store.ts";
+import { MEMBER_SETTINGS } from "../../../../../test/fixtures/member-settings.ts";
 import { Driver } from "./driver.ts";
+import { ReadyLoop } from "./ready-loop.ts";
 import { LOG_WAITING_BYTES_MAX } from "../common/limits.ts";
 import { RaftStorage } from "../log/raft-storage.ts";
 
@@ -41,25 +43,17 @@ function setUp(isStateVoid = false) {
     cacheBytesMax: MEMORY_BYTES,
     memoryBytesMax: MEMORY_BYTES,
     snapshotMetadata: () => undefined,
-    onLoaded: () => undefined,
     onLoadFailed: () => undefined,
   });
   const log = { waitingBytes: 0, append: () => Promise.resolve(), setCommit: () => undefined };
   const store = { isApplyHeld: false };
   const changed: number[] = [];
   const installed: number[] = [];
-  const filter = {
-    isOpen: true,
-    mayCampaign: () => filter.isOpen,
-    takes: () => filter.isOpen,
-    sends: () => filter.isOpen,
-  };
-  const driver: Driver = new Driver({
+  const filter = { isOpen: true, takes: () => filter.isOpen };
+  const options = {
     id: 1n,
-    log,
     storage,
-    hardState,
-    network: { send: () => undefined, flush: () => undefined },
+    network: { send: () => undefined },
     timers: {
       after: (delayMs: number, run: () => void) => time.after(delayMs, run),
       every: unreached,
@@ -68,10 +62,14 @@ function setUp(isStateVoid = false) {
     entropy: { bytes: (count: number) => Buffer.alloc(count, 3) },
     clock: new ManualTime(),
     scheduler: new Scheduler(time, time),
-    electionTicks: 10,
-    preVote: true,
-  });
-  driver.attach({
+    settings: { ...MEMBER_SETTINGS, heartbeatMs: 100, electionTimeoutMs: 1_000, preVote: true },
+  };
+  const driver = new Driver(options);
+  const loop: ReadyLoop = new ReadyLoop({
+    ...options,
+    driver,
+    wal: log,
+    hardState,
     applier: {
       applyRequest: () => ({ kind: "leaseCheckpoint" }),
       pass: () => undefined,
@@ -81,16 +79,19 @@ function setUp(isStateVoid = false) {
     },
     isHeldBack: () => false,
     isApplyHeld: () => store.isApplyHeld,
-    isRead: () => false,
-    disconnected: () => undefined,
-    digests: { report: () => undefined, entryDigest: () => undefined },
-    filter: filter,
+    detector: filter,
+    outbox: {
+      send: () => undefined,
+      flush: () => undefined,
+      addDigest: () => undefined,
+      sendSnapshot: unreached,
+    },
     events: {
       leadershipChanged: () => undefined,
-      ...{ evidence: unreached, followerAnswered: unreached, sendSnapshot: unreached },
+      ...{ evidence: unreached, followerAnswered: unreached },
       damaged: unreached,
       installSnapshot: async ({ metadata }: { metadata: { index: number; term: number } }) => {
-        await driver.allApplied(() => isStateVoid);
+        await loop.allApplied(() => isStateVoid);
         storage.installSnapshot(metadata);
         installed.push(metadata.index);
       },
@@ -98,7 +99,7 @@ function setUp(isStateVoid = false) {
     },
   });
   const receive = (message: Partial<Message>): void => {
-    driver.receive({ ...emptyRaftMessage(), from: 2n, to: 1n, term: 1, ...message });
+    loop.receive({ ...emptyRaftMessage(), from: 2n, to: 1n, term: 1, ...message });
   };
   const run = async (ms: number): Promise<void> => {
     for (let at = 0; at < ms; at += 1) {
@@ -106,15 +107,27 @@ function setUp(isStateVoid = false) {
       await new Promise((resolve) => void setImmediate(resolve));
     }
   };
-  return { time, driver, filter, log, store, receive, run, changed, installed };
+  return {
+    time,
+    driver,
+    loop,
+    raft: driver.status,
+    filter,
+    log,
+    store,
+    receive,
+    run,
+    changed,
+    installed,
+  };
 }
 
 /**
  * Regression: a deadlock. The change waited for a durable commit index, the snapshot install
  * blocked that write, and the install waited for the change.
  */
-test("Driver: a snapshot install and a committed configuration change that is still queued do not deadlock", async () => {
-  const { time, driver, receive, run, changed, installed } = setUp();
+test("ReadyLoop: a snapshot install and a committed configuration change that is still queued do not deadlock", async () => {
+  const { time, loop, raft, receive, run, changed, installed } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   // The first entries are applied; the change is still queued.
   time.advance(1.5 * TURN_MS);
@@ -122,73 +135,74 @@ test("Driver: a snapshot install and a committed configuration change that is st
   receive({ type: MessageType.SNAP, snapshot: { data: Buffer.alloc(0), metadata } });
   await run(20);
   assert.deepEqual([changed, installed], [[COUNT], [5_000]]);
-  assert.equal(driver.hasSnapshot, false);
-  driver.stop();
+  assert.equal(raft.hasSnapshot, false);
+  loop.stop();
 });
 
 /**
  * Regression: a configuration change that was skipped when a snapshot replaced a corrupt store
  * stayed marked as waiting, so the member never exited when it was removed.
  */
-test("Driver: a snapshot that replaces a corrupt state resets isChangeWaiting for the configuration change that it skips", async () => {
-  const { time, driver, receive, run, changed, installed } = setUp(true);
+test("ReadyLoop: a snapshot that replaces a corrupt state resets isChangeWaiting for the configuration change that it skips", async () => {
+  const { time, loop, raft, receive, run, changed, installed } = setUp(true);
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   // Advance time synchronously, so that no WAL write can complete.
   time.advance(10 * TURN_MS);
-  assert.equal(driver.isChangeWaiting, true);
+  assert.equal(raft.isChangeWaiting, true);
   const metadata = { index: 5_000, term: 1, confState: CONF_STATE };
   receive({ type: MessageType.SNAP, snapshot: { data: Buffer.alloc(0), metadata } });
   time.advance(10 * TURN_MS);
   await run(20);
   assert.deepEqual([changed, installed], [[], [5_000]]);
-  assert.equal(driver.isChangeWaiting, false);
-  driver.stop();
+  assert.equal(raft.isChangeWaiting, false);
+  loop.stop();
 });
 
 /**
  * Regression: a leader that detected its own disk rollback stopped ticking, so check-quorum never
  * fired and it claimed leadership alongside its successor.
  */
-test("Driver: a leader that is quarantined after a disk rollback steps down (thesis 6.2)", async () => {
-  const { driver, filter, receive, run } = setUp();
+test("ReadyLoop: a leader that is quarantined after a disk rollback steps down (thesis 6.2)", async () => {
+  const { driver, loop, raft, filter, receive, run } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   await run(20);
   driver.forgetLeader();
-  driver.campaign();
+  driver.campaign(true);
   await run(5);
   receive({ type: MessageType.PRE_VOTE_RESP, term: 2 });
   await run(5);
   receive({ type: MessageType.VOTE_RESP, term: 2 });
   await run(5);
-  assert.equal(driver.isLeader, true);
+  assert.equal(raft.isLeader, true);
   filter.isOpen = false;
-  for (let tick = 0; tick < 20; tick += 1) driver.tick();
-  assert.deepEqual([driver.isLeader, driver.leader], [false, 0n]);
+  for (let tick = 0; tick < 20; tick += 1) driver.tick(false);
+  assert.deepEqual([raft.isLeader, raft.leader], [false, 0n]);
   // It does not campaign again.
-  for (let tick = 0; tick < 40; tick += 1) driver.tick();
-  assert.equal(driver.role, "follower");
-  driver.stop();
+  for (let tick = 0; tick < 40; tick += 1) driver.tick(false);
+  driver.campaign(false);
+  assert.equal(raft.role, "follower");
+  loop.stop();
 });
 
 /** Regression: 512 in-flight appends of 1 MB overflowed the follower's WAL queue and killed it. */
-test("Driver: a follower drops appends while its WAL queue is full, and accepts them later", () => {
-  const { driver, log, receive } = setUp();
+test("ReadyLoop: a follower drops appends while its WAL queue is full, and accepts them later", () => {
+  const { loop, raft, log, receive } = setUp();
   const entry = { type: EntryType.NORMAL, term: 1, index: COUNT + 1, data: Buffer.from("x") };
   const append = { type: MessageType.APP, index: COUNT, logTerm: 1, entries: [entry] };
   log.waitingBytes = LOG_WAITING_BYTES_MAX + 1;
   receive(append);
-  assert.equal(driver.lastIndex, COUNT);
+  assert.equal(raft.lastIndex, COUNT);
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
-  assert.equal(driver.committed, COUNT, "the leader is heard all the same");
+  assert.equal(raft.committed, COUNT, "the leader is heard all the same");
   log.waitingBytes = 0;
   receive(append);
-  assert.equal(driver.lastIndex, COUNT + 1);
-  driver.stop();
+  assert.equal(raft.lastIndex, COUNT + 1);
+  loop.stop();
 });
 
 /** Regression: a quarantined member applied nothing and kept every new entry in memory. */
-test("Driver: a follower that cannot apply accepts entries only up to its memory limit", async () => {
-  const { driver, store, receive, run } = setUp();
+test("ReadyLoop: a follower that cannot apply accepts entries only up to its memory limit", async () => {
+  const { loop, raft, store, receive, run } = setUp();
   store.isApplyHeld = true;
   const put = { ...emptyPutRequest(), key: "k", value: Buffer.alloc(MEMORY_BYTES / 4) };
   const header = { memberPrefix: 9, sequence: 1, username: "", authRevision: 0 };
@@ -204,21 +218,21 @@ test("Driver: a follower that cannot apply accepts entries only up to its memory
     });
   };
   for (let count = 1; count <= 10; count += 1) {
-    append(driver.lastIndex + 1);
+    append(raft.lastIndex + 1);
     await run(1);
   }
-  assert.equal(driver.lastIndex, COUNT + 4);
+  assert.equal(raft.lastIndex, COUNT + 4);
   store.isApplyHeld = false;
-  driver.storeCaughtUp();
+  loop.storeCaughtUp();
   await run(20);
-  assert.equal(driver.applied, COUNT + 4);
+  assert.equal(raft.applied, COUNT + 4);
   append(COUNT + 5);
-  assert.equal(driver.lastIndex, COUNT + 5);
-  driver.stop();
+  assert.equal(raft.lastIndex, COUNT + 5);
+  loop.stop();
 });
 
-test("Driver: a single append is written at once, and several are batched until the end of the event-loop iteration", async () => {
-  const { time, driver, log, receive, run } = setUp();
+test("ReadyLoop: a single append is written at once, and several are batched until the end of the event-loop iteration", async () => {
+  const { time, loop, log, receive, run } = setUp();
   let writes = 0;
   log.append = () => {
     writes += 1;
@@ -238,11 +252,11 @@ test("Driver: a single append is written at once, and several are batched until 
   assert.equal(writes, 1);
   time.advance(TURN_MS);
   assert.equal(writes, 2, "both together");
-  driver.stop();
+  loop.stop();
 });
 
-test("Driver: a follower whose log memory is full of uncommitted entries takes the append that commits them", async () => {
-  const { driver, receive, run } = setUp();
+test("ReadyLoop: a follower whose log memory is full of uncommitted entries takes the append that commits them", async () => {
+  const { loop, raft, receive, run } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   await run(50);
   const put = { ...emptyPutRequest(), key: "k", value: Buffer.alloc(2 * MEMORY_BYTES) };
@@ -252,7 +266,7 @@ test("Driver: a follower whose log memory is full of uncommitted entries takes t
     const entries = [{ type: EntryType.NORMAL, term: 1, index, data }];
     receive({ type: MessageType.APP, index: index - 1, logTerm: 1, commit: COUNT, entries });
     await run(5);
-    assert.equal(driver.lastIndex, index);
+    assert.equal(raft.lastIndex, index);
   }
-  driver.stop();
+  loop.stop();
 });

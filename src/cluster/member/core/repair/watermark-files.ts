@@ -4,7 +4,7 @@ import { writeWatermarks } from "#datadir";
 import type { RollbackDetector, RollbackDetectorView } from "#integrity";
 import type { Disk, Logger } from "#io";
 import type { BootEpoch, Watermark } from "#wire";
-import { WATERMARKS_SAVE_MS } from "../../core/common/limits.ts";
+import { WATERMARKS_SAVE_MS } from "../common/limits.ts";
 
 const WITNESS_HUNG_MS = 10_000;
 
@@ -73,8 +73,6 @@ export interface WitnessFileOptions extends FileOptions {
   readonly id: bigint;
   readonly bootEpoch: BootEpoch;
   readonly view: () => RollbackDetectorView;
-  /** Whether the term and vote of `view` are on disk. */
-  readonly isDurable: () => boolean;
 }
 
 /** Records this member's durable term, vote and log index on another volume, never in advance. */
@@ -95,12 +93,13 @@ export class WitnessFile {
     return `a write to ${this.#options.path} has not completed in ${WITNESS_HUNG_MS / 1000} s`;
   }
 
-  tick(nowMs: number): void {
+  /** `isDurable` says whether the term and vote of `view` are on disk. */
+  tick(nowMs: number, isDurable: boolean): void {
     if (this.#isWriting || nowMs - this.#writtenAtMs < WATERMARKS_SAVE_MS) return;
-    const { id, bootEpoch, view, isDurable } = this.#options;
+    const { id, bootEpoch, view } = this.#options;
     const now = view();
     const before = this.#written;
-    const { term, votedTerm } = isDurable() ? now : (before ?? { term: 0, votedTerm: 0 });
+    const { term, votedTerm } = isDurable ? now : (before ?? { term: 0, votedTerm: 0 });
     const stable = now.applied;
     if (before?.stable === stable && before.term === term && before.votedTerm === votedTerm) return;
     const { epoch, nonce, base } = bootEpoch;

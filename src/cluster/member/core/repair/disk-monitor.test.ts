@@ -9,7 +9,7 @@ const GIB = 1024 ** 3;
 function setUp(before: Pick<RepairEvent, "kind">[] = []) {
   const time = new ManualTime();
   const space = { freeBytes: 100 * GIB, totalBytes: 200 * GIB };
-  const driver = {
+  const raft = {
     leader: 1n,
     isLeader: true,
     committed: 10,
@@ -28,7 +28,7 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
     disk: { space: () => Promise.resolve({ ...space }) },
     paths: ["/data"],
     timers: time,
-    driver,
+    raft,
     alarms: {
       get hasNoSpace() {
         return state.hasAlarm;
@@ -55,7 +55,7 @@ function setUp(before: Pick<RepairEvent, "kind">[] = []) {
     for (let turn = 0; turn < 5; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return state.done.splice(0);
   };
-  return { monitor, driver, space, state, check };
+  return { monitor, raft, space, state, check };
 }
 
 test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and free space clears it (QU-02)", async () => {
@@ -151,20 +151,20 @@ test("DiskMonitor: an alarm raised for another reason stays although there is sp
 // Regression (seed 2617): a leader logged the alarm and died of its full disk. After 15 s without a
 // leader the alarm committed, but the monitor had stopped watching and never cleared it.
 test("DiskMonitor: keeps clearing NOSPACE, which may commit late, until there has been a leader for ten seconds (QU-02)", async () => {
-  const { monitor, driver, check, state } = setUp([{ kind: "space" }]);
-  driver.leader = 0n;
+  const { monitor, raft, check, state } = setUp([{ kind: "space" }]);
+  raft.leader = 0n;
   assert.deepEqual(await check(), ["room"]);
   for (const nowMs of [0, 5_000, 15_000]) monitor.tick(nowMs);
-  driver.leader = 1n;
+  raft.leader = 1n;
   for (const nowMs of [15_050, 25_000, 25_050, 25_100]) monitor.tick(nowMs);
   assert.equal(state.done.length, 6, "not after ten seconds under a leader");
   monitor.close();
 });
 
 test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers leadership, at most once a minute", () => {
-  const { monitor, driver, state } = setUp();
+  const { monitor, raft, state } = setUp();
   monitor.tick(0);
-  driver.committed = 20;
+  raft.committed = 20;
   monitor.tick(100);
   monitor.tick(1_900);
   assert.deepEqual(state.done, []);
@@ -172,9 +172,9 @@ test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers l
   assert.deepEqual(state.done.splice(0), ["slow disk", "transfer leadership"]);
   monitor.tick(4_000);
   assert.deepEqual(state.done, [], "the others' disks may be the same one");
-  driver.ownMatch = 20;
+  raft.ownMatch = 20;
   monitor.tick(70_000);
-  driver.committed = 30;
+  raft.committed = 30;
   monitor.tick(71_000);
   monitor.tick(74_000);
   assert.deepEqual(state.done, ["slow disk", "transfer leadership"]);
@@ -183,8 +183,8 @@ test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers l
 
 /** The store's disk hung, or the WAL's did while recording the commit of a membership change. */
 test("DiskMonitor: a leader whose disk blocks client requests transfers leadership, unless it is the only voter", () => {
-  const { monitor, driver, state } = setUp();
-  driver.heldSinceMs = 1_000;
+  const { monitor, raft, state } = setUp();
+  raft.heldSinceMs = 1_000;
   state.isAlone = true;
   monitor.tick(4_000);
   assert.deepEqual(state.done, []);
@@ -197,11 +197,11 @@ test("DiskMonitor: a leader whose disk blocks client requests transfers leadersh
 });
 
 test("DiskMonitor: a slow write causes no transfer on a follower, or while the commit index is not ahead", () => {
-  const { monitor, driver, state } = setUp();
-  driver.ownMatch = 15;
+  const { monitor, raft, state } = setUp();
+  raft.ownMatch = 15;
   for (let nowMs = 0; nowMs < 10_000; nowMs += 500) monitor.tick(nowMs);
-  driver.isLeader = false;
-  driver.committed = 50;
+  raft.isLeader = false;
+  raft.committed = 50;
   for (let nowMs = 10_000; nowMs < 20_000; nowMs += 500) monitor.tick(nowMs);
   assert.deepEqual(state.done, []);
   monitor.close();

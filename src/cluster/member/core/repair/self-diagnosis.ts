@@ -3,12 +3,12 @@ import { formatId } from "#datadir";
 import { diagnose, type Finding, findingText, type Place } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
-import { BLOCKED_REPEAT_MS } from "../../core/common/limits.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
+import { BLOCKED_REPEAT_MS } from "../common/limits.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { IncarnationMonitor } from "./incarnation-monitor.ts";
 import type { RollbackRecovery } from "./rollback-recovery.ts";
 import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";
-import type { MemberFinding } from "../../core/common/types.ts";
+import type { MemberFinding } from "../common/types.ts";
 
 export interface SelfDiagnosisOptions {
   readonly id: bigint;

@@ -8,31 +8,35 @@
  *
  * Its WAL and votes remain valid throughout, so it keeps taking part in Raft.
  */
-import { errorText } from "#base";
+import { errorText, parentOf } from "#base";
 import {
   Consistency,
   type DivergenceRange,
   type EventLog,
+  isDamage,
   type StateChain,
   writeDivergence,
 } from "#integrity";
 import type { AppliedPoint } from "#backend";
 import { formatId } from "#datadir";
 import type { Disk, Logger, Timers } from "#io";
-import { AlarmType, type ConfState } from "#wire";
-import type { MatchIndexes } from "../../core/cluster/cluster-changes.ts";
-import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
-import type { AppliedLog } from "../../core/log/applied-log.ts";
-import type { ClusterService } from "../../core/cluster/cluster-service.ts";
-import type { Driver } from "../../core/replication/driver.ts";
+import { AlarmType } from "#wire";
+import type { MatchIndexes } from "../cluster/cluster-changes.ts";
+import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
+import type { AppliedLog } from "../log/applied-log.ts";
+import type { Lifecycle } from "../common/lifecycle.ts";
+import type { Driver } from "../replication/driver.ts";
 import {
   DIGEST_WAIT_HEARTBEATS,
   DIGEST_WAIT_MS_MIN,
   QUARANTINE_REPEAT_MS,
   RESYNC_WAIT_MS,
-} from "../../core/common/limits.ts";
-import type { MemberSettings } from "../../core/common/settings.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
+} from "../common/limits.ts";
+import type { MemberSettings } from "../common/settings.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
+import type { Distance } from "../replication/round-trips.ts";
+import type { ConfStates } from "../log/conf-states.ts";
 
 const POLL_MS = 20;
 /** After this many store replacements in a day, the hardware is presumed faulty. */
@@ -45,28 +49,30 @@ const DIVERGENCE_BYTES_MAX = 4 * 1024 * 1024;
 export interface StateRepairOptions {
   readonly id: bigint;
   readonly state: CurrentState;
-  readonly driver: MatchIndexes &
-    Pick<Driver, "applied" | "committed" | "durableIndex" | "isLeader" | "term"> &
-    Pick<Driver, "progressOf" | "roundTrips" | "storeCaughtUp" | "transferLeader">;
+  readonly driver: Pick<Driver, "transferLeader">;
+  readonly raft: MatchIndexes &
+    Pick<RaftStatus, "applied" | "committed" | "durableIndex" | "isLeader" | "progressOf" | "term">;
+  readonly distance: Pick<Distance, "roundTrips">;
+  readonly lifecycle: Pick<Lifecycle, "fail">;
   readonly settings: Pick<MemberSettings, "heartbeatMs">;
-  readonly cluster: Pick<ClusterService, "voters"> & { readonly changes: { confState: ConfState } };
-  readonly alarms: Pick<AlarmRaiser, "allAgree" | "corrupt" | "healed" | "repeat">;
-  /** Whether a received store is being installed. */
-  readonly isInstalling: () => boolean;
-  /** Sends this member's store to another one. */
-  readonly resync: (id: bigint) => void;
+  readonly confStates: ConfStates;
+  readonly alarms: Pick<AlarmRaiser, "allAgree" | "corrupt" | "damaged" | "healed" | "repeat">;
   /** Corruption that was found in the store at startup. */
   readonly damage: Error | undefined;
   readonly timers: Timers;
   readonly eventLog: Pick<EventLog, "note" | "recent">;
   readonly disk: Disk;
-  /** Where divergence reports are written. */
-  readonly directory: string;
+  /** Divergence reports are written beside the store. */
+  readonly paths: { readonly store: string };
   readonly appliedLog: Pick<AppliedLog, "read">;
   readonly logger: Logger;
 }
 
 export class StateRepair {
+  /** On the leader: a quarantined member needs this member's store. */
+  onResync: ((id: bigint) => void) | undefined;
+  /** `needsStore` may have turned false, so applying can resume. */
+  onResumed: (() => void) | undefined;
   readonly consistency: Consistency;
   readonly #options: StateRepairOptions;
   #damage: Error | undefined;
@@ -76,16 +82,16 @@ export class StateRepair {
   constructor(options: StateRepairOptions) {
     this.#options = options;
     this.#damage = options.damage;
-    const { id, state, driver, cluster, alarms, resync, eventLog } = options;
+    const { id, state, raft, confStates, alarms, eventLog } = options;
     this.consistency = new Consistency({
       id,
       chain: (): StateChain => state.current.chain,
       unresolvedMismatches: () => state.current.unresolvedMismatches,
-      isLeader: () => driver.isLeader,
+      isLeader: () => raft.isLeader,
       undecidedMsMax: () => this.#digestWaitMs(),
-      members: () => membersOf(cluster),
+      members: () => confStates.members(),
       quarantined: () => state.current.alarmSet.scoped,
-      needsStore: (other) => driver.progressOf(other)?.state === "snapshot",
+      needsStore: (other) => raft.progressOf(other)?.state === "snapshot",
       raise: (member) => alarms.corrupt(member),
       isAllStopped: () =>
         state.current.alarmSet.isCorrupt &&
@@ -94,7 +100,7 @@ export class StateRepair {
           .some((row) => row.memberId === 0n && row.alarm === AlarmType.CORRUPT),
       resume: () => alarms.allAgree(),
       transferLeadership: (to) => this.#transferLeadership(to),
-      resync,
+      resync: (other) => this.onResync?.(other),
       note: (event) => eventLog.note(event),
       diverged: (member, range) => void this.#writeDivergence(member, range),
     });
@@ -107,7 +113,7 @@ export class StateRepair {
 
   /** Whether this member is waiting for a peer's store. */
   get wantsStore(): boolean {
-    return this.isApplyHeld && !this.hasGivenUp;
+    return this.needsStore && !this.hasGivenUp;
   }
 
   /** The store was replaced too often. The hardware is suspect, and an operator must act. */
@@ -115,9 +121,31 @@ export class StateRepair {
     return this.#options.eventLog.recent("replaced", DAY_MS) >= REPAIRS_PER_DAY_MAX;
   }
 
-  /** Whether applying is paused, because the store is about to be replaced. */
-  get isApplyHeld(): boolean {
-    return this.#isFaulty && !this.#isRepaired && !this.#options.isInstalling();
+  /** The store must be replaced. Nothing is applied to it, unless a snapshot is being installed. */
+  get needsStore(): boolean {
+    return this.#isFaulty && !this.#isRepaired;
+  }
+
+  /** There is no other voter. */
+  get isAlone(): boolean {
+    return this.#options.confStates.current.voters.every((id) => id === this.#options.id);
+  }
+
+  /** Corruption was found: repairs the store from a peer, or else raises the CORRUPT alarm. */
+  report(error: Error): void {
+    if (!this.tryRepair(error)) this.#options.alarms.damaged(error);
+  }
+
+  /** Repairs a corrupt store from a peer, or else stops the member. */
+  repairOrFail(error: Error): void {
+    if (!this.tryRepair(error)) this.#options.lifecycle.fail(error);
+  }
+
+  /** Starts a repair and returns true if `error` is store corruption and a peer has the data. */
+  tryRepair(error: Error): boolean {
+    if (!isDamage(error) || this.isAlone) return false;
+    this.damaged(error);
+    return true;
   }
 
   /** Reports a corrupt or missing record in this member's store. */
@@ -156,9 +184,10 @@ export class StateRepair {
       this.#options.state.current.isReplacementStore = false;
       return;
     }
-    const { driver, alarms, id, cluster } = this.#options;
+    const { raft, alarms, id, confStates } = this.#options;
+    const { voters } = confStates.current;
     if (this.#isRepaired) return alarms.healed();
-    if (driver.isLeader) this.#transferLeadership(cluster.voters.filter((other) => other !== id));
+    if (raft.isLeader) this.#transferLeadership(voters.filter((other) => other !== id));
     // Repeat the CORRUPT alarm: this member applies nothing, so it would not notice a disarm.
     if (this.#repeatAtMs === undefined || nowMs < this.#repeatAtMs) return;
     this.#repeatAtMs = nowMs + QUARANTINE_REPEAT_MS;
@@ -166,8 +195,8 @@ export class StateRepair {
   }
 
   #quarantineChanged(isFaulty: boolean, nowMs: number): void {
-    const { eventLog, driver } = this.#options;
-    const found = `applied up to index ${driver.applied}`;
+    const { eventLog, raft } = this.#options;
+    const found = `applied up to index ${raft.applied}`;
     this.#wasQuarantined = isFaulty;
     // Only this member knows of local corruption, so raise the alarm at once.
     const delayMs = this.#isDivergent ? QUARANTINE_REPEAT_MS : 0;
@@ -191,8 +220,7 @@ export class StateRepair {
       why: "a peer's store is installed and the alarm is cleared",
       done: "repair complete; serving clients again",
     });
-    // Resume applying the entries that were held back.
-    driver.storeCaughtUp();
+    this.onResumed?.();
   }
 
   #reportFaultyHardware(): void {
@@ -207,29 +235,29 @@ export class StateRepair {
   }
 
   #transferLeadership(to: readonly bigint[]): void {
-    const { driver, state } = this.#options;
+    const { driver, raft, state } = this.#options;
     const { scoped } = state.current.alarmSet;
-    const { progress } = driver;
+    const { progress } = raft;
     const matchOf = (id: bigint): number => progress.get(id)?.match ?? 0;
     const sound = to.filter((id) => !scoped.includes(id));
     // Pick an up-to-date new leader: a lagging one could need a snapshot of this untrusted store.
     const furthest = Math.max(...sound.map(matchOf));
     const candidates = sound.filter((id) => matchOf(id) === furthest);
     // Vary the choice by term: a peer that has lost its store too would hand leadership back.
-    const target = candidates[driver.term % candidates.length];
+    const target = candidates[raft.term % candidates.length];
     if (target !== undefined) driver.transferLeader(target);
   }
 
   /** Never rejects, since the report is only a debugging aid. */
   async #writeDivergence(member: bigint, { after, upTo }: DivergenceRange): Promise<void> {
-    const { id, state, disk, directory, appliedLog, logger } = this.#options;
+    const { id, state, disk, paths, appliedLog, logger } = this.#options;
     const effects = state.current.effects.of(after, upTo);
     try {
       const lo = Math.max(after + 1, upTo - DIVERGENCE_ENTRIES_MAX + 1);
       const read = await appliedLog.read(lo, upTo + 1, DIVERGENCE_BYTES_MAX);
       const entries = read === "released" ? [] : read;
       const ids = { member: formatId(member), writer: formatId(id) };
-      const path = await writeDivergence(disk, directory, {
+      const path = await writeDivergence(disk, parentOf(paths.store), {
         ...ids,
         after,
         upTo,
@@ -260,18 +288,18 @@ export class StateRepair {
 
   /** Followers report their digests in their responses to heartbeats. */
   #digestWaitMs(): number {
-    const { settings, driver } = this.#options;
-    const reportMs = settings.heartbeatMs + driver.roundTrips.farthestMs;
+    const { settings, distance } = this.#options;
+    const reportMs = settings.heartbeatMs + distance.roundTrips.farthestMs;
     return Math.max(DIGEST_WAIT_MS_MIN, DIGEST_WAIT_HEARTBEATS * reportMs);
   }
 
   /** Resolves once the log is committed and durable up to a received store's applied index. */
   async reaches({ index }: AppliedPoint): Promise<void> {
-    const { driver } = this.#options;
-    const isThere = (): boolean => Math.min(driver.committed, driver.durableIndex) >= index;
+    const { raft } = this.#options;
+    const isThere = (): boolean => Math.min(raft.committed, raft.durableIndex) >= index;
     if (await this.#within(RESYNC_WAIT_MS, isThere)) return;
     throw new Error(
-      `the received store is at index ${index}, but the log only at ${driver.committed}`,
+      `the received store is at index ${index}, but the log only at ${raft.committed}`,
     );
   }
 
@@ -307,14 +335,6 @@ export class StateRepair {
       this.#damage = undefined;
       this.#options.state.current.isReplacementStore = true;
     }
-    this.#options.driver.storeCaughtUp();
+    this.onResumed?.();
   }
-}
-
-function membersOf({ changes }: StateRepairOptions["cluster"]): { id: bigint; isVoter: boolean }[] {
-  const { voters, learners } = changes.confState;
-  return [
-    ...voters.map((id) => ({ id, isVoter: true })),
-    ...learners.map((id) => ({ id, isVoter: false })),
-  ];
 }

@@ -1,22 +1,24 @@
 /** Integrity and repair metrics, which etcd does not have (docs/design/integrity.md). */
 import { eventKindName } from "#base";
-import { type Consistency, diskReserveOf } from "#integrity";
+import { type Consistency, diskReserveOf, type EventLog } from "#integrity";
 import { counter, gauge, type MetricSource } from "#prometheus";
-import type { Core } from "../../core/core.ts";
-import type { MemberRepair } from "./member-repair.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { Repair } from "./repair.ts";
 
-export function repairMetrics(
-  { state, recovered }: Pick<Core, "recovered" | "state">,
-  repair: Pick<MemberRepair, "isQuarantined" | "scrubber" | "storeDiskSpace">,
-  digests: Pick<Consistency, "mismatches">,
-): MetricSource[] {
+export function repairMetrics(core: {
+  readonly state: CurrentState<"chain">;
+  readonly eventLog: Pick<EventLog, "counts">;
+  readonly repair: Pick<Repair, "files" | "isQuarantined">;
+  readonly consistency: Pick<Consistency, "mismatches">;
+}): MetricSource[] {
+  const { state, eventLog, repair, consistency } = core;
   const { chain } = state.current;
   const events = (name: string, help: string, label: (kind: string) => string): MetricSource => ({
     name,
     help,
     type: "counter",
     samples: () =>
-      [...recovered.eventLog.counts].map(([kind, value]) => ({
+      [...eventLog.counts].map(([kind, value]) => ({
         labels: { kind: label(kind) },
         value,
       })),
@@ -28,7 +30,7 @@ export function repairMetrics(
     counter(
       "holdfast_digest_mismatch_total",
       "State digest mismatches detected.",
-      () => digests.mismatches,
+      () => consistency.mismatches,
     ),
     gauge("holdfast_digest_index", "Last index included in the state digest.", () =>
       chain.isKnown ? chain.current.index : 0,
@@ -36,12 +38,12 @@ export function repairMetrics(
     counter(
       "holdfast_verified_bytes_total",
       "Bytes of store and WAL checked by the scrubber.",
-      () => repair.scrubber.bytes,
+      () => repair.files.scrubber.bytes,
     ),
     counter(
       "holdfast_verify_passes_total",
       "Completed scrubber passes over store and WAL.",
-      () => repair.scrubber.passes,
+      () => repair.files.scrubber.passes,
     ),
     events("holdfast_repair_events_total", "Integrity and repair events, by kind.", eventKindName),
     events(
@@ -49,11 +51,11 @@ export function repairMetrics(
       "Alias of holdfast_repair_events_total, with the kinds as they are stored.",
       (kind) => kind,
     ),
-    ...diskMetrics(repair.storeDiskSpace),
+    ...diskMetrics(repair.files.storeDiskSpace),
   ];
 }
 
-function diskMetrics(space: MemberRepair["storeDiskSpace"]): MetricSource[] {
+function diskMetrics(space: Repair["files"]["storeDiskSpace"]): MetricSource[] {
   if (space === undefined) return [];
   const { freeBytes, totalBytes } = space;
   return [

@@ -6,28 +6,25 @@ import { errorText } from "#base";
 import {
   asideLabel,
   bootEpochPaths,
+  type DataDirectory,
   formatId,
   type Loss,
   lossIn,
+  type Rejoin,
   type StoredBootEpoch,
   withBoot,
   withLoss,
   writeBootEpoch,
   writeRejoin,
 } from "#datadir";
-import { RollbackDetector, type RollbackDetectorView } from "#integrity";
+import { type IncarnationFilter, RollbackDetector, type RollbackDetectorView } from "#integrity";
 import type { Clock, Logger, PeerMember, PeerNetwork } from "#io";
 import { type Evidence, NONE } from "#raft";
-import type { Message } from "#wire";
-import {
-  BLOCKED_REPEAT_MS,
-  CONTACT_HEARTBEATS,
-  REPLACE_RETRY_MS,
-} from "../../core/common/limits.ts";
-import type { BootState } from "../../core/inputs.ts";
-import type { Driver } from "../../core/replication/driver.ts";
-import type { MemberSettings } from "../../core/common/settings.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
+import type { Message, Watermark } from "#wire";
+import { BLOCKED_REPEAT_MS, CONTACT_HEARTBEATS, REPLACE_RETRY_MS } from "../common/limits.ts";
+import type { Driver } from "../replication/driver.ts";
+import type { MemberSettings } from "../common/settings.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import {
   afterRecording,
   type Blockage,
@@ -38,9 +35,22 @@ import {
 import { RejoinCompletion, type RejoinCompletionOptions } from "./rejoin-completion.ts";
 import { type ReplacementOutcome, requestReplacement } from "./replacement-request.ts";
 import { PeerWatermarkFile, WitnessFile } from "./watermark-files.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
 
 /** A replacement that takes longer than this many election timeouts is reported as blocked. */
 const BLOCKED_TIMEOUTS = 4;
+
+/** What startup read from the disk, and the boot epoch that it chose. */
+export interface BootState {
+  readonly paths: DataDirectory;
+  readonly stored: StoredBootEpoch;
+  readonly watermarks: readonly Watermark[];
+  readonly rejoin: Rejoin | undefined;
+  /** The witness file on another volume, and the watermarks that it held. */
+  readonly witness:
+    | { readonly path: string; readonly watermarks: readonly Watermark[] }
+    | undefined;
+}
 
 export interface RollbackRecoveryOptions
   extends Omit<RejoinCompletionOptions, "rejoin" | "dataDirectory"> {
@@ -51,8 +61,9 @@ export interface RollbackRecoveryOptions
   readonly settings: MemberSettings;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly driver: Omit<RollbackDetectorView, "votedTerm"> &
-    Pick<Driver, "forgetPromises" | "isDurable" | "vote">;
+  readonly driver: Pick<Driver, "forgetPromises">;
+  readonly raft: Omit<RollbackDetectorView, "votedTerm"> & Pick<RaftStatus, "vote">;
+  readonly filter: Pick<IncarnationFilter, "sends">;
   readonly state: CurrentState<"alarmSet" | "machine">;
   readonly network: Pick<PeerNetwork, "mayRespond" | "releaseOf" | "replace" | "send">;
   /** Asks the owner to close and reopen the member. Called once. */
@@ -79,11 +90,11 @@ export class RollbackRecovery {
 
   constructor(options: RollbackRecoveryOptions) {
     this.#options = options;
-    const { boot, settings, clock, id, driver, disk, logger } = options;
+    const { boot, settings, clock, id, driver, raft, disk, logger } = options;
     const nowMs = clock.monotonicMs();
     this.#nowMs = nowMs;
     this.#startedAtMs = nowMs;
-    this.#bootEpoch = withBoot(boot.stored, driver.lastIndex);
+    this.#bootEpoch = withBoot(boot.stored, raft.lastIndex);
     const view = (): RollbackDetectorView => this.#view();
     const detector = new RollbackDetector({
       id,
@@ -103,7 +114,7 @@ export class RollbackRecovery {
     this.detector = detector;
     const path = bootEpochPaths(boot.paths).watermarks;
     this.#watermarks = new PeerWatermarkFile({ path, disk, logger, detector, nowMs });
-    const own = { id, bootEpoch: boot.stored, view, isDurable: () => driver.isDurable };
+    const own = { id, bootEpoch: boot.stored, view };
     this.witness = boot.witness && new WitnessFile({ ...own, ...boot.witness, disk, logger });
     const rejoining = { rejoin: boot.rejoin, dataDirectory: boot.paths.root };
     this.#rejoin = new RejoinCompletion({ ...options, ...rejoining });
@@ -162,18 +173,13 @@ export class RollbackRecovery {
 
   #view(): RollbackDetectorView {
     const { term, vote, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk } =
-      this.#options.driver;
+      this.#options.raft;
     const votedTerm = vote === NONE ? Math.max(0, term - 1) : term;
     return { term, votedTerm, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk };
   }
 
   #others(): { id: bigint; isVoter: boolean }[] {
-    const { voters, learners } = this.#options.cluster.changes.confState;
-    const rows = [
-      ...voters.map((id) => ({ id, isVoter: true })),
-      ...learners.map((id) => ({ id, isVoter: false })),
-    ];
-    return rows.filter(({ id }) => id !== this.#options.id);
+    return this.#options.confStates.members().filter(({ id }) => id !== this.#options.id);
   }
 
   #handshakeWaitMs(other: bigint): number {
@@ -187,6 +193,7 @@ export class RollbackRecovery {
 
   #send(message: Message): void {
     if (this.#isClosed || !this.detector.sends(message)) return;
+    this.#options.filter.sends(message);
     this.#options.network.send(message);
   }
 
@@ -231,10 +238,10 @@ export class RollbackRecovery {
     void this.#step();
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, log: { readonly isDurable: boolean }): void {
     this.#nowMs = nowMs;
     this.detector.tick(nowMs);
-    if (this.#state.name === "healthy" && !this.#isClosed) this.witness?.tick(nowMs);
+    if (this.#state.name === "healthy" && !this.#isClosed) this.witness?.tick(nowMs, log.isDurable);
     this.#watermarks.tick(nowMs);
     if (nowMs - this.#steppedAtMs < REPLACE_RETRY_MS || this.#isStepping) return;
     this.#steppedAtMs = nowMs;

@@ -18,15 +18,15 @@ import {
 import { AlarmAction, AlarmType } from "#wire";
 import type { ApplyResponse, Machine } from "#apply";
 import { formatId } from "#datadir";
-import type { ClusterChanges } from "../../core/cluster/cluster-changes.ts";
-import type { Driver } from "../../core/replication/driver.ts";
-import type { Proposer } from "../../core/replication/proposer.ts";
-import type { ReadBarrier } from "../../core/replication/read-barrier.ts";
-import type { MemberSettings } from "../../core/common/settings.ts";
-import { promised } from "../../core/common/waiter.ts";
+import type { ClusterChanges } from "../cluster/cluster-changes.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { ReadBarrier } from "../replication/read-barrier.ts";
+import type { MemberSettings } from "../common/settings.ts";
+import { promised } from "../common/waiter.ts";
 import { quorumSize } from "#base";
 import { NONE } from "#raft";
-import type { ClusterMember, MembershipChange } from "../../core/common/types.ts";
+import type { ClusterMember, MembershipChange } from "../common/types.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
 
 export interface ReplacementsOptions {
   readonly id: bigint;
@@ -36,7 +36,7 @@ export interface ReplacementsOptions {
       readonly machine: Pick<Machine, "members">;
     };
   };
-  readonly driver: Pick<Driver, "isLeader" | "leader">;
+  readonly raft: Pick<RaftStatus, "isLeader" | "leader">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs" | "replace">;
   readonly changes: Pick<ClusterChanges, "add" | "removeLost">;
   /** `silentMs` is the time since a member last took part in Raft. */
@@ -60,11 +60,11 @@ export class Replacements {
 
   /** A rolled-back member may not know the leader, which may have joined after the disk copy. */
   replaceOrForward(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
-    const { driver, network, filter, incarnation } = this.#options;
+    const { raft, network, filter, incarnation } = this.#options;
     // The requester would discard its data, so refuse if that is of another cluster incarnation.
     const theirs = filter.of(from);
     if (theirs !== undefined && theirs !== incarnation()) return Promise.reject(errors.NotLeader);
-    const { leader, isLeader } = driver;
+    const { leader, isLeader } = raft;
     const isForwarded = from === lost.id && !isLeader && leader !== NONE && leader !== lost.id;
     const forwarded = isForwarded ? network.replace?.(leader, lost) : undefined;
     return forwarded ?? this.replace(lost);
@@ -72,7 +72,7 @@ export class Replacements {
 
   /** Resolves to all members, the new one first. Safe to retry after a failure at any step. */
   async replace(lost: LostMember): Promise<readonly PeerMember[]> {
-    if (!this.#options.driver.isLeader) throw errors.NotLeader;
+    if (!this.#options.raft.isLeader) throw errors.NotLeader;
     if (this.#isBusy) throw errors.TooManyRequests;
     this.#isBusy = true;
     try {

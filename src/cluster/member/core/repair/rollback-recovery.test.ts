@@ -7,8 +7,9 @@ import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { emptyConfState, emptyRaftMessage, encodePeerNote, type Message, MessageType } from "#wire";
 import { MEMBER_SETTINGS } from "../../../../../test/fixtures/member-settings.ts";
 import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
+import { ConfStates } from "../log/conf-states.ts";
 import { RollbackRecovery } from "./rollback-recovery.ts";
-import { REPLACE_RETRY_MS } from "../../core/common/limits.ts";
+import { REPLACE_RETRY_MS } from "../common/limits.ts";
 
 const SUCCESSOR = { id: 4n, name: "", peerUrls: ["http://c"], clientUrls: [], isLearner: true };
 
@@ -47,18 +48,11 @@ async function setUp({
     clock,
     logger: fakeLogger(),
     eventLog: { note: nothing },
-    driver: {
-      ...raft,
-      isLeader: false,
-      isLeaderOnDisk: false,
-      isDurable: true,
-      forgetPromises: nothing,
-    },
-    cluster: {
-      changes: { confState: { ...emptyConfState(), voters } },
-      leadership: { leader: 0n },
-      promote: unreached,
-    },
+    driver: { forgetPromises: nothing },
+    raft: { ...raft, isLeader: false, isLeaderOnDisk: false },
+    filter: { sends: nothing },
+    confStates: new ConfStates({ ...emptyConfState(), voters }),
+    cluster: { leadership: { leader: 0n }, promote: unreached },
     state: { current: await openLocalStore() },
     proposer: { propose: unreached },
     network: {
@@ -76,7 +70,7 @@ async function setUp({
   });
   const tick = async (): Promise<string[]> => {
     clock.advance(REPLACE_RETRY_MS);
-    recovery.tick(clock.monotonicMs());
+    recovery.tick(clock.monotonicMs(), { isDurable: true });
     for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return told.splice(0);
   };

@@ -5,8 +5,8 @@
 import { DiskSpace, type EventLog, type RepairEvent } from "#integrity";
 import { NONE } from "#raft";
 import type { Disk, DiskSpaceFound, Timers } from "#io";
-import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
-import type { Driver } from "../../core/replication/driver.ts";
+import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
 
 /** A leader whose disk stalls for this many election timeouts transfers leadership. */
 const SLOW_ELECTION_TIMEOUTS = 2;
@@ -20,7 +20,7 @@ export interface DiskMonitorOptions {
   readonly disk: Pick<Disk, "space">;
   readonly paths: readonly string[];
   readonly timers: Timers;
-  readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
+  readonly raft: Pick<RaftStatus, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
   readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "diskLow" | "diskRecovered">;
   /** Whether the store is within its quota and memory. If not, NOSPACE must not be cleared. */
   readonly hasQuota: () => boolean;
@@ -78,9 +78,9 @@ export class DiskMonitor {
   }
 
   #clear(nowMs: number): void {
-    const { alarms, driver } = this.#options;
+    const { alarms, raft } = this.#options;
     // Without a leader, a pending alarm proposal can stay uncommitted indefinitely.
-    if (!alarms.diskRecovered() || driver.leader === NONE) {
+    if (!alarms.diskRecovered() || raft.leader === NONE) {
       this.#goneSinceMs = undefined;
       return;
     }
@@ -94,7 +94,7 @@ export class DiskMonitor {
     const heldMs = nowMs - sinceMs;
     if (heldMs < SLOW_ELECTION_TIMEOUTS * electionTimeoutMs || isAlone()) return;
     if (!this.#mayTransfer) return;
-    const { committed, ownMatch } = this.#options.driver;
+    const { committed, ownMatch } = this.#options.raft;
     eventLog.note({
       kind: "slow disk",
       found: `a disk write on the leader has been pending for ${heldMs} ms`,
@@ -118,7 +118,7 @@ export class DiskMonitor {
 
   /** Since when this leader's WAL has been stalled behind the commit index; else `nowMs`. */
   #behindSinceMs(nowMs: number): number {
-    const { isLeader, committed, ownMatch } = this.#options.driver;
+    const { isLeader, committed, ownMatch } = this.#options.raft;
     if (!isLeader || ownMatch !== this.#durable.index || ownMatch >= committed) {
       this.#durable = { index: ownMatch, sinceMs: nowMs };
     }
@@ -127,7 +127,7 @@ export class DiskMonitor {
 
   /** Since when client requests have been blocked on this leader's disk; else `nowMs`. */
   #blockingSinceMs(nowMs: number): number {
-    const { isLeader, heldSinceMs } = this.#options.driver;
+    const { isLeader, heldSinceMs } = this.#options.raft;
     return isLeader && heldSinceMs !== undefined ? heldSinceMs : nowMs;
   }
 
@@ -141,7 +141,7 @@ export class DiskMonitor {
   }
 
   #onLowSpace(path: string, freeBytes: number, reserveBytes: number): void {
-    const { alarms, eventLog, driver, isDispensable, hasQuota } = this.#options;
+    const { alarms, eventLog, raft, isDispensable, hasQuota } = this.#options;
     const isMemberScoped = isDispensable() && hasQuota();
     this.#hasSpace = false;
     this.#isClearing = false;
@@ -158,7 +158,7 @@ export class DiskMonitor {
     }
     alarms.diskLow(isMemberScoped);
     // The member exits if the disk fills up. Transfer leadership now to avoid an election then.
-    if (isMemberScoped && driver.isLeader && this.#mayTransfer) this.#transferLeadership();
+    if (isMemberScoped && raft.isLeader && this.#mayTransfer) this.#transferLeadership();
   }
 
   /** Clears a NOSPACE alarm from before a restart that committed after the first disk check. */

@@ -13,8 +13,7 @@ import type { IncarnationSide } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
 import type { Clock, ClusterOrigin, Disk, Logger, PeerCaller, PeerMember, PeerReport } from "#io";
 import { NONE } from "#raft";
-import type { RaftStorage } from "../../core/log/raft-storage.ts";
-import type { Driver } from "../../core/replication/driver.ts";
+import type { RaftStorage } from "../log/raft-storage.ts";
 import {
   bestReport,
   discover,
@@ -25,8 +24,9 @@ import {
   joinAs,
   rejoinNote,
   rowAt,
-} from "../../core/cluster/discovery.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
+} from "../cluster/discovery.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { RaftStatus } from "../replication/raft-status.ts";
 
 const SURVEY_PERIOD_MS = 1_000;
 /** How many peers of other cluster incarnations have their URLs remembered; the oldest go first. */
@@ -50,7 +50,7 @@ export interface IncarnationMonitorOptions {
   readonly discovery: Discovery | undefined;
   readonly state: CurrentState<"machine" | "store">;
   readonly storage: Pick<RaftStorage, "entries" | "lastIndex">;
-  readonly driver: Pick<Driver, "applied" | "lastIndex" | "leader">;
+  readonly raft: Pick<RaftStatus, "applied" | "lastIndex" | "leader">;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -108,9 +108,9 @@ export class IncarnationMonitor {
 
   tick(nowMs: number): void {
     if (nowMs < this.#surveyAtMs || this.#isSurveying || this.#isDone) return;
-    const { filter, own, driver } = this.#options;
+    const { filter, own, raft } = this.#options;
     // A joining member sees its leader's incarnation before applying it, which is no conflict.
-    const isJoining = own() === undefined && driver.leader !== NONE;
+    const isJoining = own() === undefined && raft.leader !== NONE;
     const meetsOrigin =
       this.#hasRefusedOrigin || this.#foreign.some((one) => this.#isOtherOrigin(one));
     const meetsIncarnation = filter.others.length > 0 || this.#relistedBy !== undefined;
@@ -170,7 +170,7 @@ export class IncarnationMonitor {
   /** Whether this member has no data, and no write in its log that may have been acknowledged. */
   #isEmpty(): boolean {
     const { state, storage } = this.#options;
-    const { applied, lastIndex } = this.#options.driver;
+    const { applied, lastIndex } = this.#options.raft;
     if (state.current.machine.holdsData) return false;
     if (applied >= lastIndex) return true;
     if (lastIndex > storage.lastIndex()) return false;
@@ -232,10 +232,10 @@ export class IncarnationMonitor {
    * cluster's first writes and has no incarnation ID. Other cases are reported as conflicts.
    */
   get strandedFrom(): string | undefined {
-    const { own, origin, driver, state, isBeingReplaced } = this.#options;
+    const { own, origin, raft, state, isBeingReplaced } = this.#options;
     const incarnation = this.#relistedBy;
     if (incarnation === undefined || own() !== undefined || isBeingReplaced()) return undefined;
-    if (driver.leader !== NONE || this.#isEmpty()) return undefined;
+    if (raft.leader !== NONE || this.#isEmpty()) return undefined;
     if (!state.current.machine.holdsData) return incarnation;
     const theyHoldData = this.#foreign.some(
       (one) => one.incarnation === incarnation && holdsData(one),
@@ -245,14 +245,14 @@ export class IncarnationMonitor {
 
   /** The polled peers whose data belongs to another cluster history than this member's. */
   #conflictingPeers(): PeerReport[] {
-    const { own, state, driver } = this.#options;
+    const { own, state, raft } = this.#options;
     if (own() !== undefined) {
       // The peers may have been polled before this member applied the same incarnation ID.
       return this.#foreign.filter(
         (one) => one.incarnation !== own() && (one.incarnation !== undefined || holdsData(one)),
       );
     }
-    if (!state.current.machine.holdsData || driver.leader !== NONE) return [];
+    if (!state.current.machine.holdsData || raft.leader !== NONE) return [];
     if (this.strandedFrom !== undefined) return [];
     // While this member has no incarnation, a peer's may be the one that it is about to apply.
     return this.#foreign.filter(
@@ -266,7 +266,7 @@ export class IncarnationMonitor {
   conflicts(): IncarnationConflict[] {
     if (this.#foreign.length === 0) return [];
     const foreign = this.#conflictingPeers();
-    const { id, name, own, state, driver, discovery } = this.#options;
+    const { id, name, own, state, raft, discovery } = this.#options;
     const { store, machine } = state.current;
     const members = machine.members();
     const rowsOf = (reports: readonly PeerReport[]) => {
@@ -303,7 +303,7 @@ export class IncarnationMonitor {
       },
       peers: reports.flatMap((one) => ownRow(one) ?? []),
       isBlocking:
-        driver.leader === NONE || rowsOf(reports.filter(isRival)).some((row) => !hasServed(row)),
+        raft.leader === NONE || rowsOf(reports.filter(isRival)).some((row) => !hasServed(row)),
     }));
   }
 

@@ -1,48 +1,46 @@
 /**
- * Decides how a running member responds to faults in its own files. Runs the scrubber and the disk
- * monitor, passes store corruption to state-repair.ts, rotates a corrupt WAL out, and keeps a copy
- * of the member list outside the store.
+ * Watches a running member's own files. Runs the scrubber and the disk monitor, passes store
+ * corruption to state-repair.ts, rotates a corrupt WAL out, and keeps a copy of the member list
+ * outside the store, for when that is lost.
  */
 import { errorText, quorumSize, toError } from "#base";
-import { type EventLog, isDamage, Scrubber } from "#integrity";
-import type { Clock, Disk, DiskSpaceFound, Logger, PeerMember, PeerNetwork, Timers } from "#io";
+import { type EventLog, Scrubber } from "#integrity";
+import { type DataDirectory, writePeers } from "#datadir";
+import type { Clock, ClusterOrigin, Disk, DiskSpaceFound, Logger, PeerNetwork, Timers } from "#io";
 import type { MaintenancePacer } from "#scheduler";
 import type { GrowingLog } from "#wal";
 import { AlarmType } from "#wire";
-import type { ClusterService } from "../../core/cluster/cluster-service.ts";
-import type { LogReleaser } from "../../core/log/log-releaser.ts";
-import type { Proposer } from "../../core/replication/proposer.ts";
-import type { MemberSettings } from "../../core/common/settings.ts";
-import type { AlarmRaiser } from "../../core/cluster/alarm-raiser.ts";
-import type { CurrentState } from "../../core/store/state-ref.ts";
-import type { ClusterMember } from "../../core/common/types.ts";
-import { IGNORE_RESULT } from "../../core/common/waiter.ts";
+import type { ClusterService } from "../cluster/cluster-service.ts";
+import type { LogReleaser } from "../log/log-releaser.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { MemberSettings } from "../common/settings.ts";
+import type { AlarmRaiser } from "../cluster/alarm-raiser.ts";
+import type { CurrentState } from "../store/state-ref.ts";
+import type { ClusterMember } from "../common/types.ts";
+import { IGNORE_RESULT } from "../common/waiter.ts";
 import { DiskMonitor, type DiskMonitorOptions } from "./disk-monitor.ts";
 import type { StateRepair } from "./state-repair.ts";
 
 /** Delay before a failed write of the member list is retried. */
 const SAVE_PEERS_RETRY_MS = 10_000;
 
-export interface MemberRepairOptions {
+export interface FileMonitorOptions {
   readonly id: bigint;
   readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota">;
-  readonly driver: DiskMonitorOptions["driver"];
+  readonly raft: DiskMonitorOptions["raft"];
   readonly cluster: Pick<ClusterService, "tryTransferLeadership" | "voters">;
   readonly network: Pick<PeerNetwork, "connectedSinceMs" | "isHoldfast">;
-  readonly proposer: Pick<Proposer, "propose">;
+  readonly proposer: Pick<Proposer, "memoryLimit" | "propose">;
   readonly alarms: AlarmRaiser;
   readonly releaser: Pick<LogReleaser, "discardUnreadable">;
   readonly pacer: MaintenancePacer;
   readonly stateRepair: StateRepair;
-  readonly rollback: { readonly quarantine: string | undefined };
-  readonly memory: { readonly isStateFull: boolean } | undefined;
   readonly wal: GrowingLog;
   readonly eventLog: EventLog;
-  /** The WAL and store directories, which may be on different disks. */
-  readonly diskPaths: readonly [wal: string, store: string];
-  /** Writes the member list to the file that is read when the store is lost. */
-  readonly savePeers: (members: readonly PeerMember[]) => Promise<void>;
-  readonly onFatal: (error: Error) => void;
+  readonly paths: DataDirectory;
+  readonly clusterId: bigint;
+  readonly incarnation: () => string | undefined;
+  readonly origin: () => ClusterOrigin | undefined;
   readonly settings: Pick<MemberSettings, "electionTimeoutMs" | "verifyAfterMs">;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -50,72 +48,42 @@ export interface MemberRepairOptions {
   readonly logger: Logger;
 }
 
-export class MemberRepair {
+export class FileMonitor {
   readonly scrubber: Scrubber;
-  readonly #options: MemberRepairOptions;
+  readonly #options: FileMonitorOptions;
   readonly #disk: DiskMonitor;
   #savedMembers: readonly ClusterMember[] | undefined;
   #savedIncarnation: string | undefined;
   #isSavingMembers = false;
   #saveAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: MemberRepairOptions) {
+  constructor(options: FileMonitorOptions) {
     this.#options = options;
-    const { state, driver, cluster, alarms, eventLog, settings, disk, clock, timers } = options;
+    const { state, cluster, proposer, stateRepair, paths, settings, clock } = options;
     this.scrubber = new Scrubber({
-      disk,
-      clock,
-      timers,
+      ...options,
       backend: () => state.current.backend,
       log: options.wal,
-      pacer: options.pacer,
-      logger: options.logger,
       firstPassMs: settings.verifyAfterMs,
-      onStoreDamage: (error) => this.report(error),
+      onStoreDamage: (error) => stateRepair.report(error),
       onLogDamage: (error) => void this.#rotateCorruptWal(error),
     });
     this.#disk = new DiskMonitor({
-      disk,
-      timers,
-      eventLog,
-      driver,
-      alarms,
-      paths: options.diskPaths,
+      ...options,
+      paths: [paths.wal, paths.store],
       hasQuota: () =>
-        state.current.quota.admits(1, clock.monotonicMs()) && options.memory?.isStateFull !== true,
+        state.current.quota.admits(1, clock.monotonicMs()) &&
+        proposer.memoryLimit?.isStateFull !== true,
       isDispensable: () => this.#isDispensable(),
       tryTransferLeadership: () => cluster.tryTransferLeadership(),
-      isAlone: () => this.#isAlone(),
+      isAlone: () => stateRepair.isAlone,
       electionTimeoutMs: settings.electionTimeoutMs,
     });
-  }
-
-  /** The member serves no client: its state is corrupt, diverged, or was rolled back. */
-  get isQuarantined(): boolean {
-    const { stateRepair, rollback } = this.#options;
-    return stateRepair.isQuarantined || rollback.quarantine !== undefined;
-  }
-
-  /** Corruption was found: repairs the store from a peer, or else raises the CORRUPT alarm. */
-  report(error: Error): void {
-    if (!this.tryRepair(error)) this.#options.alarms.damaged(error);
-  }
-
-  /** Starts a repair and returns true if `error` is store corruption and a peer has the data. */
-  tryRepair(error: Error): boolean {
-    if (!isDamage(error) || this.#isAlone()) return false;
-    this.#options.stateRepair.damaged(error);
-    return true;
   }
 
   /** A NOSPACE alarm proposed before a restart may have arrived, in an entry or in a snapshot. */
   recheckSpaceAlarm(): void {
     this.#disk.oldAlarm();
-  }
-
-  #isAlone(): boolean {
-    const { voters } = this.#options.cluster;
-    return voters.length === 0 || (voters.length === 1 && voters[0] === this.#options.id);
   }
 
   /** Whether the other voters form a quorum that is connected and known to have disk space. */
@@ -135,7 +103,7 @@ export class MemberRepair {
 
   /** Starts a new WAL segment, and proposes a no-op: applying it lets the old ones be removed. */
   async #rotateCorruptWal(error: Error): Promise<void> {
-    const { eventLog, releaser, proposer, onFatal } = this.#options;
+    const { eventLog, releaser, proposer, stateRepair } = this.#options;
     eventLog.note({
       kind: "damage",
       found: error.message,
@@ -146,21 +114,20 @@ export class MemberRepair {
       await releaser.discardUnreadable();
       proposer.propose({ kind: "leaseCheckpoint", checkpoints: [] }, IGNORE_RESULT);
     } catch (reason) {
-      onFatal(toError(reason));
+      stateRepair.repairOrFail(toError(reason));
     }
   }
 
   /** Called several times a second. */
   tick(nowMs: number): void {
-    const { stateRepair, driver, alarms, state } = this.#options;
-    stateRepair.tick(nowMs);
+    const { raft, alarms, state } = this.#options;
     this.#disk.tick(nowMs);
-    if (driver.isLeader) alarms.clearRemoved((id) => state.current.machine.isRemovedMember(id));
+    if (raft.isLeader) alarms.clearRemoved((id) => state.current.machine.isRemovedMember(id));
     if (nowMs >= this.#saveAtMs) this.#saveMembers(nowMs);
   }
 
   #saveMembers(nowMs: number): void {
-    const { state, savePeers, logger } = this.#options;
+    const { id, clusterId, state, disk, paths, origin, logger } = this.#options;
     const members = state.current.machine.members();
     const { incarnation } = state.current.machine;
     const isSaved = members === this.#savedMembers && incarnation === this.#savedIncarnation;
@@ -171,7 +138,8 @@ export class MemberRepair {
     const settled = (): void => {
       this.#isSavingMembers = false;
     };
-    savePeers(members).then(settled, (error: unknown) => {
+    const cluster = { clusterId, incarnation: this.#options.incarnation(), origin: origin() };
+    writePeers(disk, paths, { ...cluster, id, members }).then(settled, (error: unknown) => {
       settled();
       this.#savedMembers = undefined;
       this.#saveAtMs = nowMs + SAVE_PEERS_RETRY_MS;
@@ -187,7 +155,7 @@ export class MemberRepair {
   }
 
   get storeDiskSpace(): DiskSpaceFound | undefined {
-    return this.#disk.spaceAt(this.#options.diskPaths[1]);
+    return this.#disk.spaceAt(this.#options.paths.store);
   }
 
   async close(): Promise<void> {

@@ -6,7 +6,7 @@ import { RUNS_ELSEWHERE } from "#io";
 import { AlarmType, type AlarmMember } from "#wire";
 import { unreached } from "../../../../../test/fixtures/local-store.ts";
 import { Replacements, type ReplacementsOptions } from "./replacements.ts";
-import type { ClusterMember, MembershipChange, Waiter } from "../../core/common/types.ts";
+import type { ClusterMember, MembershipChange, Waiter } from "../common/types.ts";
 
 const URL = "http://lost:2380";
 
@@ -20,7 +20,7 @@ function replacementsOf(
 ): Replacements {
   return new Replacements({
     id: 1n,
-    driver: { isLeader: true, leader: 1n },
+    raft: { isLeader: true, leader: 1n },
     network: { connectedSinceMs: () => 0, replace: unreached },
     changes: { add: unreached, removeLost: unreached },
     detector: { silentMs: unreached },

@@ -4,6 +4,7 @@ import { emptyConfState } from "#wire";
 import { fakeLogger, ManualTime, SimulatedDisk } from "#fakes";
 import { MemoryBackend } from "#fakes/memory-backend";
 import { openLocalStore, unreached } from "../../../../../test/fixtures/local-store.ts";
+import { ConfStates } from "../log/conf-states.ts";
 import { StateRepair } from "./state-repair.ts";
 
 const ID = 2n;
@@ -24,7 +25,6 @@ async function setUp() {
     },
     ...{ applied: 7, committed: 7, durableIndex: 7, progressOf: unreached },
     roundTrips: { farthestMs: 0, quorumMs: 0, requestMs: 0, distant: [] },
-    storeCaughtUp: () => undefined,
     // The last peer lags.
     progress: new Map([1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }])),
     transferLeader: (to: bigint) => void state.targets.push(to),
@@ -41,19 +41,17 @@ async function setUp() {
     id: ID,
     state: { current: local },
     driver,
-    cluster: {
-      voters: [1n, ID, 3n, 4n],
-      changes: { confState: emptyConfState() },
-    },
-    alarms: { ...alarms, allAgree: unreached, corrupt: unreached },
+    raft: driver,
+    distance: driver,
+    lifecycle: { fail: unreached },
+    confStates: new ConfStates({ ...emptyConfState(), voters: [1n, ID, 3n, 4n] }),
+    alarms: { ...alarms, allAgree: unreached, corrupt: unreached, damaged: unreached },
     settings: { heartbeatMs: 100 },
-    isInstalling: () => false,
-    resync: () => undefined,
     damage: undefined,
     timers: new ManualTime(),
     eventLog,
     disk: new SimulatedDisk(),
-    directory: "/data",
+    paths: { store: "/data/store" },
     appliedLog: { read: unreached },
     logger: fakeLogger(),
   });
@@ -70,12 +68,12 @@ test("StateRepair: an earlier catch-up snapshot does not count as the repair of 
   state.scoped.push(ID);
   repair.tick(100);
   assert.equal(repair.isQuarantined, true);
-  assert.equal(repair.isApplyHeld, true);
+  assert.equal(repair.needsStore, true);
   assert.equal(repair.wantsStore, true);
   assert.deepEqual(state.done, ["note quarantined"]);
   repair.storeReplaced();
   repair.tick(150);
-  assert.equal(repair.isApplyHeld, false);
+  assert.equal(repair.needsStore, false);
   assert.deepEqual(state.done, ["note quarantined", "note replaced", "healed"]);
 });
 
@@ -93,7 +91,7 @@ test("StateRepair: a member that starts with a replacement store clears its alar
   const { repair, state, local } = await setUp();
   local.isReplacementStore = true;
   state.scoped.push(ID);
-  assert.equal(repair.isApplyHeld, false);
+  assert.equal(repair.needsStore, false);
   repair.tick(0);
   assert.deepEqual(state.done, ["note quarantined", "healed"]);
   state.scoped.length = 0;

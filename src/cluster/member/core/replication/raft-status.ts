@@ -1,0 +1,91 @@
+/** Raft's state as one value. It is a live view, so reading it allocates nothing but `progress`. */
+import type { Progress, RawNode, Role } from "#raft";
+
+export class RaftStatus {
+  /* The Ready loop sets these three. */
+  /** A configuration change waits for its commit index to be durable before it is applied. */
+  isChangeWaiting = false;
+  /** Since when this leader's own WAL or store has delayed proposals; see `DiskMonitor`. */
+  heldSinceMs: number | undefined;
+  /** The last term in which some member campaigned because the leader asked it to. */
+  transferTerm = 0;
+  readonly #node: RawNode;
+  readonly #storage: { readonly applied: number };
+
+  constructor(node: RawNode, storage: { readonly applied: number }) {
+    this.#node = node;
+    this.#storage = storage;
+  }
+
+  get leader(): bigint {
+    return this.#node.raft.lead;
+  }
+
+  get role(): Role {
+    return this.#node.raft.role;
+  }
+
+  get isLeader(): boolean {
+    return this.role === "leader";
+  }
+
+  get term(): number {
+    return this.#node.raft.term;
+  }
+
+  /** The log up to here is on the disk. */
+  get durableIndex(): number {
+    return this.#node.raft.log.unstable.offset - 1;
+  }
+
+  get committed(): number {
+    return this.#node.raft.log.committed;
+  }
+
+  /** The leader's own match index: how far its own log is durable. */
+  get ownMatch(): number {
+    return this.#node.raft.tracker.progress(this.#node.raft.id)?.match ?? 0;
+  }
+
+  get applied(): number {
+    return this.#storage.applied;
+  }
+
+  /** How far a member has replicated. Current on the leader only, except for `isLearner`. */
+  progressOf(id: bigint): Readonly<Progress> | undefined {
+    return this.#node.raft.tracker.progress(id);
+  }
+
+  /** `progressOf` for every member, sorted by id; empty on a follower. */
+  get progress(): ReadonlyMap<bigint, Readonly<Progress>> {
+    return new Map(this.#node.status().progress);
+  }
+
+  /** The member that this one voted for in the current term; 0n for none. */
+  get vote(): bigint {
+    return this.#node.raft.vote;
+  }
+
+  get lastIndex(): number {
+    return this.#node.raft.log.lastIndex();
+  }
+
+  get lastTerm(): number {
+    return this.#node.raft.log.lastTerm();
+  }
+
+  /** This member leads, and the first entry of its term is on its own disk. */
+  get isLeaderOnDisk(): boolean {
+    return this.isLeader && this.#node.raft.log.term(this.ownMatch) === this.term;
+  }
+
+  /** Raft has restored a snapshot and its configuration, but the store is not replaced yet. */
+  get hasSnapshot(): boolean {
+    return this.#node.raft.log.unstable.snapshot !== undefined;
+  }
+
+  /** Whether Raft has accepted the snapshot at `index`, and the store is not replaced yet. */
+  isInstalling(index: number): boolean {
+    return this.#node.raft.log.unstable.snapshot?.metadata.index === index;
+  }
+}
