@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FoundHistory, historyAfter, historyAtStart, type Match } from "./history-choice.ts";
+import {
+  type Choice,
+  choose,
+  type FoundHistory,
+  historyAfter,
+  historyAtStart,
+  type Match,
+} from "./history-choice.ts";
 
 /** Histories 1, 2 and so on. Earlier ones reach further. */
 function found(...matches: Match[]): FoundHistory[] {
@@ -52,4 +59,25 @@ test("historyAfter: never goes back, nor into a directory that a copy has writte
   assert.equal(historyAfter(found("same", "diverged"), { number: 2, hasDiverged: true }, 5), 8);
   const taken = found("diverged", "plausible").map((one) => ({ ...one, hasOwnFiles: true }));
   assert.equal(historyAfter(taken, { number: 1, hasDiverged: true }), 3);
+});
+
+test("choose: stays, or moves on for good, and skips at random only after an earlier move", () => {
+  const entropy = { bytes: () => Buffer.of(0, 5) };
+  const at = (state: "using" | "diverged", number: number, hasMoved = false): Choice => ({
+    state,
+    number,
+    hasMoved,
+  });
+  const rows: [Choice, Match[], Choice][] = [
+    [{ state: "unchosen" }, ["diverged"], at("using", 2)],
+    [at("using", 1), ["same"], at("using", 1)],
+    [at("using", 1), ["diverged"], at("using", 2, true)],
+    [at("diverged", 1), ["same"], at("using", 2, true)],
+    [at("using", 1), ["same", "same"], at("using", 2, true)],
+    [at("using", 2, true), ["diverged", "same"], at("using", 2, true)],
+    [at("using", 2, true), ["diverged", "diverged"], at("using", 8, true)],
+  ];
+  for (const [before, matches, after] of rows) {
+    assert.deepEqual(choose(before, found(...matches), entropy), after, matches.join());
+  }
 });

@@ -1,4 +1,9 @@
 /** Decides which of an incarnation's histories a member's backups belong to. Pure. */
+import { assert } from "#base";
+import type { Entropy } from "#io";
+
+/** Two copies that met in a new directory skip up to this many numbers. */
+const SKIP_MAX = 97;
 
 /** How the files of a history compare with the member's log. */
 export type Match =
@@ -17,6 +22,32 @@ export interface FoundHistory {
   readonly lastIndex: number;
   /** Whether it has files in the directory of this member's ID. */
   readonly hasOwnFiles: boolean;
+}
+
+/** A member's place among the histories of its incarnation. */
+export type Choice =
+  | { readonly state: "unchosen" }
+  /** It writes to history `number`. If that diverges, it writes nothing until it has moved. */
+  | { readonly state: "using" | "diverged"; readonly number: number; readonly hasMoved: boolean };
+
+/** The history to use after a comparison with all that the location has. */
+export function choose(
+  before: Choice,
+  found: readonly FoundHistory[],
+  entropy: Entropy,
+): Choice & { readonly state: "using" } {
+  if (before.state === "unchosen") {
+    return { state: "using", number: historyAtStart(found), hasMoved: false };
+  }
+  const hasDiverged =
+    before.state === "diverged" ||
+    found.some(({ number, match }) => number === before.number && match === "diverged");
+  const skip = before.hasMoved ? entropy.bytes(2).readUInt16BE() % SKIP_MAX : 0;
+  const number = historyAfter(found, { number: before.number, hasDiverged }, skip);
+  const hasMoved = number > before.number;
+  assert(number >= before.number, "a member must not go back to an earlier history", number);
+  assert(hasMoved || !hasDiverged, "a member must leave a history that has diverged", number);
+  return { state: "using", number, hasMoved: hasMoved || before.hasMoved };
 }
 
 /** At startup: the history that the member's log continues, or else the number of a new one. */

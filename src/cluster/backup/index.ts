@@ -4,7 +4,7 @@ export { endOf, type RestoreTarget } from "./chain.ts";
 export { BackupRefused } from "./errors.ts";
 export { readMeta } from "./snapshot-reader.ts";
 export { type HistoryInventory, readInventory } from "./inventory.ts";
-export { hasBackups, listIncarnations, locatePlan } from "./locate.ts";
+export { hasBackups, listBackups, listIncarnations, locatePlan } from "./locate.ts";
 export { materialize } from "./materialize.ts";
 export {
   type BackupLocation,

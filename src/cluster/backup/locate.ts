@@ -33,12 +33,16 @@ import { refuseMixedLogs } from "./loose-ends.ts";
 import type { SegmentFileName, SnapshotFileName } from "./names.ts";
 import { shortfallOf } from "./shortfall.ts";
 
-interface Candidate {
-  /** The directories of one history, and their combined files. */
+/** A result of `listBackups`. The functions that are given one do not list the location again. */
+type Listing = readonly Chain[];
+
+interface History {
+  /** Its directories, and their combined files. */
   readonly own: readonly Chain[];
   readonly chain: Chain;
-  readonly plan: RestorePlan;
 }
+type Candidate = History & { readonly plan: RestorePlan };
+type Refused = History & { readonly error: BackupRefused };
 
 /**
  * Returns the plan that reaches furthest within the newest incarnation that contains the target.
@@ -49,12 +53,30 @@ interface Candidate {
 export async function locatePlan(
   location: BackupLocation,
   target: RestoreTarget,
+  listing?: Listing,
 ): Promise<RestorePlan> {
-  const chains = await chainsIn(location, target);
-  const candidates: Candidate[] = [];
-  const refused: (Omit<Candidate, "plan"> & { readonly error: BackupRefused })[] = [];
+  const chains = await chainsIn(location, target, listing);
   const eligible = await eligibleChains(location, chains, target);
-  for (const own of Map.groupBy(eligible, (one) => selectorOf(historyIdOf(one))).values()) {
+  const { candidates, refused } = planEachHistory(eligible, target);
+  const [latest] = refused;
+  if (candidates.length === 0 && latest !== undefined) {
+    await refuseDiverged(location, eligible, latest.own);
+    throw (startsFirst(refused, target) ?? latest).error;
+  }
+  const chosen = ofNewestHistory(candidates);
+  await refuseDiverged(location, eligible, chosen.own);
+  const later = refused.filter(({ chain }) => newestRevisionOf(chain) > chosen.plan.newestRevision);
+  // A gap in a later history must not silently select an earlier one.
+  const gap = later.find(({ error }) => error instanceof BackupGap);
+  if (gap !== undefined && target.revision === undefined) throw gap.error;
+  await refuseMixedLogs(location, chosen.own, chosen.plan);
+  const newestRevision = Math.max(...chains.map(newestRevisionOf));
+  return { ...chosen.plan, newestRevision, ...missingFrom(chosen, later[0]?.chain, target) };
+}
+
+function planEachHistory(chains: readonly Chain[], target: RestoreTarget) {
+  const [candidates, refused]: [Candidate[], Refused[]] = [[], []];
+  for (const own of Map.groupBy(chains, (one) => selectorOf(historyIdOf(one))).values()) {
     const chain = joinChains(own);
     try {
       candidates.push({ own, chain, plan: planHistory(own, target) });
@@ -63,34 +85,25 @@ export async function locatePlan(
       refused.push({ own, chain, error });
     }
   }
-  const [latest] = refused;
-  if (candidates.length === 0 && latest !== undefined) {
-    await refuseDiverged(location, eligible, latest.own);
-    throw (startsFirst(refused, target) ?? latest).error;
+  return { candidates, refused };
+}
+
+/** The writes that `chosen` lacks. `later` is a history that reaches further, but has no plan. */
+function missingFrom(
+  chosen: Candidate,
+  later: Chain | undefined,
+  { timeMs, revision }: RestoreTarget,
+): Pick<RestorePlan, "shortfall" | "lost"> {
+  if (timeMs !== undefined) {
+    const shortfall = shortfallOf(lastFileOf(chosen.plan), chosen.chain, timeMs);
+    return shortfall === undefined ? {} : { shortfall };
   }
-  const chosen = ofNewestHistory(candidates);
-  const best = chosen.plan;
-  await refuseDiverged(location, eligible, chosen.own);
-  // A gap in a later history must not silently select an earlier one.
-  const gap = refused.find(
-    ({ chain, error }) =>
-      error instanceof BackupGap && newestRevisionOf(chain) > best.newestRevision,
-  );
-  if (gap !== undefined && target.revision === undefined) throw gap.error;
-  const plan = { ...best, newestRevision: Math.max(...chains.map(newestRevisionOf)) };
-  await refuseMixedLogs(location, chosen.own, best);
-  if (target.timeMs !== undefined) {
-    const shortfall = shortfallOf(lastFileOf(best), chosen.chain, target.timeMs);
-    return shortfall === undefined ? plan : { ...plan, shortfall };
-  }
-  if (target.revision !== undefined) return plan;
   // Not an error: a cluster that is lost again before its first snapshot must still come back.
-  const later = refused.find(({ chain }) => newestRevisionOf(chain) > best.newestRevision)?.chain;
-  if (later === undefined || later.snapshots.length > 0) return plan;
+  if (revision !== undefined || later === undefined || later.snapshots.length > 0) return {};
   const lost =
     `${later.directory} holds later writes, up to revision ${newestRevisionOf(later)}, but no ` +
     "snapshot, so they cannot be restored";
-  return { ...plan, lost };
+  return { lost };
 }
 
 /** The history with the oldest snapshot, if the target is before all of them. */
@@ -153,13 +166,16 @@ async function eligibleChains(
 }
 
 /** The incarnations that have backups in `location`, oldest first. */
-export async function listIncarnations(location: BackupLocation): Promise<Incarnation[]> {
-  return groupByIncarnation((await allChains(location.store)).filter(hasFiles));
+export async function listIncarnations(
+  { store }: BackupLocation,
+  listing?: Listing,
+): Promise<Incarnation[]> {
+  return groupByIncarnation((listing ?? (await listBackups(store))).filter(hasFiles));
 }
 
 /** Whether `location` holds any backups. Rejects if that cannot be determined. */
-export async function hasBackups(location: BackupLocation): Promise<boolean> {
-  const chains = await allChains(location.store);
+export async function hasBackups({ store }: BackupLocation, listing?: Listing): Promise<boolean> {
+  const chains = listing ?? (await listBackups(store));
   return chains.some((chain) => hasFiles(chain) || chain.compressed !== undefined);
 }
 
@@ -168,7 +184,7 @@ function hasFiles({ snapshots, segments }: Chain): boolean {
 }
 
 /** The backups in the root of `store`, and those in each directory in it. */
-async function allChains(store: ObjectStore): Promise<Chain[]> {
+export async function listBackups(store: ObjectStore): Promise<Listing> {
   const root = await store.list("");
   const chains = [chainOf(store, "", root)];
   for (const name of root.directories) chains.push(await readSubdirectory(store, name));
@@ -176,12 +192,16 @@ async function allChains(store: ObjectStore): Promise<Chain[]> {
 }
 
 /** The backups of each member directory that holds any, most recently written first. */
-export async function chainsIn(location: BackupLocation, target: RestoreTarget): Promise<Chain[]> {
+export async function chainsIn(
+  location: BackupLocation,
+  target: RestoreTarget,
+  listing?: Listing,
+): Promise<Chain[]> {
   const root = location.store.describe("");
   if ((await location.local?.exists("")) === false) {
     throw new BackupRefused(`backup location ${root} does not exist`);
   }
-  const all = await allChains(location.store);
+  const all = listing ?? (await listBackups(location.store));
   const chains = all.filter(hasFiles);
   refuseCompressed(all, Math.max(...chains.map(newestMs)), target);
   if (chains.length === 0) {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Prng } from "#base";
 import { ManualTime, SimulatedDisk } from "#fakes";
 import {
   DIRECTORY,
@@ -107,7 +108,7 @@ test("OwnDirectory: a member that joins members restored from disk copies uses t
   const location = locationAt(disk, "/backups");
   await source.write(309);
   const [clock, logger] = [new ManualTime(0), recordingLogger([])];
-  const parts = { source, location, clock, logger, settings: {} };
+  const parts = { source, location, clock, logger, entropy: new Prng(1), settings: {} };
   const own = `/backups/${await new OwnDirectory(parts, { divergence: undefined }).update()}`;
   await put(own, [snapshot(250, 650), segment(251, 310, 710)]);
   const { directory, segments } = await locatePlan(location, IN_SECOND);
@@ -121,7 +122,8 @@ test("OwnDirectory: a copy's directory gets its first file late → the next che
       divergence: undefined,
     };
     const [source, location] = [await grown(1, 0), locationAt(disk, "/backups")];
-    const parts = { source, location, clock, logger: recordingLogger([]), settings: {} };
+    const [logger, entropy] = [recordingLogger([]), new Prng(1)];
+    const parts = { source, location, clock, logger, entropy, settings: {} };
     const own = new OwnDirectory(parts, metrics);
     const check = async () => {
       clock.advance(CHECK_MS);

@@ -9,37 +9,32 @@
  */
 import { formatId } from "#datadir";
 import { type Chain, readChain } from "./chain.ts";
-import {
-  type HistoryId,
-  historyOf,
-  memberIdOf,
-  nameHistory,
-  readHistoryName,
-} from "./directory-names.ts";
+import { historyOf, memberIdOf, nameHistory, readHistoryName } from "./directory-names.ts";
 import { DirectoryLeft } from "./errors.ts";
 import { joinChains, type MemberChain, readHistory } from "./history.ts";
-import { type FoundHistory, historyAfter, historyAtStart } from "./history-choice.ts";
+import { type Choice, choose, type FoundHistory } from "./history-choice.ts";
 import { findLaterIncarnations } from "./later-incarnations.ts";
 import { CHECK_MS, INCARNATION_WAIT_MS, listedAfter, SURVEY_MS } from "./limits.ts";
 import { lastIndexOf, LogMatcher } from "./log-match.ts";
 import { writeMarker } from "./marker-files.ts";
 import type { BackupMetrics, BackupParts, BackupSettings } from "./types.ts";
 
-/** Two copies that met in a new directory skip up to this many numbers. */
-const SKIP_MAX = 97;
 /** After this long without a write, the next one is preceded by a listing of all members' files. */
 const PAUSE_MS = 15_000;
 
-type Parts = Pick<BackupParts, "source" | "location" | "clock" | "logger"> & {
+type Parts = Pick<BackupParts, "source" | "location" | "clock" | "entropy" | "logger"> & {
   readonly settings: Pick<BackupSettings, "hasOneUploader">;
 };
 
-interface Current extends HistoryId {
-  readonly directory: string;
-  /** It was chosen because the one before had diverged. */
-  readonly isRefuge: boolean;
-  hasDiverged: boolean;
-}
+/** How long a survey of all histories holds, unless the location's directories change. */
+const SURVEY_HOLDS_MS = {
+  /** Another history of this incarnation has a directory, and no file in it yet. */
+  awaitingFiles: 0,
+  /** A directory is new, a copy's backups are there, or the histories could not be compared. */
+  unsettled: SURVEY_MS,
+  settled: Infinity,
+};
+type Outlook = keyof typeof SURVEY_HOLDS_MS;
 
 interface Listed extends FoundHistory {
   readonly chains: readonly MemberChain[];
@@ -52,12 +47,11 @@ export class OwnDirectory {
   readonly #metrics: Pick<BackupMetrics, "divergence">;
   readonly #matcher: LogMatcher;
   readonly #startMs: number;
-  #current: Current | undefined;
+  #incarnation = "";
+  #choice: Choice = { state: "unchosen" };
   /** The last listing of the location's root. */
   #root = { names: "", atMs: Number.NEGATIVE_INFINITY };
-  #surveyDueMs = Infinity;
-  /** Another history of this incarnation has a directory, and no file in it yet. */
-  #awaitsFiles = false;
+  #surveyed: { readonly outlook: Outlook; readonly atMs: number } = { outlook: "settled", atMs: 0 };
   #claimedMs = Number.NEGATIVE_INFINITY;
 
   /** Create it when the member has published its attributes, and so has replayed its log. */
@@ -80,31 +74,30 @@ export class OwnDirectory {
     const isWaiting = nowMs - this.#startMs < INCARNATION_WAIT_MS;
     if (source.incarnation === undefined && isWaiting) return undefined;
     const incarnation = source.incarnation ?? formatId(source.clusterId);
-    if (this.#current?.incarnation !== incarnation) this.#current = undefined;
-    if (!this.#isUsable || nowMs - this.#root.atMs >= CHECK_MS) {
-      const { directories } = await location.store.list("");
-      const isChanged = directories.join() !== this.#root.names;
-      if (!this.#isUsable || isChanged || this.#awaitsFiles || nowMs >= this.#surveyDueMs) {
-        const isDone = await this.#survey(incarnation, directories);
-        // A new directory gets its files later.
-        const isOpen = isChanged || !isDone || this.#metrics.divergence !== undefined;
-        this.#surveyDueMs = isOpen ? nowMs + SURVEY_MS : Infinity;
-      }
-      this.#root = { names: directories.join(), atMs: nowMs };
+    if (incarnation !== this.#incarnation) this.#choice = { state: "unchosen" };
+    this.#incarnation = incarnation;
+    if (this.#choice.state === "using" && nowMs - this.#root.atMs < CHECK_MS) return this.#inUse;
+    const { directories } = await location.store.list("");
+    const isChanged = directories.join() !== this.#root.names;
+    const isDue = nowMs - this.#surveyed.atMs >= SURVEY_HOLDS_MS[this.#surveyed.outlook];
+    if (this.#choice.state !== "using" || isChanged || isDue) {
+      this.#surveyed = { outlook: await this.#survey(directories, isChanged), atMs: nowMs };
     }
-    return this.#isUsable ? this.#current?.directory : undefined;
+    this.#root = { names: directories.join(), atMs: nowMs };
+    return this.#inUse;
   }
 
   /** Throws DirectoryLeft unless the member may still use `directory`. */
   require(directory: string): void {
-    if (!this.#isUsable || this.#current?.directory !== directory) throw new DirectoryLeft();
+    if (this.#inUse !== directory) throw new DirectoryLeft();
   }
 
   /** Rejects with DirectoryLeft if `found`, a listing of its history, has diverged. */
   async compare(directory: string, found: readonly MemberChain[]): Promise<void> {
     const match = await this.#matcher.match(found);
-    const current = this.#current;
-    if (match === "diverged" && current?.directory === directory) current.hasDiverged = true;
+    if (match === "diverged" && this.#choice.state === "using" && this.#inUse === directory) {
+      this.#choice = { ...this.#choice, state: "diverged" };
+    }
     this.require(directory);
   }
 
@@ -159,43 +152,38 @@ export class OwnDirectory {
     }
   }
 
-  get #isUsable(): boolean {
-    return this.#current?.hasDiverged === false;
+  get #inUse(): string | undefined {
+    if (this.#choice.state !== "using") return undefined;
+    const { number } = this.#choice;
+    return this.#directoryIn(nameHistory({ incarnation: this.#incarnation, number }));
   }
 
-  /** Chooses the history, and reports the others. Returns false if it cannot tell yet. */
-  async #survey(incarnation: string, directories: readonly string[]): Promise<boolean> {
-    const { clock, source } = this.#parts;
+  /** Chooses the history and reports the others, unless they cannot be compared yet. */
+  async #survey(directories: readonly string[], isChanged: boolean): Promise<Outlook> {
+    const { source, entropy } = this.#parts;
+    const incarnation = this.#incarnation;
     const found = await this.#list(incarnation, directories);
-    if (found === undefined) return false;
-    const before = this.#current;
-    if (before !== undefined) {
-      before.hasDiverged ||= found.some(
-        ({ number, match }) => number === before.number && match === "diverged",
-      );
+    if (found === undefined) {
+      return this.#surveyed.outlook === "awaitingFiles" ? "awaitingFiles" : "unsettled";
     }
-    const skip = before?.isRefuge === true ? Math.floor(clock.wallMs()) % SKIP_MAX : 0;
-    const number = before === undefined ? historyAtStart(found) : historyAfter(found, before, skip);
-    const directory = this.#directoryIn(nameHistory({ incarnation, number }));
-    if (number !== before?.number) {
-      const isRefuge = before !== undefined;
-      this.#current = { incarnation, number, directory, isRefuge, hasDiverged: false };
-    }
-    const siblings = found
-      .filter((one) => one.number !== number)
-      .map((one) => nameHistory({ incarnation, number: one.number }));
-    this.#awaitsFiles = [...historiesIn(directories)].map(readHistoryName).some((id) => {
-      const isSibling = id.incarnation === incarnation && id.number !== number;
-      return isSibling && !found.some((one) => one.number === id.number);
-    });
-    const foreign = [...historiesIn(directories)].filter(
-      (name) =>
-        ![incarnation, formatId(source.clusterId)].includes(readHistoryName(name).incarnation),
-    );
+    const { number } = (this.#choice = choose(this.#choice, found, entropy));
+    const nameOf = (one: { number: number }): string => nameHistory({ ...one, incarnation });
+    const siblings = found.filter((one) => one.number !== number).map(nameOf);
+    const listed = [...historiesIn(directories)].map((name) => ({
+      name,
+      ...readHistoryName(name),
+    }));
+    const foreign = listed
+      .filter((one) => ![incarnation, formatId(source.clusterId)].includes(one.incarnation))
+      .map(({ name }) => name);
     const own = found.find((one) => one.number === number)?.chains ?? [];
-    const later = await findLaterIncarnations(this.#parts, own, foreign);
-    this.#report(historyOf(directory), [...siblings, ...later]);
-    return true;
+    const others = [...siblings, ...(await findLaterIncarnations(this.#parts, own, foreign))];
+    this.#report(nameOf({ number }), others);
+    const known = [number, ...found.map((one) => one.number)];
+    if (listed.some((one) => one.incarnation === incarnation && !known.includes(one.number))) {
+      return "awaitingFiles";
+    }
+    return isChanged || others.length > 0 ? "unsettled" : "settled";
   }
 
   #report(history: string, otherHistories: readonly string[]): void {

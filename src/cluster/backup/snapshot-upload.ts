@@ -27,7 +27,7 @@ export interface Uploaded {
   readonly isVerified: boolean;
 }
 
-type Parts = Omit<BackupParts, "settings" | "logger">;
+type Parts = Omit<BackupParts, "settings" | "logger" | "entropy">;
 
 export class SnapshotUploader {
   readonly #parts: Parts;

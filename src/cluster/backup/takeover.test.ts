@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MaintenancePacer } from "#scheduler";
 import { ManualTime, SimulatedDisk } from "#fakes";
-import { systemDigests } from "#host";
+import { systemDigests, systemEntropy } from "#host";
 import {
   FakeMember,
   Fixture,
@@ -74,7 +74,7 @@ class Host {
     };
     this.service = new BackupService({
       peerEncryption: () => ({ encrypting: [], unknown: [] }),
-      ...{ source, settings, location, digests: systemDigests },
+      ...{ source, settings, location, digests: systemDigests, entropy: systemEntropy },
       pacer: new MaintenancePacer(this.time, this.time),
       ...{ clock: this.time, timers: this.time, logger: recordingLogger(this.lines) },
       openReader: async (path) =>

@@ -3,7 +3,7 @@ import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
 import type { PeerEncryption } from "#health";
 import type { HashOutcome } from "#mvcc";
-import type { Clock, Digests, Disk, Logger, SnapshotSource, Timers } from "#io";
+import type { Clock, Digests, Disk, Entropy, Logger, SnapshotSource, Timers } from "#io";
 import type { PacedTask } from "#scheduler";
 import type { Entry } from "#wire";
 import type { BackupLocation } from "./location.ts";
@@ -70,6 +70,7 @@ export interface BackupParts {
   readonly digests: Digests;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly entropy: Entropy;
   readonly logger: Logger;
   /** Locks a backup directory against other processes. Omitted if the disk cannot be shared. */
   readonly lock?: (directory: string) => Promise<{ release(): Promise<void> }>;

@@ -39,6 +39,20 @@ test("describeBackups: the newest state cannot be restored → its revision, and
   assert.match(found.refusal ?? "", /snapshot/);
 });
 
+test("describeBackups: lists each directory of the location once", async (t) => {
+  const root = temporaryDirectory("backups");
+  mkdirSync(join(root, `${OLD}-1`));
+  writeFileSync(join(root, `${OLD}-1`, snapshotAt(5).name), "");
+  await withLocation(root, { disk: hostDisk }, async (location) => {
+    const list = t.mock.method(location.store, "list");
+    assert.equal((await describeBackups(location))?.revision, 5);
+    assert.deepEqual(
+      list.mock.calls.map((call) => call.arguments[0]),
+      ["", `${OLD}-1`],
+    );
+  });
+});
+
 test("describeSnapshot: files differ by their checksums, and one without is refused", async () => {
   const path = join(temporaryDirectory("snapshot"), "db");
   const describeEnding = (checksum: string) => {

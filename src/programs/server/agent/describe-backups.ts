@@ -5,6 +5,7 @@ import {
   BackupRefused,
   endOf,
   hasBackups,
+  listBackups,
   listIncarnations,
   locatePlan,
 } from "#backup";
@@ -18,8 +19,9 @@ const EARLIER_MAX = 32;
 
 /** Undefined if the location holds no backups. Rejects if it cannot be read. */
 export async function describeBackups(location: BackupLocation): Promise<HostBackups | undefined> {
-  if (!(await hasBackups(location))) return undefined;
-  const all = await listIncarnations(location);
+  const listing = await listBackups(location.store);
+  if (!(await hasBackups(location, listing))) return undefined;
+  const all = await listIncarnations(location, listing);
   // An incarnation without a snapshot cannot be restored, so a restore gives the one before it.
   const at = all.findLastIndex(({ chains }) => chains.some((one) => one.snapshots.length > 0));
   const last = all.at(at);
@@ -38,7 +40,7 @@ export async function describeBackups(location: BackupLocation): Promise<HostBac
     isShared: location.local === undefined,
   };
   try {
-    await locatePlan(location, {});
+    await locatePlan(location, {}, listing);
     return found;
   } catch (error) {
     if (!(error instanceof BackupRefused)) throw error;

@@ -1,5 +1,12 @@
 /** Scheduled backups (--backup-location). */
-import { hostDisk, lockDirectory, systemClock, systemDigests, systemTimers } from "#host";
+import {
+  hostDisk,
+  lockDirectory,
+  systemClock,
+  systemDigests,
+  systemEntropy,
+  systemTimers,
+} from "#host";
 import { diagnose, failing } from "#runbook";
 import { IdleOutput } from "../health/idle-output.ts";
 import type { MemberHealth } from "../health/member-health.ts";
@@ -27,6 +34,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
       digests: systemDigests,
       clock: systemClock,
       timers: systemTimers,
+      entropy: systemEntropy,
       logger: logger.child("backup"),
       sizesFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-sizes` },
       holdFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-hold` },
