@@ -18,6 +18,7 @@ import {
   size,
   tested,
   words,
+  workers,
   world,
 } from "./tidy.ts";
 import { parseSource } from "./source.ts";
@@ -217,6 +218,19 @@ test("tidy: a long line and a long file → refused", () => {
     "src/a/wide.ts:2 104 columns, 100 at most",
     "src/a/long.ts:801 801 lines, 800 at most",
     "src/protocol/http2/connection.ts:1501 1501 lines, 1500 at most",
+  ]);
+});
+
+test("tidy: a Worker outside the thread module and the store's writer → refused", () => {
+  const found = messages(workers, {
+    "src/foundation/thread/a.ts": "new Worker(url);",
+    "src/storage/backend/writer-channel.ts": "new Worker(url);",
+    "src/storage/backend/a.ts": "new Worker(url);\nnew threads.Worker(url);",
+    "src/storage/backend/a.test.ts": "new Worker(url);",
+  });
+  assert.deepEqual(found, [
+    "src/storage/backend/a.ts:1 use SupervisedThread",
+    "src/storage/backend/a.ts:2 use SupervisedThread",
   ]);
 });
 

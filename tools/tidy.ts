@@ -224,6 +224,17 @@ export const nodeModules: Rule = (tree) =>
       })),
   );
 
+/** The store's writer is the one thread whose failure must end the member. */
+const MAY_CREATE_WORKER = /^src\/(foundation\/thread\/|storage\/backend\/[\w-]*writer[\w-]*\.ts$)/;
+
+/** Every other thread is a SupervisedThread, and so has one protocol and detects hangs. */
+export const workers: Rule = (tree) =>
+  productFiles(tree)
+    .filter(({ path }) => !MAY_CREATE_WORKER.test(path))
+    .flatMap((file) =>
+      matches(file, "worker", [/\bnew\s+(?:\w+\.)?Worker\b/g], () => "use SupervisedThread"),
+    );
+
 const WORLD = [
   /\bDate\.now\b/g,
   /\bnew Date\(\s*\)/g,
@@ -420,6 +431,7 @@ export const RULES: readonly Rule[] = [
   cycles,
   dependencies,
   nodeModules,
+  workers,
   world,
   bans,
   words,

@@ -2,7 +2,7 @@
 import { constants, openSync, readFileSync, closeSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { errorText } from "#base";
-import { serveParent } from "#thread";
+import { notifyParent, serveCalls } from "#thread";
 import type { TracedCall } from "./call-queue.ts";
 import { CallSpans } from "./call-spans.ts";
 import { EXPORT_MS_MAX, ExporterSettingError, openExporter } from "./exporter.ts";
@@ -15,11 +15,13 @@ export interface ExporterThreadData {
   readonly isDirect: boolean;
 }
 
-/** First "ready" or why nothing can ever be sent, and then the outcome of each batch. */
-export type ExporterReply =
-  | "ready"
-  | { readonly error: string | undefined }
-  | { readonly settingError: string };
+/** Sent at each start: "ready", or why nothing can ever be sent. */
+export type ExporterNotice = "ready" | { readonly settingError: string };
+
+export type ExporterMethods = {
+  /** Resolves to why the batch was lost, if it was. */
+  readonly send: (calls: readonly TracedCall[]) => Promise<string | undefined>;
+};
 
 const settings = workerData as ExporterThreadData;
 
@@ -41,21 +43,23 @@ function serve(): void {
   }
   const exporter = openExporter(settings.address, readWithoutBlocking);
   const spans = new CallSpans(settings);
-  const port = serveParent((calls: readonly TracedCall[]) => {
-    const limit = setTimeout(() => {
-      throw new Error("an export did not end at its deadline");
-    }, 3 * EXPORT_MS_MAX);
-    exporter.export(spans.of(calls), ({ error }) => {
-      clearTimeout(limit);
-      port.postMessage({ error: error && errorText(error) } satisfies ExporterReply);
+  const send: ExporterMethods["send"] = (calls) =>
+    new Promise((resolve) => {
+      const limit = setTimeout(() => {
+        throw new Error("an export did not end at its deadline");
+      }, 3 * EXPORT_MS_MAX);
+      exporter.export(spans.of(calls), ({ error }) => {
+        clearTimeout(limit);
+        resolve(error && errorText(error));
+      });
     });
-  });
-  port.postMessage("ready" satisfies ExporterReply);
+  serveCalls({ send });
+  notifyParent("ready" satisfies ExporterNotice);
 }
 
 try {
   serve();
 } catch (error) {
   if (!(error instanceof ExporterSettingError)) throw error;
-  serveParent(() => {}).postMessage({ settingError: error.message } satisfies ExporterReply);
+  notifyParent({ settingError: error.message } satisfies ExporterNotice);
 }

@@ -9,7 +9,7 @@ import type { Clock, Logger, Timers } from "#io";
 import { SupervisedThread, type ThreadMonitor } from "#thread";
 import { CallQueue, type TracedCall } from "./call-queue.ts";
 import { CallRecorder } from "./call-recorder.ts";
-import type { ExporterReply, ExporterThreadData } from "./exporter-thread.ts";
+import type { ExporterMethods, ExporterNotice, ExporterThreadData } from "./exporter-thread.ts";
 import { LogTimeline } from "./log-timeline.ts";
 import { sampledParentOf } from "./sampling.ts";
 
@@ -41,9 +41,7 @@ export class Tracing {
   readonly #environment: TracingEnvironment;
   readonly #samplesPerMillion: number;
   readonly #queue: CallQueue;
-  readonly #thread: SupervisedThread<readonly TracedCall[], ExporterReply>;
-  /** Ends the wait for the batch that the thread has. */
-  #settle: ((error: string | undefined) => void) | undefined;
+  readonly #thread: SupervisedThread<ExporterMethods, ExporterNotice>;
   #settingError: string | undefined;
 
   /** Connects to the collector only when there are spans to send. */
@@ -54,19 +52,16 @@ export class Tracing {
     this.timeline = new LogTimeline(clock);
     this.#queue = new CallQueue({ clock, timers, logger, send: (calls) => this.#send(calls) });
     const fields = { address: settings.address, "sampling-rate": settings.samplesPerMillion };
-    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
     this.#thread = new SupervisedThread({
       feature: "trace exporter",
-      url: new URL(`./exporter-thread.${suffix}`, import.meta.url),
+      entry: ["exporter-thread", import.meta.url],
       workerData: (): ExporterThreadData => ({ ...settings, isDirect }),
       heapMb: HEAP_MB,
       monitor: threads,
-      onMessage: (reply) => {
-        if (reply === "ready") logger.info("distributed tracing is enabled", fields);
-        else if ("settingError" in reply) this.#giveUp(reply.settingError);
-        else this.#settle?.(reply.error);
+      onNotice: (notice) => {
+        if (notice === "ready") logger.info("distributed tracing is enabled", fields);
+        else this.#giveUp(notice.settingError);
       },
-      onFailure: ({ message }) => this.#settle?.(message),
     });
     // A variable that cannot be used is reported now, and not with the first span.
     this.#thread.start();
@@ -108,11 +103,9 @@ export class Tracing {
   }
 
   #send(calls: readonly TracedCall[]): Promise<string | undefined> {
-    return new Promise((resolve) => {
-      this.#settle = resolve;
-      if (this.#thread.post(calls)) return;
-      resolve(this.#settingError ?? this.#thread.failure?.message ?? "tracing has stopped");
-    });
+    return this.#thread
+      .call("send", calls)
+      .catch((error) => this.#settingError ?? errorText(error));
   }
 
   /** As in etcd, a bad variable does not stop the member. */
@@ -122,7 +115,6 @@ export class Tracing {
     });
     this.#settingError = error;
     this.#queue.clear();
-    this.#settle?.(error);
     void this.#thread.close();
   }
 
@@ -132,7 +124,6 @@ export class Tracing {
     const outcome = Promise.withResolvers<void>();
     const tooSlow = (): void => outcome.reject(new Error(`no response in ${FLUSH_MS_MAX} ms`));
     const timer = timers.after(FLUSH_MS_MAX, tooSlow);
-    this.#thread.keepAlive(true);
     this.#queue.flush().then(outcome.resolve, outcome.reject);
     try {
       await outcome.promise;

@@ -15,6 +15,6 @@ export {
 } from "./location.ts";
 export { loggedRestore, restoreBackups } from "./restore-backups.ts";
 export type { RetentionPolicy, RetentionTier } from "./retention.ts";
-export { ThreadSnapshotReader } from "./thread-reader.ts";
+export { openSnapshotReader } from "./thread-reader.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";
 export { windowMaxMs } from "./limits.ts";

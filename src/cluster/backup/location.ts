@@ -32,7 +32,7 @@ const TOOL_FLAGS: FlagNames = { identity: "--identity", instanceMetadata: "--ins
 export interface LocationOptions extends LocationAccess {
   readonly disk: Disk;
   readonly logger?: Logger;
-  /** If given, a bucket's client runs on a supervised thread, and cannot end the process. */
+  /** If given, failed threads are restarted, and a bucket's client runs on a thread. */
   readonly threads?: ThreadMonitor;
   /** For new files. The default, "auto", is zstd in a bucket and none in a directory. */
   readonly compression?: "auto" | "zstd" | "none";
@@ -130,7 +130,8 @@ export async function openLocation(
   await checkRecipients(recipients);
   const identities = await readIdentities(disk, options.identityFiles ?? []);
   const isCompressed = compression === "auto" ? isS3Url(text) : compression === "zstd";
-  const coding = { isCompressed, recipients, identities, identityFlag: flagNames.identity };
+  const codec = new ThreadCodec(options.threads);
+  const coding = { codec, isCompressed, recipients, identities, identityFlag: flagNames.identity };
   if (!isS3Url(text)) return new BackupLocation(new DirectoryStore(disk, text), coding);
   const { env = {}, logger: log, allowsInstanceMetadata, threads } = options;
   const instanceMetadataFlag = flagNames.instanceMetadata;

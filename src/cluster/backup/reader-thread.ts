@@ -1,36 +1,24 @@
 /** The worker thread of thread-reader.ts. Reads a snapshot file at the main thread's pace. */
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { type MessagePort, parentPort, workerData } from "node:worker_threads";
-import { errorText } from "#base";
+import { workerData } from "node:worker_threads";
+import { closing } from "#base";
 import type { ReadableFile } from "#io";
-import { FileSnapshotReader, type SnapshotSummary } from "./snapshot-reader.ts";
+import { noteProgress, type ServedCall, serveCalls } from "#thread";
+import { FileSnapshotReader } from "./snapshot-reader.ts";
 
-/** The thread asks for a rest after reading this much. */
+/** After reading this much, the thread sends the count, which the caller takes at its own pace. */
 const STEP_BYTES = 1024 * 1024;
 
-export type ReaderRequest =
-  /** The answer to "rest". */
-  | { readonly kind: "resume" }
-  | { readonly kind: "facts" }
-  | { readonly kind: "hash"; readonly revision: number; readonly compactRevision: number };
-
-export type ReaderReply =
-  | { readonly kind: "rest"; readonly bytes: number }
-  | { readonly kind: "facts"; readonly facts: SnapshotSummary }
-  | { readonly kind: "hash"; readonly hash: number }
-  | { readonly kind: "failed"; readonly message: string };
-
-const port = parentPort as MessagePort;
-const { path } = workerData as { readonly path: string };
-
-/** Reads that wait for "resume", oldest first. */
-const resting: (() => void)[] = [];
-
 class PacedFile implements ReadableFile {
-  readonly path = path;
-  readonly #descriptor = openSync(path, "r");
+  readonly path = (workerData as { readonly path: string }).path;
+  readonly #descriptor = openSync(this.path, "r");
+  readonly #call: ServedCall;
   #unpacedBytes = 0;
+
+  constructor(call: ServedCall) {
+    this.#call = call;
+  }
 
   async read(into: Uint8Array, offset: number): Promise<number> {
     let filled = 0;
@@ -39,12 +27,13 @@ class PacedFile implements ReadableFile {
       const count = readSync(this.#descriptor, into, filled, left, offset + filled);
       if (count === 0) break;
       filled += count;
+      noteProgress();
     }
     this.#unpacedBytes += filled;
     if (this.#unpacedBytes >= STEP_BYTES) {
-      port.postMessage({ kind: "rest", bytes: this.#unpacedBytes } satisfies ReaderReply);
+      const bytes = this.#unpacedBytes;
       this.#unpacedBytes = 0;
-      await new Promise<void>((resolve) => resting.push(resolve));
+      await this.#call.send(bytes);
     }
     return filled;
   }
@@ -59,19 +48,14 @@ class PacedFile implements ReadableFile {
   }
 }
 
-const reader = new FileSnapshotReader(new PacedFile(), createHash("sha256"));
-
-async function answer(request: Exclude<ReaderRequest, { kind: "resume" }>): Promise<ReaderReply> {
-  try {
-    if (request.kind === "facts") return { kind: "facts", facts: await reader.facts() };
-    const { revision, compactRevision } = request;
-    return { kind: "hash", hash: await reader.hash(revision, compactRevision) };
-  } catch (error) {
-    return { kind: "failed", message: errorText(error) };
-  }
+function open(call: ServedCall): FileSnapshotReader {
+  return new FileSnapshotReader(new PacedFile(call), createHash("sha256"));
 }
 
-port.on("message", (request: ReaderRequest) => {
-  if (request.kind === "resume") resting.shift()?.();
-  else void answer(request).then((reply) => port.postMessage(reply));
-});
+const methods = {
+  facts: (_: undefined, call: ServedCall) => closing(open(call), (reader) => reader.facts()),
+  hash: ([revision, compactRevision]: [number, number], call: ServedCall) =>
+    closing(open(call), (reader) => reader.hash(revision, compactRevision)),
+};
+export type ReaderMethods = typeof methods;
+serveCalls(methods);

@@ -4,8 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { hostDisk } from "#host";
 import { FakeMember } from "../../../test/fixtures/backup.ts";
-import { ThreadSnapshotReader } from "./thread-reader.ts";
+import { openSnapshotReader, ThreadSnapshotReader } from "./thread-reader.ts";
 
 async function snapshotOf(member: FakeMember): Promise<Buffer> {
   const { snapshot } = await member.maintenance.openBboltSnapshot();
@@ -59,4 +60,26 @@ test("ThreadSnapshotReader: rests after each MiB, and ends when the rest is refu
   const stopped = new ThreadSnapshotReader(path, () => Promise.reject(new Error("stopped")));
   await assert.rejects(stopped.facts(), /stopped/);
   await stopped.close();
+});
+
+test("openSnapshotReader: only a large file gets a thread, and either is verified", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-snapshot-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const path = join(directory, "snapshot");
+  const member = await FakeMember.open();
+  await member.write(1);
+  const small = (await snapshotOf(member)).subarray(0, -32);
+  for (const freeBytes of [0, 1024 * 1024]) {
+    const padded = Buffer.concat([small, Buffer.alloc(freeBytes)]);
+    const checksum = createHash("sha256").update(padded).digest();
+    writeFileSync(path, Buffer.concat([padded, checksum]));
+    const reader = await openSnapshotReader(hostDisk, path, () => Promise.resolve());
+    assert.equal(reader instanceof ThreadSnapshotReader, freeBytes > 0);
+    assert.deepEqual((await reader.facts()).applied, member.position.applied);
+    await reader.close();
+    writeFileSync(path, Buffer.concat([padded, checksum.reverse()]));
+    const refusing = await openSnapshotReader(hostDisk, path, () => Promise.resolve());
+    await assert.rejects(refusing.facts(), /checksum/);
+    await refusing.close();
+  }
 });

@@ -1,60 +1,54 @@
 /** Reads a snapshot back in a worker thread (reader-thread.ts), so the member is not blocked. */
-import { Worker } from "node:worker_threads";
-import type { SnapshotSummary, SnapshotReader } from "./snapshot-reader.ts";
-import type { ReaderReply, ReaderRequest } from "./reader-thread.ts";
+import { createHash } from "node:crypto";
+import { closing } from "#base";
+import type { Disk } from "#io";
+import { SupervisedThread } from "#thread";
+import type { ReaderMethods } from "./reader-thread.ts";
+import {
+  FileSnapshotReader,
+  type SnapshotReader,
+  type SnapshotSummary,
+} from "./snapshot-reader.ts";
+
+/** A file up to this size is not worth the start of a thread. */
+const SMALL_BYTES = 128 * 1024;
+
+/** As `BackupParts.openReader`. `disk` is that of this host. */
+export async function openSnapshotReader(
+  disk: Disk,
+  path: string,
+  rest: (bytes: number) => Promise<void>,
+): Promise<SnapshotReader> {
+  const bytes = await closing(disk.open(path, "read"), (file) => file.size());
+  if (bytes > SMALL_BYTES) return new ThreadSnapshotReader(path, rest);
+  return new FileSnapshotReader(await disk.open(path, "read"), createHash("sha256"));
+}
 
 export class ThreadSnapshotReader implements SnapshotReader {
-  readonly #worker: Worker;
-  #waiting: PromiseWithResolvers<ReaderReply> | undefined;
-  #failure: Error | undefined;
+  readonly #thread: SupervisedThread<ReaderMethods>;
+  readonly #rest: (bytes: number) => Promise<void>;
 
   /** The thread waits for `rest` as it reads. If that rejects, so does the call in progress. */
   constructor(path: string, rest: (bytes: number) => Promise<void>) {
-    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
-    this.#worker = new Worker(new URL(`./reader-thread.${suffix}`, import.meta.url), {
-      workerData: { path },
+    this.#rest = rest;
+    this.#thread = new SupervisedThread({
+      feature: "backup reader",
+      entry: ["reader-thread", import.meta.url],
+      workerData: () => ({ path }),
     });
-    // A backup does not keep a process alive.
-    this.#worker.unref();
-    this.#worker.on("message", (reply: ReaderReply) => {
-      if (reply.kind !== "rest") return this.#waiting?.resolve(reply);
-      rest(reply.bytes).then(
-        () => this.#worker.postMessage({ kind: "resume" } satisfies ReaderRequest),
-        (error: Error) => this.#fail(error),
-      );
-    });
-    this.#worker.on("error", (error) => this.#fail(error as Error));
-    this.#worker.on("exit", () => this.#fail(new Error("the backup reader thread exited")));
   }
 
-  async facts(): Promise<SnapshotSummary> {
-    const reply = await this.#ask({ kind: "facts" });
-    if (reply.kind !== "facts") throw new Error("unexpected reply from the backup reader thread");
-    return reply.facts;
+  facts(): Promise<SnapshotSummary> {
+    return this.#thread.call("facts", undefined, { onItem: this.#rest });
   }
 
-  async hash(revision: number, compactRevision: number): Promise<number> {
-    const reply = await this.#ask({ kind: "hash", revision, compactRevision });
-    if (reply.kind !== "hash") throw new Error("unexpected reply from the backup reader thread");
-    return reply.hash;
+  hash(revision: number, compactRevision: number): Promise<number> {
+    return this.#thread.call("hash", [revision, compactRevision], { onItem: this.#rest });
   }
 
-  async close(): Promise<void> {
-    await this.#worker.terminate();
-  }
-
-  /** Sends a request to the worker thread. Only one may be outstanding. */
-  async #ask(request: ReaderRequest): Promise<ReaderReply> {
-    if (this.#failure !== undefined) throw this.#failure;
-    this.#waiting = Promise.withResolvers();
-    this.#worker.postMessage(request);
-    const reply = await this.#waiting.promise;
-    if (reply.kind === "failed") throw new Error(reply.message);
-    return reply;
-  }
-
-  #fail(error: Error): void {
-    this.#failure ??= error;
-    this.#waiting?.reject(this.#failure);
+  close(): Promise<void> {
+    // The thread may be in a read from a hung file system, which nothing can interrupt.
+    void this.#thread.close();
+    return Promise.resolve();
   }
 }

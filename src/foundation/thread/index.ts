@@ -1,5 +1,4 @@
-/** Worker threads for side features, so that an uncaught error or a hang ends only the feature. */
-export { receiveChunks, sendChunks } from "./chunk-port.ts";
+/** Calls to worker threads, so that an uncaught error or a hang there fails only those calls. */
 export { ThreadMonitor } from "./monitor.ts";
-export { serveParent } from "./parent.ts";
-export { haveThreadsEnded, SupervisedThread } from "./supervised-thread.ts";
+export { noteProgress, notifyParent, type ServedCall, serveCalls } from "./parent.ts";
+export { haveThreadsEnded, SupervisedThread, ThreadLost } from "./supervised-thread.ts";

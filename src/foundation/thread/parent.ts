@@ -1,13 +1,67 @@
 /** The side of a SupervisedThread that runs in the thread. */
-import { type MessagePort, parentPort } from "node:worker_threads";
+import { performance } from "node:perf_hooks";
+import { type MessagePort, parentPort, type Transferable } from "node:worker_threads";
+import { Call, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";
 
-/** The thread sends it back, to show that its event loop runs. No other message may be null. */
-export const PING = null;
+const PROGRESS_PERIOD_MS = 100;
 
-/** Passes the parent's messages to `handle`. Returns the port for replies. */
-export function serveParent(handle: (message: never) => void): MessagePort {
-  const port = parentPort as MessagePort;
-  return port.on("message", (message: unknown) =>
-    message === PING ? port.postMessage(PING) : handle(message as never),
-  );
+/** A method's view of its call: it may `receive` the input, and `send` items to the caller. */
+export type ServedCall = Pick<Call, "receive" | "send" | "sendChunks"> & {
+  /** What the result moves to the caller, instead of copying it. */
+  moved?: readonly Transferable[] | undefined;
+};
+
+/** An error of a method rejects its call, and leaves the thread running. */
+export type ThreadMethods = Readonly<Record<string, (request: never, call: ServedCall) => unknown>>;
+
+let port: MessagePort | undefined;
+let nextProgressMs = 0;
+
+/** Runs any number of calls at once. For `cleanUp`, see `ThreadOptions.cleansUp`. */
+export function serveCalls(methods: ThreadMethods, cleanUp?: () => unknown): void {
+  const parent = (port = parentPort as MessagePort);
+  const running = new Map<number, { readonly call: Call; readonly done: Promise<void> }>();
+  const serve = async (call: Call & ServedCall, method: string, request: never): Promise<void> => {
+    try {
+      call.end(await (methods[method] as ThreadMethods[string])(request, call), call.moved);
+    } catch (error) {
+      call.fail(error);
+    }
+    call.abort(CALL_OVER);
+  };
+  const stop = async (): Promise<void> => {
+    for (const { call } of running.values()) call.abort(CALL_OVER);
+    await Promise.all(Array.from(running.values(), ({ done }) => done));
+    await cleanUp?.();
+    parent.close();
+  };
+  parent.on("message", (message: ParentMessage) => {
+    if (!("id" in message)) {
+      if (message.kind === "stop") void stop();
+      else parent.postMessage({ kind: "alive" } satisfies ThreadMessage);
+    } else if (message.kind === "start") {
+      const { id, method, request } = message;
+      const call = new Call(parent, id);
+      running.set(id, {
+        call,
+        done: serve(call, method, request).finally(() => running.delete(id)),
+      });
+    } else if (message.kind === "cancel") running.get(message.id)?.call.abort(CALL_OVER);
+    else running.get(message.id)?.call.accept(message);
+  });
+}
+
+/**
+ * Synchronous work that can take long, such as reading from a slow disk, calls this after each
+ * step, and is then no hang. It does nothing outside a supervised thread.
+ */
+export function noteProgress(): void {
+  if (port === undefined || performance.now() < nextProgressMs) return;
+  nextProgressMs = performance.now() + PROGRESS_PERIOD_MS;
+  port.postMessage({ kind: "alive" } satisfies ThreadMessage);
+}
+
+/** Passes something that belongs to no call, such as a log line, to `ThreadOptions.onNotice`. */
+export function notifyParent(notice: unknown): void {
+  parentPort?.postMessage({ kind: "notice", notice });
 }

@@ -1,20 +1,17 @@
-/** A worker thread that is started again, with a backoff, after it throws, exits or hangs. */
+/** A worker thread whose methods can be called. If it throws, exits or hangs, its calls fail. */
 import { type Transferable, Worker } from "node:worker_threads";
-import { errorText } from "#base";
+import { errorText, toError } from "#base";
 import { backoffMs } from "#io";
+import { Call, CALL_OVER, type ParentMessage, type ThreadMessage } from "./call.ts";
 import type { ThreadMonitor } from "./monitor.ts";
-import { PING } from "./parent.ts";
+import type { ThreadMethods } from "./parent.ts";
 
-export interface ThreadTiming {
-  /** A thread whose event loop does not run for this long is ended. */
-  readonly hangMs: number;
-  /** The delay before the first restart. It doubles with each failure, up to `stableMs`. */
-  readonly backoffMs: number;
-  /** A failure is forgotten when the thread has not failed again for this long. */
-  readonly stableMs: number;
-}
-
-const TIMING: ThreadTiming = { hangMs: 30_000, backoffMs: 1_000, stableMs: 60_000 };
+/** A thread is ended if, for this long, its event loop does not run and it notes no progress. */
+const HANG_MS = 30_000;
+/** The delay before the first restart. It doubles with each failure, up to `STABLE_MS`. */
+const BACKOFF_MS = 1_000;
+/** A failure is forgotten when the thread has not failed again for this long. */
+const STABLE_MS = 60_000;
 /** Checks are counted, not timed, so that a pause of the whole process is no hang. */
 const CHECKS_PER_HANG = 6;
 
@@ -32,110 +29,213 @@ export async function haveThreadsEnded(limitMs: number): Promise<boolean> {
   return promise.finally(() => clearTimeout(limit));
 }
 
-export interface ThreadOptions<Reply> {
-  /** What the thread does, for the log and `health`. */
+export interface ThreadOptions<Notice> {
+  /** What the thread does, for errors, the log and `health`. */
   readonly feature: string;
-  /** A module that calls `serveParent`. tools/bundle.mjs must list it. */
-  readonly url: URL;
+  /**
+   * A module that calls `serveCalls`: its name without a suffix, and the URL of a module beside it.
+   * tools/bundle.mjs must list it.
+   */
+  readonly entry: readonly [name: string, beside: string];
   /** Called for each start. */
-  readonly workerData: () => unknown;
-  readonly heapMb: number;
-  readonly monitor: ThreadMonitor;
-  readonly timing?: Partial<ThreadTiming>;
-  readonly onMessage: (reply: Reply) => void;
-  /** No message that was posted so far will get a reply. */
-  readonly onFailure: (failure: Error) => void;
+  readonly workerData?: () => unknown;
+  /** Default: V8's limit. */
+  readonly heapMb?: number;
+  /** With it, a failure is reported there, and the thread is restarted with a backoff. */
+  readonly monitor?: ThreadMonitor | undefined;
+  /** The thread is not terminated when it is stopped, but runs its `cleanUp` and exits. */
+  readonly cleansUp?: boolean;
+  readonly onNotice?: (notice: Notice) => void;
+  readonly onFailure?: () => void;
 }
 
-/** Starts with the first message. It keeps the process alive only while `keepAlive` says so. */
-export class SupervisedThread<Request, Reply> {
-  /** Set from a failure until the restart. */
-  failure: Error | undefined;
-  readonly #options: ThreadOptions<Reply>;
-  readonly #timing: ThreadTiming;
+export interface CallOptions {
+  /** What the request moves to the thread, instead of copying it. */
+  readonly moved?: readonly Transferable[] | undefined;
+  /** Chunks for the method to `receive`. If they throw, the call rejects with that error. */
+  readonly input?: AsyncIterable<Uint8Array>;
+  /** The input's chunks may be moved. */
+  readonly ownsInput?: boolean;
+}
+
+/** A call got no result, because the thread was stopped, or has failed with `cause`. */
+export class ThreadLost extends Error {}
+
+/** Starts with the first call, and keeps the process alive only while there are calls. */
+export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
+  readonly #options: ThreadOptions<Notice>;
   readonly #exits = new Set<Promise<void>>();
+  readonly #calls = new Map<number, Call>();
+  #lastId = 0;
   #worker: Worker | undefined;
+  /** Set from a failure until the restart. */
+  #failure: ThreadLost | undefined;
   #failures = 0;
   /** Restarts the thread, or later forgets its failure. */
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  constructor(options: ThreadOptions<Reply>) {
+  constructor(options: ThreadOptions<Notice>) {
     this.#options = options;
-    this.#timing = { ...TIMING, ...options.timing };
   }
 
   /** Starts the thread, unless it runs, has failed or is closed. Returns whether it now runs. */
   start(): boolean {
     if (this.#worker !== undefined) return true;
-    if (this.#isClosed || this.failure !== undefined) return false;
+    if (this.#isClosed || this.#failure !== undefined) return false;
     try {
       this.#worker = this.#spawn();
     } catch (error) {
       // At the limit of threads or memory, Node.js throws instead of emitting an error.
-      this.#fail(error);
+      this.fail(error);
     }
     return this.#worker !== undefined;
   }
 
-  /** Returns false, and drops the message, if the thread cannot be started now. */
-  post(request: Request, transferred: readonly Transferable[] = []): boolean {
-    if (!this.start()) return false;
-    this.#worker?.postMessage(request, transferred);
-    return true;
+  /**
+   * Rejects with the method's error, or with ThreadLost. `onItem` gets what the method sends, and
+   * holds the method back while it is pending. If it rejects, so does the call.
+   */
+  async call<Name extends keyof Methods & string>(
+    method: Name,
+    request: Parameters<Methods[Name]>[0],
+    options: CallOptions & { readonly onItem?: ((item: never) => unknown) | undefined } = {},
+  ): Promise<Awaited<ReturnType<Methods[Name]>>> {
+    const items = this.stream(method, request, options);
+    try {
+      for (;;) {
+        const { done, value } = await items.next();
+        if (done === true) return value as Awaited<ReturnType<Methods[Name]>>;
+        await options.onItem?.(value as never);
+      }
+    } finally {
+      await items.return(undefined);
+    }
   }
 
-  keepAlive(isNeeded: boolean): void {
-    if (isNeeded) this.#worker?.ref();
-    else this.#worker?.unref();
+  /** As `call`, but yields the chunks that the method sends. Leaving early cancels the call. */
+  async *stream<Name extends keyof Methods & string>(
+    method: Name,
+    request: Parameters<Methods[Name]>[0],
+    { moved, input, ownsInput = false }: CallOptions = {},
+  ): AsyncGenerator<Uint8Array, unknown> {
+    if (!this.start()) throw this.#failure ?? this.#stopped();
+    const worker = this.#worker as Worker;
+    const id = (this.#lastId += 1);
+    const call = new Call(worker, id);
+    worker.postMessage({ kind: "start", id, method, request }, moved);
+    this.#calls.set(id, call);
+    worker.ref();
+    let inputError: Error | undefined;
+    if (input !== undefined) {
+      call.sendChunks(input, ownsInput).then(
+        () => call.end(),
+        (error: unknown) => {
+          // The method gets the error too, so that it can undo its work before the call ends.
+          inputError = toError(error);
+          call.fail(error);
+        },
+      );
+    }
+    try {
+      return yield* call.receive();
+    } catch (error) {
+      throw inputError ?? error;
+    } finally {
+      if (this.#forget(id)) worker.postMessage({ kind: "cancel", id } satisfies ParentMessage);
+      call.abort(CALL_OVER);
+    }
   }
 
   /**
-   * Ends the thread, by `last` if there is a message that makes it exit. Resolves when it has
-   * exited, which a system call can put off for ever. A later message starts a new thread.
+   * Fails the calls and ends the thread. Resolves when it has exited, which a system call can put
+   * off for ever. A later call starts a new thread.
    */
-  async stop(last?: Request): Promise<void> {
-    const worker = this.#worker;
-    this.#worker = undefined;
-    if (last === undefined) void worker?.terminate();
-    else {
+  async stop(): Promise<void> {
+    const worker = this.#detach(this.#stopped());
+    if (this.#options.cleansUp === true) {
       worker?.ref();
-      worker?.postMessage(last);
-    }
+      worker?.postMessage({ kind: "stop" } satisfies ParentMessage);
+    } else void worker?.terminate();
     await Promise.all(this.#exits);
   }
 
   /** As `stop`, but for good. */
-  close(last?: Request): Promise<void> {
+  close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#timer);
-    this.#options.monitor.forget(this);
-    return this.stop(last);
+    this.#options.monitor?.forget(this);
+    return this.stop();
+  }
+
+  /** Ends the thread as if `error` had been uncaught there. */
+  fail(error: unknown): void {
+    const { feature, monitor, onFailure } = this.#options;
+    const cause = errorText(error);
+    const outlook = monitor === undefined ? "" : ", and will be restarted";
+    const message = `the ${feature} thread failed${outlook}: ${cause}`;
+    this.#failure = new ThreadLost(message, { cause: error });
+    void this.#detach(this.#failure)?.terminate();
+    if (monitor !== undefined) {
+      const restartMs = backoffMs(this.#failures, BACKOFF_MS, STABLE_MS);
+      this.#failures += 1;
+      const stack = error instanceof Error ? error.stack : undefined;
+      monitor.failed(this, { feature, cause, failures: this.#failures }, restartMs, stack);
+      this.#after(restartMs, () => void this.#restart());
+    }
+    onFailure?.();
+  }
+
+  #stopped(): ThreadLost {
+    return new ThreadLost(`the ${this.#options.feature} thread was closed`);
+  }
+
+  /** Gives the thread up, and returns it. */
+  #detach(reason: ThreadLost): Worker | undefined {
+    const worker = this.#worker;
+    this.#worker = undefined;
+    for (const call of this.#calls.values()) call.abort(reason);
+    this.#calls.clear();
+    return worker;
+  }
+
+  /** Returns whether the thread was still working on the call. */
+  #forget(id: number): boolean {
+    const wasRunning = this.#calls.delete(id);
+    if (this.#calls.size === 0) this.#worker?.unref();
+    return wasRunning;
+  }
+
+  #receive(message: ThreadMessage): void {
+    if (message.kind === "alive") return;
+    if (message.kind === "notice") return this.#options.onNotice?.(message.notice);
+    this.#calls.get(message.id)?.accept(message);
+    if (message.kind === "end" || message.kind === "error") this.#forget(message.id);
   }
 
   #spawn(): Worker {
-    const { url, workerData, heapMb, onMessage } = this.#options;
-    const { hangMs } = this.#timing;
-    const worker = new Worker(url, {
-      workerData: workerData(),
+    const { entry, workerData, heapMb } = this.#options;
+    const [name, beside] = entry;
+    const worker = new Worker(new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside), {
+      workerData: workerData?.(),
       resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: heapMb },
     });
     // What a thread does after it was given up concerns nobody.
     const fail = (error: unknown): void => {
-      if (this.#worker === worker) this.#fail(error);
+      if (this.#worker === worker) this.fail(error);
     };
     let silentChecks = 0;
     const check = setInterval(() => {
-      if (silentChecks === 0) worker.postMessage(PING);
+      if (silentChecks === 0) worker.postMessage({ kind: "ping" } satisfies ParentMessage);
       silentChecks += 1;
       if (silentChecks <= CHECKS_PER_HANG) return;
       clearInterval(check);
-      fail(`it did not respond for ${hangMs / 1000} s`);
+      fail(`it did not respond for ${HANG_MS / 1000} s`);
       void worker.terminate();
-    }, hangMs / CHECKS_PER_HANG).unref();
-    worker.on("message", (reply: Reply | typeof PING) => {
+    }, HANG_MS / CHECKS_PER_HANG).unref();
+    worker.on("message", (message: ThreadMessage) => {
       silentChecks = 0;
-      if (reply !== PING && this.#worker === worker) onMessage(reply);
+      if (this.#worker === worker) this.#receive(message);
     });
     worker.on("error", fail);
     const exit = Promise.withResolvers<void>();
@@ -150,27 +250,14 @@ export class SupervisedThread<Request, Reply> {
     return worker;
   }
 
-  #fail(error: unknown): void {
-    const { feature, monitor, onFailure } = this.#options;
-    const cause = errorText(error);
-    const restartMs = backoffMs(this.#failures, this.#timing.backoffMs, this.#timing.stableMs);
-    this.#worker = undefined;
-    this.#failures += 1;
-    this.failure = new Error(`the ${feature} thread failed, and will be restarted: ${cause}`);
-    const stack = error instanceof Error ? error.stack : undefined;
-    monitor.failed(this, { feature, cause, failures: this.#failures }, restartMs, stack);
-    this.#after(restartMs, () => void this.#restart());
-    onFailure(this.failure);
-  }
-
   async #restart(): Promise<void> {
     // Threads that are stuck in a system call must not pile up.
     await Promise.all(this.#exits);
-    this.failure = undefined;
+    this.#failure = undefined;
     if (!this.start()) return;
-    this.#after(this.#timing.stableMs, () => {
+    this.#after(STABLE_MS, () => {
       this.#failures = 0;
-      this.#options.monitor.forget(this);
+      this.#options.monitor?.forget(this);
     });
   }
 

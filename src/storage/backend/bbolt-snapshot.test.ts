@@ -1,9 +1,11 @@
 /** Tests store snapshots, built by the LMDB snapshot thread or in slices by `snapshotOfView`. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import threads from "node:worker_threads";
 import { CorruptRecord } from "./errors.ts";
 import { snapshotOfView } from "./bbolt-snapshot.ts";
 import type { BboltSnapshot } from "./types.ts";
@@ -160,5 +162,54 @@ test("openBboltSnapshot: storageVersion follows the cluster version from 3.6 on,
       assert.equal(/storageVersion(\d\.\d\.\d)/.exec(text)?.[1], storage);
     }
   }
+  await backend.close();
+});
+
+/** Its rows need several slices of the main thread's work. */
+async function small(directory: string): Promise<Backend> {
+  const backend = await openLmdbBackend({ directory });
+  for (let at = 0; at < 1000; at += 1) backend.put("key", keyOf(at), Buffer.alloc(100, at));
+  backend.setApplied({ index: 12, term: 3 });
+  await backend.commit();
+  return backend;
+}
+
+test("openBboltSnapshot: a small store → no thread, and the same bytes despite later writes", async (t) => {
+  const backend = await small(directoryOf(t));
+  const sliced = await snapshotOfView(backend.openReadView(), () => Promise.resolve());
+  const wanted = await bytesOf(sliced);
+  sliced.close();
+  const workers = t.mock.method(threads, "Worker");
+  syncBuiltinESMExports();
+  const opening = open(backend);
+  workers.mock.restore();
+  syncBuiltinESMExports();
+  assert.equal(workers.mock.callCount(), 0);
+  for (let at = 0; at < 1000; at += 2) backend.delete("key", keyOf(at));
+  await Promise.all([backend.commit(), backend.defragment()]);
+  const snapshot = await opening;
+  assert.deepEqual([snapshot.applied.index, snapshot.sizeBytes], [12, wanted.length]);
+  for await (const chunk of snapshot.read(0)) chunk.fill(0);
+  for (const offset of [0, 1, wanted.length]) {
+    assert.ok((await bytesOf(snapshot, offset)).equals(wanted.subarray(offset)), `from ${offset}`);
+  }
+  const unfinished = open(backend);
+  const outcome = assert.rejects(async () => bytesOf(await unfinished), /snapshot is closed/);
+  await backend.close();
+  await outcome;
+  await assert.rejects(bytesOf(snapshot), /snapshot is closed/);
+});
+
+test("openBboltSnapshot: a flipped byte in a small store → the read fails with table and key", async (t) => {
+  const directory = directoryOf(t);
+  await (await small(directory)).close();
+  const path = join(directory, readdirSync(directory).find((name) => name.endsWith(".mdb")) ?? "");
+  const [bytes, key] = [readFileSync(path), keyOf(601)];
+  const at = bytes.indexOf(key) + key.length + 40;
+  bytes[at] = (bytes[at] as number) ^ 1;
+  writeFileSync(path, bytes);
+  const backend = await openLmdbBackend({ directory });
+  const snapshot = await open(backend);
+  await assert.rejects(bytesOf(snapshot), { name: "CorruptRecord", table: "key", key });
   await backend.close();
 });

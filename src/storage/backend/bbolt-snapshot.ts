@@ -2,7 +2,7 @@
  * Store snapshots: the whole store as a bbolt file, read from one consistent view while
  * writes continue.
  *
- * `snapshotOfView` works for any backend, on the main thread. lmdb-snapshot.ts uses a worker.
+ * `snapshotOfView` works for any backend, on the main thread. LMDB has lmdb-snapshot.ts.
  */
 import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
 import { withStorageVersion } from "./storage-version.ts";
@@ -76,13 +76,16 @@ function slices(view: ReadView, table: Table, pause: () => Promise<void>) {
 }
 
 /** Skips the first `offset` bytes, since the file can only be generated from its start. */
-async function* chunksFrom(
+export async function* chunksFrom(
   offset: number,
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer | undefined>,
 ): AsyncGenerator<Buffer, void, void> {
   let left = offset;
   for await (const chunk of chunks) {
-    if (left < chunk.length) yield left === 0 ? chunk : chunk.subarray(left);
-    left = Math.max(0, left - chunk.length);
+    if (chunk === undefined) continue;
+    // Use the length before yielding: moving a chunk to another thread empties it.
+    const skipped = Math.min(left, chunk.length);
+    left -= skipped;
+    if (skipped < chunk.length) yield chunk.subarray(skipped);
   }
 }

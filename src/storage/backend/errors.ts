@@ -66,7 +66,9 @@ export class DamagedHeader extends DamagedFile {
 }
 
 /** The page structure is not one that LMDB writes. */
-export class DamagedPages extends Error {}
+export class DamagedPages extends Error {
+  override readonly name = "DamagedPages";
+}
 
 /** LMDB error codes that indicate a bad file, as opposed to lack of space or readers, or misuse. */
 const DAMAGE_CODES: ReadonlySet<string> = new Set([

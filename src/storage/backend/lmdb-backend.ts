@@ -341,7 +341,7 @@ class LmdbBackend implements Backend {
     const file = this.#file;
     // The thread opens the file by its path. Without one, this may be the last copy of the data.
     if (!file.isAtPath) return await snapshotOfView(this.openReadView(), yieldNow);
-    const started = startSnapshot(file.path);
+    const started = startSnapshot(file);
     file.hold();
     this.#snapshots.add(started);
     void started.ended.then(() => {

@@ -1,8 +1,11 @@
 /**
- * A snapshot of an LMDB store, built by a worker thread (lmdb-snapshot-thread.ts). The main thread
- * only forwards the chunks.
+ * A snapshot of an LMDB store. A worker thread builds it (lmdb-snapshot-thread.ts), and the main
+ * thread only forwards the chunks. A small store is not worth the start of a thread.
  */
-import { Worker } from "node:worker_threads";
+import { fstatSync, read } from "node:fs";
+import { setImmediate as yieldNow } from "node:timers/promises";
+import { promisify } from "node:util";
+import { SupervisedThread, ThreadLost } from "#thread";
 import {
   backendError,
   BackendFailed,
@@ -10,196 +13,127 @@ import {
   DamagedTable,
   errorCodeName,
 } from "./errors.ts";
-import type {
-  SnapshotReply,
-  SnapshotRequest,
-  SnapshotThreadOptions,
-  ThreadFault,
-} from "./lmdb-snapshot-thread.ts";
-import type { BboltSnapshot, AppliedPoint } from "./types.ts";
+import { SnapshotBuilder } from "./lmdb-snapshot-builder.ts";
+import type { SnapshotMethods } from "./lmdb-snapshot-thread.ts";
+import type { OpenFile } from "./open-file.ts";
+import type { BboltSnapshot } from "./types.ts";
 
-/** Chunks requested ahead, so that the worker builds one while another is sent. */
-const CHUNKS_AHEAD = 3;
-
-interface Reading {
-  chunk(bytes: Buffer | undefined): void;
-  fail(error: Error): void;
-}
-
-/**
- * Starts the worker. `viewed` resolves once its read transaction is open (the file may then be
- * replaced), and `snapshot` once the size is known. A failure rejects whichever is still pending.
- */
-export function startSnapshot(path: string): StartedSnapshot {
-  return new SnapshotThread(path);
-}
+/** Up to this size of the store's file, its snapshot is built in memory, on the main thread. */
+const SMALL_BYTES = 512 * 1024;
 
 export interface StartedSnapshot {
+  /** Resolves once the read transaction is open. The file may then be replaced. */
   readonly viewed: Promise<void>;
+  /** Resolves once the size is known. */
   readonly snapshot: Promise<BboltSnapshot>;
-  /** Settles when the thread is gone; never rejects. */
+  /** Settles when the file is no longer used; never rejects. */
   readonly ended: Promise<void>;
   close(): void;
 }
 
-class SnapshotThread implements BboltSnapshot, StartedSnapshot {
-  applied: AppliedPoint = { index: 0, term: 0 };
-  revision = 0;
-  sizeBytes = 0;
+/** A SnapshotBuilder on some thread. */
+interface Source {
   readonly viewed: Promise<void>;
-  readonly snapshot: Promise<BboltSnapshot>;
-  readonly ended: Promise<void>;
-  readonly #path: string;
-  readonly #worker: Worker;
-  readonly #readings = new Map<number, Reading>();
-  #lastReading = 0;
-  #failure: Error | undefined;
-  #isClosed = false;
-  #settle: {
-    viewed(): void;
-    planned(): void;
-    fail(error: Error): void;
-  };
-
-  constructor(path: string) {
-    this.#path = path;
-    const viewed = Promise.withResolvers<void>();
-    const snapshot = Promise.withResolvers<BboltSnapshot>();
-    this.viewed = viewed.promise;
-    this.snapshot = snapshot.promise;
-    // A caller may await only one of these promises; the other must not be an unhandled rejection.
-    viewed.promise.catch(() => undefined);
-    snapshot.promise.catch(() => undefined);
-    this.#settle = {
-      viewed: viewed.resolve,
-      planned: () => snapshot.resolve(this),
-      fail: (error) => {
-        viewed.reject(error);
-        snapshot.reject(error);
-      },
-    };
-    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
-    const workerData: SnapshotThreadOptions = { path };
-    this.#worker = new Worker(new URL(`./lmdb-snapshot-thread.${suffix}`, import.meta.url), {
-      workerData,
-      resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 64 },
-    });
-    this.#worker.on("message", (reply: SnapshotReply) => this.#take(reply));
-    this.#worker.on("error", (error) => this.#fail(errorOf(error as ThreadFault, path)));
-    const ended = Promise.withResolvers<void>();
-    this.ended = ended.promise;
-    this.#worker.on("exit", () => {
-      this.#fail(new BackendFailed("the snapshot thread exited unexpectedly", "UNKNOWN"));
-      ended.resolve();
-    });
-  }
-
-  async *read(offset: number): AsyncGenerator<Buffer, void, void> {
-    if (this.#failure !== undefined) throw this.#failure;
-    const reading = this.#lastReading + 1;
-    this.#lastReading = reading;
-    const arrived: (Buffer | undefined)[] = [];
-    let failure: Error | undefined;
-    let wake = (): void => {};
-    this.#readings.set(reading, {
-      chunk: (bytes) => {
-        arrived.push(bytes);
-        wake();
-      },
-      fail: (error) => {
-        failure = error;
-        wake();
-      },
-    });
-    this.#worker.ref();
-    try {
-      for (let ahead = 0; ahead < CHUNKS_AHEAD; ahead += 1) this.#ask(reading, offset);
-      for (;;) {
-        if (arrived.length === 0) {
-          if (failure !== undefined) throw failure;
-          await new Promise<void>((resolve) => {
-            wake = resolve;
-          });
-          continue;
-        }
-        const bytes = arrived.shift();
-        if (bytes === undefined) return;
-        this.#ask(reading, offset);
-        yield bytes;
-      }
-    } finally {
-      this.#readings.delete(reading);
-      if (this.#readings.size === 0) this.#worker.unref();
-      if (this.#failure === undefined) this.#send({ kind: "end", reading });
-    }
-  }
-
-  close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    // Keep the process alive until the worker exits, so that `ended` resolves.
-    this.#worker.ref();
-    if (this.#failure === undefined) this.#send({ kind: "close" });
-    this.#fail(new BackendFailed("the snapshot is closed", "CLOSED"));
-  }
-
-  #ask(reading: number, offset: number): void {
-    this.#send({ kind: "next", reading, offset });
-  }
-
-  #send(request: SnapshotRequest): void {
-    this.#worker.postMessage(request);
-  }
-
-  #take(reply: SnapshotReply): void {
-    switch (reply.kind) {
-      case "viewed":
-        this.applied = reply.applied;
-        this.#settle.viewed();
-        return;
-      case "planned":
-        this.revision = reply.revision;
-        this.sizeBytes = reply.sizeBytes;
-        // An idle snapshot must not keep the process alive.
-        this.#worker.unref();
-        this.#settle.planned();
-        return;
-      case "chunk": {
-        const { bytes } = reply;
-        const chunk =
-          bytes === undefined
-            ? undefined
-            : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-        this.#readings.get(reply.reading)?.chunk(chunk);
-        return;
-      }
-      case "failed": {
-        const error = errorOf(reply.fault, this.#path);
-        if (reply.reading !== undefined) {
-          this.#readings.get(reply.reading)?.fail(error);
-          return;
-        }
-        this.#fail(error);
-        this.#send({ kind: "close" });
-      }
-    }
-  }
-
-  #fail(error: Error): void {
-    if (this.#failure !== undefined) return;
-    this.#failure = error;
-    this.#settle.fail(error);
-    for (const reading of this.#readings.values()) reading.fail(error);
-  }
+  plan(): Promise<Pick<BboltSnapshot, "applied" | "sizeBytes" | "revision">>;
+  read(offset: number): AsyncIterable<Uint8Array>;
+  close(): Promise<void>;
 }
 
-function errorOf(fault: ThreadFault, path: string): Error {
-  const { name, message, table, key, found, wanted } = fault;
-  if (name === "CorruptRecord" && table !== undefined && key !== undefined) {
-    return new CorruptRecord(table, Buffer.from(key), found ?? 0, wanted ?? 0, path);
+/** The caller holds `file` until the snapshot has ended. */
+export function startSnapshot(file: OpenFile): StartedSnapshot {
+  const ended = Promise.withResolvers<void>();
+  // Compressed rows can be of any size.
+  const isSmall = !file.isCompressed && fstatSync(file.descriptor).size <= SMALL_BYTES;
+  const source = isSmall ? inMemory(file) : onThread(file.path);
+  let closed: BackendFailed | undefined;
+  const close = (): void => {
+    if (closed === undefined) ended.resolve(source.close());
+    closed ??= new BackendFailed("the snapshot is closed", "CLOSED");
+  };
+  async function* buffersFrom(offset: number): AsyncGenerator<Buffer, void, void> {
+    if (closed !== undefined) throw closed;
+    try {
+      for await (const { buffer, byteOffset, length } of source.read(offset)) {
+        yield Buffer.from(buffer, byteOffset, length);
+      }
+    } catch (error) {
+      throw closed ?? errorOf(error, file.path);
+    }
   }
-  if (name === "DamagedTable" && table !== undefined) {
+  const open = async (): Promise<BboltSnapshot> => {
+    try {
+      await source.viewed;
+      const { applied, sizeBytes, revision } = await source.plan();
+      return { applied, sizeBytes, revision, read: buffersFrom, close };
+    } catch (error) {
+      const failure = closed ?? errorOf(error, file.path);
+      close();
+      throw failure;
+    }
+  };
+  return { viewed: source.viewed, snapshot: open(), ended: ended.promise, close };
+}
+
+function onThread(path: string): Source {
+  const thread = new SupervisedThread<SnapshotMethods>({
+    feature: "snapshot",
+    entry: ["lmdb-snapshot-thread", import.meta.url],
+    workerData: () => ({ path }),
+    heapMb: 64,
+    cleansUp: true,
+  });
+  return {
+    viewed: thread.call("open", undefined),
+    plan: () => thread.call("plan", undefined),
+    read: (offset) => thread.stream("read", offset),
+    close: () => thread.close(),
+  };
+}
+
+function inMemory({ environment, descriptor, path }: OpenFile): Source {
+  let builder: SnapshotBuilder;
+  try {
+    builder = new SnapshotBuilder(environment, descriptor);
+  } catch (error) {
+    throw errorOf(error, path);
+  }
+  const chunks: Buffer[] = [];
+  const run = async <T>(steps: Generator<Buffer | undefined, T>): Promise<T> => {
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value;
+      if (step.value === undefined) await yieldNow();
+      else chunks.push(step.value);
+    }
+  };
+  // The thread pool brings the file into the page cache, so that the builder waits for no disk.
+  const cached = promisify(read)(descriptor, Buffer.allocUnsafe(SMALL_BYTES), 0, SMALL_BYTES, 0);
+  const planned = cached.then(() => run(builder.plan()));
+  const built = planned.then((plan) => run(builder.chunks(plan)));
+  // `plan` and `read` report the errors.
+  const ended = Promise.allSettled([built]).then(() => builder.close());
+  return {
+    viewed: Promise.resolve(),
+    plan: () => planned,
+    async *read(offset) {
+      await built;
+      // A copy, which the reader owns.
+      const bytes = Buffer.concat(chunks).subarray(offset);
+      if (bytes.length > 0) yield bytes;
+    },
+    close: () => ended,
+  };
+}
+
+/** An error from another thread has lost its class, but has its name and its properties. */
+function errorOf(error: unknown, path: string): Error {
+  const fault = error instanceof ThreadLost && error.cause instanceof Error ? error.cause : error;
+  const { name, message, table, key, found, wanted, code } = fault as CorruptRecord & BackendFailed;
+  if (name === "CorruptRecord") {
+    return new CorruptRecord(table, Buffer.from(key), found, wanted, path);
+  }
+  if (name === "DamagedPages") return new DamagedTable("key", message);
+  if (name === "DamagedTable") {
     return new DamagedTable(table, message.replace(/^damaged table "\w+": /, ""));
   }
-  return backendError(`cannot create a snapshot of ${path}: ${message}`, errorCodeName(fault.code));
+  return backendError(`cannot create a snapshot of ${path}: ${message}`, errorCodeName(code));
 }

@@ -2,6 +2,7 @@
 import { readSync } from "node:fs";
 import { constants } from "node:os";
 import { bindNative, type NativeLibrary } from "#native";
+import { noteProgress } from "#thread";
 import { DamagedPages } from "./errors.ts";
 import type { PageFile } from "./page-file.ts";
 import type { Run } from "./page-layout.ts";
@@ -126,6 +127,7 @@ export class CachedFile implements PageFile {
       const count = readSync(this.#descriptor, this.#buffer, 0, bytes, page * this.pageBytes);
       const cachedMs = SLOW_READ_MS * (1 + bytes / SLOW_READ_BYTES);
       if (!this.#knowsCache && performance.now() - startMs > cachedMs) this.misses += 1;
+      noteProgress();
       if (count === bytes) useRead(run);
     }
   }

@@ -8,6 +8,7 @@
  * The caller must keep the table's pages from being reused, and verify each row.
  */
 import { fstatSync, readSync } from "node:fs";
+import { noteProgress } from "#thread";
 import { JOINED_BYTES_MAX, joinRuns, requestRuns } from "./page-cache.ts";
 import type { PageFile } from "./page-file.ts";
 import { checkOverflow, fail, keyOf, type PageNode, type Run, valueOf } from "./page-layout.ts";
@@ -102,6 +103,7 @@ export class PageScan {
       this.#joinedMemory = Buffer.allocUnsafeSlow(Math.max(run.bytes, JOINED_BYTES_MAX));
     }
     const count = readSync(descriptor, this.#joinedMemory, 0, run.bytes, run.page * root.pageBytes);
+    noteProgress();
     if (count < run.bytes) fail(`page ${run.page}: the file ends there`);
     this.#joined = run;
   }
@@ -126,6 +128,7 @@ export class PageScan {
     this.#pagesRead += 1;
     const bytes = this.#ring.subarray(at, at + pageBytes);
     const count = readSync(descriptor, bytes, 0, pageBytes, page * pageBytes);
+    noteProgress();
     return count === pageBytes ? bytes : undefined;
   }
 }

@@ -4,6 +4,7 @@ import { SupervisedThread, type ThreadMonitor } from "#thread";
 import type { PackedSlice, PackJob } from "./packed-rows.ts";
 import type {
   PrefetchJob,
+  PrefetchMethods,
   PrefetchReply,
   PrefetchRequest,
   PrefetchThreadOptions,
@@ -16,8 +17,6 @@ const JOINED_KEYS_MAX = 128;
 const RECORDS_MAX = 16_384;
 /** A thread that has been idle for one or two of these periods ends, and frees its memory. */
 const IDLE_MS = 60_000;
-/** One request may be thousands of reads from a slow disk. */
-const HANG_MS = 60_000;
 const HEAP_MB = 64;
 
 export interface PrefetchLaneOptions extends Omit<PrefetchThreadOptions, "memory"> {
@@ -40,7 +39,7 @@ export class PrefetchLane {
   readonly #records = new Map<string, { readonly start: number; readonly end: number }>();
   /** The first one is being served. */
   readonly #queue: Queued[] = [];
-  readonly #thread: SupervisedThread<PrefetchRequest | "close", PrefetchReply>;
+  readonly #thread: SupervisedThread<PrefetchMethods>;
   /** Shared with the running thread. A ring: each request overwrites the oldest records. */
   #memory: Buffer | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
@@ -49,15 +48,13 @@ export class PrefetchLane {
 
   constructor(options: PrefetchLaneOptions) {
     this.#options = options;
-    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
     this.#thread = new SupervisedThread({
       feature: "prefetch",
-      url: new URL(`./prefetch-thread.${suffix}`, import.meta.url),
+      entry: ["prefetch-thread", import.meta.url],
       workerData: () => this.#prepare(),
       heapMb: HEAP_MB,
       monitor: options.threads,
-      timing: { hangMs: HANG_MS },
-      onMessage: (reply) => this.#receive(reply),
+      cleansUp: true,
       onFailure: () => this.#release(),
     });
   }
@@ -100,7 +97,7 @@ export class PrefetchLane {
   /** Resolves when no thread uses the file any more. */
   close(): Promise<void> {
     this.#release();
-    return this.#thread.close("close");
+    return this.#thread.close();
   }
 
   #release(): void {
@@ -113,7 +110,7 @@ export class PrefetchLane {
   #send(): void {
     const { memoryBytes } = this.#options;
     const queued = this.#queue[0];
-    if (queued === undefined) return this.#thread.keepAlive(false);
+    if (queued === undefined) return;
     this.#wasUsed = true;
     let bytes = 0;
     if (queued.job.kind === "rows") {
@@ -127,9 +124,12 @@ export class PrefetchLane {
       commits: this.#options.commits(),
       ...place,
     };
-    this.#thread.keepAlive(true);
     const memory = queued.job.kind === "pack" ? queued.job.memory : undefined;
-    this.#thread.post(request, memory && [memory]);
+    // If the thread fails or is closed, `#release` empties the queue.
+    this.#thread.call("read", request, { moved: memory && [memory] }).then(
+      (reply) => this.#queue[0] === queued && this.#receive(reply),
+      (error: unknown) => this.#queue[0] === queued && this.#thread.fail(error),
+    );
   }
 
   /** Forgets the records in the next `bytes` of the ring. */
@@ -172,7 +172,7 @@ export class PrefetchLane {
     this.#idleTimer = setInterval(() => {
       if (!this.#wasUsed && this.#queue.length === 0) {
         this.#release();
-        void this.#thread.stop("close");
+        void this.#thread.stop();
       }
       this.#wasUsed = false;
     }, IDLE_MS).unref();

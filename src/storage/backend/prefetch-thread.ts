@@ -3,7 +3,7 @@
  * records, verifies and decompresses them, and puts them into memory that both threads share.
  */
 import { workerData } from "node:worker_threads";
-import { serveParent } from "#thread";
+import { type ServedCall, serveCalls } from "#thread";
 import { Decompressor } from "./compressed-record.ts";
 import { DamagedPages, isStoreDamage } from "./errors.ts";
 import { verifiedValue } from "./lmdb-rows.ts";
@@ -86,7 +86,7 @@ function readRows(texts: readonly string[], start: number, end: number): number[
   return found;
 }
 
-function serve({ job, start, end, ...request }: PrefetchRequest): PrefetchReply {
+function read({ job, start, end, ...request }: PrefetchRequest, call: ServedCall): PrefetchReply {
   if (request.commits !== commits) pages.refresh();
   commits = request.commits;
   pages.file.misses = 0;
@@ -101,14 +101,9 @@ function serve({ job, start, end, ...request }: PrefetchRequest): PrefetchReply 
     const isDamage = isStoreDamage(error) || error instanceof DamagedPages;
     if (!isDamage && (error as { syscall?: string }).syscall !== "read") throw error;
   }
+  call.moved = slice && [slice.memory];
   return { misses: pages.file.misses, found, slice };
 }
 
-const port = serveParent((request: PrefetchRequest | "close") => {
-  if (request !== "close") {
-    const reply = serve(request);
-    return port.postMessage(reply, reply.slice && [reply.slice.memory]);
-  }
-  decompressor?.close();
-  port.close();
-});
+export type PrefetchMethods = { readonly read: typeof read };
+serveCalls({ read }, () => decompressor?.close());

@@ -1,22 +1,21 @@
 /** The worker thread of hash-file.ts. */
 import { createHash } from "node:crypto";
 import { openSync, readSync } from "node:fs";
-import { parentPort, workerData } from "node:worker_threads";
+import { noteProgress, serveCalls } from "#thread";
 
-export interface HashThreadOptions {
-  readonly path: string;
-  readonly bytes: number;
+function sha256([path, bytes]: [string, number]): Uint8Array {
+  // Node.js closes a thread's descriptors when it exits.
+  const descriptor = openSync(path, "r");
+  const chunk = Buffer.allocUnsafeSlow(256 * 1024);
+  const hash = createHash("sha256");
+  for (let offset = 0; offset < bytes; noteProgress()) {
+    const count = readSync(descriptor, chunk, 0, Math.min(chunk.length, bytes - offset), offset);
+    if (count === 0) break;
+    hash.update(chunk.subarray(0, count));
+    offset += count;
+  }
+  return hash.digest();
 }
 
-const { path, bytes } = workerData as HashThreadOptions;
-// Node.js closes a thread's descriptors when it exits.
-const descriptor = openSync(path, "r");
-const chunk = Buffer.allocUnsafeSlow(256 * 1024);
-const hash = createHash("sha256");
-for (let offset = 0; offset < bytes; ) {
-  const count = readSync(descriptor, chunk, 0, Math.min(chunk.length, bytes - offset), offset);
-  if (count === 0) break;
-  hash.update(chunk.subarray(0, count));
-  offset += count;
-}
-parentPort?.postMessage(hash.digest());
+export type HashMethods = { readonly sha256: typeof sha256 };
+serveCalls({ sha256 });

@@ -21,7 +21,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
   const { config, logger, threads } = starting;
   const { backup, memory, dataDirectory } = config;
   if (backup === undefined) return undefined;
-  const { BackupService, openLocation, ThreadSnapshotReader } = await import("#backup");
+  const { BackupService, openLocation, openSnapshotReader } = await import("#backup");
   const location = await openLocation(backup.location, backupAccess(config, logger, threads));
   const directory = IdleOutput.ofBackups(config);
   const start = ({ member, health }: Needs): Feature => {
@@ -39,7 +39,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
       sizesFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-sizes` },
       holdFile: { disk: hostDisk, path: `${dataDirectory}/member/backup-hold` },
       lock: (path) => lockDirectory(path, { kind: "backup" }),
-      openReader: (path, rest) => Promise.resolve(new ThreadSnapshotReader(path, rest)),
+      openReader: (path, rest) => openSnapshotReader(hostDisk, path, rest),
     });
     return {
       service: undefined,

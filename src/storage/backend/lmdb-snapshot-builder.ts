@@ -1,0 +1,159 @@
+/**
+ * Builds the bbolt file of an LMDB store from one read transaction, and verifies every row. It may
+ * wait for the disk, so lmdb-snapshot.ts decides on which thread it runs.
+ */
+import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
+import { noteProgress } from "#thread";
+import { BUCKETS, revisionIn, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
+import { checkRowCount } from "./commit-record.ts";
+import { isCompressed, uncompressedBytes } from "./compressed-record.ts";
+import { decompressorOf } from "./dictionaries.ts";
+import { DamagedTable } from "./errors.ts";
+import { CheckedCursor } from "./lmdb-cursor.ts";
+import { type BinaryDatabase, type Environment, keyTableRoot, type RawRow } from "./lmdb-env.ts";
+import { readApplied, readRecord, verifiedValue } from "./lmdb-rows.ts";
+import { PageScan } from "./page-scan.ts";
+import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
+import { withStorageVersion } from "./storage-version.ts";
+import { type BboltSnapshot, CLUSTER_VERSION, type Row, type Table } from "./types.ts";
+
+export type SnapshotPlan = BboltPlan & Pick<BboltSnapshot, "applied" | "revision">;
+
+const SLICE_ROWS = 256;
+
+/** Its generators also yield `undefined` after each slice of rows, so that the caller can pause. */
+export class SnapshotBuilder {
+  readonly #environment: Environment;
+  readonly #descriptor: number;
+  readonly #transaction: { done(): void };
+  #rows = 0;
+
+  /** Later writes are not in the snapshot. The caller keeps the environment and the descriptor. */
+  constructor(environment: Environment, descriptor: number) {
+    this.#environment = environment;
+    this.#descriptor = descriptor;
+    environment.root.resetReadTxn();
+    this.#transaction = environment.root.useReadTransaction();
+    // Reset again, so that other reads on this thread do not share the transaction.
+    environment.root.resetReadTxn();
+  }
+
+  *plan(): Generator<undefined, SnapshotPlan> {
+    const planner = new BboltPlanner();
+    const hasCompression = decompressorOf(this.#environment) !== undefined;
+    let revision = 1;
+    for (const table of BUCKETS) {
+      planner.beginBucket(table);
+      if (table === "meta") {
+        for (const { key, value } of this.#metaRows()) {
+          planner.row(key.length, value.length);
+          revision = Math.max(revision, revisionIn(table, key, value));
+        }
+        continue;
+      }
+      let count = 0;
+      if (table === "key") {
+        for (const scan = this.#scanRecords(!hasCompression); scan.next(); count += 1) {
+          planner.row(scan.key.length, recordBytesOf(scan, hasCompression));
+          revision = Math.max(revision, revisionIn(table, scan.key));
+          if (this.#endsSlice()) yield;
+        }
+      } else {
+        for (const { key, value } of this.#rowsOf(table)) {
+          planner.row(key.length, valueBytesOf(table, key, value.size));
+          count += 1;
+          if (this.#endsSlice()) yield;
+        }
+      }
+      checkRowCount(this.#read, table, count);
+    }
+    return { ...planner.finish(), revision, applied: readApplied(this.#read) };
+  }
+
+  /** The caller owns the chunks. */
+  *chunks(plan: BboltPlan): Generator<Buffer | undefined, void> {
+    const writer = new BboltWriter(plan, SNAPSHOT_CHUNK_BYTES);
+    const decompressor = decompressorOf(this.#environment);
+    for (const table of BUCKETS) {
+      writer.beginBucket(table);
+      if (table === "meta") {
+        for (const { key, value } of this.#metaRows()) writer.row(key, value);
+      } else if (table === "key") {
+        for (const scan = this.#scanRecords(false); scan.next(); ) {
+          writer.row(scan.key, verifiedValue(decompressor, table, scan.key, scan.stored(), true));
+          if (writer.hasFull) yield* writer.takeFull();
+          if (this.#endsSlice()) yield;
+        }
+      } else {
+        for (const { key, value } of this.#rowsOf(table)) {
+          const valueBytes = valueBytesOf(table, key, value.size);
+          checkRecord(table, key, value.bytes, valueBytes);
+          writer.row(key, value.bytes, valueBytes);
+          if (writer.hasFull) yield* writer.takeFull();
+          if (this.#endsSlice()) yield;
+        }
+      }
+    }
+    yield* writer.finish();
+  }
+
+  /** Its generators must have ended. */
+  close(): void {
+    this.#transaction.done();
+  }
+
+  readonly #read = (table: Table, key: Buffer): Buffer | undefined =>
+    readRecord(this.#database(table), table, key, { transaction: this.#transaction });
+
+  #endsSlice(): boolean {
+    return (this.#rows += 1) % SLICE_ROWS === 0;
+  }
+
+  #database(table: Table): BinaryDatabase {
+    return this.#environment.tables.get(table) as BinaryDatabase;
+  }
+
+  *#rowsOf(table: Table): Generator<RawRow, void, void> {
+    const range = { start: Buffer.alloc(0), options: { transaction: this.#transaction } };
+    const cursor = new CheckedCursor(this.#database(table), table, range);
+    try {
+      for (let row = cursor.next(); row !== undefined; row = cursor.next()) {
+        noteProgress();
+        yield row;
+      }
+    } finally {
+      cursor.close();
+    }
+  }
+
+  #scanRecords(skipsValues: boolean): PageScan {
+    const root = keyTableRoot(this.#environment, this.#transaction);
+    return new PageScan({ descriptor: this.#descriptor, root, skipsValues });
+  }
+
+  #metaRows(): Row[] {
+    const rows: Row[] = [];
+    for (const { key, value } of this.#rowsOf("meta")) {
+      const valueBytes = valueBytesOf("meta", key, value.size);
+      checkRecord("meta", key, value.bytes, valueBytes);
+      rows.push({ key: Buffer.from(key), value: Buffer.from(value.bytes.subarray(0, valueBytes)) });
+    }
+    checkRowCount(this.#read, "meta", rows.length);
+    return withStorageVersion(rows, this.#read("cluster", CLUSTER_VERSION));
+  }
+}
+
+/** Throws DamagedTable when a row is too short to have a checksum. */
+function valueBytesOf(table: Table, key: Buffer, storedBytes: number): number {
+  if (storedBytes >= CHECKSUM_BYTES) return storedBytes - CHECKSUM_BYTES;
+  throw new DamagedTable(table, `key ${key.toString("hex")} has no checksum`);
+}
+
+/** The size of the current record's value. Only a compressed store has to read the row for it. */
+function recordBytesOf(scan: PageScan, hasCompression: boolean): number {
+  const stored = hasCompression ? scan.stored() : undefined;
+  if (stored !== undefined && isCompressed(stored, scan.size)) {
+    return uncompressedBytes(scan.key, stored);
+  }
+  return valueBytesOf("key", scan.key, scan.size);
+}
