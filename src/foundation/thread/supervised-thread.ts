@@ -39,8 +39,9 @@ export interface ThreadOptions<Notice> {
   readonly entry: readonly [name: string, beside: string];
   /** Called for each start. */
   readonly workerData?: () => unknown;
-  /** Default: V8's limit. */
+  /** Limits of the old and the young generation. Defaults: V8's limit, and 4. */
   readonly heapMb?: number;
+  readonly youngMb?: number;
   /** With it, a failure is reported there, and the thread is restarted with a backoff. */
   readonly monitor?: ThreadMonitor | undefined;
   /** The thread is not terminated when it is stopped, but runs its `cleanUp` and exits. */
@@ -214,11 +215,11 @@ export class SupervisedThread<Methods extends ThreadMethods, Notice = never> {
   }
 
   #spawn(): Worker {
-    const { entry, workerData, heapMb } = this.#options;
+    const { entry, workerData, heapMb, youngMb = 4 } = this.#options;
     const [name, beside] = entry;
     const worker = new Worker(new URL(`${name}.${beside.endsWith(".ts") ? "ts" : "js"}`, beside), {
       workerData: workerData?.(),
-      resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: heapMb },
+      resourceLimits: { maxYoungGenerationSizeMb: youngMb, maxOldGenerationSizeMb: heapMb },
     });
     // What a thread does after it was given up concerns nobody.
     const fail = (error: unknown): void => {

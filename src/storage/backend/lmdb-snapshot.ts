@@ -80,6 +80,7 @@ function onThread(path: string): Source {
     entry: ["lmdb-snapshot-thread", import.meta.url],
     workerData: () => ({ path }),
     heapMb: 64,
+    youngMb: 8,
     cleansUp: true,
   });
   return {
