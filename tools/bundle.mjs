@@ -25,8 +25,6 @@ const APART = new Map([
   [join(directory, "programs/server/run.js"), "server"],
   [join(directory, "programs/server/config/texts.js"), "server-texts"],
 ]);
-/** This and its imports, which every member loads, become one file. */
-const MEMBER = join(directory, "programs/server/serve.js");
 /** The modules that run for each request or heartbeat, except those that hold secrets. */
 const PER_REQUEST = new RegExp(
   "^(foundation/(base|native|scheduler|wire|host(?!/pki))|protocol|storage|state(?!/auth)|" +
@@ -85,25 +83,6 @@ const ordinaryProperties = {
       : null,
 };
 
-/** The modules that loading `root` loads. */
-function closureOf(root, getModuleInfo) {
-  const found = new Set([root]);
-  for (const id of found) for (const next of getModuleInfo(id).importedIds) found.add(next);
-  return found;
-}
-
-/** What `entry` imports stays out of the member's file, so that it runs before that loads. */
-function memberChunk(entry) {
-  let early;
-  let member;
-  return (id, { getModuleInfo }) => {
-    early ??= closureOf(entry, getModuleInfo);
-    member ??= closureOf(MEMBER, getModuleInfo);
-    if (early.has(id)) return id === entry ? undefined : "early";
-    return member.has(id) ? "member" : undefined;
-  };
-}
-
 async function bundleEntry(entry, name) {
   const apart = {
     name: "apart",
@@ -116,7 +95,8 @@ async function bundleEntry(entry, name) {
     input: { [name]: entry },
     external: (id) => !id.startsWith(".") && !isAbsolute(id),
     makeAbsoluteExternalsRelative: false,
-    treeshake: { moduleSideEffects: "no-external" },
+    // An entry point such as #host then loads only the files whose exports are used.
+    treeshake: { moduleSideEffects: false },
     plugins: [apart, asCommonJs, ordinaryProperties],
     // An unresolved import or a cycle between files would fail only when the code is loaded.
     onwarn: (warning) => {
@@ -128,7 +108,6 @@ async function bundleEntry(entry, name) {
     format: "cjs",
     entryFileNames: "[name].code.js",
     chunkFileNames: "[name]-[hash].code.js",
-    ...(name === "server" && { manualChunks: memberChunk(entry) }),
     plugins: [asFunction, usePackages],
     generatedCode: { preset: "es2015", symbols: false },
     dynamicImportInCjs: false,

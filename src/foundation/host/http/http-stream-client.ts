@@ -2,7 +2,7 @@
 import type { ClientRequest, ClientRequestArgs, IncomingMessage } from "node:http";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { connect as connectTls, type TLSSocket } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import { type HttpClient, type HttpClientRequest, type HttpClientResponse, yieldToLoop } from "#io";
 import { isValidForHost } from "../credentials/certificate-names.ts";
 import { HostError } from "../system/host-error.ts";
@@ -13,6 +13,7 @@ import { Agent, request as openRequest } from "./node-http.ts";
 import type { TlsMaterial } from "../tls/tls-material.ts";
 import { SECRET_PROTOCOL } from "../tls/tls-transition.ts";
 import { systemTimers } from "../system/timers.ts";
+import { nodeTls } from "../tls/node-tls.ts";
 
 export interface HttpClientOptions {
   /** For https and unixs URLs: the client certificate and the trusted CAs. */
@@ -152,7 +153,7 @@ class PeerAgent extends Agent {
       );
     }
     await tls?.refresh();
-    const socket = connectTls({
+    const socket = nodeTls().connect({
       // Without verification there is no need to load the system's trust store.
       ...(tls && { secureContext: isUnverified === true ? tls.serverContext : tls.clientContext }),
       ...where,

@@ -7,13 +7,14 @@
 import type { X509Certificate } from "node:crypto";
 import { reverse } from "node:dns/promises";
 import type { Socket } from "node:net";
-import { TLSSocket } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import type { Logger } from "#io";
 import { addressMismatch, type NameResolver } from "../credentials/certificate-names.ts";
 import type { ClientCertificates } from "../credentials/client-certificates.ts";
 import { NameLookup } from "../net/name-lookup.ts";
 import { presentedChain, type TlsMaterial } from "./tls-material.ts";
 import type { PortTransition } from "./tls-transition.ts";
+import { nodeTls } from "./node-tls.ts";
 
 export interface HandshakeOptions {
   readonly material: TlsMaterial;
@@ -51,7 +52,7 @@ export async function acceptTls(
   await material.refresh();
   await transition?.secret.refresh();
   if (raw.destroyed) return undefined;
-  const socket = new TLSSocket(raw, {
+  const socket = new (nodeTls().TLSSocket)(raw, {
     isServer: true,
     secureContext: transition ? material.alsoTrusting(transition.secret) : material.serverContext,
     requestCert: material.asksForCertificate || transition !== undefined,

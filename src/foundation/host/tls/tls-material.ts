@@ -9,13 +9,7 @@
  */
 import { constants, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
-import {
-  createSecureContext,
-  rootCertificates,
-  type SecureContext,
-  type SecureContextOptions,
-  type TLSSocket,
-} from "node:tls";
+import type { SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
 import { LogBudget, userPem } from "#base";
 import { type Logger, waitAtMost } from "#io";
 import { warningPeriodMs, warnOfExpiry } from "../credentials/certificate-expiry.ts";
@@ -28,6 +22,7 @@ import { readRevokedSerials, serialKey } from "../credentials/revocations.ts";
 import { protocolOptions, type TlsProtocol } from "./tls-names.ts";
 import { refuseEncryptedKey, trusting } from "../credentials/trust-store.ts";
 import { holdingTimers } from "../system/timers.ts";
+import { nodeTls } from "./node-tls.ts";
 
 /** How long a handshake waits for a slow disk before it uses the files that were read last. */
 const REFRESH_WAIT_MS_MAX = 250;
@@ -142,7 +137,7 @@ export class TlsMaterial {
     // A resumed session has no certificate chain, so it would escape the revocation check.
     const mayRevoke = this.#options.crlFile || this.secret || this.#alsoRevoked.size > 0;
     const secureOptions = mayRevoke ? constants.SSL_OP_NO_TICKET : 0;
-    loaded.serverContext ??= createSecureContext({
+    loaded.serverContext ??= nodeTls().createSecureContext({
       ...loaded.identity,
       ...(this.asksForCertificate && trusting(loaded.ca)),
       secureOptions,
@@ -156,8 +151,10 @@ export class TlsMaterial {
   alsoTrusting(material: TlsMaterial): SecureContext {
     const [loaded, other] = [this.#loaded, material.#loaded];
     if (loaded.combined?.other === other) return loaded.combined.context;
-    const own = this.asksForCertificate ? (trusting(loaded.ca).ca ?? rootCertificates) : [];
-    const context = createSecureContext({
+    const own = this.asksForCertificate
+      ? (trusting(loaded.ca).ca ?? nodeTls().rootCertificates)
+      : [];
+    const context = nodeTls().createSecureContext({
       ...loaded.identity,
       ...trusting([own, other.ca ?? []].flat()),
       secureOptions: constants.SSL_OP_NO_TICKET,
@@ -176,7 +173,10 @@ export class TlsMaterial {
   /** The TLS context for outgoing connections. */
   get clientContext(): SecureContext {
     const loaded = this.#loaded;
-    loaded.clientContext ??= createSecureContext({ ...loaded.identity, ...trusting(loaded.ca) });
+    loaded.clientContext ??= nodeTls().createSecureContext({
+      ...loaded.identity,
+      ...trusting(loaded.ca),
+    });
     return loaded.clientContext;
   }
 
@@ -350,7 +350,9 @@ async function load(
   const identity: SecureContextOptions = { ...protocol, cert, key };
   const chain = attempt(`certificate ${certFile}`, () => certificatesIn(cert));
   const anchors = ca ? attempt(`CA bundle ${trustedCaFile}`, () => certificatesIn(ca)) : [];
-  attempt(`certificate ${certFile} with key ${keyFile}`, () => createSecureContext(identity));
+  attempt(`certificate ${certFile} with key ${keyFile}`, () =>
+    nodeTls().createSecureContext(identity),
+  );
   const revokedSerials = crl
     ? attempt(`revocation list ${crlFile}`, () => readRevokedSerials(crl))
     : new Set<string>();

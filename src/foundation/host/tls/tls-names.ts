@@ -1,5 +1,6 @@
 /** Go's names of cipher suites and protocol versions, which etcd's flags use, for OpenSSL. */
-import { DEFAULT_CIPHERS, type SecureContextOptions, type SecureVersion } from "node:tls";
+import type { SecureContextOptions, SecureVersion } from "node:tls";
+import { nodeTls } from "./node-tls.ts";
 import type { Logger } from "#io";
 import { HostError } from "../system/host-error.ts";
 
@@ -56,7 +57,7 @@ export function protocolOptions(protocol: TlsProtocol, logger: Logger): SecureCo
   if (minVersion > maxVersion) {
     throw new HostError(`no TLS 1.2 suite is available in --cipher-suites=${cipherSuites.join()}`);
   }
-  const list = ciphers.join(":") || DEFAULT_CIPHERS;
+  const list = ciphers.join(":") || nodeTls().DEFAULT_CIPHERS;
   return { minVersion, maxVersion, ciphers: `${list}:${SECURITY_LEVEL}` };
 }
 

@@ -17,6 +17,7 @@ import type { Logger, Timer } from "#io";
 import { findingText } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 import { prepareAudit } from "../features/audit-log.ts";
+import { prepareV2 } from "../features/v2.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentWarnings } from "../features/settings.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
@@ -58,6 +59,8 @@ export async function startAgent(
   const lock = await lockMemberDirectories(config);
   // Fail now, and not only when this host is needed as a member.
   await (await prepareAudit({ config, logger }))?.abandon?.();
+  // By then an upgrade may also have replaced the file with this code.
+  await prepareV2({ config, logger });
   // Finish an interrupted recovery or etcd import first, or the directory could look empty.
   await finishRecovery(hostDisk, directory);
   await resumeConversion({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });

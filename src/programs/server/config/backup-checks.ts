@@ -1,17 +1,21 @@
 /** Checks the backup flags before anything is logged: a mistaken value may be a secret. */
-import { checkLocation, checkRecipients, holdsSecretKey } from "#backup";
 import { errorText } from "#base";
 import type { ServerConfig } from "./config.ts";
 import { ConfigError } from "./config-error.ts";
 
+const LOCATIONS = ["backup-location", "initial-restore-from"] as const;
+const CHECKED = [...LOCATIONS, "initial-restore-identity", "backup-encrypt-to"] as const;
+
 /** Rejects with a ConfigError that does not quote the value. */
 export async function checkBackupFlags(flags: ServerConfig["flags"]): Promise<void> {
+  if (CHECKED.every((name) => flags[name].length === 0)) return;
+  const { checkLocation, checkRecipients, holdsSecretKey } = await import("#backup");
   if (holdsSecretKey(flags["initial-restore-identity"])) {
     throw new ConfigError(
       "--initial-restore-identity takes the path of a file, not the key itself",
     );
   }
-  for (const name of ["backup-location", "initial-restore-from"] as const) {
+  for (const name of LOCATIONS) {
     try {
       checkLocation(flags[name]);
     } catch (error) {

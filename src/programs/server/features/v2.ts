@@ -10,7 +10,10 @@ import type { Running, Starting } from "./needs.ts";
 
 type Needs = Running & { readonly audit: Audit | undefined; readonly load: ClientLoad };
 
-export async function prepareV2({ config, logger }: Starting): Promise<Prepared<Needs, V2Api>> {
+export async function prepareV2(
+  starting: Pick<Starting, "config" | "logger">,
+): Promise<Prepared<Needs, V2Api>> {
+  const { config, logger } = starting;
   const open = config.flags["enable-v2"] ? (await import("#v2http")).openV2Api : openV2Expiry;
   const start = ({ member, ports, peers, audit, load }: Needs): Feature<V2Api> => {
     const options = {

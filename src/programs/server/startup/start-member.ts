@@ -34,7 +34,6 @@ import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 import { adoptEtcdData } from "./etcd-import.ts";
 import { refuseForeignData } from "./foreign-data.ts";
-import { restoreInitially } from "./initial-restore.ts";
 import { type MemberEnds, memberOptions } from "./member-options.ts";
 import { followPeerScheme } from "./peer-scheme.ts";
 import { systemResolve } from "./same-urls.ts";
@@ -213,5 +212,6 @@ async function prepareDirectories(starting: Starting, parts: Parts): Promise<voi
   parts.atClose("last", () => lock?.release());
   checkMemberAccess(config);
   if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
-  await restoreInitially(config, logger);
+  if (config.flags["initial-restore-from"] === "") return;
+  await (await import("./initial-restore.ts")).restoreInitially(config, logger);
 }

@@ -1,0 +1,88 @@
+/** Converts etcd's data directory, after every check that could refuse it. */
+import { openLmdbBackend } from "#backend";
+import {
+  type ConversionPlace,
+  DataDirectoryError,
+  type EtcdState,
+  FILE_COPY_WARNING,
+  formatId,
+  importEtcd,
+  inspectEtcd,
+  unappliableIn,
+} from "#datadir";
+import { systemClock, systemTimers } from "#host";
+import type { HttpClient, Logger } from "#io";
+import { fetchVersions } from "#peer";
+import type { ServerConfig } from "../config/config.ts";
+import { configConflict } from "../config/migration.ts";
+import type { PeerPorts } from "../listeners/peer-ports.ts";
+import { refuseRunningMember } from "./duplicate-member.ts";
+import { refuseForeignMember } from "./foreign-data.ts";
+import { askPeers, PEER_RESPONSE_MS_MAX, tryLaterSteps } from "./import-checks.ts";
+
+export async function convert(
+  config: ServerConfig,
+  place: ConversionPlace,
+  { http, urls: listening }: Pick<PeerPorts, "http" | "urls">,
+  logger: Logger,
+): Promise<void> {
+  logger.info("importing etcd's data directory", { "data-dir": config.dataDirectory });
+  const state = await inspectEtcd(place);
+  // A forced cluster contacts none of its former peers.
+  const isForced = config.flags["force-new-cluster"];
+  if (!isForced) {
+    const { nodeId: id, clusterId } = state.metadata;
+    const known = { id, clusterId, members: state.newest.members };
+    await refuseRunningMember(known, { dataDirectory: config.dataDirectory, http, listening });
+    await refuseForeignMember(config, known, http);
+  }
+  const reason =
+    configConflict(config, state) ??
+    unappliableIn(state.entries) ??
+    (await peerConflict(state, http)) ??
+    (isForced ? undefined : (await askPeers(state, http)).blocker);
+  if (reason !== undefined) {
+    throw new DataDirectoryError(
+      `cannot import etcd's data directory ${config.dataDirectory}: ${reason}; etcd's files are ` +
+        "unchanged (see docs/operating/migration.md)",
+    );
+  }
+  await tryLaterSteps(config);
+  const openBackend = (directory: string) => openLmdbBackend({ directory });
+  const host = { clock: systemClock, timers: systemTimers, openBackend };
+  const suffix = await importEtcd({ ...place, ...host }, state);
+  logger.info("imported etcd's data directory", {
+    "local-member-id": formatId(state.metadata.nodeId),
+    "cluster-id": formatId(state.metadata.clusterId),
+    "store-index": state.point.index,
+    "wal-entries": state.entries.length,
+    "etcd-files": `*${suffix}`,
+  });
+  logger.warn(FILE_COPY_WARNING);
+  if (state.hasV2Keys) {
+    logger.warn("keys of etcd's v2 API were not imported; they remain in etcd's files", {
+      "etcd-files": `*${suffix}`,
+    });
+  }
+}
+
+/** etcd 3.4 panics on the entry with which a member publishes its name. */
+async function peerConflict(state: EtcdState, http: HttpClient): Promise<string | undefined> {
+  if ((state.minorVersion ?? 0) > 4) return undefined;
+  const peers = state.newest.members.filter(({ id }) => id !== state.metadata.nodeId);
+  const urls = peers.flatMap(({ peerUrls }) => peerUrls);
+  const responses = await Promise.allSettled(
+    urls.map((url) => fetchVersions({ http, timeoutMs: PEER_RESPONSE_MS_MAX }, url)),
+  );
+  const old = urls.filter((_url, at) => {
+    const response = responses[at];
+    // A peer that does not respond is taken to be stopped.
+    if (response?.status !== "fulfilled") return false;
+    return response.value.isEtcd === true && /^3\.[0-4]\./.test(response.value.server);
+  });
+  if (old.length === 0) return undefined;
+  return (
+    `etcd 3.4 is running at ${old.join(", ")} and would crash on Holdfast's log entries; stop ` +
+    "all members before converting any, or upgrade the cluster to etcd 3.5 first"
+  );
+}
