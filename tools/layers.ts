@@ -189,10 +189,10 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/api/load/metered-methods.ts": "test/e2e/top.test.ts counts calls of every kind",
   "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/programs/server/features/all.ts": "every suite under test/e2e/ starts them",
-  "src/programs/server/features/backups.ts": "test/e2e/backup-bucket.test.ts gives its flags",
-  "src/programs/server/features/v2.ts": "the tests of the v2 API under test/e2e/ give its flag",
   "src/programs/server/features/diagnostics.ts":
     "test/e2e/pprof.test.ts and tracing.test.ts give its flags",
+  "src/programs/server/features/v2.ts": "test/e2e/v2.test.ts gives its flag",
+  "src/programs/server/features/backups.ts": "test/e2e/backup-bucket.test.ts gives its flags",
   "src/foundation/host/files/hash-thread.ts": "src/foundation/host/files/hash-file.test.ts runs it",
   "src/foundation/s3/store-thread.ts": "src/foundation/s3/thread-store.test.ts runs it",
   "src/api/tracing/exporter-thread.ts": "test/e2e/tracing.test.ts runs it against a collector",

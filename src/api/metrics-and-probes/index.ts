@@ -1,4 +1,3 @@
-export { counter, gauge, type MetricSource, withAlias } from "#prometheus";
 export { MemberStateReader } from "./member-state.ts";
 export { peerMetrics } from "./peer-metrics.ts";
 export { openMonitoring } from "./routes.ts";

@@ -40,7 +40,7 @@ export * from "./limits.ts";
 export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { NumberList } from "./number-list.ts";
 export { parseSize } from "./parse-size.ts";
-export { mistypedPath, parentOf } from "./path.ts";
+export { mistypedPath, parentOf, peerAddressOf } from "./path.ts";
 export { Prng } from "./prng.ts";
 export { type Sliced, SlicedTask, type Wait, waitFor, WorkBudget } from "./slices.ts";
 export {

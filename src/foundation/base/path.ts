@@ -24,3 +24,8 @@ function problemOf(text: string): string | undefined {
   const isUrl = /^([^/]*[:;][/\\]|(s3|gs|https?)\/\/|(arn|s3|gs):|[^/]*\.amazonaws\.com\b)/i;
   return isUrl.test(text) ? "it looks like a URL or a path on another host" : undefined;
 }
+
+/** A peer URL without its scheme, which changes when a cluster moves to TLS. */
+export function peerAddressOf(url: string): string {
+  return url.replace(/^\w+:\/\/|\/$/g, "");
+}

@@ -16,7 +16,7 @@ export type {
   HttpStreamRequest,
   HttpStreamResponse,
 } from "./http-stream.ts";
-export type { LineSink, LogFields, Logger, LogLevel } from "./log.ts";
+export { type LineSink, type LogFields, type Logger, type LogLevel, SILENT_LOGGER } from "./log.ts";
 export type { ProcessMemory } from "./memory.ts";
 export type { Connection, ConnectionEvents, Listener, PeerInfo } from "./net.ts";
 export { identityOfPeer } from "./net.ts";

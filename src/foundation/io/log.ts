@@ -29,3 +29,12 @@ export interface LineSink {
   /** Writes what is queued, for at most `limitMs`. Resolves to the number of lines left over. */
   close(limitMs: number): Promise<number>;
 }
+
+export const SILENT_LOGGER: Logger = {
+  debug() {},
+  info() {},
+  warn() {},
+  error() {},
+  isEnabled: () => false,
+  child: () => SILENT_LOGGER,
+};

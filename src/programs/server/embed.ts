@@ -1,5 +1,5 @@
 import type { Client, ClientOptions } from "#client";
-import type { Logger } from "#io";
+import { type Logger, SILENT_LOGGER } from "#io";
 import { isValue, type Settings } from "./config/command-line.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { FLAG_BY_NAME } from "./config/flag-table.ts";
@@ -29,15 +29,6 @@ export interface EmbeddedMember extends RunningMember {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-const SILENT: Logger = {
-  debug() {},
-  info() {},
-  warn() {},
-  error() {},
-  isEnabled: () => false,
-  child: () => SILENT,
-};
-
 /**
  * Starts a member in this process and resolves once it serves clients. If it cannot start, rejects
  * with a ConfigError, HostError or DataDirectoryError whose message is meant for operators. It
@@ -46,7 +37,7 @@ const SILENT: Logger = {
 export async function startEmbedded(options: StartMemberOptions): Promise<EmbeddedMember> {
   const settings = settingsOf(options);
   const { config, warnings } = resolveConfig(settings);
-  const logger = options.logger ?? SILENT;
+  const logger = options.logger ?? SILENT_LOGGER;
   for (const warning of warnings) logger.warn(warning);
   const advertiseClientUrls = options.advertiseClientUrls;
   // A single member needs no peer port, so none is opened unless the flag is given.

@@ -195,10 +195,6 @@ Ctrl-C stops it; the data stays.
 `;
 }
 
-function warnAll(logger: Logger, warnings: readonly string[]): void {
-  for (const warning of warnings) logger.warn(warning);
-}
-
 /** Treats the end of stdin as SIGTERM, so that the server stops when its parent is gone. */
 function endWithStdin(): void {
   process.stdin.on("end", () => process.kill(process.pid, "SIGTERM"));
@@ -238,7 +234,7 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
   for (const path of hung) {
     warnOfHang(`the file system of --log-outputs ${path} does not respond; starting anyway`);
   }
-  warnAll(logger, warnings);
+  for (const warning of warnings) logger.warn(warning);
   process.on("uncaughtException", (error) => void giveUp(logger, "uncaught exception", error));
   try {
     logStart(config, logger);

@@ -6,17 +6,13 @@
  * nor its member uses one until --join leads to it, directly or through hosts that respond. A moved
  * host finds its cluster in that way, and a copy finds only the other copies.
  */
+import { peerAddressOf } from "#base";
 import { isSameCluster } from "../record.ts";
 import { type HostReport, leaderAmong, type StoredMember } from "../report.ts";
 import type { HostState } from "./storage.ts";
 
-/** A peer URL without its scheme, which changes when a cluster moves to TLS. */
-function addressOf(url: string): string {
-  return url.replace(/^\w+:\/\/|\/$/g, "");
-}
-
 export function hasAddress(urls: readonly string[], url: string): boolean {
-  return urls.some((other) => addressOf(other) === addressOf(url));
+  return urls.some((other) => peerAddressOf(other) === peerAddressOf(url));
 }
 
 /** The URLs that a host with this state may use at its start, and those that it may not. */

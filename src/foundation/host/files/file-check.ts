@@ -6,12 +6,12 @@ const HUNG_MS = 10_000;
 
 export class FileCheck {
   readonly #what: string;
-  readonly #look: () => Promise<string | undefined>;
+  readonly #look: (previous: string | undefined) => Promise<string | undefined>;
   #running: { readonly done: Promise<void>; readonly sinceMs: number } | undefined;
   #failure: string | undefined;
 
   /** `look` resolves to what is wrong with the files that `what` names, and never rejects. */
-  constructor(what: string, look: () => Promise<string | undefined>) {
+  constructor(what: string, look: (previous: string | undefined) => Promise<string | undefined>) {
     this.#what = what;
     this.#look = look;
   }
@@ -27,7 +27,7 @@ export class FileCheck {
   run(): Promise<void> {
     this.#running ??= {
       sinceMs: systemClock.monotonicMs(),
-      done: this.#look().then((failure) => {
+      done: this.#look(this.#failure).then((failure) => {
         this.#failure = failure;
         this.#running = undefined;
       }),

@@ -1,6 +1,8 @@
 /** Tells a hung file system, such as NFS without its server, from one that fails. */
+import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { codeOf } from "#base";
 import { waitAtMost } from "#io";
 import { holdingTimers } from "../system/timers.ts";
 
@@ -25,16 +27,14 @@ export async function reportingHang<T>(request: Promise<T>, onHung: () => void):
 }
 
 /**
- * Resolves when the file system that holds `path`, or would hold it, has responded. A network file
- * system answers stat from its cache, but not statfs.
+ * Resolves when the file system that holds `path`, or would hold it, has responded: with its
+ * figures, or undefined after an error. A network file system answers stat from its cache, but not
+ * statfs.
  */
-export async function reachFileSystem(path: string): Promise<void> {
-  for (let at = resolve(path); at !== dirname(at); at = dirname(at)) {
-    // An error is a response too. Whoever uses the path reports it.
-    const failure = await statfs(at).then(
-      () => undefined,
-      (error: NodeJS.ErrnoException) => error.code,
-    );
-    if (failure !== "ENOENT") return;
-  }
+export async function reachFileSystem(path: string): Promise<StatsFs | undefined> {
+  const at = resolve(path);
+  // An error is a response too. Whoever uses the path reports it.
+  return statfs(at).catch((error: unknown) =>
+    codeOf(error) === "ENOENT" && at !== dirname(at) ? reachFileSystem(dirname(at)) : undefined,
+  );
 }

@@ -20,14 +20,13 @@ export class ClusterSecret {
   #file: SecretFile;
   #stamp: string;
   readonly #check: FileCheck;
-  #loggedFailure: string | undefined;
 
   private constructor(path: string, logger: SecretLogger, stamp: string, file: SecretFile) {
     this.path = path;
     this.#logger = logger;
     this.#stamp = stamp;
     this.#file = file;
-    this.#check = new FileCheck(`the cluster secret ${path}`, () => this.#reload());
+    this.#check = new FileCheck(`the cluster secret ${path}`, (failure) => this.#reload(failure));
   }
 
   /** Throws HostError. */
@@ -51,13 +50,12 @@ export class ClusterSecret {
     return this.#check.run();
   }
 
-  async #reload(): Promise<string | undefined> {
+  async #reload(lastFailure: string | undefined): Promise<string | undefined> {
     try {
       const stamp = await secretFileStamp(this.path);
-      if (stamp === this.#stamp && this.#loggedFailure === undefined) return undefined;
+      if (stamp === this.#stamp && lastFailure === undefined) return undefined;
       const file = await readSecretFile(this.path);
       this.#stamp = stamp;
-      this.#loggedFailure = undefined;
       if (formatSecretFile(file) === formatSecretFile(this.#file)) return undefined;
       this.#warnOfLostRevocations(file);
       this.#file = file;
@@ -70,8 +68,7 @@ export class ClusterSecret {
       return undefined;
     } catch (error) {
       const { message } = error as Error;
-      if (message === this.#loggedFailure) return message;
-      this.#loggedFailure = message;
+      if (message === lastFailure) return message;
       this.#logger.error("the cluster secret file cannot be used; keeping its previous contents", {
         error: message,
       });

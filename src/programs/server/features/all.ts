@@ -37,7 +37,9 @@ export async function prepareFeatures(
   const startV2 = parts.prepare(await prepareV2(starting));
   return (running: Running, preparedHealth: PreparedHealth) => {
     const audit = startAudit(running);
-    const health = parts.add(startHealth(preparedHealth, running, parts.findings));
+    const health = parts.add(
+      startHealth({ ...running, ...preparedHealth, findings: parts.findings }),
+    );
     startBackups({ ...running, health });
     parts.add(startSettings(running));
     parts.add(startCertificates(running));

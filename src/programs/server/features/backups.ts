@@ -1,4 +1,5 @@
 /** Scheduled backups (--backup-location). */
+import type { Collector } from "#health";
 import {
   hostDisk,
   lockDirectory,
@@ -9,13 +10,12 @@ import {
 } from "#host";
 import { diagnose, failing } from "#runbook";
 import { IdleOutput } from "../health/idle-output.ts";
-import type { MemberHealth } from "../health/member-health.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { backupAccess } from "../startup/backup-access.ts";
 import type { Feature, Prepared } from "./feature.ts";
 import type { Running, Starting } from "./needs.ts";
 
-type Needs = Pick<Running, "member"> & { readonly health: MemberHealth };
+type Needs = Pick<Running, "member" | "place"> & { readonly health: Collector };
 
 export async function prepareBackups(starting: Starting): Promise<Prepared<Needs> | undefined> {
   const { config, logger, threads } = starting;
@@ -24,7 +24,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
   const { BackupService, openLocation, openSnapshotReader } = await import("#backup");
   const location = await openLocation(backup.location, backupAccess(config, logger, threads));
   const directory = IdleOutput.ofBackups(config);
-  const start = ({ member, health }: Needs): Feature => {
+  const start = ({ member, place, health }: Needs): Feature => {
     const backups = new BackupService({
       source: member,
       peerEncryption: () => health.encryption,
@@ -50,9 +50,7 @@ export async function prepareBackups(starting: Starting): Promise<Prepared<Needs
         const whileIdle = isUploading ? undefined : directory?.check();
         return [
           ...failing("backup-failing", name, problem ?? whileIdle),
-          ...(hold
-            ? [diagnose("backup-unencrypted", { name, place: health.place, cause: hold })]
-            : []),
+          ...(hold ? [diagnose("backup-unencrypted", { name, place, cause: hold })] : []),
           ...(divergence ? [diagnose("backup-diverged", { name, ...divergence })] : []),
           ...(files.length > 0 ? [diagnose("backup-file-truncated", { name, files })] : []),
         ];

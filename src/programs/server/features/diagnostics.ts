@@ -2,9 +2,9 @@
 import { errorText } from "#base";
 import { bypassesProxy, systemClock, systemTimers } from "#host";
 import type { HttpHandler } from "#io";
+import { counter, type MetricSource } from "#prometheus";
 import { failing } from "#runbook";
 import type { Tracing } from "#tracing";
-import { tracingMetrics } from "../metrics/tracing-metrics.ts";
 import type { Feature, Prepared } from "./feature.ts";
 import type { Running, Starting } from "./needs.ts";
 
@@ -53,6 +53,16 @@ export async function prepareTracing(
     };
   };
   return { start, abandon: () => tracing.close() };
+}
+
+export function tracingMetrics(tracing: Pick<Tracing, "droppedSpans">): MetricSource[] {
+  return [
+    counter(
+      "holdfast_trace_spans_dropped_total",
+      "Trace spans that did not reach the collector, if tracing is on.",
+      () => tracing.droppedSpans,
+    ),
+  ];
 }
 
 /** Whether the collector is reached without a proxy. no_grpc_proxy is gRPC's own variable. */

@@ -2,6 +2,7 @@
 import type { Logger } from "#io";
 import type { RaftMember } from "#member";
 import type { Peers } from "#peer";
+import type { Place } from "#runbook";
 import type { ThreadMonitor } from "#thread";
 import type { ServerConfig } from "../config/config.ts";
 import type { ClientPorts } from "../listeners/client-ports.ts";
@@ -14,9 +15,13 @@ export interface Starting {
   readonly isAgent: boolean;
 }
 
-export interface Running extends Starting {
-  readonly member: RaftMember;
+export interface Bound extends Starting {
   readonly ports: ClientPorts;
   readonly peerPorts: PeerPorts;
+  readonly place: Place;
+}
+
+export interface Running extends Bound {
+  readonly member: RaftMember;
   readonly peers: Peers | undefined;
 }

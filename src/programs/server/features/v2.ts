@@ -2,9 +2,9 @@
 import type { Audit } from "#audit";
 import { systemClock, systemTimers } from "#host";
 import type { ClientLoad } from "#load";
+import { counter, gauge, type MetricSource } from "#prometheus";
 import type { V2Api } from "#v2http";
 import { openV2Expiry } from "#v2http/expiry";
-import { v2Metrics } from "../metrics/v2-metrics.ts";
 import type { Feature, Prepared } from "./feature.ts";
 import type { Running, Starting } from "./needs.ts";
 
@@ -36,4 +36,32 @@ export async function prepareV2(
     };
   };
   return { start, abandon: undefined };
+}
+
+/** Under etcd's names. All are zero without --enable-v2. */
+export function v2Metrics({ counts }: Pick<V2Api, "counts">): MetricSource[] {
+  const byAction = (name: string, help: string, isRead: boolean): MetricSource => ({
+    name,
+    help,
+    type: "counter",
+    samples: () =>
+      [...counts().succeeded]
+        .filter(([action]) => (action === "get") === isRead)
+        .map(([action, value]) => ({ labels: { action }, value })),
+  });
+  return [
+    byAction("etcd_debugging_store_reads_total", "v2 reads that this member served.", true),
+    byAction(
+      "etcd_debugging_store_writes_total",
+      "v2 writes that this member served, by action.",
+      false,
+    ),
+    counter("etcd_debugging_store_expires_total", "v2 keys that expired.", () => counts().expired),
+    counter(
+      "etcd_debugging_store_watch_requests_total",
+      "v2 watch requests.",
+      () => counts().watchRequests,
+    ),
+    gauge("etcd_debugging_store_watchers", "Active v2 watchers.", () => counts().watchers),
+  ];
 }

@@ -18,11 +18,11 @@ test("IdleOutput: a file is in a directory's place, or the reverse → a failure
   writeFileSync(join(root, "backups"), "");
   mkdirSync(join(root, "audit.log"));
   const cases = [
-    ["backup-location", "backups", "/.", /^--backup-location cannot be written: .*ENOTDIR/],
-    ["audit-log", "audit.log", "", /^--audit-log cannot be written: .* is a directory$/],
+    ["backup-location", "backups", "directory", /^--backup-location cannot be written: .*ENOTDIR/],
+    ["audit-log", "audit.log", "file", /^--audit-log cannot be written: .* is a directory$/],
   ] as const;
-  for (const [flag, name, end, expected] of cases) {
-    const output = new IdleOutput(flag, `${join(root, name)}${end}`);
+  for (const [flag, name, kind, expected] of cases) {
+    const output = new IdleOutput(flag, join(root, name), kind);
     await until(output, (failure) => failure !== undefined);
     assert.match(output.refusal ?? "", expected);
     rmSync(join(root, name), { recursive: true });

@@ -2,10 +2,9 @@
  * A path that a host does not write to now, and must be able to later: one of a standby, or the
  * backup directory of a member that leaves the uploads to another.
  */
-import { statfs } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
-import { codeOf, errorText } from "#base";
-import { FileCheck } from "#host";
+import { resolve } from "node:path";
+import { errorText } from "#base";
+import { FileCheck, reachFileSystem } from "#host";
 import { isS3Url } from "#s3/location";
 import type { ServerConfig } from "../config/config.ts";
 import { requireWritable } from "../startup/writable-paths.ts";
@@ -17,11 +16,10 @@ export class IdleOutput {
   refusal: string | undefined;
   readonly #check: FileCheck;
 
-  /** A directory's `path` ends in "/.". */
-  constructor(flag: string, path: string) {
+  constructor(flag: string, path: string, kind: "file" | "directory") {
     const named = `--${flag} ${resolve(path)}`;
     this.#check = new FileCheck(named, async () => {
-      this.refusal = await requireWritable(flag, path, true).then(() => undefined, errorText);
+      this.refusal = await requireWritable(flag, path, kind).then(() => undefined, errorText);
       return this.refusal ?? ((await isFull(path)) ? `the disk of ${named} is full` : undefined);
     });
   }
@@ -30,7 +28,7 @@ export class IdleOutput {
   static ofBackups({ flags }: ServerConfig): IdleOutput | undefined {
     const location = flags["backup-location"];
     if (location === "" || isS3Url(location)) return undefined;
-    return new IdleOutput("backup-location", `${location}/.`);
+    return new IdleOutput("backup-location", location, "directory");
   }
 
   /** What the last check found. It also starts the next one. */
@@ -42,12 +40,10 @@ export class IdleOutput {
 
 /** Whether the file system that holds `path`, or would hold it, is known to be full. */
 async function isFull(path: string): Promise<boolean> {
-  try {
-    const { blocks, bsize, bavail, bfree, files, ffree } = await statfs(path);
-    // Root may use ext4's reserve. A mounted bucket may report no size, and Btrfs no inodes.
-    const free = (process.getuid?.() === 0 ? bfree : bavail) * bsize;
-    return (blocks > 0 && free < FREE_BYTES_MIN) || (files > 0 && ffree === 0);
-  } catch (error) {
-    return codeOf(error) === "ENOENT" && (await isFull(dirname(resolve(path))));
-  }
+  const found = await reachFileSystem(path);
+  if (found === undefined) return false;
+  const { blocks, bsize, bavail, bfree, files, ffree } = found;
+  // Root may use ext4's reserve. A mounted bucket may report no size, and Btrfs no inodes.
+  const free = (process.getuid?.() === 0 ? bfree : bavail) * bsize;
+  return (blocks > 0 && free < FREE_BYTES_MIN) || (files > 0 && ffree === 0);
 }

@@ -1,57 +1,52 @@
 /** Connects a running member to the exchange of health reports. */
 import { assess, type Picture } from "#assessment";
-import { scaledTimeoutMs } from "#base";
+import { peerAddressOf, scaledTimeoutMs } from "#base";
 import { DataDirectoryError, formatId, pathsOf } from "#datadir";
 import {
   Collector,
   Exchange,
   isSameIncarnation,
   type KnownStandby,
-  type PeerEncryption,
   type Reporter,
   reportRoutes,
 } from "#health";
 import { hostDisk, systemClock, systemTimers } from "#host";
-import { type HttpClient, type Logger, type PeerMetrics, releaseText, waitAtMost } from "#io";
-import type { AuthSettings, RaftMember } from "#member";
+import { type Logger, releaseText, waitAtMost } from "#io";
+import type { AuthSettings } from "#member";
 import { MemberStateReader } from "#metrics-and-probes";
-import type { Finding, Place } from "#runbook";
+import type { Finding } from "#runbook";
 import { alarmName } from "#wire";
 import { FLAG_BY_NAME } from "../config/flag-table.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { serverVersionOf } from "../config/versions.ts";
 import type { Feature } from "../features/feature.ts";
-import type { Running } from "../features/needs.ts";
+import type { Bound, Running } from "../features/needs.ts";
 import { healthMetrics } from "../metrics/health-metrics.ts";
 import type { InEffect } from "./fingerprints.ts";
 import { HostReporter, type RoleState } from "./host-reporter.ts";
-import { placeOf } from "./place.ts";
 import { SharedRevocations } from "./revocations.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 /** A stop waits this long for the revocations to be saved. */
 const CLOSE_MS = 500;
 
-interface MemberHealthOptions {
+/** What needs no member. */
+export interface PreparedHealth {
   readonly host: InEffect;
-  readonly place: Place;
-  readonly member: RaftMember;
-  readonly http: HttpClient;
-  readonly peers: () => readonly PeerMetrics[];
   readonly standbys: () => readonly KnownStandby[];
   readonly revocations: SharedRevocations;
-  /** Those of all features of the server. */
-  readonly findings: (isRoot: boolean) => readonly Finding[];
   /** The member has lost its files, and the cluster goes on without it. */
   readonly onFatal: (error: Error) => void;
   readonly logger: Logger;
 }
 
-type StartingHost = Omit<Running, "member" | "peers"> &
-  Pick<MemberHealthOptions, "standbys" | "onFatal"> & { readonly auth: AuthSettings };
+interface MemberHealthOptions extends Running, PreparedHealth {
+  /** Those of all features of the server. */
+  readonly findings: (isRoot: boolean) => readonly Finding[];
+}
 
-/** The options that need no member. */
-export type PreparedHealth = Omit<MemberHealthOptions, "member" | "peers" | "findings">;
+type StartingHost = Bound &
+  Pick<PreparedHealth, "standbys" | "onFatal"> & { readonly auth: AuthSettings };
 
 /** From here on, the other hosts' revocations apply. */
 export async function prepareHealth(starting: StartingHost): Promise<PreparedHealth> {
@@ -61,8 +56,6 @@ export async function prepareHealth(starting: StartingHost): Promise<PreparedHea
   const path = pathsOf(config.dataDirectory).revocations;
   return {
     host: { config, isAgent, signer: auth.signer, diallingTls: peerPorts.diallingTls, ...tls },
-    place: placeOf(config, isAgent),
-    http: peerPorts.http,
     revocations: await SharedRevocations.open({
       ...tls,
       name: config.name,
@@ -77,35 +70,29 @@ export async function prepareHealth(starting: StartingHost): Promise<PreparedHea
 }
 
 /** Also opens the peer ports, for Raft and for health reports. */
-export function startHealth(
-  prepared: PreparedHealth,
-  { member, peers, peerPorts }: Running,
-  findings: MemberHealthOptions["findings"],
-): Feature<MemberHealth> {
-  const traffic = (): readonly PeerMetrics[] => peers?.metrics() ?? [];
-  const health = new MemberHealth({ ...prepared, member, peers: traffic, findings });
+export function startHealth(options: MemberHealthOptions): Feature<Collector> {
+  const { member, peers, peerPorts, revocations } = options;
+  const health = new MemberHealth(options);
   if (peers !== undefined) peerPorts.open(reportRoutes(health.reporter, peers.handle));
   return {
-    service: health,
+    service: health.collector,
     close: { stage: "member", run: () => health.close() },
-    findings: (isRoot) => [...member.files.warnings(), ...prepared.revocations.findings(isRoot)],
+    findings: (isRoot) => [...member.files.warnings(), ...revocations.findings(isRoot)],
     metrics: healthMetrics(() => health.clusterFindings),
   };
 }
 
-export class MemberHealth {
+class MemberHealth {
   readonly reporter: Reporter;
-  readonly place: Place;
+  readonly collector: Collector;
   /** Of the last background round; undefined before the first. */
   clusterFindings: readonly Finding[] | undefined;
   readonly #options: MemberHealthOptions;
-  readonly #collector: Collector;
   #wasLost = false;
 
   constructor(options: MemberHealthOptions) {
     this.#options = options;
     const { host, place, member, standbys, peers, revocations, logger } = options;
-    this.place = place;
     const electionTimeoutMs = host.config.flags["election-timeout"];
     const serverVersion = serverVersionOf(host.config.minorVersion);
     const timers = systemTimers;
@@ -114,7 +101,7 @@ export class MemberHealth {
       timers,
       serverVersion,
       electionTimeoutMs,
-      peers,
+      peers: () => peers?.metrics() ?? [],
     });
     const clusterId = formatId(member.clusterId);
     const role = (): Promise<RoleState> => this.#roleState(state);
@@ -125,7 +112,7 @@ export class MemberHealth {
       clusterId: () => clusterId,
       role,
     });
-    this.#collector = new Collector({
+    this.collector = new Collector({
       id: formatId(member.id),
       own: () => this.reporter.report(),
       members: () =>
@@ -143,7 +130,7 @@ export class MemberHealth {
           .map((row) => ({ memberId: formatId(row.memberId), alarm: alarmName(row.alarm) })),
       exchange: new Exchange({
         clusterId,
-        http: options.http,
+        http: options.peerPorts.http,
         clock: systemClock,
         timeoutMs: scaledTimeoutMs(REQUEST_TIMEOUT_MS, electionTimeoutMs),
         onReport: async (health, sender) => {
@@ -156,18 +143,11 @@ export class MemberHealth {
       timers,
       logger,
     });
-    void member.published.then(() => this.#collector.round());
-  }
-
-  readonly picture = (waitMs: number, isRoot: boolean): Promise<Picture> =>
-    this.#collector.picture(waitMs, isRoot);
-
-  get encryption(): PeerEncryption | undefined {
-    return this.#collector.encryption;
+    void member.published.then(() => this.collector.round());
   }
 
   async close(): Promise<void> {
-    this.#collector.close();
+    this.collector.close();
     await waitAtMost(systemTimers, CLOSE_MS, this.#options.revocations.saved());
   }
 
@@ -205,11 +185,7 @@ function advertisedPeerUrls({ host, member }: MemberHealthOptions): readonly str
   const isDefault = urls.join() === FLAG_BY_NAME.get("initial-advertise-peer-urls")?.default;
   if (isAgent || isDefault) return undefined;
   const listed = member.members().find(({ id }) => id === member.id)?.peerUrls ?? [];
-  const addresses = (all: readonly string[]): string =>
-    all
-      .map((url) => url.replace(/^\w+:/, ""))
-      .sort()
-      .join();
+  const addresses = (all: readonly string[]): string => all.map(peerAddressOf).sort().join();
   // With the cluster secret, the member changes the scheme in the list itself.
   const isFollowing =
     peerSecretUseOf(config) !== undefined && addresses(listed) === addresses(urls);

@@ -51,9 +51,9 @@ export class StandbyHealth {
     this.#options = options;
     const { config, ports, peerPorts, clusterId } = options;
     const { dataDirectory, walDirectory, audit, flags } = config;
-    if (audit?.path !== undefined) this.#audit = new IdleOutput("audit-log", audit.path);
+    if (audit?.path !== undefined) this.#audit = new IdleOutput("audit-log", audit.path, "file");
     if (flags["witness-dir"])
-      this.#witness = new IdleOutput("witness-dir", `${flags["witness-dir"]}/.`);
+      this.#witness = new IdleOutput("witness-dir", flags["witness-dir"], "directory");
     this.#backups = IdleOutput.ofBackups(config);
     this.#writes = new WriteCheck(hostDisk, [dataDirectory, walDirectory ?? []].flat(), 0);
     this.#timer = systemTimers.every(PERIOD_MS, () => this.#tick());

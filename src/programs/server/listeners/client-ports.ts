@@ -16,7 +16,7 @@ import { ClientListener } from "./client-listener.ts";
 import { admissionOf, type ClientMemories, clientMemoriesOf } from "./client-memory.ts";
 import { httpBodyBytesMax } from "./http-routes.ts";
 import { OldClients } from "./old-clients.ts";
-import { loadTls, loadTransitionTls } from "./tls-files.ts";
+import { loadTls } from "./tls-files.ts";
 
 /** Time for pending writes to be sent before connections are closed. */
 const LAST_BYTES_MS = 500;
@@ -51,9 +51,8 @@ export async function bindClientPorts(
   const { clients, metrics } = connectionsMaxOf(descriptorLimit());
   const gate = new ConnectionGate(clients.open, logger, clients.waiting);
   const metricsGate = new ConnectionGate(metrics.open, logger, metrics.waiting);
-  const pair = await loadTls(config, "client", logger, secret);
+  const { pair, next, close: closeTls } = await loadTls(config, "client", logger, secret);
   const tls = pair?.listening;
-  const next = await loadTransitionTls(config, "client", logger, { secret, pair });
   const memories = clientMemoriesOf(config, logger);
   gate.admission = admissionOf(memories, (tls ?? next) !== undefined);
   const oldClients = new OldClients(systemClock, logger);
@@ -86,8 +85,7 @@ export async function bindClientPorts(
     await Promise.all(listeners.splice(0).map((listener) => listener.close()));
   };
   const close = async (): Promise<void> => {
-    pair?.close();
-    next?.close();
+    closeTls();
     await stopAccepting();
     await Promise.all([gate.emptied(LAST_BYTES_MS), metricsGate.emptied(LAST_BYTES_MS)]);
     gate.destroyAll();

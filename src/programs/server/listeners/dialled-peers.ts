@@ -1,17 +1,17 @@
 /** Which peers accept the cluster secret, according to the connections of a transition. */
+import { peerAddressOf } from "#base";
 import type { HttpClient, Timer, Timers } from "#io";
-import { addressOf } from "./transition-step.ts";
 
 const RECHECK_MS = 5_000;
 
 export class DialledPeers {
-  /** By `addressOf`: whether the last connection used the secret. Absent while nothing listens. */
+  /** By address: whether the last connection used the secret. Absent while nothing listens. */
   readonly outcomes = new Map<string, boolean>();
   readonly #withoutSecret = new Set<string>();
 
   readonly record = (url: string, hasSecret: boolean | undefined): void => {
-    if (hasSecret === undefined) this.outcomes.delete(addressOf(url));
-    else this.outcomes.set(addressOf(url), hasSecret);
+    if (hasSecret === undefined) this.outcomes.delete(peerAddressOf(url));
+    else this.outcomes.set(peerAddressOf(url), hasSecret);
     if (hasSecret === false) this.#withoutSecret.add(url);
     else this.#withoutSecret.delete(url);
   };

@@ -18,7 +18,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { peerSecretUseOf } from "../config/tls-config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { DialledPeers } from "./dialled-peers.ts";
-import { loadTls, loadTransitionTls, openClusterSecret, type TlsPair } from "./tls-files.ts";
+import { loadTls, openClusterSecret, type TlsPair } from "./tls-files.ts";
 
 /** A connection that sends nothing for this long is closed, to free its slot for real peers. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
@@ -33,7 +33,7 @@ export interface PeerPorts {
   readonly diallingTls: TlsMaterial | undefined;
   /** The client ports use it too. It is kept here because the peer ports outlive them. */
   readonly secret: ClusterSecret | undefined;
-  /** In transition, by `addressOf`: whether the last connection to a peer used the secret. */
+  /** In transition, by `peerAddressOf`: whether the last connection to a peer used the secret. */
   readonly dialled: ReadonlyMap<string, boolean>;
   /** Starts to serve peer requests with `handle`. */
   open(handle: HttpStreamHandler): void;
@@ -61,8 +61,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
   // Peer ports are the first to be bound.
   checkListenOverlap(config);
   const secret = await openClusterSecret(config, logger);
-  const pair = await loadTls(config, "peer", logger, secret);
-  const next = await loadTransitionTls(config, "peer", logger, { secret, pair });
+  const { pair, next, close: closeTls } = await loadTls(config, "peer", logger, secret);
   const dialled = new DialledPeers();
   const transition = next && { secret: next.listening, onDialled: dialled.record };
   const share = connectionsMaxOf(descriptorLimit()).peers;
@@ -84,8 +83,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     streams,
     transition,
   }).catch((error: unknown) => {
-    pair?.close();
-    next?.close();
+    closeTls();
     throw error;
   });
   const openClient = (): HttpClient => openPeerClient(config, pair, transition);
@@ -104,8 +102,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     },
     close: async () => {
       recheck?.cancel();
-      pair?.close();
-      next?.close();
+      closeTls();
       await Promise.all(listeners.map((listener) => listener.close()));
       gate.destroyAll();
       http.close();

@@ -30,23 +30,24 @@ export async function openClusterSecret(
   return secret;
 }
 
-/**
- * The cluster secret's certificates for a side that is in transition, else undefined. `pair` is
- * what `loadTls` returned. The caller closes both.
- */
-export async function loadTransitionTls(
+/** `next` is the cluster secret's pair for a side that is in transition. Throws HostError. */
+export async function loadTls(
   config: ServerConfig,
   side: "client" | "peer",
   logger: Logger,
-  { secret, pair }: { secret: ClusterSecret | undefined; pair: TlsPair | undefined },
-): Promise<TlsPair | undefined> {
+  secret: ClusterSecret | undefined,
+): Promise<{ pair: TlsPair | undefined; next: TlsPair | undefined; close: () => void }> {
   const { movesFrom, usesSecret } = config[`${side}Tls`];
-  if (movesFrom === undefined || secret === undefined) return undefined;
-  return usesSecret ? pair : await tlsOfSecret(config, side, logger, secret);
+  const pair = await loadPair(config, side, logger, secret);
+  let next: TlsPair | undefined;
+  if (movesFrom !== undefined && secret !== undefined) {
+    next = usesSecret ? pair : await tlsOfSecret(config, side, logger, secret);
+  }
+  return { pair, next, close: () => [pair, next].forEach((one) => one?.close()) };
 }
 
-/** Undefined if this side has no certificate files, auto TLS or secret. Throws HostError. */
-export async function loadTls(
+/** Undefined if this side has no certificate files, auto TLS or secret. */
+async function loadPair(
   config: ServerConfig,
   side: "client" | "peer",
   logger: Logger,

@@ -1,4 +1,5 @@
 /** Which step of a move to the cluster secret comes next, as far as one member can tell. */
+import { peerAddressOf } from "#base";
 import { diagnose, type Finding } from "#runbook";
 import type { ServerConfig } from "../config/config.ts";
 
@@ -9,7 +10,7 @@ export interface TransitionState {
   readonly config: Pick<ServerConfig, "name" | "clientTls" | "peerTls">;
   /** The other members. */
   readonly peers: readonly { readonly name: string; readonly peerUrls: readonly string[] }[];
-  /** By `addressOf`: whether the last connection to it used the secret. Absent if it is down. */
+  /** By address: whether the last connection to it used the secret. Absent if it is down. */
   readonly dialled: ReadonlyMap<string, boolean>;
   /** Hosts that are no members count too, as in a fleet. */
   readonly hasStandbys: boolean;
@@ -42,14 +43,9 @@ export function transitionStep(state: TransitionState): Finding[] {
 
 function hostsWithoutSecret({ peers, dialled, hasStandbys }: TransitionState): string[] {
   const members = peers
-    .filter(({ peerUrls }) => !peerUrls.some((url) => dialled.get(addressOf(url))))
+    .filter(({ peerUrls }) => !peerUrls.some((url) => dialled.get(peerAddressOf(url))))
     .map(({ name, peerUrls }) => name || peerUrls.join());
-  const listed = new Set(peers.flatMap(({ peerUrls }) => peerUrls.map(addressOf)));
+  const listed = new Set(peers.flatMap(({ peerUrls }) => peerUrls.map(peerAddressOf)));
   const others = [...dialled].filter(([address, hasSecret]) => !hasSecret && !listed.has(address));
   return [...members, ...(hasStandbys ? others.map(([address]) => address) : [])];
-}
-
-/** A URL without its scheme, which changes during a transition. */
-export function addressOf(url: string): string {
-  return url.replace(/^https?:\/\//, "");
 }

@@ -6,6 +6,7 @@ import { get as getSecure } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
+import { peerAddressOf } from "#base";
 import {
   Authority,
   createSecretFile,
@@ -22,7 +23,7 @@ import { DialledPeers } from "./dialled-peers.ts";
 import { OldClients, RECENT_MS } from "./old-clients.ts";
 import { bindPeerPorts, type PeerPorts } from "./peer-ports.ts";
 import { openClusterSecret } from "./tls-files.ts";
-import { addressOf, type TransitionState, transitionStep } from "./transition-step.ts";
+import { type TransitionState, transitionStep } from "./transition-step.ts";
 
 const logger: Logger = {
   debug() {},
@@ -88,13 +89,13 @@ for (const [old, scheme, flags] of [
     const only = await peer(t, "https", SECRET);
     const all = [before, both, only];
     // The member list has the old scheme until the last step is done.
-    const urls = all.map(({ urls: [url = ""] }) => `${scheme}://${addressOf(url)}`);
+    const urls = all.map(({ urls: [url = ""] }) => `${scheme}://${peerAddressOf(url)}`);
     const ways = (from: PeerPorts) => Promise.all(urls.map((url) => way(from, url)));
     assert.deepEqual(await ways(before), [old, old, "refused"]);
     assert.deepEqual(await ways(both), [old, "secret", "secret"]);
     assert.deepEqual(await ways(only), ["refused", "secret", "secret"]);
     assert.deepEqual(
-      urls.map((url) => both.dialled.get(addressOf(url))),
+      urls.map((url) => both.dialled.get(peerAddressOf(url))),
       [false, true, true],
     );
     const stranger = await peer(t, "https", { "cluster-secret-file": theirs });
@@ -113,7 +114,7 @@ async function clientPort(t: TestContext, scheme: string, flags: Given) {
     const headers = { user: peer.certificateCommonName ?? "anonymous" };
     return { status: 200, headers, body: "" };
   });
-  const address = addressOf(ports.clientUrls[0] ?? "");
+  const address = peerAddressOf(ports.clientUrls[0] ?? "");
   /** The user that the server sees. Without `tls`, in plain text. */
   const userOf = (tls?: object): Promise<unknown> =>
     new Promise((resolve) => {

@@ -1,7 +1,7 @@
 /** Times applies and compactions: etcd's duration metrics, and the warning for a slow apply. */
 import { exponentialBounds, Histogram, LogBudget } from "#base";
 import type { Clock, Logger } from "#io";
-import { counter, gauge, type MetricSource } from "#metrics-and-probes";
+import { counter, gauge, type MetricSource } from "#prometheus";
 
 const APPLY_BOUNDS = exponentialBounds(0.0001, 2, 20);
 

@@ -1,7 +1,7 @@
 /** Metrics of scheduled backups. */
 import type { BackupMetrics } from "#backup";
 import { formerMetricName } from "#base";
-import { counter, gauge, type MetricSource, withAlias } from "#metrics-and-probes";
+import { counter, gauge, type MetricSource, withAlias } from "#prometheus";
 
 export function backupMetrics(metrics: BackupMetrics): MetricSource[] {
   const one = (name: string, help: string, read: () => number) =>

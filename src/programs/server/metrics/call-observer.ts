@@ -1,7 +1,7 @@
 /** Times gRPC calls for etcd's duration metrics. */
 import { exponentialBounds, Histogram } from "#base";
 import type { CallEnded, MethodStats } from "#grpc";
-import type { MetricSource } from "#metrics-and-probes";
+import type { MetricSource } from "#prometheus";
 import type { Flags } from "../config/flag-table.ts";
 
 /** Prometheus' default buckets, which alerts on grpc_server_handling_seconds assume. */

@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Audit } from "#audit";
 import { LineWriter, openLog } from "#host";
-import { type MetricSource, openMonitoring, peerMetrics } from "#metrics-and-probes";
+import type { MetricSource } from "#prometheus";
+import { openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { MethodStats, ServerStats } from "#grpc";
 import type { Member } from "#member";
 import { Counter, Histogram } from "#base";
@@ -23,8 +24,8 @@ import {
   transportMetrics,
 } from "./host-metrics.ts";
 import { memoryMetrics } from "./memory-metrics.ts";
-import { tracingMetrics } from "./tracing-metrics.ts";
-import { v2Metrics } from "./v2-metrics.ts";
+import { tracingMetrics } from "../features/diagnostics.ts";
+import { v2Metrics } from "../features/v2.ts";
 
 const stats = new ServerStats(
   new Map([["/etcdserverpb.KV/Put", new MethodStats("/etcdserverpb.KV/Put", "unary")]]),

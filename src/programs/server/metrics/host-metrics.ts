@@ -1,6 +1,6 @@
 /** Metrics of the process and of the transport, and the fields of /debug/vars (HT-06, HT-08). */
 import { Code, codeName } from "#errors";
-import { counter, gauge, type MetricSource } from "#metrics-and-probes";
+import { counter, gauge, type MetricSource } from "#prometheus";
 import type { MethodStats, ServerStats } from "#grpc";
 import { descriptorLimit, openDescriptors, virtualMemoryBytes } from "#host";
 import type { Rpc } from "#rpc";

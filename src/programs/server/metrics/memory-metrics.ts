@@ -1,6 +1,6 @@
 /** Metrics of the memory limit. A member without one has none of them. */
 import type { Member } from "#member";
-import { counter, gauge, type MetricSource } from "#metrics-and-probes";
+import { counter, gauge, type MetricSource } from "#prometheus";
 
 export function memoryMetrics(
   { memory }: Pick<Member, "memory">,

@@ -51,7 +51,7 @@ export function serveClientApi(
     variables: debugVariables,
     trustsCertificates: flags["client-cert-auth"],
     warnings: parts.findings,
-    picture: health.picture,
+    picture: (waitMs, isRoot) => health.picture(waitMs, isRoot),
     load,
     profiles,
   });

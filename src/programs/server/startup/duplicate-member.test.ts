@@ -2,10 +2,8 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
-import { openDataDirectory, writePeers } from "#datadir";
 import { openHttpClient } from "#host";
-import { SimulatedDisk } from "#fakes";
-import { refuseRunningMember, refuseSecondCopy } from "./duplicate-member.ts";
+import { refuseRunningMember } from "./duplicate-member.ts";
 
 const OWN = 0xcafen;
 
@@ -31,21 +29,14 @@ async function refuse(
   peerUrls: readonly string[],
   listening: readonly string[] = [],
 ): Promise<void> {
-  const disk = new SimulatedDisk();
-  const paths = await openDataDirectory(disk, "/data");
   const row = { id: OWN, name: "a", peerUrls, clientUrls: [], isLearner: false };
-  await writePeers(disk, paths, {
-    clusterId: 1n,
-    id: OWN,
-    incarnation: "a1",
-    members: [{ ...row, id: 7n }, row],
-  });
+  const known = { clusterId: 1n, id: OWN, incarnation: "a1", members: [{ ...row, id: 7n }, row] };
   const http = openHttpClient({});
   t.after(() => http.close());
-  await refuseSecondCopy({ dataDirectory: "/data", disk, http, listening });
+  await refuseRunningMember(known, { dataDirectory: "/data", http, listening });
 }
 
-test("refuseSecondCopy: refuses to start if this member already responds at one of its peer URLs", async (t) => {
+test("refuseRunningMember: refuses to start if this member already responds at one of its peer URLs", async (t) => {
   const there = await url(t, 200, "cafe");
   await assert.rejects(refuse(t, ["http://127.0.0.1:1", there]), {
     name: "DataDirectoryError",
@@ -55,12 +46,12 @@ test("refuseSecondCopy: refuses to start if this member already responds at one 
   });
 });
 
-test("refuseSecondCopy: a member with the same ID runs there → it is a copy only in the same incarnation", async (t) => {
+test("refuseRunningMember: a member with the same ID runs there → it is a copy only in the same incarnation", async (t) => {
   await refuse(t, [await url(t, 200, "cafe", "b2")]);
   await assert.rejects(refuse(t, [await url(t, 200, "cafe", "a1")]), /already running/);
 });
 
-test("refuseSecondCopy: allows the start if nobody, this process, another member or etcd responds", async (t) => {
+test("refuseRunningMember: allows the start if nobody, this process, another member or etcd responds", async (t) => {
   await refuse(t, ["http://127.0.0.1:1"]);
   await refuse(t, [await url(t, 503, "cafe")]);
   await refuse(t, [await url(t, 200, "cafd"), await url(t, 200)]);
@@ -68,7 +59,7 @@ test("refuseSecondCopy: allows the start if nobody, this process, another member
   await refuse(t, [ours], [ours]);
 });
 
-test("refuseSecondCopy: etcd responds at the member's peer URL → it is the original only in the same cluster", async (t) => {
+test("refuseRunningMember: etcd responds at the member's peer URL → it is the original only in the same cluster", async (t) => {
   const etcdOf = async (clusterId: string): Promise<string> => {
     const members = JSON.stringify([{ id: 7, peerURLs: ["http://127.0.0.1:1"], name: "a" }]);
     const server = createServer((_request, response) =>

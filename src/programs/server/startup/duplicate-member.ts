@@ -4,28 +4,18 @@
  * messages, and peers would mistake them for restarts of one member, detect a disk rollback, and
  * remove it.
  */
-import { DataDirectoryError, formatId, pathsOf, readPeers } from "#datadir";
+import { DataDirectoryError, formatId } from "#datadir";
 import { fetchCluster, fetchIdentity } from "#peer";
-import type { Disk, HttpClient, PeerMember } from "#io";
+import type { HttpClient, PeerMember } from "#io";
 
 /** The longest delay of a start when nothing responds at the member's own address. */
 const ANSWER_MS_MAX = 500;
 
-export interface SecondCopyOptions {
+interface SecondCopyOptions {
   readonly dataDirectory: string;
-  readonly disk: Disk;
   readonly http: HttpClient;
   /** The peer URLs that this process listens on, which need no probe. */
   readonly listening: readonly string[];
-}
-
-/**
- * Probes this member's registered peer URLs before it sends any Raft message. A URL that leads to
- * this process is harmless, since it responds 503 until the member has started.
- */
-export async function refuseSecondCopy(options: SecondCopyOptions): Promise<void> {
-  const known = await readPeers(options.disk, pathsOf(options.dataDirectory));
-  if (known !== undefined) await refuseRunningMember(known, options);
 }
 
 interface KnownCluster {
@@ -35,10 +25,13 @@ interface KnownCluster {
   readonly members: readonly PeerMember[];
 }
 
-/** As `refuseSecondCopy`, for a member list from another source, such as etcd's files. */
+/**
+ * Probes this member's registered peer URLs before it sends any Raft message. A URL that leads to
+ * this process is harmless, since it responds 503 until the member has started.
+ */
 export async function refuseRunningMember(
   known: KnownCluster,
-  { dataDirectory, http, listening }: Omit<SecondCopyOptions, "disk">,
+  { dataDirectory, http, listening }: SecondCopyOptions,
 ): Promise<void> {
   const own = known.members.find(({ id }) => id === known.id);
   if (own === undefined) return;

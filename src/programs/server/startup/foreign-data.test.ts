@@ -2,13 +2,12 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
-import { openDataDirectory, writePeers } from "#datadir";
-import { fakeLogger, SimulatedDisk } from "#fakes";
+import { fakeLogger } from "#fakes";
 import { openHttpClient } from "#host";
 import { resolveConfig } from "../config/server-config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
-import { refuseForeignData } from "./foreign-data.ts";
+import { refuseForeignMember } from "./foreign-data.ts";
 
 const [OLD_A, OLD_B, NEW_A, NEW_B] = [1, 2, 3, 4].map((port) => `http://127.0.0.1:${port}`) as [
   string,
@@ -19,21 +18,15 @@ const [OLD_A, OLD_B, NEW_A, NEW_B] = [1, 2, 3, 4].map((port) => `http://127.0.0.
 
 /** Starts member 1, whose data lists `stored`, at NEW_A with `configured` as --initial-cluster. */
 async function start(t: TestContext, stored: string[], configured: string[]): Promise<void> {
-  const disk = new SimulatedDisk();
   const members = stored.map((url, at) => ({
     ...{ id: BigInt(at + 1), name: url, peerUrls: [url], clientUrls: [], isLearner: false },
   }));
-  await writePeers(disk, await openDataDirectory(disk, "/data"), {
-    clusterId: 9n,
-    id: 1n,
-    members,
-  });
   const http = openHttpClient({});
   t.after(() => http.close());
   const initialCluster = configured.map((url) => ({ name: url, peerUrls: [url] }));
-  await refuseForeignData(
+  await refuseForeignMember(
     { dataDirectory: "/data", initialCluster, advertisePeerUrls: [NEW_A] },
-    disk,
+    { id: 1n, members },
     http,
   );
 }
@@ -49,7 +42,7 @@ async function peerListing(t: TestContext, url: string): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test("refuseForeignData: the flags name only other addresses than the data → the copy does not start", async (t) => {
+test("refuseForeignMember: the flags name only other addresses than the data → the copy does not start", async (t) => {
   for (const peer of [OLD_B, await peerListing(t, OLD_A)]) {
     await assert.rejects(
       start(t, [OLD_A, peer], [NEW_A, NEW_B]),
@@ -58,7 +51,7 @@ test("refuseForeignData: the flags name only other addresses than the data → t
   }
 });
 
-test("refuseForeignData: a member that has moved, or has outdated flags → it starts", async (t) => {
+test("refuseForeignMember: a member that has moved, or has outdated flags → it starts", async (t) => {
   await start(t, [OLD_A, OLD_B], [NEW_A, OLD_B.replace("http", "https")]);
   await start(t, [OLD_A, OLD_B], [NEW_A]);
   await start(t, [OLD_A], [NEW_A, NEW_B]);

@@ -3,8 +3,9 @@
  * of a cluster's disks, started with other addresses, would otherwise find the original through its
  * member list, and take the place of a member there as soon as that one is down.
  */
-import { DataDirectoryError, formatId, pathsOf, readPeers } from "#datadir";
-import type { Disk, HttpClient, PeerMember } from "#io";
+import { peerAddressOf } from "#base";
+import { DataDirectoryError, formatId } from "#datadir";
+import type { HttpClient, PeerMember } from "#io";
 import { fetchCluster } from "#peer";
 import type { ServerConfig } from "../config/config.ts";
 import { leadsHere } from "./early-callers.ts";
@@ -18,12 +19,6 @@ type Flags = Pick<ServerConfig, "dataDirectory" | "initialCluster" | "advertiseP
  * As in etcd, the --initial-* flags may be out of date. So the member still starts if it responds
  * at its listed peer URL, or if its cluster lists it at the new one. Throws DataDirectoryError.
  */
-export async function refuseForeignData(flags: Flags, disk: Disk, http: HttpClient): Promise<void> {
-  const known = await readPeers(disk, pathsOf(flags.dataDirectory));
-  if (known !== undefined) await refuseForeignMember(flags, known, http);
-}
-
-/** As `refuseForeignData`, for a member list from another source, such as etcd's files. */
 export async function refuseForeignMember(
   flags: Flags,
   known: { readonly id: bigint; readonly members: readonly PeerMember[] },
@@ -61,8 +56,6 @@ export function areFlagsForeign(
   return areSeveral && !members.some((row) => isAt(row, configured));
 }
 
-/** Ignores the scheme, which changes when a cluster moves to TLS. */
 function isAt({ peerUrls }: PeerMember, urls: readonly string[]): boolean {
-  const addressOf = (url: string): string => url.replace(/^\w+:\/\//, "");
-  return peerUrls.some((url) => urls.map(addressOf).includes(addressOf(url)));
+  return peerUrls.some((url) => urls.map(peerAddressOf).includes(peerAddressOf(url)));
 }

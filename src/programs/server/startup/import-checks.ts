@@ -1,10 +1,11 @@
 /**
  * What a start checks before it converts etcd's data. Whatever failed afterwards would leave a host
- * on which neither program runs. `utl rehearse` makes the same checks.
+ * on which neither program runs. `utl rehearse` makes the same checks. They log nothing, since the
+ * real start logs the same.
  */
 import { errorText } from "#base";
 import { type EtcdState, formatId } from "#datadir";
-import type { HttpClient, Logger } from "#io";
+import { type HttpClient, SILENT_LOGGER } from "#io";
 import { fetchCluster } from "#peer";
 import { checkBackupFlags } from "../config/backup-checks.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -12,27 +13,17 @@ import { ConfigError } from "../config/config-error.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { bindClientPorts } from "../listeners/client-ports.ts";
 import { openPeerClient } from "../listeners/peer-ports.ts";
-import { loadTls, loadTransitionTls, openClusterSecret } from "../listeners/tls-files.ts";
+import { loadTls, openClusterSecret } from "../listeners/tls-files.ts";
 import { openAuthSettings } from "./auth-settings.ts";
 import { areFlagsForeign } from "./foreign-data.ts";
 import { requireLogs, requireWitness, requireWritable } from "./writable-paths.ts";
 
 export const PEER_RESPONSE_MS_MAX = 2_000;
 
-/** The real start logs the same again. */
-const QUIET: Logger = {
-  debug() {},
-  info() {},
-  warn() {},
-  error() {},
-  isEnabled: () => false,
-  child: () => QUIET,
-};
-
 /** Tries the steps that a start takes after the conversion. Rejects as they would. */
 export async function tryLaterSteps(config: ServerConfig): Promise<void> {
-  const secret = await openClusterSecret(config, QUIET);
-  await (await bindClientPorts(config, QUIET, { secret })).close();
+  const secret = await openClusterSecret(config, SILENT_LOGGER);
+  await (await bindClientPorts(config, SILENT_LOGGER, { secret })).close();
   await requireWitness(config);
 }
 
@@ -60,21 +51,15 @@ export async function rehearseStart(
   try {
     await checkBackupFlags(config.flags);
     checkListenOverlap(config);
-    await openAuthSettings(config, QUIET);
+    await openAuthSettings(config, SILENT_LOGGER);
     await requireLogs(config);
     await requireWitness(config);
-    const secret = await openClusterSecret(config, QUIET);
-    const load = async (side: "client" | "peer") => {
-      const pair = await loadTls(config, side, QUIET, secret);
-      stack.defer(() => pair?.close());
-      const next = await loadTransitionTls(config, side, QUIET, { secret, pair });
-      stack.defer(() => next?.close());
-      return pair;
-    };
-    await load("client");
-    const http = stack.adopt(openPeerClient(config, await load("peer")), (client) =>
-      client.close(),
+    const secret = await openClusterSecret(config, SILENT_LOGGER);
+    stack.defer((await loadTls(config, "client", SILENT_LOGGER, secret)).close);
+    const peer = stack.adopt(await loadTls(config, "peer", SILENT_LOGGER, secret), (tls) =>
+      tls.close(),
     );
+    const http = stack.adopt(openPeerClient(config, peer.pair), (client) => client.close());
     if (state === undefined) return {};
     const warnings = await startWarnings(given, state, directories);
     return { ...(await askPeers(state, http)), ...(warnings.length > 0 && { warnings }) };
@@ -96,7 +81,7 @@ async function startWarnings(
     "takes this data for a copy and exits, unless the member's stored peer URL leads to it";
   const warnings = areFlagsForeign(config, newest.members) ? [foreign] : [];
   try {
-    for (const path of directories) await requireWritable("data-dir", `${path}/.`, false);
+    for (const path of directories) await requireWritable("data-dir", path, "directory", false);
   } catch (error) {
     warnings.push(`${errorText(error)}; a start by this user exits before it converts anything`);
   }

@@ -14,15 +14,13 @@ import {
 } from "#host";
 import type { MemberSettings, OpenMemberOptions } from "#member";
 import { openPeers, type Peers } from "#peer";
-import type { Logger } from "#io";
-import type { Place } from "#runbook";
 import type { ThreadMonitor } from "#thread";
 import { adoptKeptVersion } from "./etcd-import.ts";
 import { decideStartMode, discoveryOf } from "./start-mode.ts";
-import { advertised, type ClientPorts } from "../listeners/client-ports.ts";
+import { advertised } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
-import type { PeerPorts } from "../listeners/peer-ports.ts";
+import type { Bound } from "../features/needs.ts";
 import { systemResolve } from "./same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 
@@ -32,12 +30,6 @@ const SYSTEM = {
   entropy: systemEntropy,
   digests: systemDigests,
 };
-
-export interface MemberEnds {
-  readonly onFatal: (error: Error) => void;
-  readonly onReplaced: () => void;
-  readonly onRemoved: () => void;
-}
 
 function backendOpener(
   { flags, memory }: ServerConfig,
@@ -53,31 +45,23 @@ function backendOpener(
 
 /** `network.peers` is set once the member has called `openNetwork`. */
 export function memberOptions(
-  config: ServerConfig,
-  logger: Logger,
-  ports: {
-    readonly clients: ClientPorts;
-    readonly peers: PeerPorts;
-    readonly callers: () => readonly string[];
-    readonly threads: ThreadMonitor;
-    readonly place: Place;
-  },
-  ends: MemberEnds,
+  { config, logger, threads, ports, peerPorts: { http }, place }: Bound,
+  callers: () => readonly string[],
+  ends: Pick<OpenMemberOptions, "onFatal" | "onReplaced" | "onRemoved">,
 ): { readonly options: Omit<OpenMemberOptions, "auth">; readonly network: { peers?: Peers } } {
   const { flags } = config;
   const serverVersion = serverVersionOf(config.minorVersion);
+  const discovering = { config, http, callers };
   const network: { peers?: Peers } = {};
   const options: Omit<OpenMemberOptions, "auth"> = {
     dataDirectory: config.dataDirectory,
     walDirectory: config.walDirectory,
     name: config.name,
-    place: ports.place,
-    clientUrls: advertised(config.advertiseClientUrls, ports.clients.clientUrls),
+    place,
+    clientUrls: advertised(config.advertiseClientUrls, ports.clientUrls),
     startMode: () =>
       decideStartMode({
-        config,
-        http: ports.peers.http,
-        callers: ports.callers,
+        ...discovering,
         digests: systemDigests,
         resolve: systemResolve,
         logger,
@@ -85,7 +69,7 @@ export function memberOptions(
     clusterToken: config.clusterToken,
     tokenId: tokenIdOf(config),
     keptMinorVersion: config.keptMinorVersion,
-    discovery: discoveryOf({ config, http: ports.peers.http, callers: ports.callers }),
+    discovery: discoveryOf(discovering),
     joinIncarnation: flags["join-incarnation"] || undefined,
     forceNewCluster: flags["force-new-cluster"],
     witnessDirectory: flags["witness-dir"] || undefined,
@@ -97,11 +81,11 @@ export function memberOptions(
     disk: flags["unsafe-no-fsync"] ? withoutSync(hostDisk) : hostDisk,
     ...SYSTEM,
     logger: logger.child("member"),
-    openBackend: backendOpener(config, ports.threads),
+    openBackend: backendOpener(config, threads),
     openReadOnly: openStoreReadOnly,
     openNetwork: () => {
       const peers = openPeers({
-        http: ports.peers.http,
+        http,
         ...SYSTEM,
         compressor: systemCompressor,
         logger: logger.child("peer"),

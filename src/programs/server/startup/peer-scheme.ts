@@ -1,23 +1,21 @@
 /** Changes a member's registered peer URLs between http and https, to those that it advertises. */
-import { errorText } from "#base";
-import type { Logger, Timer, Timers } from "#io";
-import { promised, type RaftMember } from "#member";
-import { addressOf } from "../listeners/transition-step.ts";
+import { errorText, peerAddressOf } from "#base";
+import { systemTimers } from "#host";
+import type { Timer } from "#io";
+import { promised } from "#member";
+import type { Running } from "../features/needs.ts";
 
 const RETRY_MS = 1_000;
 
 /** Any other difference is left to `member update`, as in etcd. */
 export function differsInSchemeOnly(a: readonly string[], b: readonly string[]): boolean {
   const text = (urls: readonly string[]): string => urls.toSorted().join();
-  return text(a) !== text(b) && text(a.map(addressOf)) === text(b.map(addressOf));
+  return text(a) !== text(b) && text(a.map(peerAddressOf)) === text(b.map(peerAddressOf));
 }
 
-/** Starts once the member has caught up, and retries until it has succeeded or is canceled. */
-export function followPeerScheme(
-  member: RaftMember,
-  advertised: readonly string[],
-  { timers, logger }: { readonly timers: Timers; readonly logger: Logger },
-): Pick<Timer, "cancel"> {
+/** Starts once the member has caught up, and retries until it succeeds. The result cancels it. */
+export function followPeerScheme({ config, logger, member }: Running): () => void {
+  const advertised = config.advertisePeerUrls;
   let timer: Timer | undefined;
   let isCanceled = false;
   const update = async (): Promise<void> => {
@@ -28,14 +26,12 @@ export function followPeerScheme(
     } catch (error) {
       if (isCanceled) return;
       logger.warn("cannot update this member's peer URLs; retrying", { error: errorText(error) });
-      timer = timers.after(RETRY_MS, () => void update());
+      timer = systemTimers.after(RETRY_MS, () => void update());
     }
   };
   void member.published.then((isPublished) => (isPublished ? update() : undefined));
-  return {
-    cancel: () => {
-      isCanceled = true;
-      timer?.cancel();
-    },
+  return () => {
+    isCanceled = true;
+    timer?.cancel();
   };
 }

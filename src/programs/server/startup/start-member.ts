@@ -1,5 +1,5 @@
 /** Starts and stops a member with its directories, ports and features, for every kind of caller. */
-import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "#datadir";
+import { formatId, isForceLeftOver, pathsOf, readPeers, requireSpaceForStore } from "#datadir";
 import type { KnownStandby } from "#health";
 import {
   checkMemberAccess,
@@ -8,7 +8,6 @@ import {
   loadNativeCrc32c,
   lockMemberDirectories,
   makeMemberDirectories,
-  systemTimers,
 } from "#host";
 import type { Logger } from "#io";
 import { openMember, type RaftMember, type StartMode } from "#member";
@@ -24,17 +23,18 @@ import { prepareFeatures } from "../features/all.ts";
 import { compose, type Feature, type Parts } from "../features/feature.ts";
 import type { Starting } from "../features/needs.ts";
 import { prepareHealth } from "../health/member-health.ts";
+import { placeOf } from "../health/place.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { announce } from "./announcement.ts";
 import { openAuthSettings } from "./auth-settings.ts";
 import { type ApiExtension, serveClientApi } from "./client-api.ts";
-import { refuseSecondCopy } from "./duplicate-member.ts";
+import { refuseRunningMember } from "./duplicate-member.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
 import { refuseEarlySwitch } from "./early-switch.ts";
 import { adoptEtcdData } from "./etcd-import.ts";
-import { refuseForeignData } from "./foreign-data.ts";
-import { type MemberEnds, memberOptions } from "./member-options.ts";
+import { refuseForeignMember } from "./foreign-data.ts";
+import { memberOptions } from "./member-options.ts";
 import { followPeerScheme } from "./peer-scheme.ts";
 import { systemResolve } from "./same-urls.ts";
 
@@ -99,13 +99,10 @@ export async function startOnce(
   if (reason !== undefined) {
     logger.warn("cannot load @node-rs/crc32; checksums will use more CPU time", { error: reason });
   }
-  try {
-    const started = await compose(logger, (parts) => start(config, logger, parts, supervisor));
-    if (started !== undefined) return started;
-  } catch (error) {
-    throw explainFileError(error, config.dataDirectory);
-  }
-  return startOnce(config, logger, supervisor);
+  const started = await compose(logger, (parts) => start(config, logger, parts, supervisor)).catch(
+    (error: unknown) => Promise.reject(explainFileError(error, config.dataDirectory)),
+  );
+  return started ?? startOnce(config, logger, supervisor);
 }
 
 /** Resolves to undefined if the member has adopted its cluster's etcd version instead. */
@@ -130,16 +127,15 @@ async function start(
   const ports = await bindClientPorts(config, logger, { secret: peerPorts.secret });
   parts.atClose("calls", () => ports.close());
 
-  const bound = { ...starting, config, ports, peerPorts };
+  const bound = { ...starting, config, ports, peerPorts, place: placeOf(config, isAgent) };
   const failure = Promise.withResolvers<Error>();
   const standbys = (): readonly KnownStandby[] => supervisor?.standbys() ?? [];
   const health = await prepareHealth({ ...bound, auth, standbys, onFatal: failure.resolve });
-  const { options, network } = memberOptions(
-    config,
-    logger,
-    { clients: ports, peers: peerPorts, callers, threads: bound.threads, place: health.place },
-    endsOf(config, failure.resolve),
-  );
+  const { options, network } = memberOptions(bound, callers, {
+    onFatal: (error) => failure.resolve(explainFileError(error, config.dataDirectory)),
+    onReplaced: () => failure.resolve(new MemberReplaced()),
+    onRemoved: () => failure.resolve(new MemberRemoved()),
+  });
   const startMode = supervisor?.startMode ?? options.startMode;
   const member = await openMember({ ...options, startMode, auth });
   if (member === undefined) return parts.close().then(() => undefined);
@@ -155,11 +151,7 @@ async function start(
   });
   // In a fleet, the leader's agent updates the peer URLs.
   if (!isAgent && peerSecretUseOf(config) !== undefined) {
-    const scheme = followPeerScheme(member, config.advertisePeerUrls, {
-      timers: systemTimers,
-      logger,
-    });
-    parts.atClose("serving", () => scheme.cancel());
+    parts.atClose("serving", followPeerScheme(running));
   }
   return {
     member,
@@ -179,25 +171,18 @@ async function start(
   };
 }
 
-function endsOf({ dataDirectory }: ServerConfig, fail: (error: Error) => void): MemberEnds {
-  return {
-    onFatal: (error) => fail(explainFileError(error, dataDirectory)),
-    onReplaced: () => fail(new MemberReplaced()),
-    onRemoved: () => fail(new MemberRemoved()),
-  };
-}
-
 /** Refuses to start a clone, except with --force-new-cluster, which contacts no old peer. */
 async function refuseClone(
   config: ServerConfig,
   { http, urls: listening }: PeerPorts,
 ): Promise<void> {
   const { dataDirectory, flags } = config;
-  const isForced =
-    flags["force-new-cluster"] && !(await isForceLeftOver(hostDisk, pathsOf(dataDirectory)));
-  if (isForced) return;
-  await refuseSecondCopy({ dataDirectory, disk: hostDisk, http, listening });
-  await refuseForeignData(config, hostDisk, http);
+  const paths = pathsOf(dataDirectory);
+  if (flags["force-new-cluster"] && !(await isForceLeftOver(hostDisk, paths))) return;
+  const known = await readPeers(hostDisk, paths);
+  if (known === undefined) return;
+  await refuseRunningMember(known, { dataDirectory, http, listening });
+  await refuseForeignMember(config, known, http);
 }
 
 async function prepareDirectories(starting: Starting, parts: Parts): Promise<void> {

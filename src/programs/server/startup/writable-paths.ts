@@ -7,19 +7,14 @@ import { ConfigError } from "../config/config-error.ts";
 
 export async function requireWitness({ flags }: ServerConfig): Promise<void> {
   const path = flags["witness-dir"];
-  if (path !== "") await requireWritable("witness-dir", `${path}/.`, true);
+  if (path !== "") await requireWritable("witness-dir", path, "directory");
 }
 
-async function requireAuditLog({ audit }: ServerConfig): Promise<void> {
-  if (audit?.path !== undefined) await requireWritable("audit-log", audit.path, true);
-}
-
-export async function requireLogs(config: ServerConfig): Promise<void> {
-  const { log } = config;
-  await requireAuditLog(config);
+export async function requireLogs({ audit, log }: ServerConfig): Promise<void> {
+  if (audit?.path !== undefined) await requireWritable("audit-log", audit.path, "file");
   for (const path of log.outputs) {
     if (/^(default|stderr|stdout|systemd\/journal)$/.test(path)) continue;
-    await requireWritable("log-outputs", path, log.rotation !== undefined);
+    await requireWritable("log-outputs", path, "file", log.rotation !== undefined);
   }
 }
 
@@ -27,13 +22,14 @@ export async function requireLogs(config: ServerConfig): Promise<void> {
 export async function requireWritable(
   flag: string,
   path: string,
-  makesParents: boolean,
+  kind: "file" | "directory",
+  makesParents = true,
 ): Promise<void> {
   const isMissing = async (at: string) => !(await stat(at).catch(ignoring("ENOENT")));
   try {
-    let at = path;
-    const isFile = !path.endsWith("/.");
-    if (isFile && (await stat(path).catch(ignoring("ENOENT")))?.isDirectory()) {
+    // The dot makes a file in a directory's place fail with ENOTDIR.
+    let at = kind === "file" ? path : `${path}/.`;
+    if (kind === "file" && (await stat(path).catch(ignoring("ENOENT")))?.isDirectory()) {
       throw new Error(`${path} is a directory`);
     }
     if (await isMissing(at)) at = dirname(resolve(at));
